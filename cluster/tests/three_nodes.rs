@@ -20,7 +20,7 @@ mod replicas;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use common::{NodeStorage, TestCluster, eventually, send, soon, user};
+use common::{NodeStorage, TestCluster, eventually, send, test_deadline, user};
 use roost_cluster::{ClaimTime, Cluster, NodeChange, NodeChangeError, SubmitError};
 use roost_launcher::free_address;
 use roost_storage::command::{Attempt, Command, Reply, Target};
@@ -33,7 +33,7 @@ fn leader(nodes: &[&Cluster]) -> Option<usize> {
 }
 
 async fn tail(node: &Cluster, name: &str) -> u64 {
-    node.read_barrier(soon()).await.unwrap();
+    node.read_barrier(test_deadline()).await.unwrap();
     node.store().queue_bounds(&user(name)).unwrap().tail
 }
 
@@ -44,7 +44,8 @@ async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
         harness.start_three(&storages).await;
 
     for (n, node) in [&one, &two, &three].into_iter().enumerate() {
-        let sent = node.submit(send("alice", "bob", &format!("m{n}")), soon()).await.unwrap();
+        let sent =
+            node.submit(send("alice", "bob", &format!("m{n}")), test_deadline()).await.unwrap();
         assert!(
             matches!(sent.reply, Reply::Sent { seq, duplicate: false, .. } if seq == n as u64 + 1)
         );
@@ -63,7 +64,7 @@ async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
     }
     let mut now = ClaimTime { term: 0, count: 0 };
     for node in [&two, &three, &one, &three, &two, &one] {
-        let later = node.read_barrier(soon()).await.unwrap().time;
+        let later = node.read_barrier(test_deadline()).await.unwrap().time;
         assert!(later > now, "with nothing applied between, {later:?} came after {now:?}");
         now = later;
     }
@@ -79,24 +80,24 @@ async fn every_node_takes_commands_and_shows_what_was_acknowledged_elsewhere() {
 async fn a_node_that_is_removed_learns_it_and_its_number_is_never_given_again() {
     let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
     let [(one, _), (two, _), (three, seen)] = harness.start_three(&storages).await;
-    one.submit(Command::Rules { version: 2 }, soon()).await.unwrap();
-    one.change_nodes(NodeChange::Lead { node: 1 }, soon()).await.unwrap();
-    // As a leader leaves it that dies half-way: a member like any other, until somebody asks again.
-    one.submit(Command::RetireNode { node: 3 }, soon()).await.unwrap();
-    three.submit(send("alice", "bob", "m"), soon()).await.unwrap();
+    one.submit(Command::Rules { version: 2 }, test_deadline()).await.unwrap();
+    one.change_nodes(NodeChange::Lead { node: 1 }, test_deadline()).await.unwrap();
+    // Simulate a leader that died halfway through a removal: the node stays a member until the request is retried.
+    one.submit(Command::RetireNode { node: 3 }, test_deadline()).await.unwrap();
+    three.submit(send("alice", "bob", "m"), test_deadline()).await.unwrap();
     assert_eq!(three.removed(), None);
     // The other two are a majority, so node 2 may not know of this leader yet.
-    two.read_barrier(soon()).await.unwrap();
-    // The highest number, of which no other one tells that it was given.
-    two.change_nodes(NodeChange::Remove { node: 3 }, soon()).await.unwrap();
+    two.read_barrier(test_deadline()).await.unwrap();
+    // Remove the highest ID, whose use cannot be inferred from the remaining ones.
+    two.change_nodes(NodeChange::Remove { node: 3 }, test_deadline()).await.unwrap();
     eventually("it stops", async || seen.stopped.lock().is_some()).await;
     assert!(three.removed().is_some() && !three.is_ready());
     three.shutdown(std::time::Duration::ZERO).await;
-    harness.freed(3).await;
+    harness.wait_for_free_port(3).await;
 
     let (_wiped, _) = harness.start(3, &NodeStorage::new(4)).await;
     let again = NodeChange::Add { node: 3, peer_addr: harness.peers[&3].clone() };
-    let refused = two.change_nodes(again, soon()).await;
+    let refused = two.change_nodes(again, test_deadline()).await;
     assert!(matches!(refused, Err(NodeChangeError::Refused(_))), "{refused:?}");
     assert!(one.removed().is_none() && two.removed().is_none());
 }
@@ -105,15 +106,15 @@ async fn a_node_that_is_removed_learns_it_and_its_number_is_never_given_again() 
 async fn a_node_that_moved_while_nobody_led_is_found_by_whoever_needs_its_vote() {
     let (mut harness, storages) = (TestCluster::new(3), NodeStorage::three());
     let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
-    one.submit(send("alice", "bob", "1"), soon()).await.unwrap();
-    one.change_nodes(NodeChange::Lead { node: 1 }, soon()).await.unwrap();
+    one.submit(send("alice", "bob", "1"), test_deadline()).await.unwrap();
+    one.change_nodes(NodeChange::Lead { node: 1 }, test_deadline()).await.unwrap();
     three.shutdown(Duration::ZERO).await;
     // Now node 3 can't lead, and node 2 needs its vote.
-    one.submit(send("alice", "bob", "2"), soon()).await.unwrap();
+    one.submit(send("alice", "bob", "2"), test_deadline()).await.unwrap();
     one.shutdown(Duration::ZERO).await;
     harness.peers.insert(3, free_address().to_string());
     let (three, _) = harness.start(3, &storages[2]).await;
-    two.submit(send("alice", "bob", "3"), soon()).await.unwrap();
+    two.submit(send("alice", "bob", "3"), test_deadline()).await.unwrap();
     assert_eq!(tail(&three, "bob").await, 3);
 }
 
@@ -122,19 +123,19 @@ async fn what_a_deleted_conversation_said_leaves_every_disk() {
     let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
     let nodes = harness.start_three(&storages).await;
     let checkpoint = || nodes.each_ref().map(|(node, _)| node.store().checkpoint().unwrap());
-    let sent = nodes[0].0.submit(send("alice", "bob", "a secret"), soon()).await.unwrap();
+    let sent = nodes[0].0.submit(send("alice", "bob", "a secret"), test_deadline()).await.unwrap();
     let Reply::Sent { conversation, .. } = sent.reply else { panic!("{sent:?}") };
     for (node, _) in &nodes {
-        node.read_barrier(soon()).await.unwrap();
+        node.read_barrier(test_deadline()).await.unwrap();
     }
     checkpoint();
-    assert!(storages.iter().all(|storage| storage.stores("a secret from alice")));
+    assert!(storages.iter().all(|storage| storage.contains_text("a secret from alice")));
 
     let delete = Command::DeleteConversation { conversation };
-    nodes[1].0.submit(delete, soon()).await.unwrap();
+    nodes[1].0.submit(delete, test_deadline()).await.unwrap();
     eventually("the message is gone", async || {
         checkpoint();
-        !storages.iter().any(|storage| storage.stores("a secret from alice"))
+        !storages.iter().any(|storage| storage.contains_text("a secret from alice"))
     })
     .await;
 }
@@ -148,11 +149,13 @@ async fn commands_of_one_node_keep_their_order_through_a_change_of_leader() {
     let led = leader(&nodes).unwrap();
     let through = nodes[(led + 1) % 3];
 
-    let first: Vec<_> =
-        (0..50).map(|n| through.submit(send("a", "b", &format!("x{n}")), soon())).collect();
+    let first: Vec<_> = (0..50)
+        .map(|n| through.submit(send("a", "b", &format!("x{n}")), test_deadline()))
+        .collect();
     nodes[led].shutdown(std::time::Duration::from_millis(10)).await;
-    let second: Vec<_> =
-        (50..100).map(|n| through.submit(send("a", "b", &format!("x{n}")), soon())).collect();
+    let second: Vec<_> = (50..100)
+        .map(|n| through.submit(send("a", "b", &format!("x{n}")), test_deadline()))
+        .collect();
     for (n, pending) in first.into_iter().chain(second).enumerate() {
         let Reply::Sent { seq, duplicate, .. } = pending.await.unwrap().reply else {
             panic!("not a send")
@@ -165,7 +168,7 @@ async fn commands_of_one_node_keep_their_order_through_a_change_of_leader() {
 async fn without_a_majority_nothing_is_acknowledged_and_all_calls_end() {
     let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
     let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
-    one.submit(send("a", "b", "first"), soon()).await.unwrap();
+    one.submit(send("a", "b", "first"), test_deadline()).await.unwrap();
     two.shutdown(std::time::Duration::from_millis(10)).await;
     three.shutdown(std::time::Duration::from_millis(10)).await;
 
@@ -183,20 +186,20 @@ async fn without_a_majority_nothing_is_acknowledged_and_all_calls_end() {
 async fn a_node_comes_back_with_its_disk_but_not_with_an_empty_one() {
     let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
     let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
-    one.submit(send("a", "b", "first"), soon()).await.unwrap();
+    one.submit(send("a", "b", "first"), test_deadline()).await.unwrap();
     three.shutdown(std::time::Duration::from_millis(10)).await;
     drop(three);
-    harness.freed(3).await;
-    one.submit(send("a", "b", "second"), soon()).await.unwrap();
+    harness.wait_for_free_port(3).await;
+    one.submit(send("a", "b", "second"), test_deadline()).await.unwrap();
 
     let (three, _) = harness.start(3, &storages[2]).await;
     assert_eq!(tail(&three, "b").await, 2);
     three.shutdown(std::time::Duration::from_millis(10)).await;
     drop(three);
-    harness.freed(3).await;
+    harness.wait_for_free_port(3).await;
 
     let (wiped, _) = harness.start(3, &NodeStorage::new(99)).await;
-    one.submit(send("a", "b", "third"), soon()).await.unwrap();
+    one.submit(send("a", "b", "third"), test_deadline()).await.unwrap();
     let brief = tokio::time::Instant::now() + std::time::Duration::from_secs(2);
     assert!(wiped.read_barrier(brief).await.is_err());
     assert_eq!(wiped.status().last_log, None, "the wiped node was given a log");
@@ -209,7 +212,7 @@ async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
     let used = |percent| storages[1].space.lock().other = common::DISK_BYTES / 100 * percent;
     used(90);
     let [(one, _), (two, _), (three, _)] = harness.start_three(&storages).await;
-    one.submit(send("a", "b", "first"), soon()).await.unwrap();
+    one.submit(send("a", "b", "first"), test_deadline()).await.unwrap();
     let space = || {
         [&one, &two, &three].map(|node| node.status().room.is_some_and(|space| space.is_scarce()))
     };
@@ -217,15 +220,16 @@ async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
     let phone = || ("b".parse().unwrap(), DeviceId::new("phone").unwrap());
     let (user, device) = phone();
     let kind = DeviceKind::App;
-    one.submit(Command::RegisterDevice { user, device, kind }, soon()).await.unwrap();
+    one.submit(Command::RegisterDevice { user, device, kind }, test_deadline()).await.unwrap();
     for (percent, is_full) in [(100, true), (90, false)] {
         used(percent);
         for (name, node) in [("one", &one), ("two", &two), ("three", &three)] {
             let mut n = 0;
             loop {
                 n += 1;
-                let outcome =
-                    node.submit(send("a", "b", &format!("{name}-{percent}-{n}")), soon()).await;
+                let outcome = node
+                    .submit(send("a", "b", &format!("{name}-{percent}-{n}")), test_deadline())
+                    .await;
                 if outcome.is_err() == is_full {
                     break assert!(
                         !is_full || outcome == Err(SubmitError::NoRoom(2)),
@@ -236,7 +240,9 @@ async fn where_one_disk_is_full_nothing_is_added_and_all_else_goes_on() {
                 sleep(Duration::from_millis(20)).await;
             }
             let (user, device) = phone();
-            node.submit(Command::Acknowledge { user, device, seq: 1 }, soon()).await.unwrap();
+            node.submit(Command::Acknowledge { user, device, seq: 1 }, test_deadline())
+                .await
+                .unwrap();
         }
     }
 }
@@ -246,9 +252,9 @@ async fn no_entry_writes_more_references_than_its_bound_however_sends_arrive() {
     const MEMBERS: usize = 1_000;
     let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
     let nodes = harness.start_three(&storages).await.map(|(node, _)| node);
-    nodes[0].submit(send("alice", "bob", "first"), soon()).await.unwrap();
+    nodes[0].submit(send("alice", "bob", "first"), test_deadline()).await.unwrap();
     let follower = nodes.iter().find(|node| node.status().role != "leader").unwrap();
-    let deadline = soon() + Duration::from_secs(120);
+    let deadline = test_deadline() + Duration::from_secs(120);
     let create = Command::CreateConversation {
         owner: user("alice"),
         kind: ConversationKind::Group,
@@ -267,7 +273,7 @@ async fn no_entry_writes_more_references_than_its_bound_however_sends_arrive() {
         content_type: None,
         ttl_ms: None,
     };
-    // All at once: when the first sends are weighed, no node knows the group yet.
+    // Submit all at once, so that the first sends' fan-out is estimated before any node knows the group.
     let submit = |command| follower.submit(command, deadline);
     let mut in_progress = vec![submit(create)];
     in_progress.extend((1..=300).map(to_group).map(submit));

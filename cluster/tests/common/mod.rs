@@ -76,19 +76,19 @@ impl NodeStorage {
     }
 
     /// Whether the engine has a text anywhere.
-    pub(crate) fn stores(&self, text: &str) -> bool {
+    pub(crate) fn contains_text(&self, text: &str) -> bool {
         let pairs = self.engine.scan(&[0], &[0xff], usize::MAX).unwrap();
         let has = |value: &[u8]| value.windows(text.len()).any(|part| part == text.as_bytes());
         pairs.iter().any(|(_, value)| has(value))
     }
 
-    /// Three empty ones.
+    /// Empty storage for three nodes.
     pub(crate) fn three() -> [Self; 3] {
         [1, 2, 3].map(Self::new)
     }
 }
 
-/// The cluster's authority and addresses.
+/// The cluster's certificate authority and addresses.
 pub(crate) struct TestCluster {
     ca: rcgen::Certificate,
     issuer: Issuer<'static, KeyPair>,
@@ -195,7 +195,7 @@ impl TestCluster {
     }
 
     /// Waits until the port of a node that was shut down is free again: its tasks end on their own.
-    pub(crate) async fn freed(&self, id: NodeId) {
+    pub(crate) async fn wait_for_free_port(&self, id: NodeId) {
         eventually("the port is free", async || TcpListener::bind(self.listen_address(id)).is_ok())
             .await;
     }
@@ -206,7 +206,7 @@ fn rand_u64() -> u64 {
     std::collections::hash_map::RandomState::new().build_hasher().finish()
 }
 
-pub(crate) fn soon() -> Instant {
+pub(crate) fn test_deadline() -> Instant {
     Instant::now() + DEADLINE
 }
 

@@ -16,7 +16,7 @@ use roost_storage::messages::PostRequest;
 use roost_storage::model::Extras;
 use roost_storage::version;
 
-use crate::common::{NodeStorage, TestCluster, eventually, soon, user};
+use crate::common::{NodeStorage, TestCluster, eventually, test_deadline, user};
 
 /// Each byte is a part.
 const CONTENT: &[u8] = b"abc";
@@ -76,7 +76,7 @@ async fn start(
     }
     let to = Some(Destination::new("s3://files".to_owned(), 1, None).into());
     let set = BucketCommand::Set { version: 0, to, after_ms: 0, abandons: false };
-    nodes[0].submit(Command::Bucket(set), soon()).await.unwrap();
+    nodes[0].submit(Command::Bucket(set), test_deadline()).await.unwrap();
     (nodes, bucket)
 }
 
@@ -85,10 +85,13 @@ async fn send_file(node: &Cluster, id: FileId) {
     let size = CONTENT.len() as u64;
     let file = Attachment { id, name, content_type, size, dimensions, duration_ms, thumbnail };
     let upload = Box::new(Upload { file, part_bytes: 1, is_resumable: false, client_id: None });
-    node.submit(Command::BeginFile { owner: user("ann"), upload, quota: u64::MAX }, soon())
-        .await
-        .unwrap();
-    node.read_barrier(soon()).await.unwrap();
+    node.submit(
+        Command::BeginFile { owner: user("ann"), upload, quota: u64::MAX },
+        test_deadline(),
+    )
+    .await
+    .unwrap();
+    node.read_barrier(test_deadline()).await.unwrap();
     let record = node.store().view(|view| view.file(id)).unwrap().unwrap();
     let mut writer = node.write_file(&record).await.unwrap();
     writer.write(CONTENT).await.unwrap();
@@ -102,7 +105,7 @@ async fn send_file(node: &Cluster, id: FileId) {
     let client_id = id.to_string().parse().unwrap();
     let post =
         Command::Post { user: user("ann"), client_id, attempt: Attempt(0), asked: None, wanted };
-    node.submit(post, soon()).await.unwrap();
+    node.submit(post, test_deadline()).await.unwrap();
 }
 
 fn stage(node: &Cluster, id: FileId) -> Option<Stage> {

@@ -10,18 +10,18 @@ use roost_storage::limits::MESSAGE_SEGMENT_BYTES;
 use roost_storage::model::{ConversationId, ConversationKind, Retention};
 use roost_storage::version;
 
-use crate::common::{DISK_BYTES, NodeStorage, TestCluster, eventually, send, soon, user};
+use crate::common::{DISK_BYTES, NodeStorage, TestCluster, eventually, send, test_deadline, user};
 
 const MESSAGES: u64 = 25;
 
 /// Three nodes, led by the first, with eviction enabled and messages that are nearly all of their stores.
-async fn filled(harness: &TestCluster, storages: &[NodeStorage; 3]) -> [Cluster; 3] {
+async fn start_with_messages(harness: &TestCluster, storages: &[NodeStorage; 3]) -> [Cluster; 3] {
     let nodes = harness.start_three(storages).await.map(|(node, _)| node);
     eventually("the newest version is active", async || {
         nodes[0].store().active_version() == version::NEWEST
     })
     .await;
-    nodes[0].change_nodes(NodeChange::Lead { node: 1 }, soon()).await.unwrap();
+    nodes[0].change_nodes(NodeChange::Lead { node: 1 }, test_deadline()).await.unwrap();
     for n in 0..MESSAGES {
         let mut message = send("alice", "bob", &n.to_string());
         if let Command::Send { body, .. } = &mut message {
@@ -33,36 +33,38 @@ async fn filled(harness: &TestCluster, storages: &[NodeStorage; 3]) -> [Cluster;
             nodes[0].unix_ms() > stamped_ms
         })
         .await;
-        nodes[0].submit(message, soon()).await.unwrap();
+        nodes[0].submit(message, test_deadline()).await.unwrap();
     }
     set(&nodes[0], None).await;
     for node in &nodes {
-        node.read_barrier(soon()).await.unwrap();
+        node.read_barrier(test_deadline()).await.unwrap();
         node.store().checkpoint().unwrap();
     }
     nodes
 }
 
 async fn set(node: &Cluster, min_age_ms: Option<u64>) {
-    node.submit(Command::SetEviction { enabled: Some(true), min_age_ms }, soon()).await.unwrap();
+    node.submit(Command::SetEviction { enabled: Some(true), min_age_ms }, test_deadline())
+        .await
+        .unwrap();
 }
 
 /// Limits a node so that its store takes 95 %.
-fn squeeze(node: &Cluster, storage: &NodeStorage) {
+fn limit_disk(node: &Cluster, storage: &NodeStorage) {
     storage.space.lock().limit = node.store().tier_stats().cold_bytes * 100 / 95;
 }
 
 /// The state of eviction and the number of messages, as acknowledged anywhere.
 async fn state(node: &Cluster) -> (Eviction, u64) {
-    node.read_barrier(soon()).await.unwrap();
+    node.read_barrier(test_deadline()).await.unwrap();
     (node.store().view(|view| view.eviction()).unwrap(), node.store().counts().messages)
 }
 
-async fn blocked(node: &Cluster, why: EvictionBlocked) {
+async fn wait_until_blocked(node: &Cluster, why: EvictionBlocked) {
     eventually(&format!("{why:?}"), async || node.status().eviction_blocked == Some(why)).await;
 }
 
-async fn recovered(node: &Cluster) {
+async fn wait_for_recovery(node: &Cluster) {
     let eviction = || node.store().view(|view| view.eviction()).unwrap();
     eventually("a round is over", async || eviction().rounds > 0 && eviction().waiting.is_none())
         .await;
@@ -71,16 +73,16 @@ async fn recovered(node: &Cluster) {
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_needed_is_evicted_once_the_minimum_age_allows_it() {
     let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
-    let nodes = filled(&harness, &storages).await;
+    let nodes = start_with_messages(&harness, &storages).await;
     set(&nodes[0], Some(3_600_000)).await;
-    nodes.iter().zip(&storages).for_each(|(node, storage)| squeeze(node, storage));
-    blocked(&nodes[1], EvictionBlocked::TooFewMessages).await;
+    nodes.iter().zip(&storages).for_each(|(node, storage)| limit_disk(node, storage));
+    wait_until_blocked(&nodes[1], EvictionBlocked::TooFewMessages).await;
     let forecast = nodes[1].would_evict(0).await.unwrap().unwrap().unwrap();
     assert_eq!(state(&nodes[1]).await.1, MESSAGES);
 
     set(&nodes[0], Some(0)).await;
     for node in &nodes {
-        recovered(node).await;
+        wait_for_recovery(node).await;
         let is_back = async || node.status().room.is_some_and(|space| !space.is_scarce());
         eventually("the space is back", is_back).await;
     }
@@ -93,15 +95,15 @@ async fn what_is_needed_is_evicted_once_the_minimum_age_allows_it() {
 async fn other_files_on_one_disk_refuse_writes_and_delete_nothing() {
     for is_foreign in [true, false] {
         let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
-        let nodes = filled(&harness, &storages).await;
+        let nodes = start_with_messages(&harness, &storages).await;
         {
             // Deleting a fifth of the messages would be enough.
             let added = DISK_BYTES - nodes[2].store().tier_stats().cold_bytes;
             let mut space = storages[2].space.lock();
             *(if is_foreign { &mut space.foreign } else { &mut space.other }) = added;
         }
-        blocked(&nodes[2], EvictionBlocked::OtherFiles).await;
-        let refused = nodes[2].submit(send("alice", "bob", "more"), soon()).await;
+        wait_until_blocked(&nodes[2], EvictionBlocked::OtherFiles).await;
+        let refused = nodes[2].submit(send("alice", "bob", "more"), test_deadline()).await;
         assert_eq!(refused, Err(SubmitError::NoRoom(3)));
         let (eviction, left) = state(&nodes[0]).await;
         assert_eq!((eviction.rounds, left), (0, MESSAGES));
@@ -111,24 +113,24 @@ async fn other_files_on_one_disk_refuse_writes_and_delete_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn neither_a_restart_nor_another_leader_evicts_again_before_the_space_is_back() {
     let (harness, storages) = (TestCluster::new(3), NodeStorage::three());
-    let [one, two, three] = filled(&harness, &storages).await;
+    let [one, two, three] = start_with_messages(&harness, &storages).await;
     // Its engine keeps its files for now.
     storages[1].space.lock().store = two.store().tier_stats().cold_bytes;
-    squeeze(&two, &storages[1]);
-    blocked(&two, EvictionBlocked::SpaceNotBack).await;
+    limit_disk(&two, &storages[1]);
+    wait_until_blocked(&two, EvictionBlocked::SpaceNotBack).await;
     let (eviction, left) = state(&two).await;
     assert!(eviction.rounds == 1 && left < MESSAGES, "{eviction:?}, {left}");
 
     two.shutdown(Duration::ZERO).await;
     drop(two);
-    harness.freed(2).await;
-    one.change_nodes(NodeChange::Lead { node: 3 }, soon()).await.unwrap();
+    harness.wait_for_free_port(2).await;
+    one.change_nodes(NodeChange::Lead { node: 3 }, test_deadline()).await.unwrap();
     let (two, _) = harness.start(2, &storages[1]).await;
-    blocked(&two, EvictionBlocked::SpaceNotBack).await;
+    wait_until_blocked(&two, EvictionBlocked::SpaceNotBack).await;
     assert_eq!(state(&three).await, (eviction, left));
 
     storages[1].space.lock().store = 0;
-    recovered(&two).await;
+    wait_for_recovery(&two).await;
     assert_eq!(state(&one).await.1, left);
 }
 
@@ -165,18 +167,19 @@ async fn messages_are_evicted_before_the_queues_of_many_users_are_trimmed() {
         post
     });
     for command in [create].into_iter().chain(joins).chain(posts) {
-        node.submit(command, soon()).await.unwrap();
+        node.submit(command, test_deadline()).await.unwrap();
     }
     let stamped_ms = node.store().now_ms();
     eventually("the posts are old", async || node.unix_ms() > stamped_ms).await;
     set(&node, None).await;
     let step = EvictStep::Begin { before_ms: u64::MAX, node: 2, held: 0 };
-    let began = node.submit(Command::Evict { version: 1, step }, soon()).await.unwrap().index;
+    let began =
+        node.submit(Command::Evict { version: 1, step }, test_deadline()).await.unwrap().index;
 
     let is_trimmed = |member| node.store().queue_bounds(member).unwrap().head > 1;
     eventually("the first queue is trimmed", async || is_trimmed(&members[0])).await;
     // A queue changes during its entry, and the counts only at the entry's end.
-    node.read_barrier(soon()).await.unwrap();
+    node.read_barrier(test_deadline()).await.unwrap();
     assert_eq!(node.store().counts().messages, 1);
     eventually("the round is over", async || {
         !node.store().view(|view| view.eviction()).unwrap().is_running()

@@ -16,7 +16,7 @@ use roost_storage::command::{Actor, Attempt, Command, Reply};
 use roost_storage::model::{ConversationId, ConversationKind, Retention};
 use roost_storage::version;
 
-use crate::common::{NodeStorage, TestCluster, eventually, send, soon, user};
+use crate::common::{NodeStorage, TestCluster, eventually, send, test_deadline, user};
 
 /// Nodes that call each other directly.
 #[derive(Default)]
@@ -27,28 +27,29 @@ pub(crate) struct Net {
     /// A node whose forwarded batches are carried out, but get no response.
     unanswered: Mutex<Option<NodeId>>,
     /// Pairs that are cut as soon as anybody connects to this node.
-    trap: Mutex<Option<(NodeId, Vec<Pair>)>>,
+    cut_on_connect: Mutex<Option<(NodeId, Vec<Pair>)>>,
 }
 
-/// How the call that forwards a batch begins.
+/// The byte prefixes of requests that forward a batch.
 const FORWARD: [[u8; 2]; 2] = [[1, 2], [1, 29]];
 
 type Pair = (NodeId, NodeId);
 
-pub(crate) struct End(pub(crate) Arc<Net>, pub(crate) NodeId);
+pub(crate) struct TestLink(pub(crate) Arc<Net>, pub(crate) NodeId);
 
 struct Connection {
     net: Arc<Net>,
     ends: (NodeId, NodeId),
-    /// The peer's process at the time, and whether it was greeted; `None` once closed.
+    /// The peer's server at connect time, and whether the handshake is done; `None` once closed.
     peer: Mutex<Option<(PeerServer, bool)>>,
 }
 
 #[async_trait]
-impl Link for End {
+impl Link for TestLink {
     async fn connect(&self, target: NodeId, _: &str) -> Result<Arc<dyn LinkConnection>, String> {
         let server = self.0.servers.lock().get(&target).cloned().ok_or("down")?;
-        if let Some((_, pairs)) = self.0.trap.lock().take_if(|(node, _)| *node == target) {
+        if let Some((_, pairs)) = self.0.cut_on_connect.lock().take_if(|(node, _)| *node == target)
+        {
             self.0.cut.lock().extend(pairs);
         }
         let peer = Mutex::new(Some((server, false)));
@@ -104,7 +105,7 @@ impl LinkConnection for Connection {
 
 /// Starts a node on an empty disk.
 async fn start(harness: &TestCluster, net: &Arc<Net>, id: NodeId, store_id: u64) -> Cluster {
-    let link = Arc::new(End(net.clone(), id));
+    let link = Arc::new(TestLink(net.clone(), id));
     let (node, _) = harness.start_on(id, &NodeStorage::new(store_id), Some(link)).await;
     eventually("it listens", async || net.servers.lock().contains_key(&id)).await;
     node
@@ -117,13 +118,13 @@ async fn three(harness: &TestCluster, net: &Arc<Net>) -> [Cluster; 3] {
         start(harness, net, 2, 2).await,
         start(harness, net, 3, 3).await,
     ];
-    nodes[0].submit(send("alice", "bob", "m"), soon()).await.unwrap();
+    nodes[0].submit(send("alice", "bob", "m"), test_deadline()).await.unwrap();
     nodes
 }
 
 /// Repeats a change as an operator does, until it is done or refused.
 pub(crate) async fn change(at: &Cluster, change: NodeChange) -> Result<(), String> {
-    let deadline = soon();
+    let deadline = test_deadline();
     loop {
         // A transfer of leadership is one election, which a node that lags loses.
         let ends = match change {
@@ -148,10 +149,10 @@ async fn a_join_whose_leader_was_lost_before_it_committed_completes_at_the_next_
     let four = start(&harness, &net, 4, 4).await;
     let add = NodeChange::Add { node: 4, peer_addr: harness.peers[&4].clone() };
 
-    *net.trap.lock() = Some((4, vec![(1, 2), (1, 3)]));
+    *net.cut_on_connect.lock() = Some((4, vec![(1, 2), (1, 3)]));
     let has_entries = eventually("it is a learner", async || four.status().nodes.contains_key(&4));
     tokio::select! {
-        ended = one.change_nodes(add.clone(), soon()) => panic!("without a majority: {ended:?}"),
+        ended = one.change_nodes(add.clone(), test_deadline()) => panic!("without a majority: {ended:?}"),
         () = has_entries => {}
     }
     one.shutdown(Duration::ZERO).await;
@@ -162,8 +163,8 @@ async fn a_join_whose_leader_was_lost_before_it_committed_completes_at_the_next_
     assert!(!two.status().nodes.contains_key(&4));
 
     change(&two, add).await.unwrap();
-    four.submit(send("alice", "bob", "with its vote"), soon()).await.unwrap();
-    four.read_barrier(soon()).await.unwrap();
+    four.submit(send("alice", "bob", "with its vote"), test_deadline()).await.unwrap();
+    four.read_barrier(test_deadline()).await.unwrap();
     assert_eq!(four.store().counts().messages, 2);
 }
 
@@ -174,13 +175,13 @@ async fn a_node_of_another_cluster_is_not_added_and_stops_nobody() {
     let mut other = TestCluster::new(0);
     other.peers.insert(4, free_address().to_string());
     let alone = start(&other, &net, 4, 4).await;
-    alone.submit(send("carol", "dave", "m"), soon()).await.unwrap();
+    alone.submit(send("carol", "dave", "m"), test_deadline()).await.unwrap();
     let add = NodeChange::Add { node: 4, peer_addr: other.peers[&4].clone() };
     let refused = change(&nodes[0], add).await.unwrap_err();
     assert!(refused.contains("already belongs to a cluster"), "{refused}");
-    // It takes every node with a lower number for one that has left.
+    // It assumes that every node with a lower ID has been removed.
     for (node, name) in nodes.iter().zip(["a", "b", "c"]) {
-        node.submit(send("alice", "bob", name), soon()).await.unwrap();
+        node.submit(send("alice", "bob", name), test_deadline()).await.unwrap();
         assert_eq!(node.removed(), None);
     }
 }
@@ -226,7 +227,7 @@ async fn a_batch_that_is_forwarded_again_undoes_no_removal_at_the_same_leader_or
         client_id: "group".parse().unwrap(),
         attempt: Attempt(1),
     };
-    one.submit(create, soon()).await.unwrap();
+    one.submit(create, test_deadline()).await.unwrap();
     let id: ConversationId = "g-0-1".parse().unwrap();
     let count = || one.store().members(&id).unwrap().len();
     for next_leader in [1, 2, 3] {
@@ -238,13 +239,15 @@ async fn a_batch_that_is_forwarded_again_undoes_no_removal_at_the_same_leader_or
             conversation: id.clone(),
             members: members.clone(),
         };
-        let adding = three.submit(add, soon());
+        let adding = three.submit(add, test_deadline());
         eventually("she is a member", async || count() == 2).await;
-        one.submit(Command::RemoveMembers { actor, conversation, members }, soon()).await.unwrap();
+        one.submit(Command::RemoveMembers { actor, conversation, members }, test_deadline())
+            .await
+            .unwrap();
         change(&one, NodeChange::Lead { node: next_leader }).await.unwrap();
         *net.unanswered.lock() = None;
         assert_eq!(adding.await.unwrap().reply, Reply::Members { count: 2 });
-        one.read_barrier(soon()).await.unwrap();
+        one.read_barrier(test_deadline()).await.unwrap();
         assert_eq!(count(), 1, "led by {next_leader}");
     }
 }

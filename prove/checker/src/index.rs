@@ -38,7 +38,7 @@ pub(crate) struct Call<'h> {
 
 /// Queue items that a client observed.
 #[derive(Debug)]
-pub(crate) struct Seen<'h> {
+pub(crate) struct SeenItems<'h> {
     /// The history index of the event that showed them.
     pub(crate) event: usize,
     pub(crate) user: &'h str,
@@ -59,14 +59,14 @@ pub(crate) struct SeenMessages<'h> {
 
 /// The final read of one queue on one node.
 #[derive(Debug, Default)]
-pub(crate) struct Drain {
+pub(crate) struct FinalRead {
     pub(crate) head: u64,
     pub(crate) tail: u64,
     pub(crate) seqs: BTreeSet<u64>,
     /// The history index of its last page.
     pub(crate) event: usize,
     /// Whether the read reached the tail.
-    pub(crate) whole: bool,
+    pub(crate) is_complete: bool,
 }
 
 /// A message's conversation and sequence.
@@ -97,7 +97,7 @@ pub(crate) struct Index<'h> {
     pub(crate) events: &'h [Event],
     pub(crate) calls: Vec<Call<'h>>,
     pub(crate) attempts: HashMap<Key<'h>, Attempts>,
-    pub(crate) seen: Vec<Seen<'h>>,
+    pub(crate) seen: Vec<SeenItems<'h>>,
     pub(crate) histories: Vec<SeenMessages<'h>>,
     /// Queue → sequence → the first of its most detailed observations.
     pub(crate) queues: HashMap<&'h str, BTreeMap<u64, (&'h Item, usize)>>,
@@ -115,7 +115,7 @@ pub(crate) struct Index<'h> {
     bounds: Bounds<'h>,
     groups: HashMap<&'h str, Group<'h>>,
     /// Queue → node → the final read.
-    pub(crate) drains: HashMap<&'h str, BTreeMap<u64, Drain>>,
+    pub(crate) final_reads: HashMap<&'h str, BTreeMap<u64, FinalRead>>,
 }
 
 impl<'h> Index<'h> {
@@ -126,7 +126,7 @@ impl<'h> Index<'h> {
             index.take(at);
         }
         for at in 0..index.calls.len() {
-            index.take_change(at);
+            index.record_membership_change(at);
             index.changes.take(&index.calls[at]);
             index.receivers.take(&index.calls[at]);
         }
@@ -184,19 +184,20 @@ impl<'h> Index<'h> {
                 Op::Pull { user, last, after, .. },
                 Some(Answer::Items { items, head, tail, more, applied }),
             ) => {
-                self.seen.push(Seen { event: end, user, items, applied: *applied });
+                self.seen.push(SeenItems { event: end, user, items, applied: *applied });
                 if *last {
-                    let drain = self.drains.entry(user).or_default().entry(node).or_default();
-                    drain.seqs.extend(items.iter().map(|item| item.seq));
-                    drain.head = *head;
-                    drain.tail = drain.tail.max(*tail);
-                    drain.event = end;
+                    let final_read =
+                        self.final_reads.entry(user).or_default().entry(node).or_default();
+                    final_read.seqs.extend(items.iter().map(|item| item.seq));
+                    final_read.head = *head;
+                    final_read.tail = final_read.tail.max(*tail);
+                    final_read.event = end;
                     let reached = items.last().map_or(*after, |item| item.seq);
-                    drain.whole = !more && (reached >= *tail || head > tail);
+                    final_read.is_complete = !more && (reached >= *tail || head > tail);
                 }
             }
             (Op::Push { user, .. }, Some(Answer::Items { items, .. })) => {
-                self.seen.push(Seen { event: begin, user, items, applied: 0 });
+                self.seen.push(SeenItems { event: begin, user, items, applied: 0 });
             }
             (
                 Op::History { user, conversation, .. } | Op::Thread { user, conversation, .. },
@@ -222,7 +223,7 @@ impl<'h> Index<'h> {
     }
 
     /// Records a membership change, unless it failed.
-    fn take_change(&mut self, at: usize) {
+    fn record_membership_change(&mut self, at: usize) {
         let call = &self.calls[at];
         let (conversation, users, joins) = match call.op {
             Op::AddMembers { conversation, members, .. } => (conversation, &members[..], true),
@@ -368,7 +369,7 @@ impl<'h> Index<'h> {
         }
     }
 
-    /// Whether a user was a member from one event to another; none if that is not sure.
+    /// Whether a user was a member throughout an interval; `None` if uncertain.
     fn is_member(
         &self,
         conversation: &str,
@@ -430,7 +431,7 @@ impl<'h> Index<'h> {
     }
 
     /// The indices of a call's events.
-    pub(crate) fn both_ends(&self, call: &Call<'h>) -> Vec<usize> {
+    pub(crate) fn event_indices(&self, call: &Call<'h>) -> Vec<usize> {
         std::iter::once(call.begin).chain(call.end).collect()
     }
 }

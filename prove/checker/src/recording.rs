@@ -75,11 +75,11 @@ impl Op {
                     (op, _) => op,
                 }
             }
-            AnyOperation::Added(AddedOperation::Append(piece)) => Self::Append {
-                conversation: piece.conversation.to_string(),
-                seq: piece.seq,
-                offset: piece.offset,
-                body: piece.body.clone(),
+            AnyOperation::Added(AddedOperation::Append(chunk)) => Self::Append {
+                conversation: chunk.conversation.to_string(),
+                seq: chunk.seq,
+                offset: chunk.offset,
+                body: chunk.body.clone(),
             },
             AnyOperation::Added(AddedOperation::Partial(request)) => {
                 Self::Piece { conversation: request.conversation.to_string(), seq: request.seq }

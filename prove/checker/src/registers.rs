@@ -114,7 +114,7 @@ fn cursors(index: &Index<'_>, report: &mut Report) {
     devices.retain(|(user, device), _| !index.may_lose_cursor(user, device));
     for ((user, device), calls) in devices {
         let found = search(&Cursor, &calls, MAX_CONFIGURATIONS);
-        say(report, 12, &format!("the cursor of {user}'s {device}"), found, &calls);
+        report_result(report, 12, &format!("the cursor of {user}'s {device}"), found, &calls);
     }
 }
 
@@ -144,7 +144,13 @@ fn dedup_keys(index: &Index<'_>, report: &mut Report) {
             })
             .collect();
         let found = search(&DedupKey(PhantomData), &calls, MAX_CONFIGURATIONS);
-        say(report, 5, &format!("the dedup key of {}'s send {}", key.0, key.1), found, &calls);
+        report_result(
+            report,
+            5,
+            &format!("the dedup key of {}'s send {}", key.0, key.1),
+            found,
+            &calls,
+        );
     }
 }
 
@@ -153,7 +159,13 @@ fn timed<C>(call: &Call<'_>, inner: C) -> Timed<C> {
     Timed { begin: call.begin, end: call.end.filter(|_| known), call: inner }
 }
 
-fn say<C>(report: &mut Report, promise: u8, what: &str, found: Found, calls: &[Timed<C>]) {
+fn report_result<C>(
+    report: &mut Report,
+    promise: u8,
+    what: &str,
+    found: Found,
+    calls: &[Timed<C>],
+) {
     match found {
         Found::Order => {}
         Found::Undecided => report.undecided += 1,

@@ -31,7 +31,7 @@ pub(crate) fn environment(file: &Path) -> anyhow::Result<Vec<(&'static str, Path
     ])
 }
 
-/// Sets a clock that many milliseconds off; it takes a second to be seen.
+/// Sets a clock's offset. It takes effect within a second.
 pub(crate) fn set(file: &Path, offset_ms: i64) -> anyhow::Result<()> {
     // Write and rename, so that a partial file is never read.
     let draft = file.with_extension("draft");

@@ -66,7 +66,7 @@ pub(crate) trait Subject: Default {
     fn parse_output(&mut self, seed: u64, output: &str) -> anyhow::Result<()>;
 
     /// Checks a reader's output, and returns any violation.
-    fn judge(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>>;
+    fn check_recovery(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>>;
 }
 
 /// Runs the power-loss test on each disk in turn.
@@ -129,8 +129,8 @@ fn run_crash_cycles<S: Subject>(
             let why = String::from_utf8_lossy(&output.stderr);
             return Ok(Some(format!("{when}: does not open ({}): {}", output.status, why.trim())));
         }
-        if let Some(wrong) = subject.judge(seed, &fs::read_to_string(&text)?)? {
-            return Ok(Some(format!("{when}: {wrong}")));
+        if let Some(problems) = subject.check_recovery(seed, &fs::read_to_string(&text)?)? {
+            return Ok(Some(format!("{when}: {problems}")));
         }
     }
     Ok(None)

@@ -12,7 +12,7 @@ use anyhow::Context as _;
 use roost_storage::Fault;
 use roost_storage::engine::{Change, ChangeRef, Direction, Engine, Feed, Visitor};
 
-/// Beyond every key.
+/// An upper bound for all keys.
 pub(crate) const END: [u8; 1] = [0xff];
 
 /// An engine wrapper that prints each change before applying it.
@@ -24,7 +24,7 @@ impl TracedEngine {
     pub(crate) fn dump(&self) -> Result<(), Fault> {
         let mut result = Ok(());
         self.0.visit(&[], &END, Direction::Ascending, &mut |key, value| {
-            result = say(&format!("found {} {:x}", hex(key), hash(value)));
+            result = print_line(&format!("found {} {:x}", hex(key), hash(value)));
             if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
         result
@@ -33,12 +33,12 @@ impl TracedEngine {
 
 fn trace_change(change: ChangeRef<'_>) -> Result<(), Fault> {
     match change {
-        ChangeRef::Put(key, value) => say(&format!("put {} {:x}", hex(key), hash(value))),
-        ChangeRef::Delete(key) => say(&format!("put {} -", hex(key))),
+        ChangeRef::Put(key, value) => print_line(&format!("put {} {:x}", hex(key), hash(value))),
+        ChangeRef::Delete(key) => print_line(&format!("put {} -", hex(key))),
     }
 }
 
-fn say(line: &str) -> Result<(), Fault> {
+fn print_line(line: &str) -> Result<(), Fault> {
     writeln!(std::io::stdout().lock(), "{line}").map_err(|error| Fault::io("note a change", error))
 }
 
@@ -83,7 +83,7 @@ impl Engine for TracedEngine {
                 sink(change)
             })
         })?;
-        if self.writes_sorted_whole() { say("flushed") } else { Ok(()) }
+        if self.writes_sorted_whole() { print_line("flushed") } else { Ok(()) }
     }
 
     fn writes_sorted_whole(&self) -> bool {
@@ -96,11 +96,11 @@ impl Engine for TracedEngine {
 
     fn flush(&self) -> Result<(), Fault> {
         self.0.flush()?;
-        say("flushed")
+        print_line("flushed")
     }
 
     fn clear(&self) -> Result<(), Fault> {
-        say("clear")?;
+        print_line("clear")?;
         self.0.clear()
     }
 
@@ -114,7 +114,7 @@ type Value = Option<u64>;
 
 /// An engine's expected contents.
 #[derive(Default)]
-pub(crate) struct Held {
+pub(crate) struct ExpectedContents {
     /// The expected contents, if nothing was lost.
     current: BTreeMap<String, u64>,
     /// For each key changed since the last flush, its flushed and later values. A crash may leave any of them.
@@ -123,7 +123,7 @@ pub(crate) struct Held {
     found: BTreeMap<String, u64>,
 }
 
-impl Held {
+impl ExpectedContents {
     /// Processes a line; `false` if it is not part of an engine trace.
     pub(crate) fn parse_output(&mut self, line: &str) -> anyhow::Result<bool> {
         let words: Vec<&str> = line.split(' ').collect();
@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     /// The losses found after parsing `output`, if the keys have these values.
-    fn lost(held: &mut Held, output: &[&str], found: &[(&str, u64)]) -> Vec<String> {
+    fn lost(held: &mut ExpectedContents, output: &[&str], found: &[(&str, u64)]) -> Vec<String> {
         for line in output {
             assert!(held.parse_output(line).unwrap(), "{line}");
         }
@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn only_what_was_not_flushed_may_go_back() {
-        let held = &mut Held::default();
+        let held = &mut ExpectedContents::default();
         let output = ["put a 1", "put b 1", "flushed", "put b 2", "put c 2"];
         assert!(lost(held, &output, &[("a", 1), ("b", 1)]).is_empty());
         // A recovered state may regress further until it is flushed.
@@ -206,7 +206,7 @@ mod tests {
 
     #[test]
     fn a_clear_may_be_left_half_way() {
-        let held = &mut Held::default();
+        let held = &mut ExpectedContents::default();
         let output = ["put a 1", "put b 1", "flushed", "clear", "put a 2"];
         assert!(lost(held, &output, &[("b", 1), ("a", 2)]).is_empty());
         assert_eq!(lost(held, &["flushed"], &[("a", 2), ("b", 3)]), ["b has another value"]);

@@ -23,7 +23,7 @@ use crate::engine_trace::END;
 
 /// Keys that are written again and again, as cursors are; the others are new ones, as messages are.
 const OLD_KEYS: u64 = 3_000;
-/// Checkpoints that come one after the other before the writer rests.
+/// The number of consecutive checkpoints before the writer pauses.
 const CHECKPOINTS_PER_BURST: u64 = 12;
 /// The pause between bursts, in which only compactions run, so that nothing else syncs their files.
 const BURST_PAUSE: Duration = Duration::from_millis(300);
@@ -53,9 +53,10 @@ impl Reported {
             self.durable.keys().chain(found.keys().filter(|key| !self.durable.contains_key(key)));
         let mut violations = Vec::new();
         for &key in keys {
-            let (is, must) = (found.get(&key).copied(), self.durable.get(&key).copied());
-            if is != must && newer(key) != Some(is) {
-                violations.push(format!("key {key} is of {is:?} and was durable of {must:?}"));
+            let (actual, expected) = (found.get(&key).copied(), self.durable.get(&key).copied());
+            if actual != expected && newer(key) != Some(actual) {
+                violations
+                    .push(format!("key {key} is of {actual:?} and was durable of {expected:?}"));
             }
         }
         violations
@@ -90,7 +91,7 @@ impl Subject for Reported {
         Ok(())
     }
 
-    fn judge(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>> {
+    fn check_recovery(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>> {
         let pair = |line: &str| {
             let (key, number) = line.split_once(' ').context("a reader says two numbers")?;
             anyhow::Ok((key.parse()?, number.parse()?))
@@ -132,7 +133,7 @@ fn value(number: u64, length: usize) -> Vec<u8> {
 pub(crate) fn write(part: &Part) -> anyhow::Result<()> {
     let mut next = part.from;
     if part.engine == EngineKind::Fjall && part.seed.is_multiple_of(2) {
-        // As an earlier release, so that the power also fails during the migration.
+        // Write as an earlier release first, so that the power also fails during the migration.
         next += CHECKPOINTS_PER_BURST / 2;
         write_checkpoints(part, &BlobEngine::open(&part.folder)?, part.from..next)?;
     }

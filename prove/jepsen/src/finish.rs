@@ -15,17 +15,17 @@ use crate::clients::{Shared, follower, operator};
 
 /// The reader's process ID in the history.
 const READER: u64 = 20_000;
-/// How often a node's queues are read, at most, until none changes meanwhile.
-const READINGS: usize = 5;
+/// Maximum attempts to read a node's queues without a concurrent change.
+const MAX_READ_ATTEMPTS: usize = 5;
 
 /// Waits for convergence, then reads all queues and conversations on every node.
 pub(crate) async fn read_everything(
     shared: &Arc<Shared>,
-    everybody: &[String],
+    all_users: &[String],
 ) -> anyhow::Result<()> {
     shared.cluster.launch_all().await?;
-    let mut everybody = [everybody, &operator::finish(shared).await?].concat();
-    everybody.extend_from_slice(&shared.community.lock().everybody);
+    let mut all_users = [all_users, &operator::finish(shared).await?].concat();
+    all_users.extend_from_slice(&shared.community.lock().all_users);
     shared.cluster.await_convergence().await?;
     for node in shared.cluster.numbers() {
         read_groups(shared, node).await?;
@@ -33,18 +33,18 @@ pub(crate) async fn read_everything(
         for id in &conversations {
             read_history(shared, node, id).await.with_context(|| format!("reading {id}"))?;
         }
-        read_queues(shared, node, &everybody).await?;
+        read_queues(shared, node, &all_users).await?;
     }
     follower::finish(shared).await?;
     // The reads above may have been served from memory.
     shared.cluster.restart_verifying().await.context("over stores that are counted anew")
 }
 
-/// All queues, and the node's counts. A trim that was under way when the limits were lifted may come in between.
-async fn read_queues(shared: &Shared, node: u64, everybody: &[String]) -> anyhow::Result<()> {
-    for _ in 0..READINGS {
+/// Reads all queues and the node's counts. Retries if a trim was still in flight when the limits were lifted.
+async fn read_queues(shared: &Shared, node: u64, all_users: &[String]) -> anyhow::Result<()> {
+    for _ in 0..MAX_READ_ATTEMPTS {
         let before = read_status(shared, node).await?;
-        for user in everybody {
+        for user in all_users {
             read_queue(shared, node, user).await.with_context(|| format!("reading {user}"))?;
         }
         if read_status(shared, node).await? == before {
@@ -85,7 +85,7 @@ async fn read_queue(shared: &Shared, node: u64, user: &str) -> anyhow::Result<()
     }
 }
 
-/// Each group, as its first member sees it on this node.
+/// Reads each group on this node as its first member.
 async fn read_groups(shared: &Shared, node: u64) -> anyhow::Result<()> {
     for group in &shared.groups {
         let reader = shared.users.iter().find(|user| user.name == group.members[0]);
@@ -124,7 +124,7 @@ async fn read_groups(shared: &Shared, node: u64) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// One of the members' conversations, as a backend sees it on this node.
+/// Reads a conversation on this node as a backend.
 async fn read_history(shared: &Shared, node: u64, id: &str) -> anyhow::Result<()> {
     let mut after = 0;
     loop {
@@ -152,7 +152,7 @@ async fn read_status(shared: &Shared, node: u64) -> anyhow::Result<u64> {
     let ticket = shared.recorder.invoke(READER, node, Op::Status {});
     let status = shared.cluster.status(node).await.context("a node without a status")?;
     let counts = &status["counts"];
-    // Those of the queues that clients read.
+    // Exclude the feed: clients read only user queues.
     let references = number(&counts["references"])?.saturating_sub(number(&counts["events"])?);
     let answer = Answer::Status {
         applied: number(&status["digest"]["applied"])?,

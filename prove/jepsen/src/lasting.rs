@@ -60,7 +60,7 @@ impl Lasting {
     pub(crate) async fn route(&self, nodes: &[u64]) -> anyhow::Result<()> {
         if self.round_trip.is_some() {
             for &node in nodes {
-                links::detour(node, nodes, true).await?;
+                links::route_through_delay(node, nodes, true).await?;
             }
         }
         Ok(())
@@ -70,13 +70,15 @@ impl Lasting {
     pub(crate) async fn hold_leader(&self, cluster: &Cluster, when: &str) -> Option<String> {
         self.round_trip.or(self.sync_time)?;
         sleep(SETTLE).await;
-        let (before, stood) = (term(cluster).await, cluster.status_line().await);
+        let (before, status_before) = (term(cluster).await, cluster.status_line().await);
         sleep(HOLD).await;
         if term(cluster).await == before && cluster.leader().await.is_some() {
             return None;
         }
-        let stands = cluster.status_line().await;
-        Some(format!("election without a cause {when}: at first {stood}; after {HOLD:?} {stands}"))
+        let status_after = cluster.status_line().await;
+        Some(format!(
+            "election without a cause {when}: at first {status_before}; after {HOLD:?} {status_after}"
+        ))
     }
 }
 

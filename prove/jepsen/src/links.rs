@@ -22,7 +22,7 @@ use crate::network;
 use crate::shell::sh;
 
 const DEVICE: &str = "slow0";
-const LONGEST_PACKET: usize = 65_536;
+const MAX_PACKET_BYTES: usize = 65_536;
 /// Packets that are held back at most; more are lost, as in any router.
 const MAX_HELD: usize = 20_000;
 
@@ -36,7 +36,7 @@ pub(crate) struct NetworkConditions {
     /// The fraction of packets dropped.
     pub(crate) loss: f64,
     /// The fraction of packets duplicated.
-    pub(crate) doubled: f64,
+    pub(crate) duplication: f64,
 }
 
 /// Controls the TUN device that delays packets.
@@ -47,12 +47,12 @@ pub(crate) struct Links {
 }
 
 /// Delayed packets by delivery time, with a counter to break ties.
-type Held = BinaryHeap<Reverse<(Instant, u64, Vec<u8>)>>;
+type DelayedPackets = BinaryHeap<Reverse<(Instant, u64, Vec<u8>)>>;
 
 #[derive(Default)]
 struct Queue {
-    held: Mutex<Held>,
-    more: Condvar,
+    held: Mutex<DelayedPackets>,
+    changed: Condvar,
 }
 
 impl Links {
@@ -77,11 +77,11 @@ impl Links {
         let conditions = Arc::new(Mutex::new(lasting));
         let queue = Arc::new(Queue::default());
         // Both threads run until the process exits.
-        let (taker, sender) = (device.clone(), queue.clone());
-        let today = conditions.clone();
+        let (reader, sender) = (device.clone(), queue.clone());
+        let current_conditions = conditions.clone();
         std::thread::Builder::new()
             .name("links-in".into())
-            .spawn(move || take(&taker, &today, &sender))?;
+            .spawn(move || receive_packets(&reader, &current_conditions, &sender))?;
         std::thread::Builder::new()
             .name("links-out".into())
             .spawn(move || release_due(&device, &queue))?;
@@ -101,7 +101,7 @@ impl Links {
 }
 
 /// Starts or stops routing a node's peer traffic through the delay device.
-pub(crate) async fn detour(node: u64, nodes: &[u64], on: bool) -> anyhow::Result<()> {
+pub(crate) async fn route_through_delay(node: u64, nodes: &[u64], on: bool) -> anyhow::Result<()> {
     for &other in nodes.iter().filter(|&&other| other != node) {
         let to = network::address(other);
         let line = match on {
@@ -114,15 +114,15 @@ pub(crate) async fn detour(node: u64, nodes: &[u64], on: bool) -> anyhow::Result
 }
 
 /// Reads packets and schedules their delivery.
-fn take(device: &Device, conditions: &Mutex<NetworkConditions>, queue: &Queue) {
+fn receive_packets(device: &Device, conditions: &Mutex<NetworkConditions>, queue: &Queue) {
     let mut rng = rand::rng();
-    let mut buffer = vec![0; LONGEST_PACKET];
+    let mut buffer = vec![0; MAX_PACKET_BYTES];
     let mut number = 0;
     while let Ok(size) = device.recv(&mut buffer) {
         let conditions = *conditions.lock();
         let copies = match rng.random::<f64>() {
             chance if chance < conditions.loss => 0,
-            chance if chance < conditions.loss + conditions.doubled => 2,
+            chance if chance < conditions.loss + conditions.duplication => 2,
             _ => 1,
         };
         let mut held = queue.held.lock();
@@ -134,7 +134,7 @@ fn take(device: &Device, conditions: &Mutex<NetworkConditions>, queue: &Queue) {
             let due = Instant::now() + conditions.delay + conditions.jitter.mul_f64(rng.random());
             held.push(Reverse((due, number, buffer[..size].to_vec())));
         }
-        queue.more.notify_one();
+        queue.changed.notify_one();
     }
 }
 
@@ -144,10 +144,10 @@ fn release_due(device: &Device, queue: &Queue) {
     loop {
         let due = held.peek().map(|Reverse((due, ..))| *due);
         match due {
-            None => queue.more.wait(&mut held),
+            None => queue.changed.wait(&mut held),
             Some(due) if due > Instant::now() => {
                 // Woken early by a packet that is due before, or at the time.
-                let _ = queue.more.wait_until(&mut held, due);
+                let _ = queue.changed.wait_until(&mut held, due);
             }
             Some(_) => {
                 let Some(Reverse((.., packet))) = held.pop() else { continue };

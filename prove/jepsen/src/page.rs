@@ -14,7 +14,7 @@ pub(crate) struct RoundResult<'a> {
     /// Whether every promise was kept.
     pub(crate) passed: bool,
     /// Problems other than broken promises.
-    pub(crate) wrong: &'a [String],
+    pub(crate) problems: &'a [String],
     /// The operations that succeeded.
     pub(crate) tried: &'a str,
     /// Coverage gaps.
@@ -46,7 +46,7 @@ pub(crate) fn faults(history: &History) -> Vec<Row> {
 
 /// Writes the page.
 pub(crate) fn write(shown: &RoundResult<'_>, faults: &[Row]) -> String {
-    let RoundResult { options, seed, passed, wrong, tried, gaps, text } = shown;
+    let RoundResult { options, seed, passed, problems, tried, gaps, text } = shown;
     let (colour, verdict) = match passed {
         true => ("#1a7f37", "Every promise was kept"),
         false => ("#b3261e", "A promise was broken"),
@@ -62,9 +62,9 @@ pub(crate) fn write(shown: &RoundResult<'_>, faults: &[Row]) -> String {
         options.time.as_secs(),
     );
     // Writing to a string cannot fail.
-    if !wrong.is_empty() {
+    if !problems.is_empty() {
         let items: String =
-            wrong.iter().map(|what| format!("<li>{}</li>", escaped(what))).collect();
+            problems.iter().map(|what| format!("<li>{}</li>", escaped(what))).collect();
         let _ = writeln!(page, "<ul>{items}</ul>");
     }
     page += "<table><tr><th>second</th><th>until</th><th>fault</th><th>nodes</th></tr>\n";

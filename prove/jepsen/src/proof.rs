@@ -10,11 +10,11 @@ use crate::disk::LossyDisk;
 use crate::lasting::Lasting;
 use crate::nemesis::Kind;
 use crate::options::Options;
-use crate::run::say;
+use crate::run::print_line;
 use crate::{block_on, network, run, sandbox};
 
 /// Faults that work on any machine.
-const EVERYWHERE: [Kind; 12] = [
+const PORTABLE_FAULTS: [Kind; 12] = [
     Kind::Kill,
     Kind::KillLeader,
     Kind::KillAll,
@@ -34,7 +34,7 @@ const FIRST: [Kind; 2] = [Kind::CutOff, Kind::LostResponses];
 /// Faults that need a network namespace.
 const NAMESPACE_FAULTS: [Kind; 1] = [Kind::Partition];
 /// Faults that need the user-space file system.
-const ON_DISKS: [Kind; 2] = [Kind::PowerLoss, Kind::PowerLossAll];
+const DISK_FAULTS: [Kind; 2] = [Kind::PowerLoss, Kind::PowerLossAll];
 
 /// The options of `roost prove`.
 #[derive(Debug, Clone)]
@@ -72,7 +72,7 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
         true => sandbox::scratch(),
         false => std::env::temp_dir().join(format!("roost-proof-{}", std::process::id())),
     };
-    let mut faults = EVERYWHERE.to_vec();
+    let mut faults = PORTABLE_FAULTS.to_vec();
     let mut missing = Vec::new();
     if sandbox::inside() {
         faults = [&FIRST[..], &faults, &NAMESPACE_FAULTS].concat();
@@ -85,12 +85,12 @@ pub fn prove(proof: Proof) -> anyhow::Result<bool> {
         true => {
             // Early enough for a short run.
             faults.insert(FIRST.len(), Kind::HungDisk);
-            faults.extend(ON_DISKS);
+            faults.extend(DISK_FAULTS);
         }
         false => missing.push("lost unsynced writes or hung disks (needs Linux with FUSE)"),
     }
     for what in missing {
-        say(&format!("this machine allows no {what}"));
+        print_line(&format!("this machine allows no {what}"));
     }
     let Proof { program, time, nodes, seed, out } = proof;
     let options = Options {

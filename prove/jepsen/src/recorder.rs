@@ -13,7 +13,7 @@ use roost_client::ClientError;
 use roost_client::protocol::{Body, Item, ItemContent, Message};
 
 /// The longest body that the history holds in full, in bytes.
-pub(crate) const LONGEST_BODY: usize = 64;
+pub(crate) const MAX_RECORDED_BODY: usize = 64;
 /// Interval between clock readings in the history.
 const CLOCK_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -22,7 +22,7 @@ pub(crate) struct Recorder {
     start: Instant,
     /// How far a node's clock may be ahead of this machine's, in milliseconds.
     ahead_ms: u64,
-    book: Mutex<Recording>,
+    state: Mutex<Recording>,
 }
 
 struct Recording {
@@ -46,7 +46,7 @@ impl Recorder {
         let file = BufWriter::new(File::create(path)?);
         let recording =
             Recording { events: Vec::new(), file, calls: 0, clock: (Instant::now(), 0) };
-        Ok(Self { start: Instant::now(), ahead_ms, book: Mutex::new(recording) })
+        Ok(Self { start: Instant::now(), ahead_ms, state: Mutex::new(recording) })
     }
 
     /// Records a call's invocation.
@@ -84,7 +84,7 @@ impl Recorder {
 
     /// Flushes the file, and returns the history so far.
     pub(crate) fn history(&self) -> anyhow::Result<History> {
-        let mut recording = self.book.lock();
+        let mut recording = self.state.lock();
         self.write_clock(&mut recording);
         recording.file.flush()?;
         Ok(History { events: recording.events.clone() })
@@ -103,7 +103,7 @@ impl Recorder {
 
     fn write(&self, mut event: Event) -> Ticket {
         shorten(&mut event);
-        let mut recording = self.book.lock();
+        let mut recording = self.state.lock();
         if recording.clock.0.elapsed() >= CLOCK_INTERVAL {
             self.write_clock(&mut recording);
         }
@@ -140,23 +140,23 @@ impl Recorder {
 }
 
 /// Abbreviates a long body to its prefix, length and hash, identically for sends and reads.
-fn brief(body: &str) -> String {
-    if body.len() <= LONGEST_BODY {
+fn abbreviate(body: &str) -> String {
+    if body.len() <= MAX_RECORDED_BODY {
         return body.to_owned();
     }
     let mut hasher = DefaultHasher::new();
     body.hash(&mut hasher);
-    let beginning: String = body.chars().take(LONGEST_BODY / 2).collect();
+    let beginning: String = body.chars().take(MAX_RECORDED_BODY / 2).collect();
     format!("{beginning}… {} bytes, {:016x}", body.len(), hasher.finish())
 }
 
 /// Abbreviates bodies and data. A binary body is kept as it is, since no client sends one.
 fn shorten(event: &mut Event) {
     if let Some(Op::Send { body, .. } | Op::Edit { body, .. }) = &mut event.op {
-        *body = brief(body);
+        *body = abbreviate(body);
     }
     if let Some(Op::Send { extras: Some(extras), .. }) = &mut event.op {
-        extras.data.values_mut().for_each(|value| *value = brief(value));
+        extras.data.values_mut().for_each(|value| *value = abbreviate(value));
     }
     let messages: Vec<&mut Message> = match &mut event.answer {
         Some(Answer::Messages { messages, .. }) => messages.iter_mut().collect(),
@@ -167,10 +167,10 @@ fn shorten(event: &mut Event) {
     for message in messages {
         if let Some(text) = message.body.text() {
             message.body =
-                Body::from(brief(text)).sent_with(message.files().to_vec(), message.status());
+                Body::from(abbreviate(text)).sent_with(message.files().to_vec(), message.status());
         }
         let data = message.more.iter_mut().flat_map(|more| more.extras.data.values_mut());
-        data.for_each(|value| *value = brief(value).into());
+        data.for_each(|value| *value = abbreviate(value).into());
     }
 }
 

@@ -25,8 +25,8 @@ use crate::{clocks, finish, network, page, sandbox};
 
 /// Runs all rounds; fails if one breaks a promise.
 pub(crate) async fn run(options: Options) -> anyhow::Result<ExitCode> {
-    let sound = run_in(options, sandbox::scratch()).await?;
-    Ok(if sound { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let all_passed = run_in(options, sandbox::scratch()).await?;
+    Ok(if all_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Runs all rounds with the nodes' data in `scratch`, which is removed afterwards.
@@ -55,12 +55,12 @@ async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
     });
     options.lasting.route(&Vec::from_iter(1..=options.nodes)).await?;
     let first = options.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
-    let mut sound = true;
+    let mut all_passed = true;
     for round in 0..options.rounds {
         let seed = first.wrapping_add(round);
-        sound &= Box::pin(one_round(options, seed, scratch, &links)).await?;
+        all_passed &= Box::pin(one_round(options, seed, scratch, &links)).await?;
     }
-    Ok(sound)
+    Ok(all_passed)
 }
 
 /// Runs one cluster; returns whether it kept its promises.
@@ -70,18 +70,18 @@ async fn one_round(
     scratch: &Path,
     links: &Arc<Links>,
 ) -> anyhow::Result<bool> {
-    say(&format!("round with seed {seed}: {} nodes, {:?}", options.nodes, options.kinds()));
+    print_line(&format!("round with seed {seed}: {} nodes, {:?}", options.nodes, options.kinds()));
     let folder = scratch.join(format!("round-{seed}"));
     fs::create_dir_all(&folder)?;
     let out = options.out.join(format!("round-{seed}"));
     let _ = fs::remove_dir_all(&out);
     fs::create_dir_all(&out)?;
     let cluster = Arc::new(Cluster::start(options, folder.clone(), links.clone()).await?);
-    let lived = live(options, seed, &cluster, &out).await;
+    let outcome = run_workload(options, seed, &cluster, &out).await;
     for node in cluster.numbers() {
         cluster.kill(node).await?;
         fs::copy(cluster.log(node), out.join(format!("node-{node}.log")))?;
-        if !matches!(lived, Ok(true)) {
+        if !matches!(outcome, Ok(true)) {
             let (data, kept) = (cluster.data(node), out.join(format!("node-{node}")));
             sh(&format!("cp -r {} {}", data.display(), kept.display())).await?;
         }
@@ -89,10 +89,10 @@ async fn one_round(
     // Disks are unmounted with it.
     drop(cluster);
     fs::remove_dir_all(&folder)?;
-    lived
+    outcome
 }
 
-async fn live(
+async fn run_workload(
     options: &Options,
     seed: u64,
     cluster: &Arc<Cluster>,
@@ -104,40 +104,40 @@ async fn live(
     let recorder = Arc::new(Recorder::new(&out.join("history.jsonl"), ahead_ms)?);
     if let Some(what) = options.lasting.hold_leader(cluster, "while idle").await {
         // Clients might not even connect, and their error would hide the cause.
-        say(&format!("{what}\nNOT SOUND, seed {seed}; see {}", out.display()));
+        print_line(&format!("{what}\nNOT SOUND, seed {seed}; see {}", out.display()));
         return Ok(false);
     }
     let clients = Clients::start(options, seed, cluster.clone(), recorder.clone()).await?;
     let mut rng = StdRng::seed_from_u64(seed);
     let busy = options.lasting.hold_leader(cluster, "under load").await;
-    let figures = nemesis::run(options, &clients, &mut rng).await;
-    let (shared, everybody) = (clients.shared.clone(), clients.everybody());
+    let stats = nemesis::run(options, &clients, &mut rng).await;
+    let (shared, all_users) = (clients.shared.clone(), clients.all_users());
     clients.stop().await?;
-    let mut wrong = cluster.take_exits();
-    wrong.extend(busy);
-    let figures = figures?;
-    wrong.extend(figures.too_slow.iter().map(|what| format!("slow recovery: {what}")));
-    wrong.extend(figures.undelivered.iter().map(|what| format!("promise 22: {what}")));
-    if let Err(error) = finish::read_everything(&shared, &everybody).await {
-        wrong.push(format!("the last reading failed: {error:#}"));
+    let mut problems = cluster.take_exits();
+    problems.extend(busy);
+    let stats = stats?;
+    problems.extend(stats.too_slow.iter().map(|what| format!("slow recovery: {what}")));
+    problems.extend(stats.undelivered.iter().map(|what| format!("promise 22: {what}")));
+    if let Err(error) = finish::read_everything(&shared, &all_users).await {
+        problems.push(format!("the last reading failed: {error:#}"));
     }
     match cluster.replicas().await {
         Ok(replicas) if replicas.len() as u64 == options.replicas => {}
-        other => wrong.push(format!("the number of replicas has changed: {other:?}")),
+        other => problems.push(format!("the number of replicas has changed: {other:?}")),
     }
-    let members = shared.community.lock().everybody.clone();
-    match cluster.restored(&everybody, &members, &recorder).await {
-        Ok(lacks) => wrong.extend(lacks),
-        Err(error) => wrong.push(format!("the last backup cannot be restored: {error:#}")),
+    let members = shared.community.lock().all_users.clone();
+    match cluster.restored(&all_users, &members, &recorder).await {
+        Ok(lacks) => problems.extend(lacks),
+        Err(error) => problems.push(format!("the last backup cannot be restored: {error:#}")),
     }
-    wrong.extend(uploader::finish(&shared).await);
-    if options.kinds().contains(&Kind::Replace) && wrong.is_empty() {
+    problems.extend(uploader::finish(&shared).await);
+    if options.kinds().contains(&Kind::Replace) && problems.is_empty() {
         match cluster.replace_all(&mut rng).await {
-            Ok(()) => wrong.extend(uploader::finish(&shared).await),
-            Err(error) => wrong.push(format!("not every node was replaced: {error:#}")),
+            Ok(()) => problems.extend(uploader::finish(&shared).await),
+            Err(error) => problems.push(format!("not every node was replaced: {error:#}")),
         }
     }
-    wrong.extend(cluster.take_exits());
+    problems.extend(cluster.take_exits());
 
     let history = recorder.history()?;
     let faults = page::faults(&history);
@@ -148,22 +148,22 @@ async fn live(
     .await
     .context("the checker panicked")?;
     let (text, verdict, pictures, report) = report;
-    let passed = verdict == Verdict::Valid && wrong.is_empty();
+    let passed = verdict == Verdict::Valid && problems.is_empty();
     for (name, picture) in pictures {
         fs::write(out.join(name), picture)?;
     }
-    let text = format!("{}{}{text}", figures_text(&figures), lines("other: ", &wrong));
-    let gaps = shared.tried.gaps(&options.kinds(), &figures.kinds);
+    let text = format!("{}{}{text}", format_stats(&stats), lines("other: ", &problems));
+    let gaps = shared.tried.gaps(&options.kinds(), &stats.kinds);
     let untried = gaps.iter().map(|gap| format!("{}: {}", gap.title, gap.names.join("; ")));
     let (tried, untried) = (shared.tried.successes(), lines("", &untried.collect::<Vec<_>>()));
     let summary = format!("Operations that succeeded: {tried}\n{untried}{text}");
     fs::write(out.join("report.txt"), &summary)?;
-    say(&summary);
+    print_line(&summary);
     let shown = RoundResult {
         options,
         seed,
         passed,
-        wrong: &wrong,
+        problems: &problems,
         tried: &tried,
         gaps: &gaps,
         text: &text,
@@ -171,7 +171,7 @@ async fn live(
     let page = page::write(&shown, &faults);
     fs::write(out.join("report.html"), page)?;
     if !passed {
-        say(&format!("NOT SOUND, seed {seed}; see {}", out.display()));
+        print_line(&format!("NOT SOUND, seed {seed}; see {}", out.display()));
     }
     drop(report);
     Ok(passed)
@@ -185,29 +185,29 @@ fn draw(report: &roost_checker::Report, history: &roost_checker::History) -> Vec
     pictures.collect()
 }
 
-fn figures_text(figures: &FaultStats) -> String {
+fn format_stats(stats: &FaultStats) -> String {
     let mut text = String::from("faults:\n");
-    for (name, count) in &figures.faults {
+    for (name, count) in &stats.faults {
         text += &format!("  {count:>4} {name}\n");
     }
     text += &format!(
         "writes resume after a leader's SIGKILL: {}\n",
-        spread(&figures.after_leader_kill)
+        summarize(&stats.after_leader_kill)
     );
     text += &format!(
         "writes resume on all nodes after the faults end: {}\n",
-        spread(&figures.after_end)
+        summarize(&stats.after_end)
     );
-    let delivery = match figures.undelivered.len() {
-        0 => spread(&figures.during_fault),
-        count => format!("violated in {count} of {} faults", count + figures.during_fault.len()),
+    let delivery = match stats.undelivered.len() {
+        0 => summarize(&stats.during_fault),
+        count => format!("violated in {count} of {} faults", count + stats.during_fault.len()),
     };
     text += &format!("idle clients get messages while a fault lasts (promise 22): {delivery}\n");
     text
 }
 
 /// Count, median and maximum.
-fn spread(times: &[Duration]) -> String {
+fn summarize(times: &[Duration]) -> String {
     let mut sorted = times.to_vec();
     sorted.sort_unstable();
     match sorted.last() {
@@ -224,7 +224,7 @@ fn lines(before: &str, all: &[String]) -> String {
 }
 
 /// Prints to standard output.
-pub(crate) fn say(text: &str) {
+pub(crate) fn print_line(text: &str) {
     // Standard output may be closed.
     let _ = writeln!(std::io::stdout().lock(), "{text}");
 }

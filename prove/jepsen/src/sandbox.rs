@@ -16,7 +16,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
 
-/// Set inside; holds the scratch folder.
+/// The environment variable with the scratch folder, set only inside the sandbox.
 const INSIDE: &str = "ROOST_JEPSEN_SCRATCH";
 /// The prefix of scratch folder names.
 const PREFIX: &str = "roost-jepsen-";
@@ -90,7 +90,7 @@ pub(crate) fn clean() -> io::Result<()> {
     Ok(())
 }
 
-/// Whether a process of this number is there and keeps a sandbox.
+/// Whether this PID belongs to a running sandbox's keeper.
 fn is_keeper(number: u32) -> bool {
     let command = fs::read(Path::new("/proc").join(number.to_string()).join("cmdline"));
     command.is_ok_and(|command| command.starts_with(b"unshare\0"))

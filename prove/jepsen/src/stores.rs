@@ -28,7 +28,7 @@ use roost_storage::store::{AppliedState, Payload, Store, StoreOptions};
 use roost_storage::{Fault, codec};
 
 use crate::crash_cycles::{Part, Subject};
-use crate::engine_trace::{Held, TracedEngine};
+use crate::engine_trace::{ExpectedContents, TracedEngine};
 
 /// A low threshold, to force frequent checkpoints.
 const DIRTY_BYTES: usize = 256 * 1024;
@@ -45,7 +45,7 @@ const ENTRY_MS: u64 = 60_000;
 
 /// The state reported as durable, and the reference store.
 pub(crate) struct Reported {
-    engine: Held,
+    engine: ExpectedContents,
     /// Entries that are durable: their indexes are below this.
     durable: u64,
     /// The recovered store's position and digest, or the error.
@@ -62,7 +62,13 @@ impl Default for Reported {
         let reference = Store::open(disk, Path::new(DIR), Arc::new(MemoryEngine::new()), options);
         let reference = reference.expect("an empty store in memory opens");
         let recovered = Err("it was never read".to_owned());
-        Self { engine: Held::default(), durable: 0, recovered, reference, digests: Vec::new() }
+        Self {
+            engine: ExpectedContents::default(),
+            durable: 0,
+            recovered,
+            reference,
+            digests: Vec::new(),
+        }
     }
 }
 
@@ -102,7 +108,7 @@ impl Subject for Reported {
         Ok(())
     }
 
-    fn judge(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>> {
+    fn check_recovery(&mut self, seed: u64, read: &str) -> anyhow::Result<Option<String>> {
         let (before, after) = read.split_at(read.find(DUMPED).context("it is looked at")?);
         self.parse_output(seed, before)?;
         let mut lost = self.engine.lost();
@@ -114,7 +120,7 @@ impl Subject for Reported {
             0 => "the engine holds all that it said to be durable".to_owned(),
             lost => format!("the engine lost {lost} keys ({shown})"),
         };
-        let wrong = match self.recovered.clone() {
+        let problems = match self.recovered.clone() {
             Err(why) => format!("refused: {why}"),
             Ok((entries, _)) if entries < self.durable => {
                 format!("{entries} entries are left of {}", self.durable)
@@ -127,25 +133,25 @@ impl Subject for Reported {
                 _ => "the store stands where it should, by its journal or by luck".to_owned(),
             },
         };
-        Ok(Some(format!("{whose}; {wrong}")))
+        Ok(Some(format!("{whose}; {problems}")))
     }
 }
 
 /// Applies and checkpoints until it is killed or fails; says how many entries are durable.
 pub(crate) fn write(part: &Part) -> anyhow::Result<()> {
     let store = Arc::new(open(part, engine(part)?)?);
-    // A snapshot must not take back a checkpoint that was made after it.
+    // Installing a snapshot must not roll back a newer checkpoint.
     let alone = Arc::new(Mutex::new(()));
     let (checkpointed, alone_too) = (store.clone(), alone.clone());
     let checkpoints = thread::spawn(move || -> anyhow::Result<()> {
         while checkpointed.wait_for_pressure() {
-            let _alone = alone_too.lock();
+            let _guard = alone_too.lock();
             let durable = entries(&checkpointed.checkpoint()?);
             writeln!(std::io::stdout().lock(), "durable {durable}")?;
         }
         Ok(())
     });
-    let failed = applies(part, &store, &alone).err();
+    let failed = apply_entries(part, &store, &alone).err();
     store.stop();
     if let Ok(Err(fault)) = checkpoints.join() {
         return Err(fault);
@@ -153,12 +159,12 @@ pub(crate) fn write(part: &Part) -> anyhow::Result<()> {
     failed.map_or(Ok(()), Err)
 }
 
-fn applies(part: &Part, store: &Store, alone: &Mutex<()>) -> anyhow::Result<()> {
+fn apply_entries(part: &Part, store: &Store, alone: &Mutex<()>) -> anyhow::Result<()> {
     loop {
         let next = entries(&store.applied_state());
         apply(store, part.seed, next)?;
         if entry_rng(part.seed, next).random_ratio(1, SNAPSHOT_EVERY) {
-            let _alone = alone.lock();
+            let _guard = alone.lock();
             let exported = part.folder.join(store.export_snapshot()?.path);
             let incoming = store.incoming_snapshot_path();
             fs::copy(exported, part.folder.join(&incoming))?;

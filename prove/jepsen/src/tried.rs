@@ -16,7 +16,7 @@ pub(crate) const LIMIT_QUEUE_TIME: &str = "limit a queue by time";
 pub(crate) const FOLLOW: &str = "follow the feed";
 pub(crate) const UPLOAD: &str = "upload a file";
 pub(crate) const FIND: &str = "search with hits";
-pub(crate) const RECEIVE_PIECE: &str = "receive a piece of a streamed reply";
+pub(crate) const RECEIVE_CHUNK: &str = "receive a piece of a streamed reply";
 const READ_THREAD: &str = "read a thread";
 
 /// Backend and operator operations. This runner issues only those that have a constant.
@@ -106,7 +106,7 @@ impl OperationCounts {
         let mut seen = std::collections::BTreeSet::new();
         all.retain(|name| seen.insert(*name));
         all.extend(FORMS.iter().map(|(name, _)| *name).chain(BACKEND));
-        all.extend([READ_THREAD, RECEIVE_PIECE, FIND]);
+        all.extend([READ_THREAD, RECEIVE_CHUNK, FIND]);
         let operations = |successes: Option<&u64>| {
             let names = all.iter().filter(|name| issued.get(**name) == successes);
             names.map(|name| (*name).to_owned()).collect()

@@ -53,7 +53,7 @@ fn voters(id: LogId, sets: &[&[NodeId]]) -> Entry {
     Entry::new(id, EntryPayload::Membership(Membership::new(sets, nodes).unwrap()))
 }
 
-async fn ask(replica: &Replica, request: Request) -> Reply {
+async fn call_replica(replica: &Replica, request: Request) -> Reply {
     let reply = replica.handle(&encode_request(&request).concat().into()).await;
     codec::decode("a reply", &reply, MAX_MESSAGE_BYTES).unwrap()
 }
@@ -65,7 +65,7 @@ async fn with_log(id: NodeId, net: &Arc<Net>, entries: Vec<Entry>) -> Replica {
     let (vote, leader_commit) = (Vote::new_committed(3, 2), Some(entries[0].log_id));
     let append = AppendEntriesRequest { vote, prev_log_id: None, entries, leader_commit };
     assert!(
-        matches!(ask(&replica, Request::Append(append)).await, Reply::Append(it) if it.is_success())
+        matches!(call_replica(&replica, Request::Append(append)).await, Reply::Append(it) if it.is_success())
     );
     net.0.lock().insert(id, replica.clone());
     replica
@@ -108,7 +108,7 @@ async fn a_candidate_needs_every_entry_that_a_node_took_as_a_voter() {
             last_log_id,
             leadership_transfer_from: Some(Vote::new_committed(3, 2)),
         };
-        let reply = ask(&replica, Request::Vote(request)).await;
+        let reply = call_replica(&replica, Request::Vote(request)).await;
         assert!(matches!(reply, Reply::Vote(it) if it.vote_granted == is_granted), "{candidate}");
     }
 }

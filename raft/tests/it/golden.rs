@@ -28,7 +28,7 @@ fn encoded<T: Serialize>(value: &T) -> String {
 }
 
 /// Reports all mismatches at once.
-fn pinned<const N: usize>(pairs: [(String, &str); N]) {
+fn assert_golden<const N: usize>(pairs: [(String, &str); N]) {
     let (found, golden): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
     assert_eq!(found, golden);
 }
@@ -72,7 +72,7 @@ fn entries_keep_their_bytes_in_the_log() {
 #[test]
 fn votes_and_memberships_keep_their_bytes() {
     let stored = StoredMembership::new(Some(log_id(AT)), membership());
-    pinned([
+    assert_golden([
         (encoded(&Vote::new(3, 2)), "0103010200"),
         (encoded(&Vote::new_committed(300, 2)), "01fb2c01010201"),
         (
@@ -111,7 +111,7 @@ fn peer_messages_keep_their_bytes() {
             "01050904030102010103fb2c01000000",
         ),
     ];
-    pinned(requests.map(|(request, golden)| {
+    assert_golden(requests.map(|(request, golden)| {
         let pieces = encode_request(&request).concat();
         assert_eq!(pieces, codec::encode(&request));
         (hex(&pieces), golden)
@@ -125,10 +125,10 @@ fn peer_messages_keep_their_bytes() {
         (Reply::Failed("no".to_owned()), "0105026e6f"),
         (Reply::NoRoom, "0106"),
     ];
-    pinned(replies.map(|(reply, golden)| (encoded(&reply), golden)));
+    assert_golden(replies.map(|(reply, golden)| (encoded(&reply), golden)));
 }
 
-/// What is written and read field by field is what the types say, with entries of every kind and length.
+/// The hand-written append codec matches the derived one, for entries of every kind and length.
 #[test]
 fn appends_in_pieces_are_appends_and_share_their_batches() {
     let batch = |len: usize| Proposal(Bytes::from(vec![7; len]));

@@ -51,7 +51,7 @@ struct Folder {
 }
 
 impl Folder {
-    /// A log with an entry of each of these terms, and a state that has applied as many of these.
+    /// Creates a log and a state machine from the terms of their entries.
     fn with(logged: &[u64], applied: &[u64]) -> Self {
         let disk: Arc<dyn Disk> = Arc::new(SimDisk::new());
         let log_options = LogOptions { zeros_ahead: false, ..LogOptions::default() };
@@ -67,20 +67,20 @@ impl Folder {
         Self { disk, log: Arc::new(log), store: Arc::new(store) }
     }
 
-    /// It voted in this term.
+    /// Persists a vote for this term.
     fn voted(self, term: u64) -> Self {
         let vote = codec::encode(&Vote::new_committed(term, 1));
         self.log.save_vote(vote.into(), Box::new(|_| ())).unwrap();
         self
     }
 
-    /// Starts a node on it; why it did not.
+    /// Starts a node on this folder. Returns the startup error, if any.
     async fn start(&self) -> Option<String> {
-        let (log, store, nobody) =
+        let (log, store, peers) =
             (self.log.clone(), self.store.clone(), Arc::new(UnreachablePeers));
         let options = ReplicaOptions::new(2);
         let disk = self.disk.clone();
-        let started = Replica::start(options, log, store, disk, nobody.clone(), nobody).await;
+        let started = Replica::start(options, log, store, disk, peers.clone(), peers).await;
         started.err()
     }
 
@@ -144,7 +144,7 @@ async fn a_log_that_begins_after_the_state_ends_is_refused() {
 #[tokio::test]
 async fn a_log_from_before_the_terms_of_the_state_is_refused() {
     Folder::with(&[1, 1], &[1, 1, 1, 2]).voted(1).assert_refused("no vote of that term").await;
-    // Somebody removed it.
+    // The log was deleted.
     Folder::with(&[], &[1, 1]).assert_refused("no vote of that term").await;
 }
 

@@ -30,13 +30,13 @@ struct Net {
     /// Node 3 is unreachable until this has a permit.
     reachable: Semaphore,
     /// The number of snapshot installation responses to drop.
-    lose_installed: AtomicU32,
-    /// Such a request waits here.
+    responses_to_drop: AtomicU32,
+    /// Blocks snapshot installation requests until it has a permit.
     install: Semaphore,
-    /// Snapshots that were begun to be sent.
+    /// The number of snapshot transfers started.
     transfers: AtomicU32,
     installs: AtomicU32,
-    /// Attempts to send it a snapshot while it was away.
+    /// Attempts to send node 3 a snapshot while it was offline.
     missed: AtomicU32,
 }
 
@@ -49,16 +49,16 @@ impl PeerTransport for Net {
         request: Vec<Bytes>,
         deadline: Instant,
     ) -> Result<Bytes, TransportError> {
-        let away = || TransportError::Unreachable("away".to_owned());
-        let replica = self.replicas.lock().get(&target).cloned().ok_or_else(away)?;
+        let offline = || TransportError::Unreachable("away".to_owned());
+        let replica = self.replicas.lock().get(&target).cloned().ok_or_else(offline)?;
         let request = Bytes::from(request.concat());
-        // The question that precedes a snapshot is no `Request`.
-        let asked = decode_request(&request).ok();
+        // The probe that precedes a snapshot is not a `Request`.
+        let decoded = decode_request(&request).ok();
         if target == LAGGING && self.reachable.available_permits() == 0 {
-            self.missed.fetch_add(asked.is_none().into(), Ordering::Relaxed);
-            return Err(away());
+            self.missed.fetch_add(decoded.is_none().into(), Ordering::Relaxed);
+            return Err(offline());
         }
-        match &asked {
+        match &decoded {
             Some(Request::SnapshotChunk { offset: 0, bytes, .. }) if !bytes.is_empty() => {
                 self.transfers.fetch_add(1, Ordering::Relaxed);
             }
@@ -70,9 +70,9 @@ impl PeerTransport for Net {
         }
         let handled = tokio::time::timeout_at(deadline, replica.handle(&request)).await;
         let answer = handled.map_err(|_| TransportError::Timeout)?;
-        let lost = matches!(asked, Some(Request::SnapshotInstall { .. }))
+        let lost = matches!(decoded, Some(Request::SnapshotInstall { .. }))
             && self
-                .lose_installed
+                .responses_to_drop
                 .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
                 .is_ok();
         match lost {
@@ -90,12 +90,12 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Three nodes, of which the third is away and needs a snapshot.
-    async fn with_one_far_behind() -> Self {
+    /// Three nodes, of which the third is offline and needs a snapshot.
+    async fn with_lagging_follower() -> Self {
         let net = Arc::new(Net {
             replicas: Mutex::default(),
             reachable: Semaphore::new(0),
-            lose_installed: AtomicU32::new(0),
+            responses_to_drop: AtomicU32::new(0),
             install: Semaphore::new(0),
             transfers: AtomicU32::new(0),
             installs: AtomicU32::new(0),
@@ -110,7 +110,7 @@ impl Cluster {
         }
         let of = |id: NodeId| net.replicas.lock()[&id].clone();
         of(1).initialize(three_voters()).await.unwrap();
-        let leader = elected([of(1), of(2)]).await;
+        let leader = wait_for_leader([of(1), of(2)]).await;
         let leaders_disk = disks[&leader].clone();
         let (leader, lagging) = (of(leader), of(LAGGING));
         let cluster = Self { net, leader, leaders_disk, lagging };
@@ -140,8 +140,8 @@ impl Cluster {
     }
 }
 
-/// The one of them that can propose.
-async fn elected(replicas: [Replica; 2]) -> NodeId {
+/// Waits until one of the replicas accepts a proposal.
+async fn wait_for_leader(replicas: [Replica; 2]) -> NodeId {
     eventually("a leader", async || {
         for (replica, id) in replicas.iter().zip(1..) {
             if replica.propose(Vec::new(), Instant::now() + DEADLINE).await.is_ok() {
@@ -165,8 +165,8 @@ async fn replica(id: NodeId, net: Arc<Net>, disk: &SimDisk) -> Replica {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_answer_to_an_installation_is_asked_for_and_the_snapshot_not_sent_again() {
-    let cluster = Cluster::with_one_far_behind().await;
-    cluster.net.lose_installed.store(3, Ordering::Relaxed);
+    let cluster = Cluster::with_lagging_follower().await;
+    cluster.net.responses_to_drop.store(3, Ordering::Relaxed);
     cluster.net.install.add_permits(1);
     cluster.net.reachable.add_permits(1);
     let installs = || cluster.net.installs.load(Ordering::Relaxed);
@@ -178,7 +178,7 @@ async fn a_lost_answer_to_an_installation_is_asked_for_and_the_snapshot_not_sent
 
 #[tokio::test(flavor = "multi_thread")]
 async fn entries_that_come_while_a_snapshot_is_on_its_way_stay_for_who_gets_it() {
-    let cluster = Cluster::with_one_far_behind().await;
+    let cluster = Cluster::with_lagging_follower().await;
     let installs = || cluster.net.installs.load(Ordering::Relaxed);
     cluster.net.reachable.add_permits(1);
     cluster.wait("a snapshot is there", || installs() == 1).await;
@@ -198,7 +198,7 @@ async fn entries_that_come_while_a_snapshot_is_on_its_way_stay_for_who_gets_it()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_state_is_not_written_for_a_follower_that_is_away() {
-    let cluster = Cluster::with_one_far_behind().await;
+    let cluster = Cluster::with_lagging_follower().await;
     cluster.wait("it is tried again", || cluster.net.missed.load(Ordering::Relaxed) >= 2).await;
     let files = cluster.leaders_disk.list(Path::new(STATE)).unwrap();
     assert!(!files.iter().any(|name| name.starts_with("snapshot-")), "{files:?}");

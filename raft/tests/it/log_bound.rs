@@ -38,12 +38,12 @@ const LAGGING: NodeId = 3;
 #[derive(Default)]
 struct Net {
     replicas: Mutex<BTreeMap<NodeId, Replica>>,
-    away: AtomicBool,
-    /// How long a message with entries takes; each has 1 MiB of them at most.
+    offline: AtomicBool,
+    /// The latency of a non-empty append, which carries at most 1 MiB.
     append_time: Mutex<Duration>,
     /// How long it takes to install a snapshot.
     install_time: Mutex<Duration>,
-    /// Snapshots that were begun to be sent.
+    /// The number of snapshot transfers started.
     transfers: AtomicU32,
 }
 
@@ -56,14 +56,14 @@ impl PeerTransport for Net {
         request: Vec<Bytes>,
         deadline: Instant,
     ) -> Result<Bytes, TransportError> {
-        let away = || TransportError::Unreachable("away".to_owned());
-        let replica = self.replicas.lock().get(&target).cloned().ok_or_else(away)?;
+        let offline = || TransportError::Unreachable("away".to_owned());
+        let replica = self.replicas.lock().get(&target).cloned().ok_or_else(offline)?;
         let request = Bytes::from(request.concat());
         if target == LAGGING {
-            if self.away.load(Ordering::Relaxed) {
-                return Err(away());
+            if self.offline.load(Ordering::Relaxed) {
+                return Err(offline());
             }
-            let takes = match decode_request(&request).ok() {
+            let delay = match decode_request(&request).ok() {
                 Some(Request::Append(append)) if !append.entries.is_empty() => {
                     *self.append_time.lock()
                 }
@@ -74,7 +74,7 @@ impl PeerTransport for Net {
                 }
                 _ => Duration::ZERO,
             };
-            sleep(takes).await;
+            sleep(delay).await;
         }
         let answer = timeout_at(deadline, replica.handle(&request)).await;
         Ok(answer.map_err(|_| TransportError::Timeout)?.into())
@@ -86,17 +86,17 @@ struct Cluster {
     leader: Replica,
     leaders_log: Arc<Log>,
     messages: u64,
-    /// The most that the leader's log has taken, in bytes of files.
+    /// The peak disk usage of the leader's log.
     peak_bytes: u64,
 }
 
 impl Cluster {
-    /// Three nodes, led by another one than the third.
+    /// Starts three nodes, with node 1 or 2 as the leader.
     async fn start(options: fn(ReplicaOptions) -> ReplicaOptions) -> Self {
         host::simulate(1_760_000_000_000);
         let net = Arc::new(Net::default());
         let mut logs = BTreeMap::new();
-        net.away.store(true, Ordering::Relaxed);
+        net.offline.store(true, Ordering::Relaxed);
         for id in 1..=3 {
             let (replica, log) = replica(options(options_of(id)), net.clone()).await;
             net.replicas.lock().insert(id, replica);
@@ -104,12 +104,12 @@ impl Cluster {
         }
         let of = |id: NodeId| net.replicas.lock()[&id].clone();
         of(1).initialize(three_voters()).await.unwrap();
-        let leader = elected([of(1), of(2)]).await;
+        let leader = wait_for_leader([of(1), of(2)]).await;
         let (leader, leaders_log) = (of(leader), logs[&leader].clone());
         Self { net, leader, leaders_log, messages: 0, peak_bytes: 0 }
     }
 
-    /// Writes for so long, as fast as it always does.
+    /// Writes at the fixed rate for `time`.
     async fn write_for(&mut self, time: Duration) {
         let until = Instant::now() + time;
         while Instant::now() < until {
@@ -146,8 +146,8 @@ impl Cluster {
     }
 }
 
-/// The one of them that can propose.
-async fn elected(replicas: [Replica; 2]) -> NodeId {
+/// Waits until one of the replicas accepts a proposal.
+async fn wait_for_leader(replicas: [Replica; 2]) -> NodeId {
     let until = Instant::now() + Duration::from_secs(10);
     while Instant::now() < until {
         for (replica, id) in replicas.iter().zip(1..) {
@@ -202,7 +202,7 @@ async fn replica(options: ReplicaOptions, net: Arc<Net>) -> (Replica, Arc<Log>) 
 #[tokio::test(start_paused = true)]
 async fn a_follower_that_is_slower_than_what_is_written_does_not_make_the_log_grow() {
     let mut cluster = Cluster::start(|options| options).await;
-    cluster.net.away.store(false, Ordering::Relaxed);
+    cluster.net.offline.store(false, Ordering::Relaxed);
     *cluster.net.append_time.lock() = Duration::from_secs(1);
     cluster.write_for(Duration::from_secs(10)).await;
     let max = cluster.peak_bytes;
@@ -215,7 +215,7 @@ async fn a_follower_that_is_slower_than_what_is_written_does_not_make_the_log_gr
 async fn a_follower_that_falls_behind_again_after_its_snapshot_is_not_waited_for() {
     let mut cluster = Cluster::start(|options| options).await;
     cluster.write_for(Duration::from_secs(10)).await;
-    cluster.net.away.store(false, Ordering::Relaxed);
+    cluster.net.offline.store(false, Ordering::Relaxed);
     *cluster.net.append_time.lock() = Duration::from_secs(1);
     *cluster.net.install_time.lock() = Duration::from_secs(1);
     cluster.write_for(Duration::from_secs(10)).await;
@@ -231,7 +231,7 @@ async fn the_log_behind_a_snapshot_keeps_to_the_limit_that_the_disk_sets() {
     let mut cluster = Cluster::start(limit).await;
     *cluster.net.install_time.lock() = Duration::from_secs(600);
     cluster.write_for(Duration::from_secs(5)).await;
-    cluster.net.away.store(false, Ordering::Relaxed);
+    cluster.net.offline.store(false, Ordering::Relaxed);
     cluster.write_for(Duration::from_secs(8)).await;
     let max = cluster.peak_bytes;
     // It exceeds the normal retention, and overshoots by what is written between two polls.
@@ -243,7 +243,7 @@ async fn a_follower_catches_up_under_load_though_its_snapshot_takes_longer_than_
     let mut cluster = Cluster::start(|options| options).await;
     *cluster.net.install_time.lock() = Duration::from_secs(3);
     cluster.write_for(Duration::from_secs(5)).await;
-    cluster.net.away.store(false, Ordering::Relaxed);
+    cluster.net.offline.store(false, Ordering::Relaxed);
     cluster.write_for(Duration::from_secs(8)).await;
     assert!(cluster.behind() < 5, "{:?}", cluster.leader.status());
     assert_eq!(cluster.transfers(), 1);
@@ -254,7 +254,7 @@ async fn a_leader_that_is_short_of_space_holds_no_log_for_a_non_voting_member() 
     let generous = |options| ReplicaOptions { log_hold_bytes: 100 * HOLD_BYTES, ..options };
     let mut cluster = Cluster::start(generous).await;
     cluster.leader.demote(LAGGING, Instant::now() + Duration::from_secs(5)).await.unwrap();
-    cluster.net.away.store(false, Ordering::Relaxed);
+    cluster.net.offline.store(false, Ordering::Relaxed);
     *cluster.net.append_time.lock() = Duration::from_secs(1);
     cluster.write_for(Duration::from_secs(8)).await;
     assert!(cluster.transfers() == 0 && cluster.peak_bytes > 2 * HOLD_BYTES);

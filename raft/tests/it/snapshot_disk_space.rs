@@ -31,7 +31,7 @@ const KEEP_ENTRIES: u64 = 10;
 /// The follower.
 const LAGGING: NodeId = 3;
 
-/// A disk with space for everything but an exported snapshot, until there is.
+/// A disk that refuses snapshot exports until `has_space` is set.
 #[derive(Debug)]
 struct NearlyFullDisk {
     disk: SimDisk,
@@ -68,9 +68,9 @@ impl Disk for NearlyFullDisk {
 
 /// An engine without point-in-time snapshots, like sled.
 #[derive(Debug, Default)]
-struct Plain(MemoryEngine);
+struct NoSnapshotEngine(MemoryEngine);
 
-impl Engine for Plain {
+impl Engine for NoSnapshotEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         self.0.get(key)
     }
@@ -112,7 +112,7 @@ impl ApplyObserver for SnapshotCounter {
 #[derive(Default)]
 struct Net {
     replicas: Mutex<BTreeMap<NodeId, Replica>>,
-    is_back: AtomicBool,
+    is_reachable: AtomicBool,
 }
 
 #[async_trait]
@@ -124,10 +124,10 @@ impl PeerTransport for Net {
         request: Vec<Bytes>,
         deadline: Instant,
     ) -> Result<Bytes, TransportError> {
-        let away = || TransportError::Unreachable("away".to_owned());
-        let replica = self.replicas.lock().get(&target).cloned().ok_or_else(away)?;
-        if target == LAGGING && !self.is_back.load(Ordering::Relaxed) {
-            return Err(away());
+        let offline = || TransportError::Unreachable("away".to_owned());
+        let replica = self.replicas.lock().get(&target).cloned().ok_or_else(offline)?;
+        if target == LAGGING && !self.is_reachable.load(Ordering::Relaxed) {
+            return Err(offline());
         }
         let request = Bytes::from(request.concat());
         let answer = tokio::time::timeout_at(deadline, replica.handle(&request)).await;
@@ -138,13 +138,13 @@ impl PeerTransport for Net {
 struct Cluster {
     net: Arc<Net>,
     has_space: Arc<AtomicBool>,
-    /// Of all nodes.
+    /// Counts installations across all nodes.
     snapshots: Arc<SnapshotCounter>,
 }
 
 impl Cluster {
     /// Three nodes with nearly full disks. The third needs entries that were purged.
-    async fn with_one_far_behind(engine: fn() -> Arc<dyn Engine>) -> Self {
+    async fn with_lagging_follower(engine: fn() -> Arc<dyn Engine>) -> Self {
         let cluster =
             Self { net: Arc::default(), has_space: Arc::default(), snapshots: Arc::default() };
         for id in 1..=3 {
@@ -202,17 +202,17 @@ impl Cluster {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_state_is_sent_without_space_for_a_second_copy() {
-    let cluster = Cluster::with_one_far_behind(|| Arc::new(MemoryEngine::whole())).await;
-    cluster.net.is_back.store(true, Ordering::Relaxed);
+    let cluster = Cluster::with_lagging_follower(|| Arc::new(MemoryEngine::whole())).await;
+    cluster.net.is_reachable.store(true, Ordering::Relaxed);
     cluster.catches_up().await;
     cluster.write(1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn where_a_copy_is_needed_the_follower_waits_for_space_and_the_others_serve() {
-    let cluster = Cluster::with_one_far_behind(|| Arc::new(Plain::default())).await;
-    cluster.net.is_back.store(true, Ordering::Relaxed);
-    // Long enough for leaders that stop to have stopped, both of them.
+    let cluster = Cluster::with_lagging_follower(|| Arc::new(NoSnapshotEngine::default())).await;
+    cluster.net.is_reachable.store(true, Ordering::Relaxed);
+    // Long enough to notice if the failure stopped both leaders in turn.
     let until = Instant::now() + Duration::from_secs(3);
     while Instant::now() < until {
         cluster.write(1).await;

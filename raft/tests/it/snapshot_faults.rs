@@ -38,14 +38,14 @@ async fn replica(disk: &SimDisk) -> Replica {
     crate::common::replica(disk, ReplicaOptions::new(2), Arc::new(NoopObserver)).await
 }
 
-async fn ask(replica: &Replica, request: Request) -> Reply {
+async fn call_replica(replica: &Replica, request: Request) -> Reply {
     let reply = replica.handle(&codec::encode(&request).into()).await;
     codec::decode("reply", &reply, 1_000_000).unwrap()
 }
 
-async fn part(replica: &Replica, transfer: u64, offset: u64) -> Reply {
+async fn send_chunk(replica: &Replica, transfer: u64, offset: u64) -> Reply {
     let bytes = Bytes::from_static(b"part");
-    ask(replica, Request::SnapshotChunk { transfer, offset, bytes }).await
+    call_replica(replica, Request::SnapshotChunk { transfer, offset, bytes }).await
 }
 
 /// Where the snapshots of these tests end.
@@ -75,7 +75,7 @@ async fn send_as(
     last: LogPosition,
 ) -> Reply {
     let part = Request::SnapshotChunk { transfer, offset: 0, bytes: bytes.clone() };
-    assert!(matches!(ask(replica, part).await, Reply::SnapshotChunk));
+    assert!(matches!(call_replica(replica, part).await, Reply::SnapshotChunk));
     let install = Request::SnapshotInstall {
         transfer,
         len: bytes.len() as u64,
@@ -83,7 +83,7 @@ async fn send_as(
         last: Some(last),
         membership: StoredMembership::default(),
     };
-    ask(replica, install).await
+    call_replica(replica, install).await
 }
 
 fn incoming(disk: &SimDisk) -> Vec<String> {
@@ -101,7 +101,7 @@ async fn assert_stopped(replica: &Replica, reply: Reply, reason: &str) {
     let why = timeout(DEADLINE, replica.stopped()).await.expect("it stops");
     assert!(why.contains(reason), "{why}");
     assert_eq!(replica.status().role, Role::Stopped);
-    let reply = ask(replica, vote()).await;
+    let reply = call_replica(replica, vote()).await;
     assert!(matches!(reply, Reply::Failed(_)), "it votes: {reply:?}");
 }
 
@@ -109,9 +109,9 @@ async fn assert_stopped(replica: &Replica, reply: Reply, reason: &str) {
 async fn a_disk_that_fails_while_a_part_arrives_stops_the_node() {
     let disk = SimDisk::new();
     let replica = replica(&disk).await;
-    assert!(matches!(part(&replica, 1, 0).await, Reply::SnapshotChunk));
+    assert!(matches!(send_chunk(&replica, 1, 0).await, Reply::SnapshotChunk));
     disk.fail_at(disk.operations() + 1);
-    let reply = part(&replica, 1, 4).await;
+    let reply = send_chunk(&replica, 1, 4).await;
     assert_stopped(&replica, reply, "write a snapshot").await;
 }
 
@@ -140,18 +140,18 @@ async fn a_fault_that_the_store_meets_on_the_way_to_a_peer_stops_the_node() {
 async fn a_full_disk_loses_the_part_and_reports_it_and_the_node_continues() {
     let disk = SimDisk::new();
     let replica = replica(&disk).await;
-    assert!(matches!(part(&replica, 1, 0).await, Reply::SnapshotChunk));
+    assert!(matches!(send_chunk(&replica, 1, 0).await, Reply::SnapshotChunk));
     assert_eq!(incoming(&disk).len(), 1);
 
     disk.fill_at(disk.operations() + 1);
-    assert!(matches!(part(&replica, 1, 4).await, Reply::NoRoom));
+    assert!(matches!(send_chunk(&replica, 1, 4).await, Reply::NoRoom));
     assert!(incoming(&disk).is_empty(), "the part still takes room");
-    assert!(matches!(part(&replica, 2, 0).await, Reply::NoRoom));
+    assert!(matches!(send_chunk(&replica, 2, 0).await, Reply::NoRoom));
 
     disk.make_room();
-    assert!(matches!(ask(&replica, vote()).await, Reply::Vote(_)));
-    assert!(matches!(part(&replica, 3, 0).await, Reply::SnapshotChunk));
-    assert!(matches!(part(&replica, 3, 4).await, Reply::SnapshotChunk));
+    assert!(matches!(call_replica(&replica, vote()).await, Reply::Vote(_)));
+    assert!(matches!(send_chunk(&replica, 3, 0).await, Reply::SnapshotChunk));
+    assert!(matches!(send_chunk(&replica, 3, 4).await, Reply::SnapshotChunk));
 }
 
 #[tokio::test]
@@ -188,7 +188,7 @@ async fn another_state_than_the_one_that_was_announced_is_refused() {
 async fn a_snapshot_of_a_deposed_leader_leaves_neither_state_nor_file() {
     let disk = SimDisk::new();
     let replica = replica(&disk).await;
-    assert!(matches!(ask(&replica, vote()).await, Reply::Vote(_)));
+    assert!(matches!(call_replica(&replica, vote()).await, Reply::Vote(_)));
     for transfer in 1..=3 {
         let reply = send(&replica, transfer, 3, &snapshot()).await;
         assert!(

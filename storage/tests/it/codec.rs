@@ -146,7 +146,7 @@ proptest! {
         let at = at.index(bytes.len());
         bytes[at] ^= 1 << bit;
         if let Ok(other) = decode_batch(&bytes) {
-            // Not every layout is the shortest, but what is read can be written.
+            // The input may be a non-canonical encoding, but whatever decodes must round-trip.
             prop_assert_eq!(&decode_batch(&encode_batch(&other).unwrap()).unwrap(), &other);
         }
     }

@@ -31,7 +31,7 @@ use crate::samples::{answer, client_id, device, group, members, settings, terms,
 
 const GOLDEN: &str = include_str!("../golden/codec.hex");
 
-/// The vectors found, a line each: name, space, bytes in hexadecimal digits.
+/// The generated vectors, one `name hex` line each.
 #[derive(Default)]
 struct Vectors(String);
 

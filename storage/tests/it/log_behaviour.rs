@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::log_support::gate::GatedDisk;
 use crate::log_support::{
-    DIR, Model, Op, append, at, done, entries, entry, open, run, submit, wait,
+    DIR, Model, Op, append, at, completion_channel, entries, entry, open, run, submit, wait,
 };
 use roost_storage::Fault;
 use roost_storage::fs::Disk;
@@ -19,21 +19,20 @@ use roost_storage::log::Log;
 const SEGMENT_BYTES: u64 = 64 * 1024;
 const CACHE_BYTES: usize = 1024 * 1024;
 
-/// A log whose writer is in the middle of a sync that won't end before the gate is opened; entry 0
-/// is in that sync.
-fn log_in_a_sync() -> (GatedDisk, Log) {
+/// A log whose writer is blocked in the sync of entry 0 until the gate opens.
+fn log_blocked_in_sync() -> (GatedDisk, Log) {
     let disk = GatedDisk::default();
     let log = open(disk.clone(), SEGMENT_BYTES, 0).unwrap();
     disk.gate.shut();
     log.append(entries(0..1, 10), Box::new(|_| ())).unwrap();
-    disk.gate.wait_until_somebody_waits();
+    disk.gate.wait_for_waiter();
     (disk, log)
 }
 
 #[test]
 fn entries_are_readable_before_they_are_durable() {
-    let (disk, log) = log_in_a_sync();
-    let (callback, outcome) = done();
+    let (disk, log) = log_blocked_in_sync();
+    let (callback, outcome) = completion_channel();
     log.append(entries(1..5, 1000), callback).unwrap();
     assert_eq!(log.read(0, 10, usize::MAX).unwrap().len(), 5);
     assert_eq!(log.state().last, Some(at(1, 4)));
@@ -45,7 +44,7 @@ fn entries_are_readable_before_they_are_durable() {
 
 #[test]
 fn waiting_calls_share_one_sync_and_complete_in_order() {
-    let (disk, log) = log_in_a_sync();
+    let (disk, log) = log_blocked_in_sync();
     let (sender, order) = channel();
     let reported = |number: u64| {
         let sender = sender.clone();
@@ -66,10 +65,10 @@ fn waiting_calls_share_one_sync_and_complete_in_order() {
 
 #[test]
 fn a_truncated_entry_does_not_come_back_while_its_bytes_are_on_their_way() {
-    let (disk, log) = log_in_a_sync();
+    let (disk, log) = log_blocked_in_sync();
     log.append(vec![entry(1, 1, "old"), entry(1, 2, "old")], Box::new(|_| ())).unwrap();
     log.truncate_after(Some(at(1, 0)), Box::new(|_| ())).unwrap();
-    let (callback, outcome) = done();
+    let (callback, outcome) = completion_channel();
     log.append(vec![entry(1, 1, "new")], callback).unwrap();
     assert_eq!(log.read(1, 9, usize::MAX).unwrap(), [entry(1, 1, "new")]);
     disk.gate.open();
@@ -82,10 +81,10 @@ fn a_truncated_entry_does_not_come_back_while_its_bytes_are_on_their_way() {
 
 #[test]
 fn a_failed_sync_fails_all_pending_and_later_calls() {
-    let (disk, log) = log_in_a_sync();
-    let (vote, vote_outcome) = done();
+    let (disk, log) = log_blocked_in_sync();
+    let (vote, vote_outcome) = completion_channel();
     log.save_vote("v".into(), vote).unwrap();
-    let (callback, append_outcome) = done();
+    let (callback, append_outcome) = completion_channel();
     log.append(entries(1..2, 10), callback).unwrap();
     // The gate holds the sync of entry 0; the write and the sync of the next frame follow it.
     disk.disk.fail_at(disk.disk.operations() + 3);
@@ -282,7 +281,7 @@ fn a_log_dropped_by_its_own_callback_ends_in_order() {
         sender.send(()).unwrap();
     };
     log.append(entries(0..1, 10), Box::new(callback)).unwrap();
-    let (callback, outcome) = done();
+    let (callback, outcome) = completion_channel();
     log.append(entries(1..2, 10), callback).unwrap();
     drop(log);
     held.send(()).unwrap();

@@ -12,8 +12,8 @@ const SEGMENT_BYTES: u64 = 4096 + 600;
 const CACHE_BYTES: usize = 200;
 const HEADER_BYTES: usize = 4096;
 
-/// Appends, votes, truncations and purges, over several segments. Each inner list is submitted at
-/// once, and then waited for; so it must not end in a commit position, which nobody waits for.
+/// Appends, votes, truncations and purges across several segments. Each group is submitted at once and then awaited, so
+/// it must not end in a commit position, which has no completion callback.
 fn script() -> Vec<Vec<Op>> {
     let payload = |seed: u8, len: usize| vec![seed; len];
     let append = |term, range: std::ops::Range<u64>, len| {
@@ -34,7 +34,7 @@ fn script() -> Vec<Vec<Op>> {
     ]
 }
 
-/// Segments of four pages, later ones in the files of purged ones, with fewer frames than were there.
+/// A script for four-page segments that recycles purged files, leaving stale frames after the new ones.
 fn recycling_script() -> Vec<Vec<Op>> {
     let append = |index: u64, len| Op::Append(vec![entry(1, index, vec![index as u8 + 1; len])]);
     let mut script = vec![vec![Op::Vote(b"one".as_slice().into())]];
@@ -65,7 +65,7 @@ fn cases() -> [Case; 2] {
     ]
 }
 
-/// The states that the log goes through, record by record, and how many of them each group reaches.
+/// The log's expected state after each record, and the state index at the end of each group.
 fn states(case: &Case) -> (Vec<Model>, Vec<usize>) {
     let mut states = vec![Model::default()];
     let mut reached = Vec::new();
@@ -88,8 +88,8 @@ fn states(case: &Case) -> (Vec<Model>, Vec<usize>) {
     (states, reached)
 }
 
-/// Runs the script until a fault; gives how many groups were durable.
-fn play(case: &Case, disk: &SimDisk) -> usize {
+/// Runs the script until a fault. Returns the number of durable groups.
+fn run_script(case: &Case, disk: &SimDisk) -> usize {
     let Ok(log) = open(disk.clone(), case.segment_bytes, CACHE_BYTES) else { return 0 };
     let mut durable = 0;
     for group in &case.script {
@@ -118,7 +118,7 @@ fn policies() -> impl Iterator<Item = CrashPolicy> {
     [CrashPolicy::LoseUnsynced, CrashPolicy::KeepAll].into_iter().chain(torn)
 }
 
-/// Opens what a crash left, and checks it against the states from `durable` on.
+/// Recovers a crashed disk, and checks that it matches one of `states[at_least..]`.
 fn check(case: &Case, disk: &SimDisk, states: &[Model], at_least: usize, what: &str) {
     let log = open(disk.clone(), case.segment_bytes, CACHE_BYTES)
         .unwrap_or_else(|fault| panic!("{what}: {fault}"));
@@ -140,14 +140,14 @@ fn check(case: &Case, disk: &SimDisk, states: &[Model], at_least: usize, what: &
 
 fn operations_of(case: &Case) -> u64 {
     let disk = SimDisk::new();
-    assert_eq!(play(case, &disk), case.script.len());
+    assert_eq!(run_script(case, &disk), case.script.len());
     disk.operations()
 }
 
 #[test]
 fn the_second_script_leaves_old_frames_behind_new_ones() {
     let disk = SimDisk::new();
-    play(&cases()[1], &disk);
+    run_script(&cases()[1], &disk);
     let names = disk.list(Path::new(DIR)).unwrap();
     let stale = names.iter().filter(|name| name.ends_with(".log")).filter(|name| {
         let bytes = bytes_of(&disk, name);
@@ -159,7 +159,7 @@ fn the_second_script_leaves_old_frames_behind_new_ones() {
 
 #[test]
 fn every_point_of_a_crash_keeps_what_was_durable() {
-    // The last operation is not there: nothing stops it.
+    // The extra crash point is past the last operation, so that run completes.
     at_each_operation(1, "stopped", SimDisk::stop_at);
 }
 
@@ -168,14 +168,14 @@ fn every_failed_operation_stops_the_log_and_loses_nothing() {
     at_each_operation(0, "failed", SimDisk::fail_at);
 }
 
-/// Injects a fault at each operation of each script, and at `further` operations after it.
-fn at_each_operation(further: u64, what: &str, make: fn(&SimDisk, u64)) {
+/// Injects a fault at each disk operation of each script, and at `extra_operations` past its end.
+fn at_each_operation(extra_operations: u64, what: &str, make: fn(&SimDisk, u64)) {
     for case in &cases() {
         let (states, reached) = states(case);
-        for operation in 1..=operations_of(case) + further {
+        for operation in 1..=operations_of(case) + extra_operations {
             let disk = SimDisk::new();
             make(&disk, operation);
-            let at_least = play(case, &disk).checked_sub(1).map_or(0, |group| reached[group]);
+            let at_least = run_script(case, &disk).checked_sub(1).map_or(0, |group| reached[group]);
             for policy in policies() {
                 let what = format!("{what} at {operation}, {policy:?}");
                 check(case, &disk.crash(policy), &states, at_least, &what);
@@ -193,7 +193,7 @@ fn a_crash_during_recovery_changes_nothing() {
 
 fn crashes_during_recovery(case: &Case) {
     let (states, reached) = states(case);
-    // What recovery finds, and then also the next entry.
+    // The recovered state may also include the next entry.
     let after: Vec<_> = states
         .iter()
         .map(|state| {
@@ -205,7 +205,7 @@ fn crashes_during_recovery(case: &Case) {
     for stop in 1..=operations_of(case) + 1 {
         let disk = SimDisk::new();
         disk.stop_at(stop);
-        let at_least = play(case, &disk).checked_sub(1).map_or(0, |group| reached[group]);
+        let at_least = run_script(case, &disk).checked_sub(1).map_or(0, |group| reached[group]);
         for first in [CrashPolicy::KeepAll, CrashPolicy::Torn { seed: stop }] {
             let crashed = disk.crash(first);
             for second_stop in 1.. {
@@ -238,7 +238,7 @@ fn next_segment(case: &Case, state: &Model) -> Op {
 }
 
 /// The script's disk, its segments' names, and their bytes.
-fn written() -> (SimDisk, Vec<(String, Vec<u8>)>) {
+fn written_segments() -> (SimDisk, Vec<(String, Vec<u8>)>) {
     let disk = SimDisk::new();
     let log = open(disk.clone(), SEGMENT_BYTES, CACHE_BYTES).unwrap();
     for index in 0..11 {
@@ -258,7 +258,7 @@ fn bytes_of(disk: &SimDisk, name: &str) -> Vec<u8> {
     bytes
 }
 
-/// Where the frames of a segment begin and, last, end.
+/// The offset of each frame in a segment, followed by the end of the last.
 fn frames(bytes: &[u8]) -> Vec<usize> {
     let mut bounds = vec![HEADER_BYTES];
     loop {
@@ -272,7 +272,7 @@ fn frames(bytes: &[u8]) -> Vec<usize> {
 
 #[test]
 fn a_flipped_bit_in_the_log_is_reported_with_file_and_byte() {
-    let (disk, files) = written();
+    let (disk, files) = written_segments();
     let newest = files.len() - 1;
     for (number, (name, bytes)) in files.iter().enumerate() {
         let bounds = frames(bytes);
@@ -295,7 +295,7 @@ fn a_flipped_bit_in_the_log_is_reported_with_file_and_byte() {
 
 #[test]
 fn damage_to_the_newest_frame_never_gives_other_content() {
-    let (disk, files) = written();
+    let (disk, files) = written_segments();
     let (name, bytes) = files.last().unwrap();
     let bounds = frames(bytes);
     let whole =
@@ -317,7 +317,7 @@ fn damage_to_the_newest_frame_never_gives_other_content() {
 
 #[test]
 fn a_lost_page_in_the_log_is_corruption_not_its_end() {
-    let (disk, files) = written();
+    let (disk, files) = written_segments();
     for (name, bytes) in &files {
         let bounds = frames(bytes);
         let damaged = disk.crash(CrashPolicy::KeepAll);
@@ -330,7 +330,7 @@ fn a_lost_page_in_the_log_is_corruption_not_its_end() {
 
 #[test]
 fn a_segment_that_vanished_is_corruption() {
-    let (disk, files) = written();
+    let (disk, files) = written_segments();
     for (name, _) in &files[..files.len() - 1] {
         let damaged = disk.crash(CrashPolicy::KeepAll);
         damaged.remove(&Path::new(DIR).join(name)).unwrap();
@@ -341,17 +341,18 @@ fn a_segment_that_vanished_is_corruption() {
 
 #[test]
 fn a_segment_that_was_never_finished_counts_only_right_behind_the_newest() {
-    let (disk, files) = written();
+    let (disk, files) = written_segments();
     let whole =
         Model::of(&open(disk.crash(CrashPolicy::KeepAll), SEGMENT_BYTES, CACHE_BYTES).unwrap());
-    for (further, len) in [(1, 0), (1, 10), (1, SEGMENT_BYTES), (2, 0), (2, SEGMENT_BYTES)] {
+    for (extra_operations, len) in [(1, 0), (1, 10), (1, SEGMENT_BYTES), (2, 0), (2, SEGMENT_BYTES)]
+    {
         let disk = disk.crash(CrashPolicy::KeepAll);
-        let path = format!("{DIR}/{:010}.log", files.len() + further);
+        let path = format!("{DIR}/{:010}.log", files.len() + extra_operations);
         disk.open(Path::new(&path), OpenMode::CreateNew).unwrap().set_len(len).unwrap();
         match open(disk.clone(), SEGMENT_BYTES, CACHE_BYTES) {
-            Ok(log) if further == 1 => assert_eq!(Model::of(&log), whole),
-            Err(Fault::Corrupt(_)) if further == 2 => continue,
-            other => panic!("{further} behind the newest: {other:?}"),
+            Ok(log) if extra_operations == 1 => assert_eq!(Model::of(&log), whole),
+            Err(Fault::Corrupt(_)) if extra_operations == 2 => continue,
+            other => panic!("{extra_operations} behind the newest: {other:?}"),
         }
         assert!(!disk.exists(Path::new(&path)).unwrap());
     }
@@ -359,7 +360,7 @@ fn a_segment_that_was_never_finished_counts_only_right_behind_the_newest() {
 
 #[test]
 fn a_newer_format_is_refused_as_such() {
-    let (disk, files) = written();
+    let (disk, files) = written_segments();
     let (name, bytes) = &files[0];
     let mut header = bytes[..HEADER_BYTES].to_vec();
     header[8] = 3;

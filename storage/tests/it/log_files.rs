@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::log_support::gate::GatedDisk;
-use crate::log_support::{DIR, Model, Op, append, at, done, entries, entry, open, run, wait};
+use crate::log_support::{
+    DIR, Model, Op, append, at, completion_channel, entries, entry, open, run, wait,
+};
 use roost_storage::fs::real::RealDisk;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 use roost_storage::fs::{Disk, OpenMode};
@@ -33,7 +35,7 @@ fn purged_segments_leave_the_disk_and_the_vote_stays() {
     assert_eq!(log.read(0, 2000, usize::MAX).unwrap(), entries(990..1000, 300));
 }
 
-/// Waits until one segment is left: files go after the purge was reported.
+/// Waits until one segment is left. Files are removed asynchronously after a purge completes.
 fn wait_until_purged(disk: &SimDisk) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while names(disk, ".log").len() > 1 {
@@ -42,15 +44,14 @@ fn wait_until_purged(disk: &SimDisk) {
     }
 }
 
-/// The names of the log's files that end so.
+/// The log's file names with this suffix.
 fn names(disk: &impl Disk, suffix: &str) -> Vec<String> {
     let mut names = disk.list(Path::new(DIR)).unwrap();
     names.retain(|name| name.ends_with(suffix));
     names
 }
 
-/// A log of segments that are full of entries of 300 bytes, up to with entry 999, and then purged up
-/// to 989 but for what is kept for later ones: two files.
+/// A log with entries 0 to 999 of 300 bytes each, purged through 989. Two purged files await recycling.
 fn recycling_log(disk: &SimDisk) -> Log {
     let log = open(disk.clone(), SEGMENT_BYTES, 0).unwrap();
     for start in (0..1000).step_by(50) {
@@ -106,7 +107,7 @@ fn a_segment_that_is_still_read_is_not_written_over() {
     disk.reads.shut();
     std::thread::scope(|scope| {
         let reader = scope.spawn(|| log.read(0, 1, usize::MAX).unwrap());
-        disk.reads.wait_until_somebody_waits();
+        disk.reads.wait_for_waiter();
         run(&log, &Op::Purge(at(1, 199))).unwrap();
         append(&log, 200..500, 1000);
         disk.reads.open();
@@ -233,7 +234,7 @@ fn sealed_entries_are_in_no_file_once_they_are_purged() {
     run(&log, &Op::Purge(at(1, 899))).unwrap();
     // The second one seals an empty segment.
     for _ in 0..2 {
-        let (done, sealed) = done();
+        let (done, sealed) = completion_channel();
         log.seal(done).unwrap();
         wait(&sealed).unwrap();
     }

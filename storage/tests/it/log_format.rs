@@ -11,7 +11,7 @@ const LINE_BYTES: usize = 32;
 /// Two segments as the first version wrote them: a line of hex for each 32 bytes, `* n` for n lines
 /// of zeros.
 const GOLDEN_V1: &str = include_str!("../golden/log-v1.hex");
-/// Of this version: the last segment lies in the file of a purged one, another such file is kept.
+/// The current format. The last segment is in a recycled file, and another file awaits recycling.
 const GOLDEN: &str = include_str!("../golden/log-v2.hex");
 
 fn ops() -> Vec<Op> {
@@ -26,7 +26,7 @@ fn ops() -> Vec<Op> {
     ]
 }
 
-/// Then long entries, whose last bytes are not zero, and after a purge one that needs a new segment.
+/// Extends [`ops`] with long entries that end in non-zero bytes, a purge, and an entry that needs a new segment.
 fn recycling_ops() -> Vec<Op> {
     let long = |index, len| {
         let mut payload = vec![0; len];
@@ -99,7 +99,7 @@ fn disk_of(golden: &str) -> SimDisk {
     disk
 }
 
-fn played(ops: Vec<Op>) -> (SimDisk, Model) {
+fn apply_ops(ops: Vec<Op>) -> (SimDisk, Model) {
     let disk = SimDisk::new();
     let log = open(disk.clone(), SEGMENT_BYTES, 0).unwrap();
     let mut model = Model::default();
@@ -112,21 +112,21 @@ fn played(ops: Vec<Op>) -> (SimDisk, Model) {
 
 #[test]
 fn the_same_calls_give_the_golden_bytes() {
-    let written = dump(&played(recycling_ops()).0);
+    let written = dump(&apply_ops(recycling_ops()).0);
     assert!(written == GOLDEN, "the format changed; this build writes\n{written}");
 }
 
 #[test]
 fn the_golden_bytes_give_the_same_log() {
     let log = open(disk_of(GOLDEN), SEGMENT_BYTES, 0).unwrap();
-    assert_eq!(Model::of(&log), played(recycling_ops()).1);
+    assert_eq!(Model::of(&log), apply_ops(recycling_ops()).1);
 }
 
 #[test]
 fn a_log_of_the_first_version_is_read_and_continues() {
     let disk = disk_of(GOLDEN_V1);
     let log = open(disk.clone(), SEGMENT_BYTES, 0).unwrap();
-    let mut model = played(ops()).1;
+    let mut model = apply_ops(ops()).1;
     assert_eq!(Model::of(&log), model);
     let next = Op::Append(vec![entry(0x0102_0304_0506_0708, 4, "by a later version")]);
     run(&log, &next).unwrap();

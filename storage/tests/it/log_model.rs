@@ -102,7 +102,7 @@ proptest! {
                     log = open(disk.clone(), SEGMENT_BYTES, cache_bytes).unwrap();
                 }
                 Step::Crash { seed } => {
-                    // A commit position that no later call carried along may be lost: make one.
+                    // A commit position is only persisted with a later write, so force one.
                     let vote = Op::Vote(seed.to_be_bytes().to_vec().into());
                     run(&log, &vote).unwrap();
                     model.apply(&vote);

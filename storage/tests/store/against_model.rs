@@ -22,8 +22,8 @@ use self::jobs::Job;
 use self::plan::Plan;
 use self::rig::{Medium, Step};
 
-/// Each engine for one case in three.
-fn in_turn(case: usize) -> &'static [Medium] {
+/// Rotates through the three engines by case number.
+fn rotating_medium(case: usize) -> &'static [Medium] {
     const ALL: &[Medium] = &[Medium::Memory, Medium::Fjall, Medium::Sled];
     std::slice::from_ref(&ALL[case % ALL.len()])
 }
@@ -34,12 +34,12 @@ fn the_store_does_what_the_model_does() {
 }
 
 #[test]
-fn so_it_does_over_many_commands() {
+fn the_store_matches_the_model_over_many_commands() {
     cases(6, |_| &[Medium::Memory], |plan| plan.mix(400));
 }
 
 #[test]
-fn so_it_does_in_the_middle_of_a_checkpoint() {
+fn the_store_matches_the_model_in_the_middle_of_a_checkpoint() {
     cases(
         40,
         |_| &[Medium::Pausing],
@@ -58,7 +58,7 @@ fn so_it_does_in_the_middle_of_a_checkpoint() {
 }
 
 #[test]
-fn so_it_does_on_fjall_and_sled() {
+fn the_store_matches_the_model_on_fjall_and_sled() {
     // Snapshots and backups also go from each engine to the other.
     let media = |case| -> &[Medium] {
         match case % 3 {
@@ -89,10 +89,10 @@ fn so_it_does_with_writes_between_the_steps_of_background_jobs() {
 }
 
 #[test]
-fn so_it_does_with_streams() {
+fn the_store_matches_the_model_with_streams() {
     cases(
         50,
-        |case| if case % 10 < 2 { in_turn(1 + case % 2) } else { &[Medium::Memory] },
+        |case| if case % 10 < 2 { rotating_medium(1 + case % 2) } else { &[Medium::Memory] },
         |plan| {
             plan.burst(Burst::LargeGroups, 3);
             plan.mix(6);
@@ -109,7 +109,7 @@ fn so_it_does_with_streams() {
 }
 
 #[test]
-fn so_it_does_with_stops_and_reports_of_former_members() {
+fn the_store_matches_the_model_with_stops_and_reports_of_former_members() {
     use Kind::{
         AddMembers, Describe, EndStreaming, Leave, PostKeepingUnread, ReportMessage, Revise,
     };
@@ -134,7 +134,7 @@ fn so_it_does_with_stops_and_reports_of_former_members() {
 }
 
 #[test]
-fn so_it_does_with_deletion_expiry_and_restores_during_imports() {
+fn the_store_matches_the_model_with_deletion_expiry_and_restores_during_imports() {
     use Kind::{
         AddMembers, BeginFile, DeleteConversation, Import, Leave, Post, React, Read, Revise,
     };
@@ -142,7 +142,7 @@ fn so_it_does_with_deletion_expiry_and_restores_during_imports() {
     let kinds = [&[Import; 14][..], &others].concat();
     cases(
         12,
-        |case| if case % 10 < 2 { in_turn(1 + case % 2) } else { &[Medium::Memory] },
+        |case| if case % 10 < 2 { rotating_medium(1 + case % 2) } else { &[Medium::Memory] },
         |plan| {
             plan.upgrade();
             plan.writes_of(&[Kind::Feed, Import], 2);
@@ -164,7 +164,7 @@ fn so_it_does_with_deletion_expiry_and_restores_during_imports() {
 }
 
 #[test]
-fn so_it_does_with_threads_reports_and_names() {
+fn the_store_matches_the_model_with_threads_reports_and_names() {
     use Kind::{
         Amend, Create, CreateConversation, Describe, Join, Leave, Note, Post, Report, Revise, Seen,
         Wish,
@@ -175,7 +175,7 @@ fn so_it_does_with_threads_reports_and_names() {
     ];
     cases(
         30,
-        |case| if case % 10 < 2 { in_turn(1 + case % 2) } else { &[Medium::Memory] },
+        |case| if case % 10 < 2 { rotating_medium(1 + case % 2) } else { &[Medium::Memory] },
         |plan| {
             plan.writes_of(&[CreateConversation, Describe, Note, Note], 8);
             plan.upgrade();
@@ -197,7 +197,7 @@ fn so_it_does_with_threads_reports_and_names() {
 }
 
 #[test]
-fn so_it_does_with_the_life_of_files() {
+fn the_store_matches_the_model_with_the_life_of_files() {
     use Kind::{
         AddParts, BeginFile, CreateConversation, DropFiles, File, Post, Release, Retain, Revise,
     };
@@ -225,7 +225,7 @@ fn so_it_does_with_the_life_of_files() {
 }
 
 #[test]
-fn so_it_does_with_files_in_a_bucket() {
+fn the_store_matches_the_model_with_files_in_a_bucket() {
     use Kind::{
         AddParts, BeginFile, Bucket, DeleteUser, DropFiles, File, Post, Revise, SetProfile,
     };
@@ -251,7 +251,7 @@ fn so_it_does_with_files_in_a_bucket() {
     );
 }
 
-/// A burst between other commands; then all jobs, and all tiers.
+/// Runs a burst between other commands, then every background job, and reads back from every tier.
 fn after_a_burst(plan: &mut Plan<'_>, burst: Burst, count: usize) {
     plan.upgrade();
     plan.mix(5);
@@ -268,13 +268,13 @@ fn after_a_burst(plan: &mut Plan<'_>, burst: Burst, count: usize) {
 
 #[test]
 fn so_it_does_with_many_full_sized_messages() {
-    cases(3, in_turn, |plan| {
+    cases(3, rotating_medium, |plan| {
         after_a_burst(plan, Burst::FullMessages, Burst::FullMessages.past_step());
     });
 }
 
 #[test]
-fn so_it_does_with_more_messages_than_the_cache_holds() {
+fn the_store_matches_the_model_with_more_messages_than_the_cache_holds() {
     let burst = Burst::LongMessages;
     cases(
         1,
@@ -284,17 +284,21 @@ fn so_it_does_with_more_messages_than_the_cache_holds() {
 }
 
 #[test]
-fn so_it_does_with_more_messages_than_a_step_handles() {
-    cases(3, in_turn, |plan| after_a_burst(plan, Burst::Messages, Burst::Messages.past_step()));
+fn the_store_matches_the_model_with_more_messages_than_a_step_handles() {
+    cases(3, rotating_medium, |plan| {
+        after_a_burst(plan, Burst::Messages, Burst::Messages.past_step())
+    });
 }
 
 #[test]
-fn so_it_does_with_more_members_than_a_step_handles() {
-    cases(3, in_turn, |plan| after_a_burst(plan, Burst::Members, Burst::Members.past_step()));
+fn the_store_matches_the_model_with_more_members_than_a_step_handles() {
+    cases(3, rotating_medium, |plan| {
+        after_a_burst(plan, Burst::Members, Burst::Members.past_step())
+    });
 }
 
 #[test]
-fn so_it_does_with_more_members_than_are_told_of_changes() {
+fn the_store_matches_the_model_with_more_members_than_are_told_of_changes() {
     cases(
         1,
         |_| &[Medium::Fjall],
@@ -302,15 +306,15 @@ fn so_it_does_with_more_members_than_are_told_of_changes() {
             plan.upgrade();
             plan.burst(Burst::Members, MAX_MEMBERS_TOLD_OF_CHANGES + 1_100);
             plan.writes(8);
-            plan.take(Step::Cool);
+            plan.take(Step::FlushHotTier);
             plan.writes(8);
         },
     );
 }
 
 #[test]
-fn so_it_does_with_more_conversations_than_a_step_handles() {
-    cases(3, in_turn, |plan| after_a_burst(plan, Burst::Conversations, 4 * MAX_TRIMS));
+fn the_store_matches_the_model_with_more_conversations_than_a_step_handles() {
+    cases(3, rotating_medium, |plan| after_a_burst(plan, Burst::Conversations, 4 * MAX_TRIMS));
     cases(
         1,
         |_| &[Medium::Memory],
@@ -324,7 +328,7 @@ fn so_it_does_with_more_conversations_than_a_step_handles() {
 }
 
 #[test]
-fn so_it_does_past_every_other_limit() {
+fn the_store_matches_the_model_past_every_other_limit() {
     let large = [
         Burst::FullMessages,
         Burst::LongMessages,
@@ -332,7 +336,7 @@ fn so_it_does_past_every_other_limit() {
         Burst::Members,
         Burst::Conversations,
     ];
-    cases(3, in_turn, |plan| {
+    cases(3, rotating_medium, |plan| {
         plan.upgrade();
         for &burst in Burst::ALL.iter().filter(|burst| !large.contains(burst)) {
             plan.burst(burst, burst.past_step());

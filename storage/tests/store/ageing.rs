@@ -27,7 +27,7 @@ use crate::support::*;
 const MINUTE: u64 = 60_000;
 const DAY: u64 = 24 * 60 * MINUTE;
 
-/// Samples a folder's files while it lives.
+/// Samples a folder's disk usage until dropped.
 pub(crate) struct DiskWatch(Arc<Mutex<Samples>>);
 
 #[derive(Default)]
@@ -62,7 +62,7 @@ impl DiskWatch {
 
 impl Samples {
     fn sample(&mut self) {
-        // All names first, so that a slow sample counts no file beside a much later one.
+        // List files first, so that a slow sample does not add up files that never coexisted.
         let (mut folders, mut files) = (vec![self.folder.clone()], Vec::new());
         while let Some(folder) = folders.pop() {
             for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
@@ -117,8 +117,8 @@ fn real_days() -> Vec<Day> {
     days.into_values().collect()
 }
 
-/// A store, and what a node does with it over time.
-struct Site {
+/// A store with a node's maintenance schedule.
+struct SimulatedNode {
     store: Store,
     /// Lets background compaction catch up with the simulated clock.
     compact: Box<dyn Fn()>,
@@ -135,9 +135,9 @@ struct Site {
     peak_messages: u64,
 }
 
-impl Site {
-    fn new(folder: &Path, is_released: bool) -> Self {
-        let (engine, compact): (Arc<dyn Engine>, Box<dyn Fn()>) = if is_released {
+impl SimulatedNode {
+    fn new(folder: &Path, is_old_release: bool) -> Self {
+        let (engine, compact): (Arc<dyn Engine>, Box<dyn Fn()>) = if is_old_release {
             let engine = Arc::new(BlobEngine::open(folder).unwrap());
             (engine.clone(), Box::new(move || engine.tidy().unwrap()))
         } else {
@@ -145,7 +145,7 @@ impl Site {
             (engine.clone(), Box::new(move || engine.await_compaction().unwrap()))
         };
         let (store, watch) = (open(&SimDisk::new(), &engine, &options()), DiskWatch::start(folder));
-        let schedule = (!is_released).then(|| Schedule::new(100_000, 20_000));
+        let schedule = (!is_old_release).then(|| Schedule::new(100_000, 20_000));
         let (index, log, marks, deleted_users, sent, peak_messages) = Default::default();
         Self {
             store,
@@ -269,14 +269,15 @@ impl Site {
     }
 }
 
-/// Plays these days, and returns the bounds that were exceeded.
+/// Simulates these days, and returns the bounds that were exceeded.
 fn age(
     days: impl Iterator<Item = Day>,
     retention_days: u64,
-    is_released: bool,
+    is_old_release: bool,
 ) -> Vec<&'static str> {
     let folder = tempfile::tempdir().unwrap();
-    let (mut site, setting) = (Site::new(folder.path(), is_released), Setting::default());
+    let (mut site, setting) =
+        (SimulatedNode::new(folder.path(), is_old_release), Setting::default());
     site.run(Command::Rules { version: NEWEST_VERSION });
     let queues = Kept { items: None, ms: Some(retention_days * DAY) };
     site.run(Command::Note { about: MetadataKey::Queues, value: Some(queues.note()) });

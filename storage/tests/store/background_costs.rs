@@ -19,7 +19,7 @@ use roost_storage::store::{
     View,
 };
 
-use crate::due::{head, node_under};
+use crate::due::{head, node_at_version};
 use crate::support::*;
 
 const LATER_MS: u64 = 3_600_000;
@@ -27,19 +27,19 @@ const GROUP: &str = "g-0-1";
 /// More records than two entries remove.
 const MANY: usize = 2 * GARBAGE_PER_ENTRY + 100;
 
-/// A store, and what its entries and searches have cost.
+/// A store, with the peak record reads of its log entries and scan steps.
 struct Measured {
     node: Node,
     entries: usize,
-    costliest_entry: u64,
-    costliest_step: u64,
+    max_entry_reads: u64,
+    max_step_reads: u64,
 }
 
 impl Measured {
     fn apply(&mut self, commands: Vec<Command>) {
         let before = self.node.store.records_read();
         assert!(self.node.apply_at(LATER_MS, commands).outcomes.iter().all(Result::is_ok));
-        self.costliest_entry = self.costliest_entry.max(self.node.store.records_read() - before);
+        self.max_entry_reads = self.max_entry_reads.max(self.node.store.records_read() - before);
         self.entries += 1;
     }
 
@@ -53,7 +53,7 @@ impl Measured {
             let (store, before) = (&self.node.store, self.node.store.records_read());
             let (found, has_ended) = store.view(|view| step(view, &mut search)).unwrap();
             let entries = store.view(|view| view.pack_entries(found)).unwrap();
-            self.costliest_step = self.costliest_step.max(store.records_read() - before);
+            self.max_step_reads = self.max_step_reads.max(store.records_read() - before);
             entries.into_iter().for_each(|entry| self.apply(entry));
             if has_ended {
                 return;
@@ -91,23 +91,27 @@ impl Measured {
     }
 }
 
-/// Fills a store at both sizes, applies the cause and runs all jobs. Gives the larger one.
-fn bounded(size: usize, fill: impl Fn(&mut Node, usize), cause: &[Command]) -> Measured {
+/// Fills a store at both sizes, applies `cause`, runs all jobs and compares their costs. Returns the larger store.
+fn assert_bounded_cost(
+    size: usize,
+    fill: impl Fn(&mut Node, usize),
+    cause: &[Command],
+) -> Measured {
     let [few, many] = [size, 4 * size].map(|size| {
-        let mut node = node_under(NEWEST_VERSION);
+        let mut node = node_at_version(NEWEST_VERSION);
         node.group("ann", &[]);
         fill(&mut node, size);
         node.run_at(LATER_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
         node.store.checkpoint().unwrap();
-        let mut measured = Measured { node, entries: 0, costliest_entry: 0, costliest_step: 0 };
+        let mut measured = Measured { node, entries: 0, max_entry_reads: 0, max_step_reads: 0 };
         measured.apply(cause.to_vec());
         measured.run_jobs();
-        assert_whole(&measured.node);
+        assert_integrity(&measured.node);
         measured
     });
     for (what, few, many) in [
-        ("an entry", few.costliest_entry, many.costliest_entry),
-        ("a step", few.costliest_step, many.costliest_step),
+        ("an entry", few.max_entry_reads, many.max_entry_reads),
+        ("a step", few.max_step_reads, many.max_step_reads),
     ] {
         assert!(many <= few + few / 4, "{what} reads {few} records, then {many}, after {cause:?}");
     }
@@ -125,7 +129,7 @@ fn member(n: usize) -> String {
 }
 
 /// Adds `count` members and a stream to the group.
-fn crowd(node: &mut Node, count: usize) {
+fn add_members_with_stream(node: &mut Node, count: usize) {
     for members in (0..count).map(|n| user(&member(n))).collect::<Vec<_>>().chunks(1_000) {
         let (conversation, members) = (conversation(GROUP), members.to_vec());
         node.run(Command::AddMembers { actor: Actor::Admin, conversation, members }).unwrap();
@@ -159,7 +163,7 @@ fn reactions_go_in_steps_whatever_ends_their_message() {
         (Some(5), Vec::new()),
     ] {
         let fill = |node: &mut Node, size: usize| {
-            crowd(node, size);
+            add_members_with_stream(node, size);
             let role = Role::Owner;
             node.run(Command::SetRole {
                 actor: Actor::Admin,
@@ -180,11 +184,11 @@ fn reactions_go_in_steps_whatever_ends_their_message() {
                 on: true,
             };
             apply_all(node, [post].into_iter().chain((0..size).map(react)));
-            // Ann was told of each. A long queue is another scenario's subject.
+            // Each reaction added an item to Ann's queue. Another scenario covers long queues.
             let trim = Command::Trim { user: user("ann"), head: u64::MAX };
             apply_all(node, std::iter::repeat_n(trim, size / 1_000));
         };
-        let after = bounded(MAX_MEMBERS_TOLD_OF_CHANGES + 1_000, fill, &cause);
+        let after = assert_bounded_cost(MAX_MEMBERS_TOLD_OF_CHANGES + 1_000, fill, &cause);
         assert_eq!([3, 33, 86, 87].map(|kind| after.records_of_kind(kind)), [0; 4], "{cause:?}");
     }
 }
@@ -195,7 +199,7 @@ fn so_do_the_former_members_of_a_small_group() {
         let visit = |n| [add(Actor::Admin, GROUP, &[&member(n)]), leave(&member(n), GROUP)];
         apply_all(node, (0..size).flat_map(visit));
     };
-    assert_eq!(bounded(MANY, fill, &[delete(GROUP)]).records_of_kind(10), 0);
+    assert_eq!(assert_bounded_cost(MANY, fill, &[delete(GROUP)]).records_of_kind(10), 0);
 }
 
 #[test]
@@ -207,7 +211,7 @@ fn so_do_the_sign_outs_of_single_devices_but_for_a_later_one() {
     };
     let fill =
         |node: &mut Node, size| apply_all(node, (0..size).map(|n| sign_out(Some(&member(n)), 5)));
-    let after = bounded(MANY, fill, &[sign_out(None, 6), sign_out(Some("tablet"), 7)]);
+    let after = assert_bounded_cost(MANY, fill, &[sign_out(None, 6), sign_out(Some("tablet"), 7)]);
     assert_eq!(after.records_of_kind(41), 1);
 }
 
@@ -217,7 +221,7 @@ fn an_entry_of_an_eviction_has_many_queues_or_conversations() {
         let chat = |n| ["1", "2"].map(|id| send_to(&member(n), &format!("peer of {n}"), id, "hi"));
         apply_all(node, (0..size).flat_map(chat));
     };
-    let after = bounded(RELEASE_STEP, fill, &eviction());
+    let after = assert_bounded_cost(RELEASE_STEP, fill, &eviction());
     let counts = after.node.store.counts();
     assert_eq!((counts.references, counts.messages), (1, 4 * RELEASE_STEP as u64));
     assert!(after.entries < counts.users as usize / 100, "{} entries", after.entries);
@@ -236,6 +240,6 @@ fn a_queue_is_not_read_to_its_end_for_the_age_of_its_head() {
         about: MetadataKey::Queues,
         value: Some(Kept { items: None, ms: Some(5) }.note()),
     };
-    let after = bounded(4 * TRIM_STEP as usize, fill, &[limit]);
+    let after = assert_bounded_cost(4 * TRIM_STEP as usize, fill, &[limit]);
     assert_eq!([head(&after.node, "ann"), head(&after.node, "bob")], [16 * TRIM_STEP + 3, 1]);
 }

@@ -326,7 +326,7 @@ fn an_owner_who_leaves_hands_the_conversation_on() {
     node.run(leave("bob", &id)).unwrap();
     node.run(leave("carol", &id)).unwrap();
     assert!(node.store.members(&conversation(&id)).unwrap().is_empty());
-    // Without anybody, the next one to come owns it.
+    // The first user to join an empty conversation becomes its owner.
     node.run(add(Actor::Admin, &id, &["zoe", "yan"])).unwrap();
     let members = node.store.members(&conversation(&id)).unwrap();
     assert_eq!(members[&user("yan")].role, Role::Owner);

@@ -40,7 +40,7 @@ fn of_two_changes_from_the_same_value_only_the_first_is_applied() {
     assert_eq!(node.run(swap(Some("b"), None)), Err(Rejection::Changed));
     assert_eq!(node.run(swap(Some("a"), None)), Ok(Reply::Done));
     assert_eq!(node.run(swap(Some(""), Some("c"))), Err(Rejection::Changed));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn a_command_checked_against_older_settings_leaves_no_trace() {
         assert_eq!(node.run(send(stale)), Err(Rejection::Changed));
     }
     assert!(matches!(node.run(send(2)), Ok(Reply::Sent { seq: 1, duplicate: false, .. })));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]

@@ -13,9 +13,9 @@ use roost_storage::store::{Activity, HistoryRange, NEWEST_VERSION, Prefix, Readi
 use crate::support::*;
 use crate::threads::post;
 
-fn reads<T>(node: &Node, ask: impl FnOnce(&View<'_>) -> Result<T, Fault>) -> (u64, T) {
+fn reads<T>(node: &Node, query: impl FnOnce(&View<'_>) -> Result<T, Fault>) -> (u64, T) {
     let before = node.store.records_read();
-    let answer = node.store.view(ask).unwrap();
+    let answer = node.store.view(query).unwrap();
     (node.store.records_read() - before, answer)
 }
 
@@ -96,7 +96,7 @@ fn pages_by_activity_skip_nothing_after_the_oldest_conversation_was_left() {
             }
         }
     };
-    // No queue names an empty direct conversation: it takes the time of the oldest one that is named.
+    // An empty direct conversation has no queue item, so it takes the time of the oldest conversation that has one.
     for n in 0..10 {
         node.run_at(2_000, create(&format!("v{n}"), ConversationKind::Direct, &["shop"], "0"))
             .unwrap();
@@ -190,7 +190,7 @@ fn long_runs_of_messages_are_counted_exactly_while_they_end() {
     shop(&mut node, 20);
     let (id, count) = (node.group("ann", &["shop"]), 6 * ENDINGS_BLOCK);
     let began_ms = node.store.now_ms();
-    // Two blocks end at once, two bit by bit, and two stay.
+    // Two blocks expire at once, two gradually, and two never.
     let ttl_of =
         |seq: u64| [Some(100), Some(200 + seq), None][(seq / ENDINGS_BLOCK / 2) as usize % 3];
     for seq in 1..=count {

@@ -37,7 +37,7 @@ fn log() -> Vec<Entry> {
             10 => commands.push(delete("g-0-2")),
             _ => {}
         }
-        // The window passes in the middle, so that dedup records and their order go.
+        // The dedup window elapses halfway, so that dedup records and their index are pruned.
         batches.push((1_000 + n * (DEDUP_WINDOW_MS / 5), commands));
     }
     let position = |index| LogPosition { term: 1, index };
@@ -54,7 +54,7 @@ const SNAPSHOT_AT: usize = 9;
 
 /// One step of the script. An `Ok` is an acknowledgement.
 enum Step {
-    /// Applies the next entries, up to (not with) this index.
+    /// Applies entries up to this index, exclusive.
     Apply(usize),
     Checkpoint,
     Export,
@@ -107,22 +107,22 @@ impl Machine {
 
 /// The expected state after the whole log.
 #[derive(Debug, PartialEq, Eq)]
-struct End {
+struct FinalState {
     digest: (Option<LogPosition>, Digest),
     counts: Counts,
     queues: Vec<Vec<Item>>,
 }
 
-fn end(store: &Store) -> End {
+fn final_state(store: &Store) -> FinalState {
     let names = ["alice", "bob", "carol", "dave", "erin"];
     let queues = names.map(|who| queue(store, who, store.now_ms())).into();
-    End { digest: store.digest(), counts: store.counts(), queues }
+    FinalState { digest: store.digest(), counts: store.counts(), queues }
 }
 
 struct Reference {
     log: Vec<Entry>,
     snapshot: Vec<u8>,
-    end: End,
+    end: FinalState,
 }
 
 impl Reference {
@@ -134,10 +134,10 @@ impl Reference {
         let exported = store.export_snapshot().unwrap();
         let snapshot = bytes_of(&other.disk, &exported.path);
         replay(&store, &log);
-        Self { log, snapshot, end: end(&store) }
+        Self { log, snapshot, end: final_state(&store) }
     }
 
-    /// Plays the script until it ends or fails; the newest checkpoint that was acknowledged.
+    /// Runs the script until it ends or fails. Returns the newest acknowledged checkpoint.
     fn play(&self, machine: &Machine) -> Option<LogPosition> {
         let store = machine.open().ok()?;
         let mut acknowledged = None;
@@ -188,7 +188,7 @@ impl Reference {
             assert!(recovered.applied >= acknowledged, "{policy:?} {seed}: a checkpoint is lost");
             assert_eq!(recovered, store.checkpoint_state());
             replay(&store, &self.log);
-            assert_eq!(end(&store), self.end, "{policy:?} {seed}");
+            assert_eq!(final_state(&store), self.end, "{policy:?} {seed}");
             let (applied, digest, counts) = store.recount().unwrap();
             assert_eq!(((applied, digest), counts), (self.end.digest, self.end.counts));
         }
@@ -211,15 +211,15 @@ fn receive(disk: &SimDisk, path: &Path, bytes: &[u8]) -> Result<(), Fault> {
 
 #[test]
 fn every_crash_point_of_disk_and_engine_leads_to_the_state_of_an_uninterrupted_run() {
-    stop_everywhere(MemoryEngine::new);
+    crash_at_every_operation(MemoryEngine::new);
 }
 
 #[test]
-fn so_it_does_with_an_engine_that_takes_checkpoints_whole() {
-    stop_everywhere(MemoryEngine::whole);
+fn every_crash_point_recovers_with_atomic_checkpoints() {
+    crash_at_every_operation(MemoryEngine::whole);
 }
 
-fn stop_everywhere(engine: fn() -> MemoryEngine) {
+fn crash_at_every_operation(engine: fn() -> MemoryEngine) {
     let reference = Reference::new();
     let whole = Machine::on(engine());
     let acknowledged = reference.play(&whole);
@@ -251,7 +251,7 @@ fn one_failed_operation_stops_the_store_until_it_is_opened_again() {
         let Ok(store) = machine.open() else { continue };
         let failed = SCRIPT.iter().any(|step| reference.step(&machine, &store, step).is_err());
         assert!(failed, "operation {n} failed and nobody said so");
-        // A failed operation of the receiver is its own; one of the store's stops it.
+        // An I/O error stops the store only if it hit the store, rather than the snapshot receiver.
         let stopped = store.queue_bounds(&user("bob")).is_err();
         assert_eq!(stopped, store.checkpoint().is_err());
         let acknowledged = store.checkpoint_state().applied;
@@ -266,7 +266,7 @@ fn a_damaged_snapshot_is_refused_and_the_store_continues() {
     let machine = Machine::new();
     let store = machine.open().unwrap();
     replay(&store, &reference.log[..4]);
-    let before = end(&store);
+    let before = final_state(&store);
     for damage in [0, 40, reference.snapshot.len() / 2, reference.snapshot.len() - 1] {
         let mut bytes = reference.snapshot.clone();
         bytes[damage] ^= 1;
@@ -274,8 +274,8 @@ fn a_damaged_snapshot_is_refused_and_the_store_continues() {
         receive(&machine.disk, &path, &bytes).unwrap();
         let refused = store.import_snapshot(&path).unwrap_err();
         assert!(matches!(refused, Fault::Corrupt(_) | Fault::Version { .. }), "{refused}");
-        assert_eq!(end(&store), before);
+        assert_eq!(final_state(&store), before);
     }
     replay(&store, &reference.log);
-    assert_eq!(end(&store), reference.end);
+    assert_eq!(final_state(&store), reference.end);
 }

@@ -17,7 +17,7 @@ use roost_storage::store::{Store, StoreOptions};
 use crate::support::{DIR, Node, options, send_to};
 
 /// A closed store's files, by their paths in the engine's folder, and the digests that it has had.
-struct Written {
+struct StoreFiles {
     kind: EngineKind,
     folders: Vec<PathBuf>,
     files: BTreeMap<PathBuf, Vec<u8>>,
@@ -28,7 +28,7 @@ fn digest(store: &Store) -> String {
     format!("{:?}", store.digest())
 }
 
-impl Written {
+impl StoreFiles {
     fn on(kind: EngineKind) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mut node = Node::with(engine::open(kind, folder.path()).unwrap(), options());
@@ -51,7 +51,7 @@ impl Written {
                 self.folders.push(path.clone());
                 self.gather(root, &path);
             } else if path.extension().is_some_and(|end| end == "jnl") {
-                // fjall's journal is 64 MiB of nothing.
+                // fjall's journal is 64 MiB of unused space.
                 self.files.insert(path, Vec::new());
             } else {
                 self.files.insert(path.clone(), fs::read(root.join(&path)).unwrap());
@@ -60,12 +60,12 @@ impl Written {
     }
 
     /// Reads all of a copy in which one file is altered or missing. Returns any outcome that a node could not handle.
-    fn misread(&self, file: &Path, instead: Option<&[u8]>) -> Option<String> {
+    fn unhandled_outcome(&self, file: &Path, replacement: Option<&[u8]>) -> Option<String> {
         let copy = tempfile::tempdir().unwrap();
         let (kind, root) = (self.kind, copy.path());
         self.folders.iter().for_each(|folder| fs::create_dir(root.join(folder)).unwrap());
         for (path, bytes) in &self.files {
-            if let Some(bytes) = if path == file { instead } else { Some(bytes.as_slice()) } {
+            if let Some(bytes) = if path == file { replacement } else { Some(bytes.as_slice()) } {
                 fs::write(root.join(path), bytes).unwrap();
             }
         }
@@ -74,7 +74,7 @@ impl Written {
             let (disk, engine) = (Arc::new(SimDisk::new()), engine::open(kind, root)?);
             Ok::<_, Fault>(digest(&Store::open(disk, Path::new(DIR), engine, options)?))
         });
-        // A node takes a panic while it opens its store for damage.
+        // A node treats a panic while opening its store as corruption.
         match opened.ok()? {
             Ok(digest) => (!self.digests.contains(&digest)).then(|| "another state".to_owned()),
             Err(fault) => (!fault.is_damage()).then(|| fault.to_string()),
@@ -83,34 +83,38 @@ impl Written {
 
     /// Flips one bit at each of these offsets, one at a time.
     fn flip(&self, file: &Path, positions: impl Iterator<Item = usize>) -> Vec<String> {
-        let misread = |index: usize| {
+        let unhandled_outcome = |index: usize| {
             let mut bytes = self.files[file].clone();
             bytes[index] ^= 1 << (index % 8);
-            Some(format!("{} at {index}: {}", file.display(), self.misread(file, Some(&bytes))?))
+            Some(format!(
+                "{} at {index}: {}",
+                file.display(),
+                self.unhandled_outcome(file, Some(&bytes))?
+            ))
         };
-        positions.filter_map(misread).collect()
+        positions.filter_map(unhandled_outcome).collect()
     }
 }
 
 /// Flips up to `bits` evenly spread bits in each file.
 fn flip_in_each_file(kind: EngineKind, bits: usize) {
-    let written = Written::on(kind);
-    let misread = written.files.iter().flat_map(|(file, bytes)| {
+    let written = StoreFiles::on(kind);
+    let unhandled_outcome = written.files.iter().flat_map(|(file, bytes)| {
         let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
         written.flip(file, (0..used).step_by(used / bits + 1))
     });
-    let misread: Vec<_> = misread.collect();
-    assert!(misread.is_empty(), "{}", misread.join("\n"));
+    let unhandled_outcome: Vec<_> = unhandled_outcome.collect();
+    assert!(unhandled_outcome.is_empty(), "{}", unhandled_outcome.join("\n"));
 }
 
-/// Seed 3253339376 of `roost prove` took a file without which the node never came back.
+/// Regression test: seed 3253339376 of `roost prove` deleted a file, and the node never recovered.
 #[test]
 fn any_file_that_is_gone_is_known_for_damage() {
     for kind in [EngineKind::Fjall, EngineKind::Sled] {
-        let written = Written::on(kind);
+        let written = StoreFiles::on(kind);
         assert!(written.files.len() >= 3);
         for file in written.files.keys() {
-            assert_eq!(written.misread(file, None), None, "{}", file.display());
+            assert_eq!(written.unhandled_outcome(file, None), None, "{}", file.display());
         }
     }
 }
@@ -129,13 +133,13 @@ fn a_flipped_bit_in_any_byte_is_known_for_damage() {
 
 #[test]
 fn a_table_that_counts_billions_of_sections_ends_no_process() {
-    let written = Written::on(EngineKind::Fjall);
+    let written = StoreFiles::on(EngineKind::Fjall);
     let is_table = |path: &Path| path.parent().is_some_and(|folder| folder.ends_with("tables"));
     let (file, bytes) = written.files.iter().rfind(|(path, _)| is_table(path)).unwrap();
     let mut bytes = bytes.clone();
     let contents = bytes.windows(4).rposition(|mark| mark == b"TOC!").unwrap();
     bytes[contents + 7] ^= 0x80;
-    assert_eq!(written.misread(file, Some(&bytes)), None);
+    assert_eq!(written.unhandled_outcome(file, Some(&bytes)), None);
 }
 
 #[test]

@@ -69,7 +69,7 @@ fn the_least_recently_used_device_is_evicted() {
     left.sort_by_key(|id| id.parse::<u64>().ok());
     let newest = (logins + 1 - MAX_DEVICES_PER_USER as u64..logins).map(|n| n.to_string());
     assert!(left.into_iter().eq(std::iter::once("phone".to_owned()).chain(newest)));
-    // An acknowledgement is a use too, and is noted once a day.
+    // An acknowledgement also updates the last-used time, at most once a day.
     let used = |node: &Node| {
         let phone = node.store.view(|view| view.device(&user("bob"), &device("phone")));
         phone.unwrap().unwrap().used_at_ms

@@ -9,7 +9,7 @@ use roost_storage::limits::LISTED_PER_PAGE;
 use roost_storage::store::{Listing, MetadataKey, NEWEST_VERSION, Prefix};
 use roost_storage::version;
 
-use crate::due::node_under;
+use crate::due::node_at_version;
 use crate::erasing::delete_user;
 use crate::support::*;
 
@@ -91,7 +91,7 @@ fn older_names_are_indexed_while_renames_and_deletions_continue() {
 
 #[test]
 fn a_new_cluster_has_no_names_to_index() {
-    assert!(node_under(NEWEST_VERSION).store.view(|view| view.has_all_names()).unwrap());
+    assert!(node_at_version(NEWEST_VERSION).store.view(|view| view.has_all_names()).unwrap());
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn a_list_merges_all_tiers_on_every_engine() {
 
 #[test]
 fn a_page_scans_a_limited_number_of_deleted_conversations() {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let mut all: Vec<_> = (0..LISTED_PER_PAGE + 20).map(|_| node.group("owner", &[])).collect();
     all.sort();
     node.store.checkpoint().unwrap();

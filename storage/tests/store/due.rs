@@ -21,7 +21,7 @@ const DELIVERED: Retention = Retention::UntilDelivered { ttl_ms: 30 * DAY };
 /// The version of a half-upgraded cluster, and the newest.
 const BOTH_VERSIONS: [u32; 2] = [version::RETENTION, NEWEST_VERSION];
 
-pub(crate) fn node_under(version: u32) -> Node {
+pub(crate) fn node_at_version(version: u32) -> Node {
     let mut node = Node::new();
     node.run(Command::Rules { version }).unwrap();
     node
@@ -55,21 +55,21 @@ pub(crate) fn propose(node: &mut Node, now_ms: u64, found: Vec<Command>) {
     }
 }
 
-fn needless(node: &Node, now_ms: u64) -> Vec<Command> {
+fn scan_messages(node: &Node, now_ms: u64) -> Vec<Command> {
     node.store.view(|view| view.needless(&mut ReleaseSearch::default(), now_ms)).unwrap()
 }
 
-fn overfull(node: &Node, now_ms: u64) -> Vec<Command> {
+fn scan_queues(node: &Node, now_ms: u64) -> Vec<Command> {
     node.store.view(|view| view.overfull(&mut TrimSearch::default(), now_ms)).unwrap()
 }
 
 fn release(node: &mut Node, now_ms: u64) {
-    let found = needless(node, now_ms);
+    let found = scan_messages(node, now_ms);
     propose(node, now_ms, found);
 }
 
 /// The sequences of the messages that are still shown.
-pub(crate) fn shown(node: &Node, id: &str) -> Vec<u64> {
+pub(crate) fn visible_seqs(node: &Node, id: &str) -> Vec<u64> {
     let now_ms = node.store.now_ms();
     let page = node.store.history(&conversation(id), HistoryRange::Newest, 500, now_ms).unwrap();
     page.messages.iter().map(|message| message.seq).collect()
@@ -100,7 +100,7 @@ fn delivered(node: &mut Node) -> String {
 #[test]
 fn a_message_sent_between_two_steps_of_a_search_stays() {
     for version in BOTH_VERSIONS {
-        let mut node = node_under(version);
+        let mut node = node_at_version(version);
         let ids: Vec<_> = (0..2 * MAX_TRIMS).map(|_| delivered(&mut node)).collect();
         let mut search = ReleaseSearch::in_steps_of(MAX_TRIMS);
         let mut found = node.store.view(|view| view.needless(&mut search, 0)).unwrap();
@@ -114,7 +114,7 @@ fn a_message_sent_between_two_steps_of_a_search_stays() {
         for command in found {
             node.run(command).unwrap();
         }
-        assert!(ids.iter().all(|id| shown(&node, id) == [2]), "rules {version}");
+        assert!(ids.iter().all(|id| visible_seqs(&node, id) == [2]), "rules {version}");
     }
 }
 
@@ -135,25 +135,25 @@ fn what_is_written_after_the_search_keeps_a_delivered_message() {
     ];
     for version in BOTH_VERSIONS {
         for change in changes.map(Some).into_iter().chain([None]) {
-            let mut node = node_under(version);
+            let mut node = node_at_version(version);
             node.run(hook("archive", None, true, None)).unwrap();
             let id = delivered(&mut node);
-            let found = needless(&node, 0);
+            let found = scan_messages(&node, 0);
             assert_eq!(found.len(), 1);
             let change = change.map(|change| change(&id));
             if let Some(change) = &change {
                 node.run(change.clone()).unwrap();
             }
             propose(&mut node, 0, found);
-            assert_eq!(shown(&node, &id).len(), usize::from(change.is_some()), "{change:?}");
-            assert_whole(&node);
+            assert_eq!(visible_seqs(&node, &id).len(), usize::from(change.is_some()), "{change:?}");
+            assert_integrity(&node);
         }
     }
 }
 
 #[test]
 fn a_recreated_direct_conversation_keeps_its_new_messages() {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let Ok(Reply::Sent { conversation: id, .. }) = node.run(send_to("alice", "bob", "1", "hi"))
     else {
         panic!("not sent")
@@ -163,20 +163,20 @@ fn a_recreated_direct_conversation_keeps_its_new_messages() {
     node.run(send_to("alice", "bob", "2", "again")).unwrap();
     acknowledge_all(&mut node, &["alice", "bob"]);
     node.run(Command::ReleaseDue { conversation: id.clone(), to: u64::MAX }).unwrap();
-    assert_eq!((shown(&node, id.as_str()), node.store.counts().messages), (vec![2], 1));
+    assert_eq!((visible_seqs(&node, id.as_str()), node.store.counts().messages), (vec![2], 1));
 }
 
 #[test]
 fn a_lifetime_that_is_lengthened_after_the_search_holds() {
     for version in BOTH_VERSIONS {
-        let mut node = node_under(version);
+        let mut node = node_at_version(version);
         let id = node.group("alice", &["bob"]);
         node.run(retain(&id, Retention::Ttl { ttl_ms: DAY })).unwrap();
         node.run_at(1, send("alice", &id, "1", "hi")).unwrap();
         node.store.checkpoint().unwrap();
         // A leader whose clock is ahead.
         let ahead_ms = 2 * DAY + EXPIRED_KEPT_MS;
-        let found = needless(&node, ahead_ms);
+        let found = scan_messages(&node, ahead_ms);
         assert_eq!(found.len(), 1);
         let mut search = ExpirySearch::default();
         assert_eq!(node.store.view(|view| view.expired(&mut search, ahead_ms)).unwrap(), []);
@@ -191,26 +191,26 @@ fn a_lifetime_that_is_lengthened_after_the_search_holds() {
 #[test]
 fn a_delivered_message_waits_for_active_webhooks() {
     for version in BOTH_VERSIONS {
-        let mut node = node_under(version);
+        let mut node = node_at_version(version);
         node.run(hook("archive", None, false, None)).unwrap();
         node.run(hook("paused", None, true, None)).unwrap();
         let id = delivered(&mut node);
         release(&mut node, 0);
-        assert_eq!(shown(&node, &id), [1]);
+        assert_eq!(visible_seqs(&node, &id), [1]);
         let tail = node.store.queue_bounds(&UserId::feed()).unwrap().tail;
         for taken in [0, tail] {
             let id = "archive".parse().unwrap();
             node.run(Command::Deliver { id, taken, next: tail, answers: Vec::new() }).unwrap();
         }
         release(&mut node, 0);
-        assert_eq!(shown(&node, &id), [0; 0]);
+        assert_eq!(visible_seqs(&node, &id), [0; 0]);
     }
 }
 
 #[test]
 fn it_waits_for_a_webhook_that_a_restore_paused_since_version_12() {
     for (rules, left) in [(version::RESTORES - 1, &[][..]), (version::RESTORES, &[1])] {
-        let mut node = node_under(rules);
+        let mut node = node_at_version(rules);
         let mut paused = hook("archive", None, true, None);
         if let Command::SetWebhook { settings, .. } = &mut paused {
             settings.paused = Some("the cluster was restored from a backup".to_owned());
@@ -218,32 +218,32 @@ fn it_waits_for_a_webhook_that_a_restore_paused_since_version_12() {
         node.run(paused).unwrap();
         let id = delivered(&mut node);
         node.run(Command::ReleaseDue { conversation: conversation(&id), to: 1 }).unwrap();
-        assert_eq!(shown(&node, &id), left);
+        assert_eq!(visible_seqs(&node, &id), left);
         node.run(hook("archive", None, true, None)).unwrap();
         release(&mut node, 0);
-        assert_eq!(shown(&node, &id), [0; 0], "an administrator's pause holds nothing");
+        assert_eq!(visible_seqs(&node, &id), [0; 0], "an administrator's pause holds nothing");
     }
 }
 
 #[test]
 fn the_command_lines_devices_are_not_waited_for_unless_they_acknowledge() {
     for version in BOTH_VERSIONS {
-        let mut node = node_under(version);
+        let mut node = node_at_version(version);
         node.run(register("alice", DeviceId::CALLER)).unwrap();
         node.run(register("bob", DeviceId::VIEWER)).unwrap();
         let id = delivered(&mut node);
         release(&mut node, 0);
-        assert_eq!(shown(&node, &id), [0; 0]);
+        assert_eq!(visible_seqs(&node, &id), [0; 0]);
         node.run(acknowledge("alice", DeviceId::CALLER, 1)).unwrap();
         let id = delivered(&mut node);
         release(&mut node, 0);
-        assert_eq!(shown(&node, &id), [1]);
+        assert_eq!(visible_seqs(&node, &id), [1]);
     }
 }
 
 #[test]
 fn behind_a_long_backlog_new_messages_and_edits_are_awaited() {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let (id, other) = (delivered(&mut node), delivered(&mut node));
     let busy = node.group("alice", &["bob"]);
     for n in 0..=TRIM_STEP / 512 {
@@ -254,7 +254,7 @@ fn behind_a_long_backlog_new_messages_and_edits_are_awaited() {
     node.run(edit("alice", &other, 1, "edit", "ho")).unwrap();
     acknowledge_all(&mut node, &["alice"]);
     release(&mut node, 100);
-    assert_eq!((shown(&node, &id), shown(&node, &other)), (vec![2], vec![1]));
+    assert_eq!((visible_seqs(&node, &id), visible_seqs(&node, &other)), (vec![2], vec![1]));
 }
 
 #[test]
@@ -267,12 +267,12 @@ fn a_queue_limit_that_is_lifted_after_the_search_trims_nothing() {
     for version in BOTH_VERSIONS {
         for (items, ms) in [(Some(2), None), (None, Some(DAY))] {
             for change in lifted.iter().map(Some).chain([None]) {
-                let mut node = node_under(version);
+                let mut node = node_at_version(version);
                 for n in 1..=5 {
                     node.run_at(n, send_to("alice", "bob", &n.to_string(), "hi")).unwrap();
                 }
                 node.run(limit(MetadataKey::Queues, items, ms)).unwrap();
-                let found = overfull(&node, 2 * DAY);
+                let found = scan_queues(&node, 2 * DAY);
                 if let Some(change) = change {
                     node.run(change.clone()).unwrap();
                 }
@@ -285,7 +285,7 @@ fn a_queue_limit_that_is_lifted_after_the_search_trims_nothing() {
 
 #[test]
 fn items_of_released_messages_go_at_their_own_age() {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     node.run(retain(&id, DELIVERED)).unwrap();
     node.run(limit(MetadataKey::Queues, None, Some(16 * DAY))).unwrap();
@@ -294,22 +294,22 @@ fn items_of_released_messages_go_at_their_own_age() {
         node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
         acknowledge_all(&mut node, &["alice", "bob"]);
         release(&mut node, day * DAY);
-        assert_eq!(shown(&node, &id), [0; 0]);
+        assert_eq!(visible_seqs(&node, &id), [0; 0]);
         if day % 7 == 0 {
             node.store.checkpoint().unwrap();
             node.reopen();
         }
-        let found = overfull(&node, day * DAY);
+        let found = scan_queues(&node, day * DAY);
         propose(&mut node, day * DAY, found);
         let kept = day.min(before + day + 1 - head(&node, "bob"));
         assert!((day.min(16)..=18).contains(&kept), "{kept} messages on day {day}");
     }
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
 fn a_dry_run_counts_what_the_setting_then_deletes() {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     for day in 1..=10 {
         node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
@@ -327,14 +327,14 @@ fn a_dry_run_counts_what_the_setting_then_deletes() {
         [0, 3, 4].map(Some)
     );
     node.run(retain(&id, week)).unwrap();
-    assert_eq!((shown(&node, &id).len(), count(&node, DELIVERED)), (7, Some(1)));
+    assert_eq!((visible_seqs(&node, &id).len(), count(&node, DELIVERED)), (7, Some(1)));
 
     let kept = Kept { items: None, ms: Some(2 * DAY) };
     node.run(limit(MetadataKey::Queue(user("alice")), None, None)).unwrap();
     let mut search = TrimSearch::default();
     let counts = node.store.view(|view| view.would_trim_next(&mut search, kept, now_ms)).unwrap();
     node.run(limit(MetadataKey::Queues, kept.items, kept.ms)).unwrap();
-    let found = overfull(&node, now_ms);
+    let found = scan_queues(&node, now_ms);
     propose(&mut node, now_ms, found);
     assert_eq!((counts, head(&node, "bob"), head(&node, "alice")), (vec![9], 10, 1));
 }

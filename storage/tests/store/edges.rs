@@ -10,7 +10,7 @@ use roost_storage::model::ConversationKind;
 use roost_storage::store::HistoryRange;
 
 /// Checkpoints unrelated messages until earlier data is only on disk.
-fn forget(node: &mut Node) {
+fn flush_hot_tier(node: &mut Node) {
     for _ in 0..3 {
         let name = format!("other {}", node.log.len());
         node.run(send_to("yan", "zoe", &name, "hi")).unwrap();
@@ -49,7 +49,7 @@ fn a_list_in_pages_skips_nothing_where_stored_memberships_ended_and_new_ones_beg
         (0..count).map(|_| node.group("alice", &["bob"])).collect()
     };
     let old = groups(&mut node, 5);
-    forget(&mut node);
+    flush_hot_tier(&mut node);
     for id in &old[..2] {
         node.run(Command::Leave { user: user("bob"), conversation: conversation(id) }).unwrap();
     }
@@ -71,7 +71,7 @@ fn a_snapshot_removes_a_message_that_was_recalled_elsewhere() {
     let mut source = Node::new();
     let id = source.group("alice", &["bob"]);
     source.run(send("alice", &id, "1", "a secret")).unwrap();
-    forget(&mut source);
+    flush_hot_tier(&mut source);
     let behind = source.clone_by_snapshot(Arc::new(MemoryEngine::new()));
     let shown = || {
         let page = behind.store.history(&conversation(&id), HistoryRange::Newest, 9, 0);
@@ -79,7 +79,7 @@ fn a_snapshot_removes_a_message_that_was_recalled_elsewhere() {
     };
     assert_eq!(shown(), 1, "and kept for the next reader");
     source.run(recall("alice", &id, 1, "r")).unwrap();
-    forget(&mut source);
+    flush_hot_tier(&mut source);
     let snapshot = source.store.export_snapshot().unwrap();
     let path = behind.store.incoming_snapshot_path();
     copy(&source.disk, &snapshot.path, &behind.disk, &path);

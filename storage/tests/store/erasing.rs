@@ -38,8 +38,8 @@ pub(crate) fn visible_messages(node: &Node, id: &str) -> Vec<(String, String)> {
     page.messages.iter().map(|one| (one.sender.to_string(), text(&one.body))).collect()
 }
 
-/// All that a user wrote.
-pub(crate) fn wrote(node: &Node, who: &str) -> usize {
+/// The number of messages in a user's data export.
+pub(crate) fn exported_count(node: &Node, who: &str) -> usize {
     let (mut reading, mut all) = (Reading::default(), 0);
     let owner = user(who);
     while let Some(part) = node.store.view(|view| view.writings(&owner, &mut reading, 0)).unwrap() {
@@ -62,10 +62,10 @@ fn nothing_leads_to_who_was_deleted() {
         node.run(send("bob", &id, "b", "his")).unwrap();
         node.run(send_to("alice", "bob", "d", "for you")).unwrap();
         node.store.checkpoint().unwrap();
-        assert_eq!(wrote(&node, "alice"), 701);
+        assert_eq!(exported_count(&node, "alice"), 701);
 
         delete_user(&mut node, "alice", keeps);
-        assert_eq!(wrote(&node, "alice"), 0);
+        assert_eq!(exported_count(&node, "alice"), 0);
         let successor = "deleted-2";
         let all = visible_messages(&node, &id);
         let (last, hers) = all.split_last().unwrap();
@@ -100,8 +100,8 @@ fn nothing_leads_to_who_was_deleted() {
         let with: Vec<_> = his.iter().filter_map(|one| one.with.as_ref()).collect();
         assert_eq!(with, [&user(successor)]);
         node.store.checkpoint().unwrap();
-        assert_eq!(node.stores("mine"), keeps);
-        assert_whole(&node);
+        assert_eq!(node.contains_text("mine"), keeps);
+        assert_integrity(&node);
     }
 }
 
@@ -135,7 +135,7 @@ fn a_deleted_user_is_refused_everywhere_until_it_is_recreated() {
         visible_messages(&node, direct.as_str()),
         [("deleted-2".to_owned(), "hi".to_owned())]
     );
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -157,10 +157,10 @@ fn a_deletion_resumes_where_it_stopped() {
     }
     assert!(steps > 10, "{steps}");
     assert!(node.store.view(|view| view.being_deleted(9)).unwrap().is_empty());
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
-/// Applies what the leader would propose until no deletion is left; how many commands that took.
+/// Applies the leader's proposals until all deletions have finished. Returns the command count.
 pub(crate) fn finish_deletions(node: &mut Node) -> usize {
     let mut count = 0;
     loop {
@@ -211,7 +211,7 @@ fn members_are_notified_of_each_message_that_a_deletion_removes() {
             [format!("7 {id}#1 of deleted-2 recalled"), format!("8 {id}#3 of deleted-2 recalled")];
         assert_eq!(items[0], format!("6 alice left {id}"));
         assert_eq!(items[1..], recalls[..if keeps { 0 } else { 2 }]);
-        assert_whole(&node);
+        assert_integrity(&node);
     }
 }
 
@@ -252,10 +252,10 @@ fn one_command_takes_a_user_out_of_many_small_conversations() {
     node.run(Command::DeleteUser { user: user("shop"), keeps_messages: true }).unwrap();
     let commands = finish_deletions(&mut node);
     assert!(commands <= 10, "{commands}");
-    assert_eq!(wrote(&node, "shop"), 0);
+    assert_eq!(exported_count(&node, "shop"), 0);
     let (list, _) = node.store.conversations(&user("u2-999"), None, 9, 0).unwrap();
     assert_eq!(list[0].with, Some(user("deleted-1")));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]

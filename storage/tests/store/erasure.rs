@@ -161,8 +161,8 @@ fn the_index_gets_older_messages_across_restarts_and_loses_each_entry_with_its_c
         assert_eq!(index_entries(&node), 1_201 - 1 - 300 - 300 - 150);
         run_jobs(&mut node, 900_000 + EXPIRED_KEPT_MS);
         assert_eq!(index_entries(&node), 0);
-        assert!(!node.stores(&mark(4)) && !node.stores(&mark(1_197)));
-        assert_whole(&node);
+        assert!(!node.contains_text(&mark(4)) && !node.contains_text(&mark(1_197)));
+        assert_integrity(&node);
     });
 }
 
@@ -174,8 +174,8 @@ fn a_deleted_conversation_loses_its_name_also_if_that_was_before_the_upgrade() {
         run_jobs(&mut node, 0);
         let id = node.group("ann", &[]);
         node.run(delete(&id)).unwrap();
-        assert_whole(&node);
-        assert_eq!(node.stores("a name"), is_kept);
+        assert_integrity(&node);
+        assert_eq!(node.contains_text("a name"), is_kept);
     }
 }
 
@@ -216,7 +216,7 @@ fn a_pass_waits_for_pending_deletions_and_then_leaves_only_what_is_kept() {
     }
     assert_eq!(marks_in(folder.path()), (100..=120).collect());
     node.reopen();
-    assert_whole(&node);
+    assert_integrity(&node);
     let page = node.store.history(&conversation(&retained), HistoryRange::Newest, 99, 500_000);
     assert_eq!(page.unwrap().messages.len(), 20);
 }

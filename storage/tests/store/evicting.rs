@@ -14,7 +14,7 @@ use roost_storage::store::{
 };
 use roost_storage::version;
 
-use crate::due::{DAY, head, node_under, propose, shown};
+use crate::due::{DAY, head, node_at_version, propose, visible_seqs};
 use crate::support::*;
 
 pub(crate) fn set(enabled: Option<bool>, min_age_ms: Option<u64>) -> Command {
@@ -42,7 +42,7 @@ pub(crate) fn plan(store: &Store, bytes: u64, newest_ms: u64) -> Option<Eviction
     survey.plan(bytes)
 }
 
-/// The first step of both searches for the running round.
+/// The commands from the first step of the current round's queue and message scans.
 pub(crate) fn covered(store: &Store, now_ms: u64) -> Vec<Command> {
     let found = store.view(|view| {
         let mut found = view.overfull(&mut TrimSearch::for_eviction(), now_ms)?;
@@ -54,7 +54,7 @@ pub(crate) fn covered(store: &Store, now_ms: u64) -> Vec<Command> {
 
 /// A group with one message on each of ten days, with eviction enabled.
 fn ten_days() -> (Node, String) {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     for day in 1..=10 {
         node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
@@ -72,7 +72,7 @@ fn a_round_deletes_what_is_before_its_cutoff_and_nothing_once_it_is_over() {
     node.reopen();
     let found = covered(&node.store, 10 * DAY);
     propose(&mut node, 10 * DAY, found);
-    assert_eq!((shown(&node, &id)[0], head(&node, "bob")), (4, 5));
+    assert_eq!((visible_seqs(&node, &id)[0], head(&node, "bob")), (4, 5));
     assert_eq!(covered(&node.store, 10 * DAY), []);
 
     node.run(step(&node.store, EvictStep::Finish)).unwrap();
@@ -80,8 +80,8 @@ fn a_round_deletes_what_is_before_its_cutoff_and_nothing_once_it_is_over() {
     let found = covered(&node.store, 10 * DAY);
     node.run(step(&node.store, EvictStep::Finish)).unwrap();
     propose(&mut node, 10 * DAY, found);
-    assert_eq!((shown(&node, &id)[0], head(&node, "bob")), (4, 5));
-    assert_whole(&node);
+    assert_eq!((visible_seqs(&node, &id)[0], head(&node, "bob")), (4, 5));
+    assert_integrity(&node);
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_changed_setting_stops_what_was_already_decided() {
         node.run(change.clone()).unwrap();
         node.run(set(Some(true), Some(0))).unwrap();
         propose(&mut node, 10 * DAY, found);
-        assert_eq!((shown(&node, &id).len(), head(&node, "bob")), (10, 1));
+        assert_eq!((visible_seqs(&node, &id).len(), head(&node, "bob")), (10, 1));
 
         let decided = begin(&node.store, 8 * DAY);
         node.run(change).unwrap();
@@ -117,7 +117,7 @@ fn no_cutoff_reaches_below_the_minimum_age_or_to_new_messages() {
     let (mut node, id) = ten_days();
     assert!(matches!(node.run(set(None, Some(MAX_TTL_MS + 1))), Err(Rejection::BadRequest(_))));
     assert!(matches!(
-        node_under(version::RETENTION).run(set(None, Some(1))),
+        node_at_version(version::RETENTION).run(set(None, Some(1))),
         Err(Rejection::NotYet(version::EVICTION))
     ));
     for (min_age_ms, first) in [(7 * DAY, 4), (0, 10)] {
@@ -128,7 +128,7 @@ fn no_cutoff_reaches_below_the_minimum_age_or_to_new_messages() {
             Command::TrimDue { user: user("bob"), head: u64::MAX },
         ];
         propose(&mut node, 10 * DAY, all);
-        assert_eq!((shown(&node, &id)[0], head(&node, "bob")), (first, 1));
+        assert_eq!((visible_seqs(&node, &id)[0], head(&node, "bob")), (first, 1));
     }
 }
 

@@ -61,7 +61,7 @@ fn what_expired_leaves_the_engine_and_no_reader_sees_a_difference() {
     assert_eq!(node.queue("bob"), seen);
     node.store.checkpoint().unwrap();
     let texts = ["it stays", "a short life", "another one", "a long life", "an edited one"];
-    assert_eq!(texts.map(|text| node.stores(text)), [true, false, false, true, false]);
+    assert_eq!(texts.map(|text| node.contains_text(text)), [true, false, false, true, false]);
     assert_eq!(search(&node, over_ms), (1, vec![]));
     let (applied, digest, _) = node.store.recount().unwrap();
     assert_eq!((applied, digest), node.store.digest());
@@ -75,7 +75,7 @@ fn a_clock_that_is_weeks_ahead_takes_nothing_away() {
     let id = node.group("alice", &["bob"]);
     node.run_at(DAY, send_for(30 * DAY, &id, "1", "thirty days")).unwrap();
     let seen = node.queue("bob");
-    // A leader whose clock is wrong stamps one message, and finds that the other one is over.
+    // A leader with a wrong clock timestamps one message, and considers the other expired.
     node.run_at(41 * DAY, send("alice", &id, "2", "from afar")).unwrap();
     node.run_at(41 * DAY, expire(&id, 1, 1)).unwrap();
     node.run_at(DAY + 5, send("alice", &id, "3", "as before")).unwrap();
@@ -87,7 +87,7 @@ fn a_clock_that_is_weeks_ahead_takes_nothing_away() {
     node.run_at(41 * DAY, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     node.run_at(41 * DAY, expire(&id, 1, 1)).unwrap();
     node.store.checkpoint().unwrap();
-    assert!(!node.stores("thirty days") && node.stores("from afar"));
+    assert!(!node.contains_text("thirty days") && node.contains_text("from afar"));
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn a_deleted_conversations_messages_go_once_a_checkpoint_knows_of_it() {
     assert_eq!(search(&node, 0), (1, vec![expire(&id, 1, 1)]));
     node.run(expire(&id, 1, 1)).unwrap();
     node.store.checkpoint().unwrap();
-    assert!(!node.stores("a secret"));
+    assert!(!node.contains_text("a secret"));
     node.store.recount().unwrap();
 }
 
@@ -148,7 +148,7 @@ fn released_data_frees_disk_space_without_any_traffic() {
     let groups = [node.group("alice", &[]), node.group("alice", &[])];
     let mut noise = 1_u64;
     for n in 0..MESSAGES {
-        // Nothing that compression changes.
+        // Incompressible data.
         let body = std::iter::repeat_with(|| {
             noise = noise.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             (noise >> 33) as u8 % 64 + 32
@@ -161,7 +161,7 @@ fn released_data_frees_disk_space_without_any_traffic() {
     }
     node.run(Command::DeleteConversation { conversation: conversation(&groups[0]) }).unwrap();
     node.store.checkpoint().unwrap();
-    let full = on_disk(folder.path());
+    let full = disk_usage(folder.path());
     assert!(!node.store.is_reclaim_due());
     let (_, found) = search(&node, 0);
     found.into_iter().for_each(|command| drop(node.run(command)));
@@ -169,7 +169,7 @@ fn released_data_frees_disk_space_without_any_traffic() {
     assert!(node.store.is_reclaim_due());
     node.store.reclaim().unwrap();
     assert!(!node.store.is_reclaim_due());
-    let freed = full.saturating_sub(on_disk(folder.path()));
+    let freed = full.saturating_sub(disk_usage(folder.path()));
     assert!(freed > (MESSAGES / 2 * BODY * 9 / 10) as u64, "{freed} of {full} bytes are free");
     assert_eq!(node.store.recount().unwrap().1, node.store.digest().1);
 }

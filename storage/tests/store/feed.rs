@@ -44,7 +44,7 @@ fn nothing_is_kept_before_somebody_asks() {
     let item = &node.store.queue_page(&UserId::feed(), 0, 10, 0).unwrap().items[0];
     assert!(matches!(&item.content, ItemContent::Message { message, .. } if message.seq == 1));
     assert_eq!(node.store.counts().users, 2, "the feed's owner is no user");
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 /// Fills the feed far past its bound, with checkpoints, restarts and a snapshot in between.
@@ -67,10 +67,10 @@ fn trims_on(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
         let page = node.store.queue_page(&UserId::feed(), 0, 5, 0).unwrap();
         assert_eq!(page.items[0].seq, head);
     }
-    assert_whole(&node);
+    assert_integrity(&node);
     node.reopen();
-    assert_whole(&node);
-    assert_whole(&node.clone_by_snapshot(engine()));
+    assert_integrity(&node);
+    assert_integrity(&node.clone_by_snapshot(engine()));
 }
 
 #[test]
@@ -100,19 +100,19 @@ fn what_is_too_old_goes_and_so_does_all_of_a_feed_that_ended() {
     }
     let QueueBounds { head, tail } = bounds(&node);
     assert!(head > 20_000 && tail - head > 29_000, "{head} to {tail}");
-    assert_whole(&node);
+    assert_integrity(&node);
 
     node.run(Command::Feed { kept: None }).unwrap();
     for _ in 0..20 {
         pass(&mut node, 1);
     }
     assert_eq!(bounds(&node), QueueBounds { head: tail + 1, tail }, "it ended");
-    assert_whole(&node);
+    assert_integrity(&node);
     node.run(keep(HOUR, 10)).unwrap();
     node.run(send("alice", "g-0-1", "again", "hi")).unwrap();
     assert_eq!(bounds(&node).tail, tail + 1, "its numbers go on");
     node.reopen();
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn a_webhook_resumes_at_its_cursor_under_any_leader() {
     assert_eq!(node.store.feed().webhooks.len(), 1);
     assert_eq!(node.run(Command::RemoveWebhook { id: id("shop") }), Ok(Reply::Deleted));
     assert!(node.run(Command::RemoveWebhook { id: id("shop") }).is_err());
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn a_bots_reply_is_sent_once_despite_retries() {
     assert_eq!(node.run(answered.clone()), Ok(Reply::Done));
     assert_eq!(node.run(answered), Ok(Reply::Done), "a repetition");
     assert_eq!(messages(&node), 4);
-    // The node that called before answers late, and otherwise.
+    // The previous caller reports late, with a different reply.
     assert!(node.run(deliver("bot", begun + 1, begun + 3, &["dave"])).is_err());
     assert_eq!(node.run(deliver("bot", begun + 2, begun + 2, &["dave"])), Ok(Reply::Done));
     assert_eq!(node.run(deliver("bot", begun + 2, begun + 3, &["erin"])), Ok(Reply::Done));
@@ -234,7 +234,7 @@ fn a_bots_reply_is_sent_once_despite_retries() {
         node.run(deliver("bot", begun + 3, begun + 4, &many)),
         Err(Rejection::TooLarge(_))
     ));
-    assert_whole(&node);
+    assert_integrity(&node);
     node.reopen();
-    assert_whole(&node);
+    assert_integrity(&node);
 }

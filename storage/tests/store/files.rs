@@ -9,7 +9,7 @@ use roost_storage::messages::PostRequest;
 use roost_storage::model::Extras;
 use roost_storage::version;
 
-use crate::due::node_under;
+use crate::due::node_at_version;
 use crate::support::*;
 
 fn id(number: u32) -> FileId {
@@ -40,14 +40,14 @@ fn complete(node: &mut Node, numbers: std::ops::Range<u32>) {
     assert!(node.apply_at(1, commands.collect()).outcomes.iter().all(Result::is_ok));
 }
 
-/// Runs the leader's search until it finds nothing; returns how many files and kept files are left.
+/// Runs garbage collection to completion. Returns the counts of live files and of deleted files retained for backups.
 fn collect(node: &mut Node, now_ms: u64) -> (u64, usize) {
     node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     for _ in 0..20 {
         let found =
             node.store.view(|view| view.unheld_files(&mut FileSearch::default(), now_ms)).unwrap();
         if found.is_empty() {
-            assert_whole(node);
+            assert_integrity(node);
             return node
                 .store
                 .view(|view| {
@@ -63,7 +63,7 @@ fn collect(node: &mut Node, now_ms: u64) -> (u64, usize) {
 #[test]
 fn a_search_reads_neither_waiting_nor_kept_files() {
     let [few, many] = [10, 200].map(|count| {
-        let mut node = node_under(version::NEWEST);
+        let mut node = node_at_version(version::NEWEST);
         node.run_at(
             1,
             Command::File(FileCommand::Hold { id: LOG_HOLD, entries: 0..=u64::MAX, ttl_ms: 9 }),
@@ -94,7 +94,7 @@ fn a_search_reads_neither_waiting_nor_kept_files() {
 
 #[test]
 fn a_plain_upload_ends_soon_after_its_last_renewal() {
-    let mut node = node_under(version::NEWEST);
+    let mut node = node_at_version(version::NEWEST);
     let begin = FileCommand::Begin {
         owner: user("ann"),
         upload: upload(0),
@@ -109,17 +109,17 @@ fn a_plain_upload_ends_soon_after_its_last_renewal() {
 
 #[test]
 fn unsent_files_from_before_the_index_expire() {
-    let (mut node, count) = (node_under(version::FILES), FILES_PER_STEP as u32 + 9);
+    let (mut node, count) = (node_at_version(version::FILES), FILES_PER_STEP as u32 + 9);
     complete(&mut node, 0..9);
     complete(&mut node, 9..count);
     node.run_at(1, Command::Rules { version: version::NEWEST }).unwrap();
-    assert_whole(&node);
+    assert_integrity(&node);
     assert_eq!([0, 1].map(|ms| collect(&mut node, UNSENT_FILE_MS + ms).0), [count.into(), 0]);
 }
 
 #[test]
 fn eviction_takes_an_unsent_file_only_after_its_uploader_had_time_to_send_it() {
-    let mut node = node_under(version::NEWEST);
+    let mut node = node_at_version(version::NEWEST);
     complete(&mut node, 0..1);
     for (enabled, ms, left) in [(true, 0, 1), (false, 1, 1), (true, 1, 0)] {
         let (now_ms, evict) =
@@ -136,7 +136,7 @@ fn eviction_takes_an_unsent_file_only_after_its_uploader_had_time_to_send_it() {
 
 #[test]
 fn running_backups_at_their_limit_stop_neither_renewals_nor_the_log() {
-    let mut node = node_under(version::NEWEST);
+    let mut node = node_at_version(version::NEWEST);
     let mut hold = |id, ttl_ms| {
         node.run_at(1, Command::File(FileCommand::Hold { id, entries: 0..=u64::MAX, ttl_ms }))
             .is_ok()
@@ -149,7 +149,7 @@ fn running_backups_at_their_limit_stop_neither_renewals_nor_the_log() {
 
 #[test]
 fn an_attempt_that_newer_ones_replaced_neither_commits_nor_ends_the_upload() {
-    let (mut node, id) = (node_under(version::NEWEST), id(0));
+    let (mut node, id) = (node_at_version(version::NEWEST), id(0));
     node.run_at(1, Command::BeginFile { owner: user("ann"), upload: upload(0), quota: u64::MAX })
         .unwrap();
     for attempt in 0..=MAX_UPLOAD_ATTEMPTS as u64 {
@@ -206,7 +206,7 @@ fn set_bucket(node: &mut Node, is_on: bool) {
     .unwrap();
 }
 
-/// Takes steps of one move of file 0; returns where that is then.
+/// Applies steps of one move of file 0. Returns its resulting stage.
 fn take_steps(node: &mut Node, number: u32, steps: &[MoveStep]) -> Stage {
     for &step in steps {
         let moves = vec![(id(0), number - u32::from(step == MoveStep::Begin))];
@@ -217,7 +217,7 @@ fn take_steps(node: &mut Node, number: u32, steps: &[MoveStep]) -> Stage {
 
 #[test]
 fn older_files_move_except_pictures_and_never_cause_eviction() {
-    let (mut node, count) = (node_under(version::FILES), FILES_PER_STEP as u32 + 9);
+    let (mut node, count) = (node_at_version(version::FILES), FILES_PER_STEP as u32 + 9);
     attach(&mut node, 0..9);
     attach(&mut node, 9..count);
     complete(&mut node, count..count + 2);
@@ -234,13 +234,13 @@ fn older_files_move_except_pictures_and_never_cause_eviction() {
         (state.is_indexing(), state.waiting().files, space.held),
         (false, count.into(), 4_096)
     );
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
 fn late_steps_of_an_earlier_move_change_nothing_and_a_backup_keeps_the_objects() {
     use MoveStep::{Begin, BeginReturn, Cancel, Finish, FinishReturn};
-    let mut node = node_under(version::NEWEST);
+    let mut node = node_at_version(version::NEWEST);
     attach(&mut node, 0..1);
     set_bucket(&mut node, true);
     assert_eq!(take_steps(&mut node, 1, &[Begin, Finish, BeginReturn]), Stage::Moved);

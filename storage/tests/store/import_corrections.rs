@@ -5,7 +5,7 @@ use roost_storage::command::{Command, Outcome, Rejection, Reply};
 use roost_storage::imports::*;
 use roost_storage::version::{CHECKED_DISCARDS, CHECKED_REMOVALS, IMPORT_CORRECTIONS};
 
-use crate::due::node_under;
+use crate::due::node_at_version;
 use crate::support::*;
 
 fn run(node: &mut Node, import: Import) -> Outcome {
@@ -75,7 +75,7 @@ fn only_an_unused_import_is_discarded() {
                     node.store.view(|view| view.is_erased_import(&source())).unwrap(),
                     case > 0
                 );
-                assert_whole(&node);
+                assert_integrity(&node);
             }
         }
     });
@@ -84,7 +84,7 @@ fn only_an_unused_import_is_discarded() {
 #[test]
 fn a_restriction_needs_its_version_is_imported_once_and_deletes_nobody() {
     let restrict = |name: &str, restriction| Import::Restrict { user: user(name), restriction };
-    let mut node = node_under(IMPORT_CORRECTIONS - 1);
+    let mut node = node_at_version(IMPORT_CORRECTIONS - 1);
     assert_eq!(
         run(&mut node, restrict("ann", Restriction::Suspension)),
         Err(Rejection::NotYet(IMPORT_CORRECTIONS))
@@ -107,12 +107,12 @@ fn a_restriction_needs_its_version_is_imported_once_and_deletes_nobody() {
         run(&mut node, restrict(name, restriction)).unwrap();
         assert!(node.run(send_to("ann", name, name, "hi")).is_err());
     }
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
 fn an_empty_conversation_is_adopted_only_with_the_restrictions_that_were_seen() {
-    let mut node = node_under(CHECKED_REMOVALS);
+    let mut node = node_at_version(CHECKED_REMOVALS);
     let id = import(&mut node, 0);
     let hash =
         |node: &Node| node.store.view(|view| view.restrictions_hash(&conversation(&id))).unwrap();
@@ -146,7 +146,7 @@ fn an_import_is_not_discarded_if_a_user_was_deleted_since_the_check() {
         for mut node in [node.clone_by_snapshot(engine()), node] {
             assert_eq!(run(&mut node, discard(checked)), Err(Rejection::Changed));
             run(&mut node, discard(checked + 1)).unwrap();
-            assert_whole(&node);
+            assert_integrity(&node);
         }
     });
 }

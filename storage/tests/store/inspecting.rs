@@ -11,7 +11,7 @@ use roost_storage::store::Inspection;
 use crate::support::*;
 
 /// A node with one long and one short conversation.
-fn talkative(engine: Arc<dyn Engine>) -> (Node, String) {
+fn populated_node(engine: Arc<dyn Engine>) -> (Node, String) {
     let mut node = Node::with(engine, options());
     let (busy, calm) = (node.group("alice", &["bob"]), node.group("carol", &["dave"]));
     for n in 0..300 {
@@ -27,7 +27,7 @@ fn space_is_reported_by_kind_by_conversation_and_by_user() {
     let engines: [Arc<dyn Engine>; 2] =
         [Arc::new(MemoryEngine::new()), Arc::new(SledEngine::open(folder.path()).unwrap())];
     for engine in engines {
-        let (node, busy) = talkative(engine);
+        let (node, busy) = populated_node(engine);
         let Inspection { applied, counts, wrong, kinds, conversations, users } =
             node.store.inspect().unwrap();
         assert_eq!((applied, wrong), (node.store.applied_state().applied, None));
@@ -45,9 +45,9 @@ fn space_is_reported_by_kind_by_conversation_and_by_user() {
 
 #[test]
 fn what_is_missing_is_found_and_the_store_continues() {
-    let (mut node, busy) = talkative(Arc::new(MemoryEngine::new()));
+    let (mut node, busy) = populated_node(Arc::new(MemoryEngine::new()));
     node.store.checkpoint().unwrap();
-    // Behind two bytes for the shard, queues are the second table.
+    // Keys start with a two-byte shard ID; queues are table 2.
     let (start, end) = ([0, 0, 2], [0, 0, 3]);
     let (lost, _) = node.engine.scan(&start, &end, 1).unwrap().remove(0);
     node.engine.write(vec![Change::Delete(lost)]).unwrap();

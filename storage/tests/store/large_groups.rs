@@ -33,7 +33,7 @@ fn grow(node: &mut Node, from: usize, to: usize) {
 }
 
 /// A group of Alice, Bob and `members` others.
-fn crowded(members: usize) -> Node {
+fn large_group(members: usize) -> Node {
     let mut node = Node::new();
     node.run(Command::Rules { version: version::METADATA }).unwrap();
     node.run(group("alice", &["bob"], "g")).unwrap();
@@ -66,7 +66,7 @@ fn listed(node: &Node) -> Vec<(UserId, Role)> {
 
 #[test]
 fn a_large_groups_members_are_notified_of_themselves_alone() {
-    let mut node = crowded(MAX_MEMBERS_TOLD_OF_CHANGES);
+    let mut node = large_group(MAX_MEMBERS_TOLD_OF_CHANGES);
     let before = node.queue("alice").len();
     node.run(add(Actor::Admin, GROUP, &["last"])).unwrap();
     assert_eq!(node.queue("alice").len(), before + 1, "all of 5,000 are told");
@@ -83,12 +83,12 @@ fn a_large_groups_members_are_notified_of_themselves_alone() {
         assert!(items.last().unwrap().ends_with("g-0-1#1 bob: hello, all"), "{items:?}");
     }
     assert_eq!(node.queue("one").len(), 2);
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
 fn a_large_group_is_run_and_kept_like_any_other() {
-    let mut node = crowded(3_000);
+    let mut node = large_group(3_000);
     let set = |who: &str, role| Command::SetRole {
         actor: by("alice"),
         conversation: conversation(GROUP),
@@ -112,17 +112,17 @@ fn a_large_group_is_run_and_kept_like_any_other() {
     assert_eq!((listed(&other), other.store.digest()), (all.clone(), node.store.digest()));
     node.reopen();
     assert_eq!(listed(&node), all);
-    assert_whole(&node);
+    assert_integrity(&node);
 
     node.run(delete(GROUP)).unwrap();
     assert_eq!((listed(&node).len(), count(&node)), (0, 0));
     assert!(node.queue(&member(9)).last().unwrap().ends_with("m000009 removed from g-0-1"));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
 fn a_group_is_full_at_some_time() {
-    let mut node = crowded(MAX_MEMBERS_WITHOUT_STREAMS);
+    let mut node = large_group(MAX_MEMBERS_WITHOUT_STREAMS);
     assert!(matches!(node.run(add(Actor::Admin, GROUP, &["late"])), Err(Rejection::TooLarge(_))));
     node.run(send("alice", GROUP, "1", "we are many")).unwrap();
     assert_eq!(node.queue(&member(99_999)).len(), 2);
@@ -136,7 +136,7 @@ fn before_version_4_groups_end_at_five_thousand() {
     grow(&mut node, 2, MAX_MEMBERS_TOLD_OF_CHANGES);
     let more = || add(Actor::Admin, GROUP, &["late"]);
     assert!(matches!(node.run(more()), Err(Rejection::TooLarge(_))));
-    // What one list held until then is read, and the next member takes it apart.
+    // The old single-record member list stays readable, and the next join splits it.
     node.run(Command::Rules { version: version::METADATA }).unwrap();
     node.store.checkpoint().unwrap();
     node.reopen();
@@ -144,5 +144,5 @@ fn before_version_4_groups_end_at_five_thousand() {
     node.store.checkpoint().unwrap();
     node.reopen();
     assert_eq!((listed(&node).len(), role(&node, "alice")), (5_001, Some(Role::Owner)));
-    assert_whole(&node);
+    assert_integrity(&node);
 }

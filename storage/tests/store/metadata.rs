@@ -50,7 +50,7 @@ fn a_metadata_record_is_deleted_with_its_subject() {
     node.run(set_metadata(&setting("filter"), "")).unwrap();
     node.reopen();
     assert_eq!(read(&node, &setting("filter")), None);
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn notes_are_bounded() {
     }
     assert!(matches!(node.run(set_metadata(&setting("a"), "on")), Err(Rejection::TooLarge(_))));
     node.run(set_metadata(&setting("s0"), "off")).unwrap();
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn a_retry_is_recognized_across_the_change_of_fingerprints() {
             Err(Rejection::ClientIdReused)
         );
     }
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn retry_a_rewritten_send(version: u32) {
     };
     let done = node.run(changed).unwrap();
     assert_eq!(node.run(edit).unwrap(), done);
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 fn asked_target(asked: &Command) -> roost_storage::command::Target {

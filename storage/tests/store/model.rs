@@ -4,8 +4,7 @@
 //! each queue holds every reference, and expiry is only a time comparison.
 //!
 //! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch; `Command::Note`
-//! sets a metadata record; `Command::Wish` sets a member's preferences; `notes` are metadata records; `wanted` is a
-//! command's payload.
+//! sets a metadata record; `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
 mod batches;
 mod bucket;
@@ -42,16 +41,16 @@ mod webhooks;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use self::causes::Causes;
+pub(crate) use self::causes::DeletionLimits;
 use self::clocks::Clocks;
-use self::creating::New;
+use self::creating::NewConversation;
 use self::erasing::Deletions;
 use self::feed::{Event, Feed};
 use self::messages::Outgoing;
 use self::metadata::Metadata;
 pub(crate) use self::rejections::kind;
-use self::rejections::{bad, forbidden, no_conversation, not_yet, too_large};
-use self::retries::Remembered;
+use self::rejections::{bad_request, forbidden, no_conversation, too_large, unsupported_version};
+use self::retries::DedupRecord;
 use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision};
 use roost_storage::limits::TRIM_STEP;
 use roost_storage::messages::{PostRequest, StreamingEnd};
@@ -84,10 +83,10 @@ struct User {
     /// The number of trimmed items.
     trimmed: usize,
     devices: BTreeMap<DeviceId, (DeviceKind, u64)>,
-    /// When devices were last noted to be in use.
+    /// Each device's last recorded use.
     used_ms: BTreeMap<DeviceId, u64>,
     registered_ms: BTreeMap<DeviceId, u64>,
-    /// Whether the command that first named it has ended.
+    /// Whether the command that created the user has finished.
     has_appeared: bool,
 }
 
@@ -96,43 +95,43 @@ struct Conversation {
     kind: ConversationKind,
     retention: Retention,
     /// The last message that may carry an earlier retention, and that retention's duration.
-    former: Option<(u64, u64)>,
+    former_retention: Option<(u64, u64)>,
     members: BTreeMap<UserId, (Role, u64)>,
     messages: Vec<Message>,
     deleted: bool,
-    /// How many of the oldest messages are deleted, and how many of those are also released.
-    gone: usize,
-    released: usize,
+    /// Messages up to this sequence are logically deleted. Those up to `purged_to` are also physically removed.
+    removed_to: usize,
+    purged_to: usize,
     /// The indexes of messages whose content was erased, which a deletion's step need not rewrite.
-    emptied: BTreeSet<usize>,
+    erased_content: BTreeSet<usize>,
     /// The global event position of each message's last change, if recorded.
     changes: BTreeMap<usize, u64>,
     /// Each member's last departure, if recorded.
     departures: BTreeMap<UserId, u64>,
-    /// Messages whose end time is not recorded.
-    unrecorded: BTreeSet<usize>,
-    /// Who reacts to which message, with which of its reactions.
+    /// Messages whose expiry time is not recorded.
+    untracked_expiries: BTreeSet<usize>,
+    /// Active reactions: message index, user and reaction index.
     reacted: BTreeSet<(usize, UserId, usize)>,
     name: Option<String>,
     card: Card,
     terms: Terms,
-    /// Until when users may not write.
+    /// When each mute expires.
     muted: BTreeMap<UserId, u64>,
     banned: BTreeSet<UserId>,
     preferences: BTreeMap<UserId, Preferences>,
-    /// The newest message when members joined.
+    /// The newest sequence at each member's join.
     joined: BTreeMap<UserId, u64>,
     /// Former members, until their user deletion has visited this conversation.
     former_members: BTreeSet<UserId>,
-    /// The newest message when users left last, where that is noted.
+    /// The newest sequence at each user's last departure, if recorded.
     left_after: BTreeMap<UserId, u64>,
     /// Former members' cleared positions.
     cleared: BTreeMap<UserId, u64>,
     /// How many different reactions to a message each member was the first to use.
     introduced: BTreeMap<(usize, UserId), usize>,
-    /// The newest message when it was deleted last.
+    /// The newest sequence when the conversation was last deleted.
     deleted_to: usize,
-    /// How many messages were gone when it last left `UntilDelivered`.
+    /// The value of `removed_to` when the retention last changed from `UntilDelivered`.
     delivered_to: usize,
 }
 
@@ -142,22 +141,22 @@ pub(crate) struct Model {
     thresholds: Thresholds,
     clocks: Clocks,
     feed: Feed,
-    notes: Metadata,
-    /// Whether the active version releases old messages.
-    releases_messages: bool,
+    metadata: Metadata,
+    /// Whether the active version purges old messages.
+    supports_purging: bool,
     /// Whether version 7's permissions apply.
-    checks_all_rights: bool,
-    assigned: u64,
-    /// Counts all that changes or ends something.
+    has_v7_permissions: bool,
+    id_counter: u64,
+    /// A global counter that orders message changes and departures.
     events: u64,
     users: BTreeMap<UserId, User>,
     conversations: BTreeMap<ConversationId, Conversation>,
-    remembered: BTreeMap<(UserId, ClientId), Remembered>,
+    dedup: BTreeMap<(UserId, ClientId), DedupRecord>,
     relations: BTreeMap<(UserId, UserId), Relation>,
     deletions: Deletions,
     cleanup: cleanup::CleanupState,
     reach: reach::Reach,
-    large: deleting::Large,
+    large: deleting::LargeDeletions,
     uploads: files::Uploads,
     pub(crate) lifecycle: file_lifecycle::Lifecycle,
     threads: threads::Threads,
@@ -190,38 +189,38 @@ impl Model {
         let (mut outcomes, mut commands) = (Vec::new(), batch.commands.into_iter());
         while let Some(command) = commands.next() {
             match command {
-                Command::Forwarded(run) if self.batches.is_known => {
+                Command::Forwarded(run) if self.batches.is_supported => {
                     let covered = commands.by_ref().take(run.count as usize).collect();
                     outcomes.push(Ok(Reply::Done));
                     outcomes.extend(self.forwarded(run, u64::MAX, covered));
                 }
-                Command::Pipelined(heading) if self.batches.knows_pipelining => {
-                    outcomes.extend(self.pipelined(heading, &mut commands));
+                Command::Pipelined(header) if self.batches.supports_pipelining => {
+                    outcomes.extend(self.pipelined(header, &mut commands));
                 }
-                command => outcomes.push(self.settled(command)),
+                command => outcomes.push(self.execute(command)),
             }
         }
         self.trim_feed();
         outcomes
     }
 
-    /// A command with all that follows from it.
-    fn settled(&mut self, command: Command) -> Outcome {
+    /// Applies a command and its side effects.
+    fn execute(&mut self, command: Command) -> Outcome {
         let used = import_corrections::used_by(&command);
         let outcome = self.command(command);
         self.corrections.unchanged.retain(|id| outcome.is_err() || used.as_ref() != Some(id));
         self.end_events();
         self.prune_metadata();
-        self.forget_reach();
-        self.settle_files();
-        self.settle_bucket();
-        self.settle_threads();
+        self.prune_access();
+        self.recount_file_references();
+        self.reconcile_bucket();
+        self.recount_replies();
         self.clocks.begun(self.now_ms);
         outcome
     }
 
     fn command(&mut self, command: Command) -> Outcome {
-        self.threads.check_known(&command)?;
+        self.threads.check_supported(&command)?;
         match command {
             Command::Send { sender, target, client_id, attempt, body, content_type, ttl_ms } => {
                 let message =
@@ -229,7 +228,7 @@ impl Model {
                 self.send(sender, client_id, attempt, message, None)
             }
             Command::Post { user, client_id, attempt, asked, wanted } => {
-                self.notes.known()?;
+                self.metadata.require_supported()?;
                 match wanted {
                     PostRequest::Message { target, body, content_type, ttl_ms, extras } => {
                         let message = Outgoing { target, body, content_type, ttl_ms, extras };
@@ -242,32 +241,32 @@ impl Model {
                 }
             }
             Command::Describe { actor, conversation, version, wanted } => {
-                self.notes.known()?;
+                self.metadata.require_supported()?;
                 self.describe(&actor, &conversation, version, wanted)
             }
             Command::SetRole { actor, conversation, user, role } => {
-                self.notes.known()?;
+                self.metadata.require_supported()?;
                 self.set_role(&actor, &conversation, &user, role)
             }
             Command::React { user, conversation, seq, reaction, on } => {
-                self.notes.known()?;
+                self.metadata.require_supported()?;
                 self.react(&user, &conversation, seq, &reaction, on)
             }
             Command::Relate { user, other, wanted } => {
-                self.notes.known()?;
+                self.metadata.require_supported()?;
                 self.check_exist([&user, &other])?;
                 self.relate(&user, &other, wanted)
             }
             Command::Restrain { actor, conversation, user, wanted } => {
-                self.notes.known()?;
+                self.metadata.require_supported()?;
                 self.restrain(&actor, &conversation, &user, wanted)
             }
             Command::Pin { actor, conversation, seq, on } => {
-                self.notes.known()?;
+                self.metadata.require_supported()?;
                 self.pin(&actor, &conversation, seq, on)
             }
             Command::Wish { user, conversation, wanted } => {
-                self.notes.known()?;
+                self.metadata.require_supported()?;
                 self.update_preferences(&user, &conversation, wanted)
             }
             Command::CreateConversation {
@@ -278,7 +277,11 @@ impl Model {
                 retention,
                 client_id,
                 attempt,
-            } => self.create(New { owner, kind, members, name, retention }, client_id, attempt),
+            } => self.create(
+                NewConversation { owner, kind, members, name, retention },
+                client_id,
+                attempt,
+            ),
             Command::Create(creation) => self.create_detailed(*creation),
             Command::Amend(amendment) => self.amend(StreamingEnd::new(*amendment)),
             Command::EndStreaming(end) => self.amend(*end),
@@ -302,10 +305,14 @@ impl Model {
             Command::ExpirePushToken { user, device, at_ms } => {
                 self.expire_token(user, device, at_ms)
             }
-            Command::Pipelined(_) if !self.batches.knows_pipelining => Err(not_yet()),
-            Command::Forwarded(_) | Command::Pipelined(_) => self.batches.done().and(Err(bad())),
+            Command::Pipelined(_) if !self.batches.supports_pipelining => {
+                Err(unsupported_version())
+            }
+            Command::Forwarded(_) | Command::Pipelined(_) => {
+                self.batches.ok_if_supported().and(Err(bad_request()))
+            }
             Command::Restored(skip) => self.restored(skip),
-            Command::CollectGarbage => self.batches.done(),
+            Command::CollectGarbage => self.batches.ok_if_supported(),
             Command::IndexNames | Command::IndexExpiry => Ok(Reply::Done),
             Command::AddMembers { actor, conversation, members } => {
                 self.add(&actor, &conversation, members)
@@ -327,42 +334,44 @@ impl Model {
             Command::Read { user, conversation, seq } => {
                 self.read(&user, &conversation, seq, false)
             }
-            Command::ReadPrivately { .. } if !self.checks_all_rights => Err(not_yet()),
+            Command::ReadPrivately { .. } if !self.has_v7_permissions => Err(unsupported_version()),
             Command::ReadPrivately { user, conversation, seq } => {
                 self.read(&user, &conversation, seq, true)
             }
             Command::Rules { version } => {
-                self.feed.is_known |= version >= version::WEBHOOKS;
-                self.notes.raise_version(version);
-                self.releases_messages |= version >= version::RETENTION;
-                self.checks_all_rights |= version >= version::PERMISSIONS;
-                self.cleanup.is_known |= version >= version::EVICTION;
-                self.large.is_known |= version >= version::STREAMS;
-                self.uploads.is_known |= version >= version::FILES;
+                self.feed.is_supported |= version >= version::WEBHOOKS;
+                self.metadata.raise_version(version);
+                self.supports_purging |= version >= version::RETENTION;
+                self.has_v7_permissions |= version >= version::PERMISSIONS;
+                self.cleanup.is_supported |= version >= version::EVICTION;
+                self.large.is_supported |= version >= version::STREAMS;
+                self.uploads.is_supported |= version >= version::FILES;
                 self.threads.raise(version);
-                self.links.is_known |= version >= version::LINKS;
-                self.links.knows_media |= version >= version::LATE_MEDIA;
-                self.batches.is_known |= version >= version::FORWARDED_BATCHES;
-                self.batches.knows_pipelining |= version >= version::PIPELINING;
-                self.imports.is_known |= version >= version::IMPORTS;
-                self.corrections.are_known |= version >= version::IMPORT_CORRECTIONS;
+                self.links.is_supported |= version >= version::LINKS;
+                self.links.supports_media |= version >= version::LATE_MEDIA;
+                self.batches.is_supported |= version >= version::FORWARDED_BATCHES;
+                self.batches.supports_pipelining |= version >= version::PIPELINING;
+                self.imports.is_supported |= version >= version::IMPORTS;
+                self.corrections.are_supported |= version >= version::IMPORT_CORRECTIONS;
                 self.corrections.checks_removals |= version >= version::CHECKED_REMOVALS;
                 self.corrections.checks_discards |= version >= version::CHECKED_DISCARDS;
-                self.raise_for_deletions(version);
-                self.raise_for_reach(version);
-                self.raise_for_files(version);
+                self.upgrade_deletions(version);
+                self.upgrade_access(version);
+                self.upgrade_files(version);
                 if version >= version::EPOCHS { self.activate_version_2() } else { Ok(Reply::Done) }
             }
             Command::Clock { shared, ran_ms } => self.apply_clock_report(shared, ran_ms),
-            Command::Life { id: _ } | Command::RetireNode { node: _ } => self.clocks.done(),
-            Command::Feed { kept } => self.keep_feed(kept),
+            Command::Life { id: _ } | Command::RetireNode { node: _ } => {
+                self.clocks.ok_if_supported()
+            }
+            Command::Feed { kept } => self.set_feed_retention(kept),
             Command::SetWebhook { id, settings, after } => self.set_webhook(id, settings, after),
             Command::RemoveWebhook { id } => self.remove_webhook(&id),
             Command::Deliver { id, taken, next, answers } => {
                 self.deliver(&id, (taken, next), answers.into_iter().map(Into::into).collect())
             }
             Command::DeliverFull { id, taken, next, answers } => {
-                self.reach.known()?;
+                self.reach.require_supported()?;
                 self.deliver(&id, (taken, next), answers)
             }
             Command::ShortenCall { id, next, to } => self.shorten_call(&id, next, to),
@@ -372,7 +381,7 @@ impl Model {
                 self.notify_of_mentions(&user, &conversation)
             }
             Command::Trim { user, head } => {
-                self.notes.known()?;
+                self.metadata.require_supported()?;
                 let known = self.users.get_mut(&user);
                 let known = known.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
                 let max = known.queue.len().min(known.trimmed + TRIM_STEP as usize);
@@ -380,7 +389,7 @@ impl Model {
                 Ok(Reply::Done)
             }
             Command::If { condition, then } => self.only_if(condition, then.into_command()),
-            Command::Note { about, value } => self.note(about, value),
+            Command::Note { about, value } => self.set_metadata(about, value),
             Command::Retain { actor, conversation, retention } => {
                 self.retain(&actor, &conversation, retention)
             }
@@ -393,7 +402,7 @@ impl Model {
             Command::RestoreUser { user } => self.restore_user(&user),
             Command::Erase { user } => self.erase(&user, 0),
             Command::EraseSteps { user, work } => self.erase_steps(&user, work),
-            Command::Convert { .. } | Command::TrimStream { .. } => self.large.done(),
+            Command::Convert { .. } | Command::TrimStream { .. } => self.large.ok_if_supported(),
             Command::ClearDeleted { conversation, members } => {
                 self.clear_deleted(&conversation, members)
             }
@@ -418,7 +427,7 @@ impl Model {
         known.filter(|conversation| !conversation.deleted).ok_or_else(no_conversation)
     }
 
-    fn make(
+    fn insert_conversation(
         &mut self,
         id: &ConversationId,
         kind: ConversationKind,
@@ -428,7 +437,7 @@ impl Model {
     ) {
         let direct = kind == ConversationKind::Direct;
         let member = |user: &UserId| {
-            let role = match self.check_welcome(user, members) {
+            let role = match self.check_not_blocked(user, members) {
                 Err(_) if direct => Role::Muted,
                 _ if Some(user) == owner => Role::Owner,
                 _ => Role::Member,
@@ -439,7 +448,7 @@ impl Model {
         for user in members.keys() {
             self.users.entry(user.clone()).or_default();
         }
-        self.report(Event::Conversation(id.clone(), ConversationChange::Created));
+        self.emit_event(Event::Conversation(id.clone(), ConversationChange::Created));
         self.report_members(id, members.keys(), MemberChange::Joined);
         match self.conversations.get_mut(id) {
             None => {
@@ -458,7 +467,7 @@ impl Model {
     /// The next event's global position, if positions are recorded.
     fn event(&mut self) -> Option<u64> {
         self.events += 1;
-        self.clocks.done().is_ok().then_some(self.events)
+        self.clocks.ok_if_supported().is_ok().then_some(self.events)
     }
 
     fn notify(&mut self, user: &UserId, reference: Reference) {
@@ -478,6 +487,6 @@ impl Model {
     }
 }
 
-fn shown(message: &Message, now_ms: u64) -> bool {
+fn is_visible(message: &Message, now_ms: u64) -> bool {
     message.expires_at_ms.is_none_or(|expires_at_ms| expires_at_ms > now_ms)
 }

@@ -21,9 +21,9 @@ impl Pause {
     /// Makes the next write pause halfway. The receiver reports the pause, and the sender resumes it.
     pub(crate) fn arm(&self) -> (Receiver<()>, Sender<()>) {
         let (reached, when_reached) = channel();
-        let (go_on, on_report) = channel();
-        *self.0.lock() = Some((reached, on_report));
-        (when_reached, go_on)
+        let (resume, resumed) = channel();
+        *self.0.lock() = Some((reached, resumed));
+        (when_reached, resume)
     }
 }
 
@@ -57,11 +57,11 @@ impl PausingEngine {
 
 impl Engine for PausingEngine {
     fn write(&self, mut changes: Vec<Change>) -> Result<(), Fault> {
-        if let Some((reached, on_report)) = self.pause.0.lock().take() {
+        if let Some((reached, resumed)) = self.pause.0.lock().take() {
             let rest = changes.split_off(changes.len() / 2);
             self.inner.write(changes)?;
             reached.send(()).expect("the test waits for this");
-            on_report.recv().expect("the test goes on");
+            resumed.recv().expect("the test goes on");
             changes = rest;
         }
         self.inner.write(changes)
@@ -69,10 +69,10 @@ impl Engine for PausingEngine {
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         if self.gets.fetch_add(1, Ordering::Relaxed) == self.paused_get.load(Ordering::Relaxed)
-            && let Some((reached, on_report)) = self.get_pause.0.lock().take()
+            && let Some((reached, resumed)) = self.get_pause.0.lock().take()
         {
             reached.send(()).expect("the test waits for this");
-            on_report.recv().expect("the test goes on");
+            resumed.recv().expect("the test goes on");
         }
         self.inner.get(key)
     }

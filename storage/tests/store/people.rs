@@ -38,7 +38,7 @@ fn restrain(by: &str, whom: &str, wanted: MuteOrBan) -> Command {
     Command::Restrain { actor, conversation, user: user(whom), wanted }
 }
 
-fn under(terms: Terms) -> Command {
+fn set_permissions(terms: Terms) -> Command {
     Command::Describe {
         actor: Actor::User(user("alice")),
         conversation: conversation("g-0-1"),
@@ -75,7 +75,7 @@ fn contacts_are_asked_and_say_yes_or_no() {
     assert_eq!(queue(&node.store, "bob", 0).len(), before, "that is nobody else's business");
     let (page, more) = node.store.view(|view| view.relations(&user("alice"), None, 9)).unwrap();
     assert_eq!((page.len(), more, page[0].1.remark.as_deref()), (1, false, Some("Bobby")));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn a_block_holds_in_direct_conversations_old_and_new_and_for_groups() {
     assert_eq!(node.run(send_to("bob", "carol", "6", "hi")), blocked("carol"));
     node.run(block("carol", "bob", false)).unwrap();
     node.run(send_to("bob", "carol", "7", "hi")).unwrap();
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -127,7 +127,7 @@ fn a_muted_member_writes_again_once_the_mute_expires() {
     assert!(muted(node.run(send("bob", "g-0-1", "4", "hi"))));
     node.run(mute(0)).unwrap();
     node.run(send("bob", "g-0-1", "5", "hi")).unwrap();
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn a_banned_user_is_removed_and_not_added_again() {
         node.run(ban(&format!("u{n}"), true)).unwrap();
     }
     assert!(matches!(node.run(ban("one-more", true)), Err(Rejection::TooLarge(_))));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -155,13 +155,13 @@ fn a_conversation_says_who_writes_adds_and_changes_and_what_newcomers_see() {
     let admins = Some(Who::Admins);
     let terms =
         Terms { write: admins, add: admins, change: admins, hides_past: Some(true), is_open: None };
-    let Command::Describe { conversation: id, version, wanted, .. } = under(terms) else {
+    let Command::Describe { conversation: id, version, wanted, .. } = set_permissions(terms) else {
         panic!()
     };
     let by_bob =
         Command::Describe { actor: Actor::User(user("bob")), conversation: id, version, wanted };
     assert!(matches!(node.run(by_bob), Err(Rejection::Forbidden(_))));
-    node.run(under(terms)).unwrap();
+    node.run(set_permissions(terms)).unwrap();
     let refused = |outcome| matches!(outcome, Err(Rejection::Forbidden(_)));
     assert!(refused(node.run(send("bob", "g-0-1", "2", "hi"))));
     assert!(refused(node.run(add(by("bob"), "g-0-1", &["carol"]))));
@@ -179,11 +179,11 @@ fn a_conversation_says_who_writes_adds_and_changes_and_what_newcomers_see() {
     let items = queue(&node.store, "carol", 0);
     assert_eq!(items.last().map(|item| &item.content), Some(&ItemContent::Expired));
     let all = Terms { write: Some(Who::Members), hides_past: Some(false), ..Terms::default() };
-    node.run(under(all)).unwrap();
+    node.run(set_permissions(all)).unwrap();
     node.run(send("bob", "g-0-1", "4", "hi")).unwrap();
     assert!(refused(node.run(add(by("bob"), "g-0-1", &["dave"]))), "what is not named stays");
     assert_eq!(seen(&node, "carol"), [1, 2, 3]);
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -210,7 +210,7 @@ fn pins_are_bounded_and_removed_messages_do_not_count() {
     let found =
         node.store.view(|view| view.conversation_of(&user("bob"), &conversation("g-0-1"), 0));
     assert_eq!(found.unwrap().unwrap().card.pinned, (2..=last).collect::<Vec<_>>());
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn of_hundreds_who_join_a_large_group_the_others_get_one_notice() {
     assert_eq!((tail(&node, "alice"), tail(&node, "n7")), (before + 1, 1));
     node.run(remove(by("alice"), "g-0-1", &new)).unwrap();
     assert_eq!(tail(&node, "alice"), before + 2);
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn a_change_that_is_asked_for_again_was_done() {
     assert_eq!(node.run(name("Dinner", 1)), done(2, true));
     assert_eq!(node.run(name("Dinner", 0)), done(2, false), "another one came between");
     assert_eq!(node.run(name("Dinner", u64::MAX)), done(2, false));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -285,7 +285,7 @@ fn preference_changes_reach_only_the_members_own_devices() {
     node.run(leave("bob", "g-0-1")).unwrap();
     node.run(add(by("alice"), "g-0-1", &["bob"])).unwrap();
     assert!(!found(&node).wishes.is_pinned, "who comes back begins anew");
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 fn tail(node: &Node, who: &str) -> u64 {

@@ -21,7 +21,7 @@ struct Fixture {
     node: Node,
     id: String,
     tail: u64,
-    /// After which message each other member joined, and how far it has read.
+    /// The join position and read position of each member except the owner.
     members: BTreeMap<usize, (u64, u64)>,
 }
 
@@ -179,7 +179,7 @@ fn entries_are_applied_during_a_build_and_reach_the_index() {
     let mut fixture = Fixture::new(node, ConversationKind::Channel, (0..4_000).step_by(2));
     fixture.node.store.checkpoint().unwrap();
     fixture.node.reopen();
-    let (reached, go_on) = engine.pause_after_gets(1_200);
+    let (reached, resume) = engine.pause_after_gets(1_200);
     let (store, id) = (Arc::clone(&fixture.node.store), fixture.id.clone());
     let build = thread::spawn(move || page(&store, &id, 1, ReadersQuery::new(1)));
     reached.recv().unwrap();
@@ -187,7 +187,7 @@ fn entries_are_applied_during_a_build_and_reach_the_index() {
     fixture.leave((0..4_000).step_by(50));
     fixture.join((0..4_000).step_by(75));
     fixture.send();
-    go_on.send(()).unwrap();
+    resume.send(()).unwrap();
     assert_eq!(build.join().unwrap().read_count, fixture.expected(1, false).count());
     assert!(!fixture.has_to_build());
     fixture.check(2, true, None, MAX_PAGE);

@@ -43,7 +43,7 @@ fn release(node: &mut Node, now_ms: u64) -> usize {
 }
 
 /// The messages that are still shown, by their sequences.
-fn left(node: &Node, id: &str, now_ms: u64) -> Vec<u64> {
+fn visible_seqs(node: &Node, id: &str, now_ms: u64) -> Vec<u64> {
     let page = node.store.history(&conversation(id), HistoryRange::Newest, 500, now_ms).unwrap();
     page.messages.iter().map(|message| message.seq).collect()
 }
@@ -62,7 +62,7 @@ fn what_all_devices_of_all_members_have_is_gone() {
     let tail = node.store.queue_bounds(&user("bob")).unwrap().tail;
     for (who, name) in [("alice", "phone"), ("bob", "phone"), ("bob", "tv")] {
         assert_eq!(
-            (release(&mut node, 0), left(&node, &id, 0)),
+            (release(&mut node, 0), visible_seqs(&node, &id, 0)),
             (0, vec![1, 2, 3]),
             "{who}'s {name}"
         );
@@ -71,7 +71,7 @@ fn what_all_devices_of_all_members_have_is_gone() {
     assert_eq!(release(&mut node, 0), 0, "who has no device has acknowledged nothing");
     node.run(register("carol", "phone")).unwrap();
     node.run(acknowledge("carol", "phone", tail - 1)).unwrap();
-    assert_eq!((release(&mut node, 0), left(&node, &id, 0)), (1, vec![3]));
+    assert_eq!((release(&mut node, 0), visible_seqs(&node, &id, 0)), (1, vec![3]));
     // An edit of a delivered message must be delivered too.
     node.run(edit("alice", &id, 3, "e", "ho")).unwrap();
     node.run(acknowledge("carol", "phone", tail)).unwrap();
@@ -79,19 +79,19 @@ fn what_all_devices_of_all_members_have_is_gone() {
     for (who, name) in [("alice", "phone"), ("bob", "phone"), ("bob", "tv"), ("carol", "phone")] {
         node.run(acknowledge(who, name, tail + 1)).unwrap();
     }
-    assert_eq!((release(&mut node, 0), left(&node, &id, 0)), (1, vec![]));
+    assert_eq!((release(&mut node, 0), visible_seqs(&node, &id, 0)), (1, vec![]));
     assert_eq!(release(&mut node, 0), 0, "once");
     assert_eq!(node.store.counts().messages, 1, "the newest keeps its place");
     node.store.checkpoint().unwrap();
-    assert!(!node.stores("ho"));
-    assert_whole(&node);
+    assert!(!node.contains_text("ho"));
+    assert_integrity(&node);
 
     // The wait for an absent member is bounded.
     node.run_at(DAY, send("alice", &id, "late", "late")).unwrap();
     assert_eq!(release(&mut node, DAY), 1, "the place of before");
     assert_eq!(release(&mut node, 31 * DAY), 0);
     assert_eq!(release(&mut node, 31 * DAY + EXPIRED_KEPT_MS), 1);
-    assert_eq!(left(&node, &id, 0), [0; 0]);
+    assert_eq!(visible_seqs(&node, &id, 0), [0; 0]);
 }
 
 #[test]
@@ -122,11 +122,11 @@ fn another_lifetime_holds_for_what_is_there() {
     let now_ms = 10 * DAY;
     node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     node.run_at(now_ms, retain(&id, Retention::Ttl { ttl_ms: 3 * DAY })).unwrap();
-    assert_eq!(left(&node, &id, now_ms), [8, 9, 10]);
+    assert_eq!(visible_seqs(&node, &id, now_ms), [8, 9, 10]);
     assert_eq!(queue(&node.store, "bob", now_ms)[1].content, ItemContent::Expired);
     node.run_at(now_ms, retain(&id, Retention::Ttl { ttl_ms: 20 * DAY })).unwrap();
-    assert_eq!(left(&node, &id, now_ms), [8, 9, 10], "what is gone stays gone");
-    assert_eq!(left(&node, &id, 29 * DAY), [10], "the others live longer");
+    assert_eq!(visible_seqs(&node, &id, now_ms), [8, 9, 10], "what is gone stays gone");
+    assert_eq!(visible_seqs(&node, &id, 29 * DAY), [10], "the others live longer");
     assert_eq!(release(&mut node, now_ms), 1);
     assert_eq!(node.store.counts().messages, 3);
     let refused = node.run(Command::Retain {
@@ -135,7 +135,7 @@ fn another_lifetime_holds_for_what_is_there() {
         retention: Retention::Forever,
     });
     assert!(matches!(refused, Err(Rejection::Forbidden(_))));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 fn check_resumes(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
@@ -152,18 +152,18 @@ fn check_resumes(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
                 let release = Command::Release { conversation: conversation(&id), to: gone };
                 assert_eq!(node.run(release), Ok(Reply::Done));
             }
-            assert_eq!(left(&node, &id, 0).len(), 230);
+            assert_eq!(visible_seqs(&node, &id, 0).len(), 230);
             node.store.checkpoint().unwrap();
-            assert_eq!(left(&node, &id, 0)[0], gone + 1);
+            assert_eq!(visible_seqs(&node, &id, 0)[0], gone + 1);
             assert_eq!(node.store.counts().messages, 230);
-            assert_whole(&node);
+            assert_integrity(&node);
         }
     }
     node.reopen();
-    assert_whole(&node);
+    assert_integrity(&node);
     let whole = node.clone_by_snapshot(engine());
-    assert_eq!(left(&whole, &id, 0), left(&node, &id, 0));
-    assert_whole(&whole);
+    assert_eq!(visible_seqs(&whole, &id, 0), visible_seqs(&node, &id, 0));
+    assert_integrity(&whole);
 }
 
 #[test]
@@ -182,7 +182,7 @@ fn a_command_goes_only_so_far_and_never_back() {
     let release = |to| Command::Release { conversation: conversation(&id), to };
     node.run(release(u64::MAX)).unwrap();
     let first = RELEASED_PER_COMMAND + 1;
-    assert_eq!(left(&node, &id, 0).len() as u64, 500);
+    assert_eq!(visible_seqs(&node, &id, 0).len() as u64, 500);
     assert_eq!(node.store.counts().messages, 1_200 - RELEASED_PER_COMMAND);
     node.run(release(3)).unwrap();
     let after = node.store.history(&conversation(&id), HistoryRange::After(0), 1, 0).unwrap();
@@ -191,7 +191,7 @@ fn a_command_goes_only_so_far_and_never_back() {
     let release = Command::Release { conversation: conversation("g-9-9"), to: 1 };
     assert_eq!(node.run(release.clone()), Err(missing));
     assert!(matches!(Node::new().run(release), Err(Rejection::NotYet(version::RETENTION))));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn after_nine_tenths_went_the_disk_holds_at_most_twice_what_is_left() {
     for batch in 0..MESSAGES / 1_000 {
         let sends = (0..1_000).map(|n| {
             noise = noise.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            // Words that compression makes little of.
+            // Poorly compressible text.
             let body = format!("{noise:x}{:x}{:x}", noise.rotate_left(7), !noise).repeat(3);
             send("alice", &id, &format!("{batch}-{n}"), &body)
         });
@@ -225,7 +225,7 @@ fn after_nine_tenths_went_the_disk_holds_at_most_twice_what_is_left() {
     node.store.tidy().unwrap();
     let whole = node.clone_by_snapshot(engine(1));
     assert_eq!(whole.store.counts().messages, MESSAGES / 10);
-    let [stored, left] = [0, 1].map(|n| on_disk(folders[n].path()));
+    let [stored, left] = [0, 1].map(|n| disk_usage(folders[n].path()));
     println!("{stored} bytes, of which {left} are left");
     assert!(stored <= 2 * left, "{stored} bytes for {left}");
 }

@@ -14,7 +14,7 @@ use roost_storage::messages::PostRequest;
 use roost_storage::model::{Extras, Reported};
 use roost_storage::store::{MetadataKey, NEWEST_VERSION};
 
-use crate::due::node_under;
+use crate::due::node_at_version;
 use crate::erasing::delete_user;
 use crate::support::*;
 
@@ -32,7 +32,7 @@ fn open(node: &Node) -> Vec<u64> {
 }
 
 fn new_node() -> (Node, String) {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let id = node.group("alice", &["bob", "carol"]);
     (node, id)
 }
@@ -111,7 +111,7 @@ fn the_copy_of_the_largest_message_outlasts_its_recall_on_every_engine() {
         let (_, message) =
             copy.store.view(|view| view.report(1)).unwrap().unwrap().message.unwrap();
         assert_eq!(message.body.len(), MAX_BODY_BYTES);
-        assert_whole(&copy);
+        assert_integrity(&copy);
     });
 }
 
@@ -157,6 +157,6 @@ fn no_metadata_record_of_version_10_names_a_deleted_user() {
         node.run(Command::Seen(users(&["alice"]))).unwrap();
         assert_eq!(texts.map(|text| naming(&node, text)), [0, 0, usize::from(keeps_messages)]);
         assert_eq!(open(&node).len(), 2 * REPORTS_PER_STEP + 3, "only her own reports go");
-        assert_whole(&node);
+        assert_integrity(&node);
     }
 }

@@ -7,14 +7,14 @@ use roost_storage::eviction::EvictStep;
 use roost_storage::store::{NEWEST_VERSION, Reading};
 use roost_storage::version;
 
-use crate::due::{node_under, shown};
+use crate::due::{node_at_version, visible_seqs};
 use crate::support::*;
 
 const RESTORED: Command = Command::Restored(1 << 40);
 
 #[test]
 fn an_eviction_round_of_the_old_cluster_deletes_nothing_more() {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let id = node.group("ann", &[]);
     node.run_at(1, send("ann", &id, "1", "hi")).unwrap();
     node.run(Command::SetEviction { enabled: Some(true), min_age_ms: None }).unwrap();
@@ -22,12 +22,12 @@ fn an_eviction_round_of_the_old_cluster_deletes_nothing_more() {
     node.run_at(9, Command::Evict { version: 1, step }).unwrap();
     node.run(RESTORED).unwrap();
     node.run(Command::ReleaseDue { conversation: conversation(&id), to: 1 }).unwrap();
-    assert_eq!(shown(&node, &id), [1]);
+    assert_eq!(visible_seqs(&node, &id), [1]);
 }
 
 #[test]
 fn an_old_backup_is_indexed_and_exported_without_going_through_the_skipped_ids() {
-    let mut node = node_under(version::RETENTION);
+    let mut node = node_at_version(version::RETENTION);
     let old = node.group("ann", &[]);
     node.apply_at(0, vec![Command::Rules { version: NEWEST_VERSION }, RESTORED]);
     let new = node.group("ann", &[]);

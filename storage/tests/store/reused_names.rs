@@ -11,7 +11,7 @@ use roost_storage::store::{NEWEST_VERSION, TraceSearch};
 use roost_storage::version;
 
 use crate::commands::sent;
-use crate::erasing::{delete_user, finish_deletions, new_node, visible_messages, wrote};
+use crate::erasing::{delete_user, exported_count, finish_deletions, new_node, visible_messages};
 use crate::support::*;
 
 fn restore(who: &str) -> Command {
@@ -101,11 +101,11 @@ fn the_partner_keeps_a_conversation_with_each_owner_of_a_name() {
     assert_eq!(bodies(&node, "bob"), ["a", "a", "b", "b", "c", "c"]);
     assert_eq!(node.run(send("bob", &ids[1], "old", "anybody?")), no_user());
 
-    // Deleting the first one does not lead the two back to it.
+    // Deleting the first conversation does not make them reuse its ID.
     let (id, ..) = sent(node.run(send_to("bob", "ann", "d", "d")));
     node.run(delete(&ids[0])).unwrap();
     assert_eq!(sent(node.run(send_to("ann", "bob", "1", "d"))).0, id);
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn the_same_request_of_a_new_owner_is_no_duplicate() {
     assert!(second.0 != first.0 && !second.3);
     assert!(sent(node.run(hello(3))).3);
     node.store.checkpoint().unwrap();
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -202,14 +202,14 @@ fn export_and_deletion_cover_what_version_1_left_no_record_of() {
     for command in [ban(&groups[0], "ann"), remark("bob", "ann"), remark("bob", "cat")] {
         node.run(command).unwrap();
     }
-    // Nor does her queue tell where she was.
+    // Trim her queue too, so that it does not reveal her former conversations.
     node.run(Command::Trim { user: user("ann"), head: 4_000 }).unwrap();
-    assert_eq!(wrote(&node, "ann"), 601);
+    assert_eq!(exported_count(&node, "ann"), 601);
     delete_user(&mut node, "cat", false);
-    assert_eq!(wrote(&node, "cat"), 600, "the fifth rules miss them");
+    assert_eq!(exported_count(&node, "cat"), 600, "the fifth rules miss them");
 
     node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
-    assert_eq!(wrote(&node, "ann"), 601);
+    assert_eq!(exported_count(&node, "ann"), 601);
     node.run(Command::DeleteUser { user: user("ann"), keeps_messages: false }).unwrap();
     finish_deletions(&mut node);
     assert_eq!(node.store.view(|view| view.being_deleted(9)).unwrap(), [user("ann")]);
@@ -218,12 +218,12 @@ fn export_and_deletion_cover_what_version_1_left_no_record_of() {
     index(&mut node);
     finish_deletions(&mut node);
     node.store.checkpoint().unwrap();
-    assert!(!node.stores("secret") && !node.stores("Annie"));
+    assert!(!node.contains_text("secret") && !node.contains_text("Annie"));
     for who in ["ann", "cat"] {
         node.run(restore(who)).unwrap();
         node.run(add(by("bob"), &groups[0], &[who])).unwrap();
     }
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]

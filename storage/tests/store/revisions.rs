@@ -11,7 +11,7 @@ use roost_storage::model::ConversationKind;
 use roost_storage::store::HistoryRange;
 
 /// A group of alice and bob, in which alice said "hi".
-fn greeted() -> (Node, String) {
+fn group_with_message() -> (Node, String) {
     let mut node = Node::new();
     let id = node.group("alice", &["bob"]);
     node.run(send("alice", &id, "1", "hi")).unwrap();
@@ -26,7 +26,7 @@ fn bodies(node: &Node, id: &str) -> Vec<String> {
 
 #[test]
 fn an_edit_reaches_every_queue_and_changes_the_message_wherever_it_is_read() {
-    let (mut node, id) = greeted();
+    let (mut node, id) = group_with_message();
     let edited = node.run_at(900, edit("alice", &id, 1, "2", "hello"));
     assert_eq!(edited, Ok(Reply::Revised { seq: 3, at_ms: 900 }));
     for who in ["alice", "bob"] {
@@ -41,7 +41,7 @@ fn an_edit_reaches_every_queue_and_changes_the_message_wherever_it_is_read() {
 
 #[test]
 fn a_recalled_message_leaves_nothing_to_read() {
-    let (mut node, id) = greeted();
+    let (mut node, id) = group_with_message();
     node.run(edit("alice", &id, 1, "2", "hello")).unwrap();
     node.run(recall("alice", &id, 1, "3")).unwrap();
     let queue = node.queue("bob");
@@ -55,10 +55,10 @@ fn a_recalled_message_leaves_nothing_to_read() {
 
 #[test]
 fn a_change_outlives_checkpoints_restarts_and_snapshots_of_what_it_changed() {
-    let (mut node, id) = greeted();
+    let (mut node, id) = group_with_message();
     node.run(send("alice", &id, "2", "second")).unwrap();
     for round in 0..4 {
-        // Kept in memory by a reader before it changes.
+        // Read first, so that the message is cached when it changes.
         assert_eq!(bodies(&node, &id).len(), 2);
         node.store.checkpoint().unwrap();
         node.run(edit("alice", &id, 1, &format!("e{round}"), &format!("hi {round}"))).unwrap();
@@ -66,7 +66,7 @@ fn a_change_outlives_checkpoints_restarts_and_snapshots_of_what_it_changed() {
     }
     node.run(recall("alice", &id, 2, "r")).unwrap();
     for _ in 0..3 {
-        // An entry, or there would be nothing to write.
+        // Append an entry, so that the checkpoint is not empty.
         node.run(send_to("bob", "bob", &node.log.len().to_string(), "note")).unwrap();
         node.store.checkpoint().unwrap();
         assert_eq!(bodies(&node, &id), ["hi 3"]);
@@ -83,7 +83,7 @@ fn the_next_checkpoint_removes_edited_and_recalled_text_from_the_engine() {
     let mut node = Node::new();
     let id = node.group("alice", &["bob"]);
     let secrets = ["first", "second", "third", "fourth"].map(|name| format!("the {name} secret"));
-    // So long that there are two segments, of which the next message joins the second.
+    // Long enough for two segments. The next message goes into the second.
     let long = "-".repeat(20_000);
     for (n, secret) in secrets.iter().enumerate() {
         let body = if n < 2 { format!("{secret}{long}") } else { secret.clone() };
@@ -92,17 +92,17 @@ fn the_next_checkpoint_removes_edited_and_recalled_text_from_the_engine() {
     node.store.checkpoint().unwrap();
     node.run(edit("alice", &id, 2, "e", "the edited secret")).unwrap();
     node.store.checkpoint().unwrap();
-    let kept = secrets.iter().map(|secret| node.stores(secret));
+    let kept = secrets.iter().map(|secret| node.contains_text(secret));
     assert_eq!(kept.collect::<Vec<_>>(), [true, false, true, true]);
-    assert!(node.stores("edited secret"));
+    assert!(node.contains_text("edited secret"));
     for seq in [1, 2, 4] {
         node.run(recall("alice", &id, seq, &format!("r{seq}"))).unwrap();
     }
     node.run(send("alice", &id, "last", "after it")).unwrap();
     node.store.checkpoint().unwrap();
-    let kept = secrets.iter().map(|secret| node.stores(secret));
+    let kept = secrets.iter().map(|secret| node.contains_text(secret));
     assert_eq!(kept.collect::<Vec<_>>(), [false, false, true, false]);
-    assert!(!node.stores("edited secret"));
+    assert!(!node.contains_text("edited secret"));
     assert_eq!(bodies(&node, &id), [&*secrets[2], "after it"]);
     let (applied, digest, _) = node.store.recount().unwrap();
     assert_eq!((applied, digest), node.store.digest());
@@ -110,7 +110,7 @@ fn the_next_checkpoint_removes_edited_and_recalled_text_from_the_engine() {
 
 #[test]
 fn a_repeated_change_has_its_first_answer_and_no_further_effect() {
-    let (mut node, id) = greeted();
+    let (mut node, id) = group_with_message();
     let first = node.run_at(900, edit("alice", &id, 1, "2", "hello")).unwrap();
     let tail = node.queue("bob").len();
     let mut again = edit("alice", &id, 1, "2", "hello");
@@ -130,7 +130,7 @@ fn a_repeated_change_has_its_first_answer_and_no_further_effect() {
 
 #[test]
 fn only_the_sender_edits_and_who_runs_the_group_takes_back() {
-    let (mut node, id) = greeted();
+    let (mut node, id) = group_with_message();
     node.run(send("bob", &id, "1", "ho")).unwrap();
     let forbidden = |why| matches!(why, Rejection::Forbidden(_));
     assert!(forbidden(refused(&mut node, edit("alice", &id, 2, "2", "x"))));
@@ -143,7 +143,7 @@ fn only_the_sender_edits_and_who_runs_the_group_takes_back() {
 
 #[test]
 fn what_is_not_there_does_not_change() {
-    let (mut node, id) = greeted();
+    let (mut node, id) = group_with_message();
     let missing = |what: &str| Rejection::NotFound(what.to_owned());
     for seq in [0, 2, u64::MAX] {
         assert_eq!(refused(&mut node, edit("alice", &id, seq, "2", "x")), missing("message"));
@@ -163,7 +163,7 @@ fn what_is_not_there_does_not_change() {
 
 #[test]
 fn the_members_of_a_small_group_learn_how_far_each_has_read() {
-    let (mut node, id) = greeted();
+    let (mut node, id) = group_with_message();
     assert_eq!(node.run(read("bob", &id, 1)), Ok(Reply::Read { seq: 1 }));
     assert_eq!(node.run(read("bob", &id, 0)), Ok(Reply::Read { seq: 1 }), "it never goes back");
     for who in ["alice", "bob"] {

@@ -19,14 +19,14 @@ use crate::support::*;
 const GROUP: &str = "g-0-1";
 
 /// Runs a scenario under both versions, in alice's group with bob, carol and one message from her.
-fn under_both(scenario: fn(&mut Node, bool)) {
+fn with_both_versions(scenario: fn(&mut Node, bool)) {
     for version in [version::PERMISSIONS - 1, version::PERMISSIONS] {
         let mut node = Node::new();
         node.run(Command::Rules { version }).unwrap();
         node.group("alice", &["bob", "carol"]);
         node.run(send("alice", GROUP, "1", "first")).unwrap();
         scenario(&mut node, version == version::PERMISSIONS);
-        assert_whole(&node);
+        assert_integrity(&node);
     }
 }
 
@@ -55,7 +55,7 @@ fn react(who: &str, text: &str, on: bool) -> Command {
 
 #[test]
 fn a_reply_may_name_what_retention_removed_but_not_a_deleted_conversations_message() {
-    under_both(|node, is_v7| {
+    with_both_versions(|node, is_v7| {
         node.run(Command::Release { conversation: conversation(GROUP), to: 1 }).unwrap();
         let group = || Target::Conversation(conversation(GROUP));
         assert_eq!(node.run(reply("bob", group(), "a", 1)).is_ok(), is_v7);
@@ -71,7 +71,7 @@ fn a_reply_may_name_what_retention_removed_but_not_a_deleted_conversations_messa
 
 #[test]
 fn a_muted_member_inherits_only_from_the_last_one_who_is_not() {
-    under_both(|node, is_v7| {
+    with_both_versions(|node, is_v7| {
         let (id, wanted) = (conversation(GROUP), MuteOrBan::Muted { until_ms: u64::MAX });
         let (actor, conversation) = (Actor::Admin, id.clone());
         node.run(Command::Restrain { actor, conversation, user: user("bob"), wanted }).unwrap();
@@ -86,7 +86,7 @@ fn a_muted_member_inherits_only_from_the_last_one_who_is_not() {
 
 #[test]
 fn one_member_cannot_use_up_the_reactions_even_by_taking_them_back() {
-    under_both(|node, is_v7| {
+    with_both_versions(|node, is_v7| {
         let mut taken = 0;
         while node.run(react("bob", &taken.to_string(), true)).is_ok() {
             node.run(react("bob", &taken.to_string(), false)).unwrap();
@@ -102,7 +102,7 @@ fn one_member_cannot_use_up_the_reactions_even_by_taking_them_back() {
 
 #[test]
 fn cleared_history_returns_neither_by_joining_again_nor_by_an_edit() {
-    under_both(|node, is_v7| {
+    with_both_versions(|node, is_v7| {
         node.run(clear("bob")).unwrap();
         node.run(leave("bob", GROUP)).unwrap();
         node.reopen();
@@ -121,7 +121,7 @@ fn cleared_history_returns_neither_by_joining_again_nor_by_an_edit() {
 
 #[test]
 fn joining_again_does_not_show_what_a_hidden_message_was_edited_to() {
-    under_both(|node, _| {
+    with_both_versions(|node, _| {
         let terms = Terms { hides_past: Some(true), ..Terms::default() };
         let wanted = ConversationUpdate { terms, ..ConversationUpdate::default() };
         let (actor, conversation) = (Actor::Admin, conversation(GROUP));
@@ -136,7 +136,7 @@ fn joining_again_does_not_show_what_a_hidden_message_was_edited_to() {
 
 #[test]
 fn a_command_is_applied_only_while_its_grounds_hold() {
-    under_both(|node, is_v7| {
+    with_both_versions(|node, is_v7| {
         let contact = |who: &str, other: &str, on| {
             let wanted = RelationUpdate { contact: Some(on), ..RelationUpdate::default() };
             Command::Relate { user: user(who), other: user(other), wanted }
@@ -212,7 +212,7 @@ fn a_shared_conversation_is_found_among_many() {
 
 #[test]
 fn a_late_logout_spares_a_new_registration_of_the_device() {
-    let mut node = crate::due::node_under(roost_storage::version::CHECKED_REMOVALS);
+    let mut node = crate::due::node_at_version(roost_storage::version::CHECKED_REMOVALS);
     let grounds = vec![Ground::Registered(device("phone"), 1_000_000)];
     let logout = Command::RemoveDevice { user: user("bob"), device: device("phone") }
         .only_if(Condition::Grounds { user: user("bob"), grounds });

@@ -15,7 +15,7 @@ fn new() -> Node {
     node
 }
 
-fn for_ms(command: Command, lifetime_ms: u64) -> Command {
+fn with_ttl(command: Command, lifetime_ms: u64) -> Command {
     match command {
         Command::Send { sender, target, client_id, attempt, body, content_type, .. } => {
             let ttl_ms = Some(lifetime_ms);
@@ -38,12 +38,12 @@ fn listed(node: &Node, who: &str, now_ms: u64) -> (u64, Option<String>) {
 fn what_nobody_is_shown_does_not_count_as_unread() {
     let mut node = new();
     let id = node.group("alice", &["bob"]);
-    // More than two blocks of endings, all but a few gone.
+    // More than two blocks of expiry records. All but a few messages expire or are recalled.
     for n in 1..=2_500_u64 {
         let name = n.to_string();
         let body = format!("hi {n}");
         let command = send("alice", &id, &name, &body);
-        node.run(if n % 2 == 0 { for_ms(command, 1_000) } else { command }).unwrap();
+        node.run(if n % 2 == 0 { with_ttl(command, 1_000) } else { command }).unwrap();
         if n % 2 == 1 && n > 21 {
             node.run(recall("alice", &id, n, &format!("r{n}"))).unwrap();
         }
@@ -79,7 +79,7 @@ fn messages_past_their_conversations_retention_do_not_count() {
     let Ok(Reply::Created { conversation, .. }) = created else { panic!("{created:?}") };
     for n in 0..10 {
         let command = send("alice", conversation.as_str(), &n.to_string(), &n.to_string());
-        let command = if n == 7 { for_ms(command, 10) } else { command };
+        let command = if n == 7 { with_ttl(command, 10) } else { command };
         node.run_at(n * 100, command).unwrap();
     }
     assert_eq!(listed(&node, "bob", 1_350), (5, Some("9".to_owned())), "4, 5, 6, 8, 9");
@@ -111,7 +111,7 @@ fn a_former_member_sees_no_later_edits() {
         node.store.checkpoint().unwrap();
         node.reopen();
     }
-    // Back again, bob sees what all see.
+    // After rejoining, Bob sees the same as everyone else.
     let add = Command::AddMembers {
         actor: by("alice"),
         conversation: conversation(&id),
@@ -143,7 +143,7 @@ fn a_deleted_direct_conversation_can_be_recreated() {
         node.store.checkpoint().unwrap();
         node.reopen();
     }
-    // And so once more, by a request to create it.
+    // Recreate it again, this time explicitly.
     node.run(Command::DeleteConversation { conversation: id.clone() }).unwrap();
     let again = create("alice", ConversationKind::Direct, &["bob"], "again");
     assert_eq!(node.run(again), Ok(Reply::Created { conversation: id, duplicate: false }));

@@ -51,7 +51,7 @@ fn sign_outs_and_a_suspension_outlast_a_restart_a_snapshot_and_a_deletion() {
     node.run(Command::RestoreUser { user: user("bob") }).unwrap();
     let expected = Access { signed_out_ms: Some(30), device_signed_out_ms: None, ..expected };
     assert_eq!(found(&node), (expected, None));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn a_replay_replies_only_to_what_had_no_reply() {
         paused: None,
     };
     let replay = Command::SetWebhook { id: id.clone(), settings, after: Some(0) };
-    // A call with this one event; whether a reply was sent.
+    // Delivers one event. Returns whether a reply was sent.
     let call = |node: &mut Node, seq: u64, replies: bool| {
         let before = node.store.counts().messages;
         let answer = Answer {
@@ -96,7 +96,7 @@ fn a_replay_replies_only_to_what_had_no_reply() {
     node.reopen();
     node.run(replay).unwrap();
     for seq in 1..=last {
-        // The oldest gap was given up for the last range.
+        // The oldest gap was merged to stay within the range limit.
         assert_eq!(call(&mut node, seq, true), seq % 2 == 0 && seq > 2, "{seq}");
     }
     assert_eq!(node.store.view(|view| view.answered(&user("bot"), &id)).unwrap(), [(0, last)]);

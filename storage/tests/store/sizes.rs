@@ -116,7 +116,7 @@ fn messages_at_their_limits_are_read_back_from_every_tier() {
         node.store.checkpoint().unwrap();
         let other = node.clone_by_snapshot(engine());
         assert!(history(&other, &id) == history(&node, &id));
-        assert_whole(&other);
+        assert_integrity(&other);
     });
 }
 
@@ -163,7 +163,7 @@ fn a_segment_as_long_as_the_last_release_wrote_them_is_read_and_changed() {
         node.store.checkpoint().unwrap();
         let other = node.clone_by_snapshot(engine());
         assert_eq!(history(&other, &id).len(), 185);
-        assert_whole(&other);
+        assert_integrity(&other);
     });
 }
 

@@ -17,13 +17,13 @@ use crate::support::*;
 
 /// An engine without snapshots, like sled, that panics on demand.
 #[derive(Debug, Default)]
-struct Plain {
+struct PanickingEngine {
     inner: MemoryEngine,
     panics_at_get: AtomicBool,
     panics_at_write: AtomicBool,
 }
 
-impl Engine for Plain {
+impl Engine for PanickingEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         assert!(!self.panics_at_get.swap(false, Ordering::Relaxed), "a bug in the engine");
         self.inner.get(key)
@@ -58,7 +58,7 @@ impl Engine for Plain {
 }
 
 /// Reads the rest of a snapshot in odd-sized chunks.
-fn rest(store: &Store, snapshot: &mut OutgoingSnapshot) -> Vec<u8> {
+fn read_to_end(store: &Store, snapshot: &mut OutgoingSnapshot) -> Vec<u8> {
     let mut bytes = Vec::new();
     loop {
         let part = store.read_snapshot(snapshot, 9_999).unwrap();
@@ -73,7 +73,7 @@ fn files(disk: &SimDisk) -> Vec<String> {
     disk.list(Path::new(DIR)).unwrap()
 }
 
-/// A node with the state that these bytes bring.
+/// A new node with this snapshot installed.
 fn installed(bytes: &[u8]) -> Node {
     let node = Node::new();
     let path = node.store.incoming_snapshot_path();
@@ -107,7 +107,7 @@ fn entries_and_checkpoints_continue_while_a_snapshot_is_read() {
     }
     let other = node.store.open_snapshot().unwrap();
     assert!(other.state.applied > snapshot.state.applied);
-    bytes.extend(rest(&node.store, &mut snapshot));
+    bytes.extend(read_to_end(&node.store, &mut snapshot));
     node.store.stop();
     checkpoints.join().unwrap();
 
@@ -119,7 +119,8 @@ fn entries_and_checkpoints_continue_while_a_snapshot_is_read() {
 
 #[test]
 fn a_snapshot_has_the_same_bytes_from_every_engine() {
-    let engines: [Arc<dyn Engine>; 2] = [Arc::new(MemoryEngine::new()), Arc::new(Plain::default())];
+    let engines: [Arc<dyn Engine>; 2] =
+        [Arc::new(MemoryEngine::new()), Arc::new(PanickingEngine::default())];
     let snapshots = engines.map(|engine| {
         let mut node = Node::with(engine, options());
         let group = node.group("alice", &["bob"]);
@@ -127,11 +128,11 @@ fn a_snapshot_has_the_same_bytes_from_every_engine() {
             node.run(send("bob", &group, &format!("c{n}"), &"x".repeat(20_000))).unwrap();
         }
         let mut snapshot = node.store.open_snapshot().unwrap();
-        // Whoever reads it need not hurry: a newer checkpoint takes the file's name only.
+        // An open snapshot stays readable after a newer checkpoint unlinks its file.
         node.run(send("bob", &group, "more", "x")).unwrap();
         node.store.checkpoint().unwrap();
         assert!(files(&node.disk).is_empty(), "{:?}", files(&node.disk));
-        rest(&node.store, &mut snapshot)
+        read_to_end(&node.store, &mut snapshot)
     });
     assert!(snapshots[0].len() > 400_000);
     assert!(snapshots[0] == snapshots[1]);
@@ -140,7 +141,7 @@ fn a_snapshot_has_the_same_bytes_from_every_engine() {
 
 #[test]
 fn a_disk_without_space_for_a_snapshot_file_leaves_the_store_as_it_was() {
-    let mut node = Node::with(Arc::new(Plain::default()), options());
+    let mut node = Node::with(Arc::new(PanickingEngine::default()), options());
     let group = node.group("alice", &["bob"]);
     node.store.checkpoint().unwrap();
     for after in 0..4 {
@@ -153,7 +154,10 @@ fn a_disk_without_space_for_a_snapshot_file_leaves_the_store_as_it_was() {
         node.store.checkpoint().unwrap();
     }
     let mut snapshot = node.store.open_snapshot().unwrap();
-    assert_eq!(installed(&rest(&node.store, &mut snapshot)).store.digest(), node.store.digest());
+    assert_eq!(
+        installed(&read_to_end(&node.store, &mut snapshot)).store.digest(),
+        node.store.digest()
+    );
 }
 
 #[test]
@@ -175,7 +179,7 @@ fn a_reader_so_slow_that_the_disk_fills_up_is_given_up() {
 fn a_received_file_without_space_for_its_content_is_refused_and_the_store_continues() {
     let mut source = Node::new();
     source.group("alice", &["bob"]);
-    let bytes = rest(&source.store, &mut source.store.open_snapshot().unwrap());
+    let bytes = read_to_end(&source.store, &mut source.store.open_snapshot().unwrap());
     let node = Node::new();
     // The file's sync, and each check for free space.
     for after in 0..3 {
@@ -192,8 +196,8 @@ fn a_received_file_without_space_for_its_content_is_refused_and_the_store_contin
 
 #[test]
 fn a_panic_in_the_middle_of_an_entry_leaves_no_half_of_it() {
-    let engine = Arc::new(Plain::default());
-    let mut node = Node::with(Arc::<Plain>::clone(&engine), options());
+    let engine = Arc::new(PanickingEngine::default());
+    let mut node = Node::with(Arc::<PanickingEngine>::clone(&engine), options());
     let mut shadow = Node::new();
     for node in [&mut node, &mut shadow] {
         let group = node.group("alice", &["bob", "carol"]);
@@ -203,7 +207,7 @@ fn a_panic_in_the_middle_of_an_entry_leaves_no_half_of_it() {
     let halves = vec![leave("carol", "g-0-1"), register("zoe", "phone")];
     shadow.apply_at(5, halves);
     let entry = shadow.log.last().unwrap().clone();
-    // The second command looks for a user of whom nothing is known.
+    // The second command looks up an uncached user.
     engine.panics_at_get.store(true, Ordering::Relaxed);
     catch_unwind(AssertUnwindSafe(|| entry.apply(&node.store))).expect_err("it panics");
     assert!(node.store.fault().unwrap().contains("panic"), "{:?}", node.store.fault());
@@ -217,8 +221,8 @@ fn a_panic_in_the_middle_of_an_entry_leaves_no_half_of_it() {
 
 #[test]
 fn after_a_panic_in_a_checkpoint_there_is_no_other_one() {
-    let engine = Arc::new(Plain::default());
-    let mut node = Node::with(Arc::<Plain>::clone(&engine), options());
+    let engine = Arc::new(PanickingEngine::default());
+    let mut node = Node::with(Arc::<PanickingEngine>::clone(&engine), options());
     node.group("alice", &["bob"]);
     engine.panics_at_write.store(true, Ordering::Relaxed);
     catch_unwind(AssertUnwindSafe(|| node.store.checkpoint())).expect_err("it panics");

@@ -21,7 +21,7 @@ fn member(n: usize) -> String {
     format!("m{n:06}")
 }
 
-fn under(version: u32) -> Node {
+fn new_node(version: u32) -> Node {
     let mut node = Node::with_thresholds(SMALL);
     node.run(Command::Rules { version }).unwrap();
     node
@@ -37,7 +37,7 @@ fn grow(node: &mut Node, id: &str, numbers: std::ops::Range<usize>) {
 }
 
 /// A group of Alice and `others` other members.
-fn crowded(node: &mut Node, others: usize) -> String {
+fn large_group(node: &mut Node, others: usize) -> String {
     let id = node.group("alice", &[]);
     grow(node, &id, 0..others);
     id
@@ -60,8 +60,8 @@ fn cost(node: &mut Node, command: Command) -> u64 {
     node.store.records_read() - before
 }
 
-/// Does all that the leader would; returns the most records that one command read.
-fn settle(node: &mut Node) -> u64 {
+/// Runs the leader's jobs to completion. Returns the most records that one command read.
+fn run_jobs(node: &mut Node) -> u64 {
     let mut max = 0;
     while let Some(command) = pending_commands(node).pop() {
         max = max.max(cost(node, command));
@@ -82,9 +82,9 @@ fn stored_bytes(node: &Node) -> usize {
 
 #[test]
 fn nothing_that_members_do_reads_all_members_even_after_a_restart() {
-    let mut node = under(NEWEST_VERSION);
-    let id = crowded(&mut node, LARGE);
-    settle(&mut node);
+    let mut node = new_node(NEWEST_VERSION);
+    let id = large_group(&mut node, LARGE);
+    run_jobs(&mut node);
     let (actor, conversation) = (Actor::Admin, conversation(&id));
     let set_role = |who: usize, role| Command::SetRole {
         actor: actor.clone(),
@@ -111,17 +111,17 @@ fn nothing_that_members_do_reads_all_members_even_after_a_restart() {
     }
     let last = node.queue(&member(77)).pop().unwrap();
     assert!(last.ends_with(&format!("m000077 removed from {id}")), "{last}");
-    assert!(settle(&mut node) < 12 * u64::from(MEMBERS_PER_STEP));
+    assert!(run_jobs(&mut node) < 12 * u64::from(MEMBERS_PER_STEP));
     assert_eq!(node.queue(&member(77)).pop(), Some(last));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
 fn a_send_has_one_effect_and_stores_about_what_it_does_for_ten() {
     let growth = |others| {
-        let mut node = under(NEWEST_VERSION);
-        let id = crowded(&mut node, others);
-        settle(&mut node);
+        let mut node = new_node(NEWEST_VERSION);
+        let id = large_group(&mut node, others);
+        run_jobs(&mut node);
         let before = stored_bytes(&node);
         for n in 0..1_000 {
             let applied = node.apply_at(0, vec![send("alice", &id, &n.to_string(), "hello")]);
@@ -136,9 +136,10 @@ fn a_send_has_one_effect_and_stores_about_what_it_does_for_ten() {
 
 #[test]
 fn a_channel_from_before_the_upgrade_is_converted_while_people_write() {
-    let (mut written, mut converted) = (under(version::PERMISSIONS), under(version::PERMISSIONS));
-    let id = crowded(&mut written, LARGE);
-    crowded(&mut converted, LARGE);
+    let (mut written, mut converted) =
+        (new_node(version::PERMISSIONS), new_node(version::PERMISSIONS));
+    let id = large_group(&mut written, LARGE);
+    large_group(&mut converted, LARGE);
     assert_eq!(pending_commands(&converted), []);
     converted.run(Command::Rules { version: version::STREAMS }).unwrap();
     let mut steps = 0;
@@ -167,19 +168,19 @@ fn a_channel_from_before_the_upgrade_is_converted_while_people_write() {
         assert_eq!(copy.store.view(|view| view.streams_of(&user(&who))).unwrap().len(), 1);
     }
     assert_eq!(copy.store.counts(), written.store.counts());
-    assert_whole(&copy);
+    assert_integrity(&copy);
 }
 
 #[test]
 fn a_group_is_full_with_two_hundred_thousand() {
-    let mut node = under(version::PERMISSIONS);
-    let id = crowded(&mut node, MAX_FAN_OUT - 1);
+    let mut node = new_node(version::PERMISSIONS);
+    let id = large_group(&mut node, MAX_FAN_OUT - 1);
     let late = || add(Actor::Admin, &id, &["late"]);
     assert!(matches!(node.run(late()), Err(Rejection::TooLarge(_))));
     node.run(Command::Rules { version: version::STREAMS }).unwrap();
     grow(&mut node, &id, MAX_FAN_OUT - 1..MAX_MEMBERS - 1);
     assert!(matches!(node.run(late()), Err(Rejection::TooLarge(_))));
-    // Half of them are still written.
+    // Half of the members still get fan-out on write.
     node.run(send("alice", &id, "1", "we are many")).unwrap();
     for who in [member(MAX_FAN_OUT - 2), member(MAX_MEMBERS - 2)] {
         assert_eq!(node.queue(&who).len(), 2, "{who}");
@@ -189,8 +190,8 @@ fn a_group_is_full_with_two_hundred_thousand() {
 
 /// Creates `count` groups with streams, each including Alice and the first member.
 fn with_streams(node: &mut Node, count: usize) -> Vec<String> {
-    let ids: Vec<String> = (0..count).map(|_| crowded(node, SMALL.stream_members)).collect();
-    settle(node);
+    let ids: Vec<String> = (0..count).map(|_| large_group(node, SMALL.stream_members)).collect();
+    run_jobs(node);
     ids
 }
 
@@ -200,8 +201,8 @@ fn page(node: &Node, after: u64, limit: usize) -> Vec<Item> {
 
 #[test]
 fn a_long_backlog_is_read_from_any_position_before_and_after_it_is_sealed() {
-    let mut node = under(NEWEST_VERSION);
-    // In builds with few subscriptions, the last group is written.
+    let mut node = new_node(NEWEST_VERSION);
+    // With a low subscription limit, the last group uses fan-out on write.
     let ids = with_streams(&mut node, 5.min(SMALL.subscriptions + 1));
     let subscribed = node.store.view(|view| view.streams_of(&user(&member(0)))).unwrap();
     assert_eq!(subscribed.len(), ids.len().min(SMALL.subscriptions));
@@ -230,12 +231,12 @@ fn a_long_backlog_is_read_from_any_position_before_and_after_it_is_sealed() {
             restart(&mut node);
         }
     }
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
-fn a_reader_beside_apply_and_checkpoints_never_sees_an_item_change() {
-    let mut node = under(NEWEST_VERSION);
+fn a_reader_concurrent_with_apply_and_checkpoints_never_sees_an_item_change() {
+    let mut node = new_node(NEWEST_VERSION);
     let ids = with_streams(&mut node, 2);
     let (store, is_done) = (Arc::clone(&node.store), AtomicBool::new(false));
     let seen = std::thread::scope(|scope| {
@@ -265,7 +266,7 @@ fn a_reader_beside_apply_and_checkpoints_never_sees_an_item_change() {
 
 #[test]
 fn events_stay_while_any_queue_has_them_and_no_longer() {
-    let mut node = under(NEWEST_VERSION);
+    let mut node = new_node(NEWEST_VERSION);
     let id = with_streams(&mut node, 1).remove(0);
     let sends =
         (0..10 * SMALL.stream_block_events).map(|n| send("alice", &id, &n.to_string(), "x"));
@@ -292,17 +293,17 @@ fn events_stay_while_any_queue_has_them_and_no_longer() {
     trim(&mut node, &member(0));
     assert_eq!(pending_commands(&node), [trim_stream]);
     let before = stored_bytes(&node);
-    settle(&mut node);
+    run_jobs(&mut node);
     assert!(stored_bytes(&node) + 40 * SMALL.stream_block_events as usize <= before);
-    assert_whole(&node);
+    assert_integrity(&node);
 
     assert!(node.run(add(Actor::Admin, &id, &["late"])).is_ok());
     assert!(node.apply_at(0, vec![delete(&id)]).effects.contains(&Effect::AllParted));
-    settle(&mut node);
+    run_jobs(&mut node);
     assert!(node.store.has_streams(), "the last items refer to it");
     let last = (1..SMALL.stream_members).map(member).chain(["alice".to_owned(), "late".to_owned()]);
     last.for_each(|who| trim(&mut node, &who));
-    settle(&mut node);
+    run_jobs(&mut node);
     assert!(!node.store.has_streams());
-    assert_whole(&node);
+    assert_integrity(&node);
 }

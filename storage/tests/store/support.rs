@@ -196,7 +196,7 @@ impl Node {
         self.apply_at(at_ms, vec![command]).outcomes.pop().unwrap()
     }
 
-    /// Makes a group; its id.
+    /// Creates a group and returns its ID.
     pub(crate) fn group(&mut self, owner: &str, members: &[&str]) -> String {
         let name = format!("make-{}", self.log.len());
         match self.run(group(owner, members, &name)) {
@@ -226,7 +226,7 @@ impl Node {
     }
 
     /// Whether the engine has a text anywhere in its values.
-    pub(crate) fn stores(&self, text: &str) -> bool {
+    pub(crate) fn contains_text(&self, text: &str) -> bool {
         let pairs = self.engine.scan(&[0], &[0xff], usize::MAX).unwrap();
         let has = |value: &[u8]| value.windows(text.len()).any(|part| part == text.as_bytes());
         pairs.iter().any(|(_, value)| has(value))
@@ -238,7 +238,7 @@ impl Node {
     }
 }
 
-/// Runs a scenario on every engine: a new one, without any data, whenever it asks.
+/// Runs a scenario on every engine kind, passing it a factory for empty engines.
 pub(crate) fn on_each_engine(scenario: fn(&mut dyn FnMut() -> Arc<dyn Engine>)) {
     scenario(&mut || Arc::new(MemoryEngine::new()));
     let folder = tempfile::tempdir().unwrap();
@@ -252,12 +252,12 @@ pub(crate) fn on_each_engine(scenario: fn(&mut dyn FnMut() -> Arc<dyn Engine>)) 
 }
 
 /// A folder's disk usage.
-pub(crate) fn on_disk(folder: &Path) -> u64 {
+pub(crate) fn disk_usage(folder: &Path) -> u64 {
     use std::os::unix::fs::MetadataExt as _;
     let Ok(entries) = std::fs::read_dir(folder) else { return 0 };
     let sizes = entries.flatten().filter_map(|entry| Some((entry.metadata().ok()?, entry.path())));
     sizes
-        .map(|(found, path)| if found.is_dir() { on_disk(&path) } else { found.blocks() * 512 })
+        .map(|(found, path)| if found.is_dir() { disk_usage(&path) } else { found.blocks() * 512 })
         .sum()
 }
 
@@ -286,12 +286,12 @@ pub(crate) fn copy(from: &SimDisk, source: &Path, to: &SimDisk, target: &Path) {
     file.write_at(0, &bytes).unwrap();
 }
 
-/// A message without the moment of its change, which only the store can name.
+/// Strips a message's change position, which the model cannot predict.
 pub(crate) fn plain(message: Message) -> Message {
     Message { changed: None, ..message }
 }
 
-pub(crate) fn plain_item(item: Item) -> Item {
+pub(crate) fn normalized_item(item: Item) -> Item {
     let content = match item.content {
         ItemContent::Message { conversation, message } => {
             ItemContent::Message { conversation, message: plain(message) }
@@ -316,7 +316,7 @@ pub(crate) fn queue(store: &Store, who: &str, now_ms: u64) -> Vec<Item> {
     loop {
         let after = items.last().map_or(0, |item| item.seq);
         let page = store.queue_page(&user(who), after, 7, now_ms).unwrap();
-        items.extend(page.items.into_iter().map(plain_item));
+        items.extend(page.items.into_iter().map(normalized_item));
         if !page.more {
             assert_eq!(items.len() as u64, page.bounds.tail + 1 - page.bounds.head);
             return items;
@@ -325,7 +325,7 @@ pub(crate) fn queue(store: &Store, who: &str, now_ms: u64) -> Vec<Item> {
 }
 
 /// Recounts all records, including the feed's queue, and compares them with the digest.
-pub(crate) fn assert_whole(node: &Node) {
+pub(crate) fn assert_integrity(node: &Node) {
     let (applied, digest) = node.store.digest();
     let (counted, found, _) = node.store.recount().unwrap();
     assert_eq!((counted, found), (applied, digest));

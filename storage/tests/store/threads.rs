@@ -9,7 +9,7 @@ use roost_storage::model::{Extras, Progress, Replies, Retention, UserId};
 use roost_storage::reports::MessageReport;
 use roost_storage::store::{HistoryRange, NEWEST_VERSION};
 
-use crate::due::{DAY, node_under};
+use crate::due::{DAY, node_at_version};
 use crate::support::*;
 
 /// Sends a message with these extras as alice.
@@ -30,7 +30,7 @@ fn reply(node: &mut Node, id: &str, root: u64, ttl_ms: Option<u64>) {
     post(node, id, ttl_ms, Extras { thread: Some(root), ..Extras::default() }).unwrap();
 }
 
-/// Acknowledges everything on both members' phones and requests a full release. Returns how far messages are gone.
+/// Acknowledges everything on both members' phones and requests a full purge. Returns the last deleted sequence.
 fn deliver(node: &mut Node, id: &str) -> u64 {
     for who in ["alice", "bob"] {
         node.run(register(who, "phone")).unwrap();
@@ -46,7 +46,7 @@ fn release(node: &mut Node, id: &str) -> u64 {
 }
 
 fn until_delivered() -> (Node, String) {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     let retention = Retention::UntilDelivered { ttl_ms: DAY };
     node.run(Command::Retain { actor: Actor::Admin, conversation: conversation(&id), retention })
@@ -81,7 +81,7 @@ fn a_streaming_message_is_kept_until_its_end_is_delivered() {
         assert_eq!(release(&mut node, &id), 1, "no device has the end yet");
         assert_eq!(node.queue("bob").last().unwrap(), &format!("6 {id}#2 edited: so far, so good"));
         assert_eq!(deliver(&mut node, &id), 3);
-        assert_whole(&node);
+        assert_integrity(&node);
     }
 }
 
@@ -94,7 +94,7 @@ fn a_streaming_message_does_not_outlast_the_retention() {
     assert_eq!(streaming(&node), 1);
     node.run_at(DAY + EXPIRED_KEPT_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     assert_eq!((release(&mut node, &id), streaming(&node)), (1, 0));
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -107,12 +107,12 @@ fn a_thread_continues_after_its_first_message_was_delivered() {
     let at = conversation(&id);
     let page = node.store.view(|view| view.thread((&at, 1), None, HistoryRange::Newest, 9, 0));
     assert_eq!(page.unwrap().messages.iter().map(|it| it.seq).collect::<Vec<_>>(), [3]);
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
 fn pages_and_counts_pass_over_many_expired_replies_in_every_tier() {
-    let mut node = node_under(NEWEST_VERSION);
+    let mut node = node_at_version(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
     post(&mut node, &id, None, Extras::default()).unwrap();
     for seq in 2..=400 {
@@ -145,13 +145,13 @@ fn pages_and_counts_pass_over_many_expired_replies_in_every_tier() {
     node.store.checkpoint().unwrap();
     node.reopen();
     assert_eq!(read(&node), 3);
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
 fn reading_a_thread_costs_the_same_however_many_replies_have_expired() {
     let costs = [200, 2_000].map(|expired| {
-        let mut node = node_under(NEWEST_VERSION);
+        let mut node = node_at_version(NEWEST_VERSION);
         let id = node.group("alice", &["bob"]);
         post(&mut node, &id, None, Extras::default()).unwrap();
         (0..expired + 3).for_each(|n| reply(&mut node, &id, 1, (n >= 3).then_some(1_000)));
@@ -194,5 +194,5 @@ fn a_delivered_message_is_reported_without_a_copy() {
     assert!(reports.iter().all(|it| it.message.as_ref().unwrap().1.is_recalled()));
     let users: Vec<_> = reports.into_iter().map(|it| it.user).collect();
     assert_eq!(users, [UserId::feed(), user("alice"), user("alice")]);
-    assert_whole(&node);
+    assert_integrity(&node);
 }

@@ -18,9 +18,9 @@ use crate::pausing::{Pause, PausingEngine};
 use crate::support::*;
 
 /// Entries in which two groups take turns, so that queues have many short spans.
-fn turns(entries: u64) -> Vec<Entry> {
-    let makes = vec![group("alice", &["bob", "carol"], "1"), group("bob", &["carol"], "2")];
-    let mut log = vec![entry(0, makes)];
+fn alternating_entries(entries: u64) -> Vec<Entry> {
+    let creations = vec![group("alice", &["bob", "carol"], "1"), group("bob", &["carol"], "2")];
+    let mut log = vec![entry(0, creations)];
     for index in 1..=entries {
         let sends = (0..4).map(|n| {
             let to = if n % 2 == 0 { "g-0-1" } else { "g-0-2" };
@@ -43,7 +43,7 @@ fn store(dirty_bytes: usize, inline_checkpoints: bool) -> Arc<Store> {
 
 #[test]
 fn the_times_of_checkpoints_leave_no_trace_in_the_digest() {
-    let log = turns(400);
+    let log = alternating_entries(400);
     let stores =
         [store(usize::MAX, true), store(1, true), store(10_000, true), store(64 << 20, true)];
     for entry in &log {
@@ -90,7 +90,7 @@ fn any_difference_shows_in_the_digest() {
 fn dirty_state_stays_under_its_bound() {
     let bound = 200_000;
     let store = store(bound, true);
-    for entry in turns(1_500) {
+    for entry in alternating_entries(1_500) {
         entry.apply(&store).unwrap();
         let stats = store.tier_stats();
         // One entry may pass the bound by its own size, which is far less than this.
@@ -125,7 +125,7 @@ fn distances(due: &[u64]) -> Vec<u64> {
 
 #[test]
 fn replicas_come_into_step_once_and_take_turns_from_then_on() {
-    let log = turns(2_500);
+    let log = alternating_entries(2_500);
     let late = due(0, &log, None);
     let early = due(4, &log, None);
     assert!(late.len() > 3, "{late:?}");
@@ -143,7 +143,7 @@ fn replicas_come_into_step_once_and_take_turns_from_then_on() {
 #[test]
 fn pages_are_bounded_and_start_anywhere() {
     let node = store(64 << 20, true);
-    replay(&node, &turns(400));
+    replay(&node, &alternating_entries(400));
     let tail = node.queue_bounds(&user("carol")).unwrap().tail;
     for after in [0, 1, 299, tail - 1, tail, tail + 1, u64::MAX] {
         let page = node.queue_page(&user("carol"), after, usize::MAX, 0).unwrap();
@@ -172,7 +172,7 @@ fn apply_waits_for_the_checkpoint_thread_and_a_stop_ends_the_wait() {
             checkpoints
         })
     };
-    let log = turns(800);
+    let log = alternating_entries(800);
     replay(&store, &log);
     assert!(store.tier_stats().dirty_bytes < 100_000);
     store.stop();
@@ -187,7 +187,7 @@ fn apply_waits_for_the_checkpoint_thread_and_a_stop_ends_the_wait() {
 #[test]
 fn a_waiting_apply_ends_with_a_stop() {
     let store = store(1, false);
-    let log = turns(2);
+    let log = alternating_entries(2);
     log[0].apply(&store).unwrap();
     let applying = {
         let (store, entry) = (Arc::clone(&store), log[1].clone());
@@ -237,7 +237,7 @@ fn readers_see_dense_queues_while_entries_and_checkpoints_continue() {
             }
         }),
     ];
-    replay(&store, &turns(1_500));
+    replay(&store, &alternating_entries(1_500));
     done.store(true, Ordering::Release);
     for reader in readers {
         reader.join().unwrap();
@@ -246,7 +246,7 @@ fn readers_see_dense_queues_while_entries_and_checkpoints_continue() {
     assert_eq!(((applied, digest), counts), (store.digest(), store.counts()));
 }
 
-/// What an engine might do that loses what it had reported durable.
+/// Simulates an engine that loses data it had reported as durable.
 #[test]
 fn a_store_that_lost_something_is_refused_when_it_is_verified() {
     let engine: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
@@ -302,20 +302,20 @@ fn a_nonblocking_reader_detects_a_snapshot_install() {
     let read = || node.store.try_view(|view| view.queue_bounds(&bob));
     assert_eq!(read().unwrap().unwrap().tail, 0);
 
-    let (half_written, go_on) = pause.arm();
+    let (half_written, resume) = pause.arm();
     thread::scope(|scope| {
         let installing = scope.spawn(|| node.store.import_snapshot(&path));
         half_written.recv().unwrap();
         assert!(read().is_none());
         let waiting = scope.spawn(|| node.store.queue_bounds(&bob));
-        go_on.send(()).unwrap();
+        resume.send(()).unwrap();
         installing.join().unwrap().unwrap();
         assert_eq!(waiting.join().unwrap().unwrap().tail, all);
     });
     assert_eq!(read().unwrap().unwrap().tail, all);
 }
 
-/// Makes checkpoints, with something new in each, until nothing of before is in the hot tier.
+/// Checkpoints new writes until all earlier data has left the hot tier.
 fn flush_hot_tier(node: &mut Node) {
     for n in 0..4 {
         let name = format!("other-{}-{n}", node.log.len());

@@ -70,7 +70,7 @@ fn queues_are_unlimited_by_default() {
     assert_eq!(node.queue("bob"), [format!("22 {id}#21 bob: ho")]);
     let history = node.store.history(&conversation(&id), HistoryRange::Newest, 100, 0).unwrap();
     assert_eq!(history.messages.len(), 21, "conversations keep their messages");
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn what_came_too_long_ago_goes_with_what_came_between() {
     assert_eq!(bounds(&node, "bob"), (tail + 2, tail + 1), "nothing is left");
     node.run(send("alice", &id, "again", "hi")).unwrap();
     assert_eq!(bounds(&node, "bob"), (tail + 2, tail + 2), "its numbers go on");
-    assert_whole(&node);
+    assert_integrity(&node);
 }
 
 fn check_resumes(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
@@ -116,15 +116,15 @@ fn check_resumes(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
             assert_eq!(tail - head, 99);
             node.store.checkpoint().unwrap();
             assert_eq!(node.queue("bob").len(), 100);
-            assert_whole(&node);
+            assert_integrity(&node);
         }
     }
     let max = 12_000 / TRIM_STEP + 1;
     assert!((1..=max).contains(&(trim(&mut node, 0) as u64)));
     node.reopen();
-    assert_whole(&node);
+    assert_integrity(&node);
     assert_eq!((bounds(&node, "alice"), node.queue("bob").len()), ((1, 12_001), 100));
-    assert_whole(&node.clone_by_snapshot(engine()));
+    assert_integrity(&node.clone_by_snapshot(engine()));
 }
 
 #[test]
@@ -150,5 +150,5 @@ fn a_command_goes_only_so_far_and_never_back() {
         Node::new().run(trim("bob", 3)),
         Err(Rejection::NotYet(version::QUEUE_TRIMMING))
     ));
-    assert_whole(&node);
+    assert_integrity(&node);
 }

@@ -26,19 +26,19 @@ use crate::support::*;
 const HOUR: u64 = 60 * 60 * 1_000;
 
 /// The workload and the disk size.
-struct Year {
+struct Workload {
     users: u64,
     messages_a_day: u64,
     days: u64,
     disk_bytes: u64,
 }
 
-struct Site {
+struct SimulatedNode {
     store: Store,
     index: u64,
 }
 
-impl Site {
+impl SimulatedNode {
     fn apply(&mut self, at_ms: u64, commands: Vec<Command>) {
         let payload = codec::encode(&Batch { at_ms, commands });
         let position = LogPosition { term: 1, index: self.index };
@@ -71,7 +71,7 @@ impl Site {
     }
 }
 
-fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
+fn simulate(Workload { users, messages_a_day, days, disk_bytes }: Workload) {
     let folder = tempfile::tempdir().unwrap();
     let engine = Arc::new(
         FjallEngine::with_small_tables(&folder.path().join("engine")).unwrap().without_thread(),
@@ -79,7 +79,7 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
     let real = Arc::new(RealDisk::open(folder.path().to_owned()).unwrap());
     let options = StoreOptions { dirty_bytes: 64 << 20, ..StoreOptions::default() };
     let store = Store::open(real, Path::new("state"), engine.clone(), options).unwrap();
-    let mut site = Site { store, index: 0 };
+    let mut site = SimulatedNode { store, index: 0 };
     let name = |n: u64| format!("u{n}");
     site.apply(HOUR, vec![Command::Rules { version: NEWEST_VERSION }]);
     site.apply(HOUR, vec![set(Some(true), None)]);
@@ -103,7 +103,7 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
             let sends = (0..some).map(|_| {
                 sent += 1;
                 noise = noise.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-                // Words that compression makes little of.
+                // Poorly compressible text.
                 let body =
                     format!("{sent} {noise:x}{:x}{:x}", noise.rotate_left(7), !noise).repeat(3);
                 let user = (noise >> 33) % users;
@@ -134,7 +134,7 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
     let before_ms = site.oldest().before_ms;
     println!(
         "{sent} messages, {peak} bytes at most, {} at the end; the last {} hours are there",
-        on_disk(folder.path()),
+        disk_usage(folder.path()),
         (now_ms - before_ms) / HOUR
     );
     assert!(before_ms > 24 * HOUR, "more was written than there is room for");
@@ -160,12 +160,12 @@ fn live(Year { users, messages_a_day, days, disk_bytes }: Year) {
 
 #[test]
 fn weeks_on_a_tiny_disk() {
-    live(Year { users: 200, messages_a_day: 24_000, days: 14, disk_bytes: 24 << 20 });
+    simulate(Workload { users: 200, messages_a_day: 24_000, days: 14, disk_bytes: 24 << 20 });
 }
 
-/// For a night: the site of 2,000 users that the manual speaks of.
+/// A nightly test of the manual's example deployment with 2,000 users.
 #[test]
 #[ignore = "it takes many minutes"]
 fn a_year_on_two_gigabytes() {
-    live(Year { users: 2_000, messages_a_day: 96_000, days: 365, disk_bytes: 2 << 30 });
+    simulate(Workload { users: 2_000, messages_a_day: 96_000, days: 365, disk_bytes: 2 << 30 });
 }

@@ -13,13 +13,13 @@ use crate::Target;
 use crate::mutate::mutate;
 
 /// Maximum number of inputs in a corpus.
-const MAX_KEPT: usize = 4_096;
+const MAX_CORPUS_SIZE: usize = 4_096;
 /// How many runs a shrink may take.
 const SHRINK_RUNS: usize = 5_000;
 /// Time limit for shrinking.
 const SHRINK_TIME: Duration = Duration::from_secs(20);
 
-/// When a target has been fuzzed enough.
+/// When to stop fuzzing a target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Budget {
     /// After this time.
@@ -64,7 +64,7 @@ thread_local! {
 pub fn run_once(target: &dyn Target, input: &[u8]) -> Result<String, String> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
-        let usual = panic::take_hook();
+        let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             let caught = PANIC.with(|text| match text.borrow_mut().as_mut() {
                 Some(text) => {
@@ -74,7 +74,7 @@ pub fn run_once(target: &dyn Target, input: &[u8]) -> Result<String, String> {
                 None => false,
             });
             if !caught {
-                usual(info);
+                previous_hook(info);
             }
         }));
     });
@@ -114,7 +114,7 @@ pub fn fuzz(target: &dyn Target, budget: Budget, seed: u64) -> Summary {
         summary.runs += 1;
         match run_once(target, &input) {
             Ok(outcome) => {
-                if outcomes.insert(without_digits(&outcome)) && corpus.len() < MAX_KEPT {
+                if outcomes.insert(without_digits(&outcome)) && corpus.len() < MAX_CORPUS_SIZE {
                     corpus.push(input);
                 }
             }

@@ -28,6 +28,6 @@ pub trait Target: Send + Sync {
     /// # Panics
     /// If the decoder panics, or a promise does not hold.
     fn run(&self, input: &[u8]) -> String;
-    /// Makes an input's checksums right again.
+    /// Recomputes an input's checksums.
     fn seal(&self, _input: &mut Vec<u8>) {}
 }

@@ -53,7 +53,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let time = arguments.total.map_or(arguments.time, |total| total / turns);
     let budget = arguments.runs.map_or(Budget::Time(time), Budget::Runs);
     let seed = arguments.seed.unwrap_or_else(rand::random);
-    say(&format!("seed {seed}"));
+    print_line(&format!("seed {seed}"));
     let waiting = Mutex::new(targets);
     let summaries: Mutex<Vec<Summary>> = Mutex::default();
     std::thread::scope(|scope| {
@@ -61,7 +61,7 @@ fn main() -> anyhow::Result<ExitCode> {
             scope.spawn(|| {
                 while let Some(target) = next(&waiting) {
                     let summary = fuzz(&*target, budget, seed);
-                    say(&format!(
+                    print_line(&format!(
                         "{}: {} inputs, {} outcomes",
                         summary.target, summary.runs, summary.outcomes
                     ));
@@ -72,24 +72,29 @@ fn main() -> anyhow::Result<ExitCode> {
             });
         }
     });
-    let mut sound = true;
+    let mut passed = true;
     let summaries = summaries.into_inner().unwrap_or_default();
     for finding in summaries.iter().filter_map(|summary| summary.finding.as_ref()) {
-        sound = false;
+        passed = false;
         let folder = arguments.keep.join(finding.target);
         fs::create_dir_all(&folder)?;
         let path = folder.join(format!("{seed}"));
         fs::write(&path, &finding.input)?;
-        say(&format!("{} PANICS: {}\n  kept as {}", finding.target, finding.panic, path.display()));
+        print_line(&format!(
+            "{} PANICS: {}\n  kept as {}",
+            finding.target,
+            finding.panic,
+            path.display()
+        ));
     }
-    Ok(if sound { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 fn next(waiting: &Mutex<Vec<Box<dyn Target>>>) -> Option<Box<dyn Target>> {
     waiting.lock().ok()?.pop()
 }
 
-fn say(text: &str) {
+fn print_line(text: &str) {
     // Stdout may be closed.
     let _ = writeln!(std::io::stdout().lock(), "{text}");
 }

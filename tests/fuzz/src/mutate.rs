@@ -24,7 +24,7 @@ const INTERESTING: [u64; 14] = [
 /// The longest input that mutation makes.
 const MAX_BYTES: usize = 1 << 20;
 
-/// Mutates an input, with pieces of another one.
+/// Mutates an input, possibly splicing in parts of `other`.
 pub fn mutate(rng: &mut StdRng, input: &mut Vec<u8>, other: &[u8]) {
     for _ in 0..1 << rng.random_range(0..4) {
         step(rng, input, other);
@@ -50,15 +50,15 @@ fn step(rng: &mut StdRng, input: &mut Vec<u8>, other: &[u8]) {
             drop(input.splice(at..at, bytes));
         }
         7 => {
-            let piece = input[at..(at + length(rng)).min(input.len())].to_vec();
+            let chunk = input[at..(at + length(rng)).min(input.len())].to_vec();
             let to = rng.random_range(0..=input.len());
-            drop(input.splice(to..to, piece));
+            drop(input.splice(to..to, chunk));
         }
         8 if !other.is_empty() => {
             let from = rng.random_range(0..other.len());
-            let piece = other[from..(from + length(rng)).min(other.len())].to_vec();
-            let end = (at + piece.len()).min(input.len());
-            drop(input.splice(at..end, piece));
+            let chunk = other[from..(from + length(rng)).min(other.len())].to_vec();
+            let end = (at + chunk.len()).min(input.len());
+            drop(input.splice(at..end, chunk));
         }
         _ => {
             // The head of one and the tail of the other.

@@ -21,7 +21,7 @@ pub(crate) fn segment(bytes: &mut [u8]) {
     }
 }
 
-/// Seals the header; gives its salt.
+/// Recomputes the header's checksum. Returns its salt.
 fn segment_header(bytes: &mut [u8]) -> Option<[u8; 8]> {
     let header = bytes.get_mut(..SEGMENT_HEADER_BYTES)?;
     let end = 17_usize.checked_add(be32(&header[9..]) as usize)?;

@@ -16,7 +16,7 @@ use roost_storage::model::{ConversationId, Progress, Replies, Reported, Terms, T
 use roost_storage::reports::MessageReport;
 
 use crate::Generator;
-use crate::known::Chat;
+use crate::known::KnownConversation;
 
 /// Names that are equal but for case, or of which one is the start of another.
 const NAMES: [&str; 7] = ["An", "Ann", "ann", "ANNA", "Änne", "änne", "Bob \"B\""];
@@ -24,33 +24,33 @@ const NAMES: [&str; 7] = ["An", "Ann", "ann", "ANNA", "Änne", "änne", "Bob \"B
 impl Generator {
     /// `true` in `percent` of cases from state machine version 10, and rarely before: older versions reject the whole
     /// command.
-    fn extends(&mut self, percent: u32) -> bool {
-        self.rng.chance(percent) && (self.known.rules >= 10 || self.errs(5))
+    fn v10_chance(&mut self, percent: u32) -> bool {
+        self.rng.chance(percent) && (self.known.state_version >= 10 || self.invalid_chance(5))
     }
 
-    /// One of the messages that `which` picks from what is known of a conversation.
+    /// Picks a message from the set that `which` selects.
     fn known_message(
         &mut self,
         id: &ConversationId,
-        which: fn(&Chat) -> &BTreeSet<u64>,
+        which: fn(&KnownConversation) -> &BTreeSet<u64>,
     ) -> Option<u64> {
         self.rng.any(which(self.known.chats.get(id)?).iter()).copied()
     }
 
-    /// A conversation as a target, now and then that of an announcement.
+    /// Targets a conversation, occasionally as an announcement.
     pub(crate) fn target(&mut self, id: ConversationId) -> Target {
-        if self.extends(12) { Target::Announcement(id) } else { Target::Conversation(id) }
+        if self.v10_chance(12) { Target::Announcement(id) } else { Target::Conversation(id) }
     }
 
     pub(crate) fn tone(&mut self) -> Tone {
         let older = self.rng.weighted(&[(4, Tone::Normal), (1, Tone::Silent), (1, Tone::System)]);
-        if self.extends(10) { Tone::Notice } else { older }
+        if self.v10_chance(10) { Tone::Notice } else { older }
     }
 
     /// Occasionally picks a thread root, often one that already has replies.
     pub(crate) fn thread(&mut self, id: &ConversationId) -> Option<u64> {
         let tail = self.tail_of(id);
-        if !self.extends(if tail > 0 { 35 } else { 2 }) {
+        if !self.v10_chance(if tail > 0 { 35 } else { 2 }) {
             return None;
         }
         let known = self.known_message(id, |chat| &chat.roots).filter(|_| self.rng.chance(60));
@@ -59,23 +59,27 @@ impl Generator {
 
     /// Generates a reply count: zero, unless the command is meant to be invalid.
     pub(crate) fn replies(&mut self) -> Replies {
-        if self.errs(1) { Replies { count: self.number(3), last: 1 } } else { Replies::default() }
+        if self.invalid_chance(1) {
+            Replies { count: self.number(3), last: 1 }
+        } else {
+            Replies::default()
+        }
     }
 
     pub(crate) fn progress(&mut self) -> Progress {
-        if self.errs(1) {
+        if self.invalid_chance(1) {
             return self
                 .rng
                 .pick(&[Progress::Finished { at_ms: 1 }, Progress::Interrupted { at_ms: 1 }]);
         }
-        if self.extends(20) { Progress::Streaming } else { Progress::Whole }
+        if self.v10_chance(20) { Progress::Streaming } else { Progress::Whole }
     }
 
     pub(crate) fn terms(&mut self) -> Terms {
         let mut who =
             || self.rng.weighted(&[(6, None), (2, Some(Who::Members)), (1, Some(Who::Admins))]);
         let (write, add, change) = (who(), who(), who());
-        let is_open = self.extends(50).then(|| self.rng.chance(80));
+        let is_open = self.v10_chance(50).then(|| self.rng.chance(80));
         Terms { write, add, change, hides_past: self.flag(), is_open }
     }
 
@@ -219,7 +223,7 @@ impl Generator {
         Command::Report { reporter, subject, reason: reason.into() }
     }
 
-    pub(crate) fn sighting(&mut self) -> Command {
+    pub(crate) fn last_seen_update(&mut self) -> Command {
         let mut users = self.members();
         if let Some(last) = users.last_mut() {
             *last = self.any_user();
@@ -229,6 +233,6 @@ impl Generator {
 
     /// Picks an active user, or occasionally an unknown one.
     fn any_user(&mut self) -> UserId {
-        if self.errs(10) { self.name("nobody", 1) } else { self.user() }
+        if self.invalid_chance(10) { self.name("nobody", 1) } else { self.user() }
     }
 }

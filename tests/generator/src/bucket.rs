@@ -40,7 +40,7 @@ impl Generator {
             2..10 => {
                 let same = state.destination.filter(|_| self.rng.chance(70)).map(Box::new);
                 BucketCommand::Set {
-                    version: if self.errs(10) { self.number(3) } else { state.version },
+                    version: if self.invalid_chance(10) { self.number(3) } else { state.version },
                     to: self.maybe(if state.is_on { 40 } else { 80 }, |this| {
                         same.unwrap_or_else(|| this.destination())
                     }),
@@ -51,13 +51,13 @@ impl Generator {
             10..16 => {
                 let count = self.length(3, FILES_PER_STEP);
                 let deletion = |_| match self.rng.any(self.known.bucket.deletions.iter()).copied() {
-                    Some(it) if !self.errs(15) => (it.entry, it.of),
+                    Some(it) if !self.invalid_chance(15) => (it.entry, it.of),
                     _ => (self.number(50), self.any_move()),
                 };
                 BucketCommand::Deleted((0..count).map(deletion).collect())
             }
             16..20 => {
-                let version = if self.errs(10) { self.number(3) } else { state.version };
+                let version = if self.invalid_chance(10) { self.number(3) } else { state.version };
                 match self.known.bucket.previous.clone() {
                     Some(to) if self.rng.chance(25) => BucketCommand::Relocate { version, to },
                     _ if self.rng.chance(50) => {
@@ -101,7 +101,7 @@ impl Generator {
     /// Picks a file and a move number, usually the file's latest.
     fn any_move(&mut self) -> Move {
         match self.rng.any(self.known.bucket.placements.iter()).map(Placement::current) {
-            Some((id, moves)) if self.errs(15) => (id, moves.wrapping_sub(1)),
+            Some((id, moves)) if self.invalid_chance(15) => (id, moves.wrapping_sub(1)),
             Some(current) => current,
             None => (self.any_file(), self.rng.pick(&[0, 1, u32::MAX])),
         }

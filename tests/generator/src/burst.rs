@@ -21,7 +21,7 @@ use roost_storage::store::MetadataKey;
 
 use crate::{Generator, Kind};
 
-/// Many commands of one sort in a row.
+/// A sequence of similar commands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Burst {
     /// Messages in one conversation with `data` and mentions at their limits, and some with body and reactions too.
@@ -32,7 +32,8 @@ pub enum Burst {
     Messages,
     /// New users as members of one group, of whom some are then removed at once.
     Members,
-    /// Groups of all users who act, and messages to the known groups in turn. In builds that look for bugs, these have streams.
+    /// Groups of all active users, with messages to the known groups in turn. With small test thresholds, these groups
+    /// have streams.
     LargeGroups,
     /// Devices of one user.
     Devices,
@@ -54,7 +55,8 @@ pub enum Burst {
     Replies,
     /// Reports by one user about another.
     Reports,
-    /// Every user who acts gets a device, and all devices and webhooks acknowledge all that they have. It takes no count.
+    /// Registers a device for every active user, and makes all devices and webhooks acknowledge everything. Ignores the
+    /// count.
     CatchUp,
 }
 
@@ -133,7 +135,7 @@ impl Generator {
     }
 
     fn large_groups(&mut self, owner: &UserId, count: usize) -> Vec<Command> {
-        let mut everybody = self.cast.clone();
+        let mut everybody = self.active_users.clone();
         everybody.retain(|user| !self.known.deleted.contains_key(user));
         everybody.extend([self.fresh("g"), self.fresh("g")]);
         let known = self.known.groups().map(|(id, owner)| (id.clone(), owner.clone()));
@@ -141,7 +143,7 @@ impl Generator {
         for (id, _) in &known {
             let (actor, members) = (Actor::Admin, everybody.clone());
             all.push(Command::AddMembers { actor, conversation: id.clone(), members });
-            if self.known.rules >= 8 {
+            if self.known.state_version >= 8 {
                 all.push(Command::Convert { conversation: id.clone(), members: self.step() });
             }
         }
@@ -234,7 +236,7 @@ impl Generator {
             })),
             Burst::Conversations => {
                 for _ in 0..count {
-                    let retention = match self.known.rules >= 5 && self.rng.chance(70) {
+                    let retention = match self.known.state_version >= 5 && self.rng.chance(70) {
                         true => Retention::UntilDelivered { ttl_ms: MAX_TTL_MS },
                         false => Retention::Ttl { ttl_ms: 1_000 },
                     };
@@ -308,7 +310,7 @@ impl Generator {
     fn catch_up(&self) -> Vec<Command> {
         let mut all = Vec::new();
         let mut devices = self.known.devices.clone();
-        for user in &self.cast {
+        for user in &self.active_users {
             if !devices.iter().any(|(owner, _)| owner == user) {
                 devices.insert((user.clone(), self.name("d", 0)));
                 let (user, device) = (user.clone(), self.name("d", 0));

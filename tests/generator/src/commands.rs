@@ -25,13 +25,14 @@ use crate::{Generator, Kind};
 const MAX_WEBHOOK_TEXT_BYTES: usize = 256;
 
 impl Generator {
-    /// Now and then a recent request again: by its node with the same attempt, or by its client with another.
+    /// Occasionally retries a recent request: as its node, with the same attempt ID, or as its client, with a new one.
     pub(crate) fn retry(&mut self, kind: Kind) -> Option<Command> {
         if !self.rng.chance(12) {
             return None;
         }
-        let alike: Vec<_> = self.requests.iter().filter(|known| Kind::of(known) == kind).collect();
-        let mut command = self.rng.any(alike.into_iter())?.clone();
+        let same_kind: Vec<_> =
+            self.requests.iter().filter(|known| Kind::of(known) == kind).collect();
+        let mut command = self.rng.any(same_kind.into_iter())?.clone();
         let attempt = match &mut command {
             Command::Send { attempt, .. }
             | Command::Post { attempt, .. }
@@ -118,7 +119,7 @@ impl Generator {
             Kind::Report => self.report(),
             Kind::CloseReport => Command::CloseReport(self.position(self.known.reports)),
             Kind::ExpireReports => Command::ExpireReports,
-            Kind::Seen => self.sighting(),
+            Kind::Seen => self.last_seen_update(),
             Kind::Link => Command::Link(self.linking()),
             Kind::LinkWithMedia => self.link_with_media(),
             Kind::AttachMedia => self.attach_media(),
@@ -224,7 +225,7 @@ impl Generator {
             Kind::RemoveWebhook => Command::RemoveWebhook { id: self.webhook() },
             Kind::Deliver => self.delivery(),
             Kind::DeliverFull => self.full_delivery(),
-            Kind::ShortenCall => self.shortening(),
+            Kind::ShortenCall => self.shorten_call(),
             Kind::SignOut => self.sign_out(now_ms),
             Kind::Suspend => Command::Suspend { user: self.user(), on: self.rng.chance(35) },
             Kind::NotifyOfMentions => {
@@ -263,17 +264,21 @@ impl Generator {
                 let max = MAX_EXPIRED_PER_COMMAND as usize;
                 let count = self.length(12, max) as u64;
                 let first = last.saturating_add(1).saturating_sub(count);
-                let first = if self.errs(10) { self.position(last.min(99)) } else { first.max(1) };
+                let first = if self.invalid_chance(10) {
+                    self.position(last.min(99))
+                } else {
+                    first.max(1)
+                };
                 Command::Expire { conversation, first, last }
             }
             Kind::Release => {
                 let conversation = self.conversation();
-                let to = self.early(self.tail_of(&conversation));
+                let to = self.early_position(self.tail_of(&conversation));
                 Command::Release { conversation, to }
             }
             Kind::Trim => {
                 let user = self.user();
-                Command::Trim { head: self.early(self.known.tail(&user) + 1), user }
+                Command::Trim { head: self.early_position(self.known.tail(&user) + 1), user }
             }
             Kind::ReleaseDue => {
                 let conversation = self.conversation();
@@ -293,13 +298,17 @@ impl Generator {
                 let begin =
                     EvictStep::Begin { before_ms, node: self.number(3), held: self.number(999) };
                 let step = self.rng.pick(&[begin, begin, EvictStep::Finish, EvictStep::Recovered]);
-                let version =
-                    if self.errs(10) { self.number(9) } else { self.known.eviction_version };
+                let version = if self.invalid_chance(10) {
+                    self.number(9)
+                } else {
+                    self.known.eviction_version
+                };
                 Command::Evict { version, step }
             }
             Kind::Rules => {
-                let newest = self.options.rules;
-                let (next, any) = (self.known.rules + 1, self.rng.below(newest.into()) as u32);
+                let newest = self.options.state_version;
+                let (next, any) =
+                    (self.known.state_version + 1, self.rng.below(newest.into()) as u32);
                 Command::Rules { version: self.rng.pick(&[next, next, any, newest]).min(newest) }
             }
             Kind::Clock => Command::Clock {
@@ -312,7 +321,7 @@ impl Generator {
     }
 
     /// A position to delete up to, usually in the first half, so that data remains.
-    fn early(&mut self, tail: u64) -> u64 {
+    fn early_position(&mut self, tail: u64) -> u64 {
         if self.rng.chance(60) { self.rng.below(tail / 2 + 1) } else { self.position(tail) }
     }
 
@@ -346,7 +355,7 @@ impl Generator {
             (1, ConversationKind::Channel),
         ]);
         let members = match kind {
-            ConversationKind::Direct if !self.errs(15) => vec![self.user()],
+            ConversationKind::Direct if !self.invalid_chance(15) => vec![self.user()],
             _ => self.members(),
         };
         Command::CreateConversation {
@@ -384,7 +393,7 @@ impl Generator {
             Size::Empty if self.options.invalid => String::new(),
             Size::Empty | Size::Ordinary => self.options.url.clone(),
             Size::Limit => padded(&self.options.url, MAX_URL_BYTES),
-            Size::Past => padded(&self.options.url, MAX_URL_BYTES + 1),
+            Size::OverLimit => padded(&self.options.url, MAX_URL_BYTES + 1),
         };
         let mut texts = |max| {
             let count = self.length(2, max);
@@ -412,7 +421,7 @@ impl Generator {
         })
     }
 
-    /// Mostly a condition that holds.
+    /// Generates a condition, usually one that holds.
     fn condition(&mut self, now_ms: u64) -> Condition {
         let holds = self.rng.chance(70);
         match self.rng.below(5) {

@@ -9,12 +9,12 @@ use crate::Generator;
 
 impl Generator {
     pub(crate) fn delivery(&mut self) -> Command {
-        let (id, taken, next, answers) = self.delivered();
+        let (id, taken, next, answers) = self.delivery_fields();
         Command::Deliver { id, taken, next, answers }
     }
 
     pub(crate) fn full_delivery(&mut self) -> Command {
-        let (id, taken, next, answers) = self.delivered();
+        let (id, taken, next, answers) = self.delivery_fields();
         let bot = self.known.webhooks.get(&id).and_then(|hook| hook.settings.user.clone());
         let bot = bot.unwrap_or_else(|| self.user());
         let full = answers
@@ -23,7 +23,7 @@ impl Generator {
         Command::DeliverFull { id, taken, next, answers: full.collect() }
     }
 
-    fn delivered(&mut self) -> (WebhookId, u64, u64, Vec<Answer>) {
+    fn delivery_fields(&mut self) -> (WebhookId, u64, u64, Vec<Answer>) {
         let id = self.webhook();
         let hook = self.known.webhooks.get(&id).cloned();
         let (queue, was_taken, was_next) = hook
@@ -51,10 +51,10 @@ impl Generator {
         (id, taken, next, (0..count).map(answer).collect())
     }
 
-    pub(crate) fn shortening(&mut self) -> Command {
+    pub(crate) fn shorten_call(&mut self) -> Command {
         let id = self.webhook();
         let known = self.known.webhooks.get(&id).map_or(0, |hook| hook.next);
-        let next = if self.errs(15) { self.position(known) } else { known };
+        let next = if self.invalid_chance(15) { self.position(known) } else { known };
         let to = if self.rng.chance(50) { known.saturating_sub(1) } else { self.position(known) };
         Command::ShortenCall { id, next, to }
     }

@@ -19,9 +19,9 @@ use roost_storage::model::{
 use crate::values::Size;
 use crate::{Generator, Kind};
 
-/// A file that was begun.
+/// An upload that has started.
 #[derive(Debug, Clone)]
-struct Begun {
+struct KnownUpload {
     owner: UserId,
     upload: Upload,
     received: u64,
@@ -31,7 +31,7 @@ struct Begun {
 
 /// The files that are believed to exist.
 #[derive(Debug, Default)]
-pub(crate) struct KnownFiles(BTreeMap<FileId, Begun>);
+pub(crate) struct KnownFiles(BTreeMap<FileId, KnownUpload>);
 
 impl KnownFiles {
     pub(crate) fn learn(&mut self, command: &Command, reply: &Reply) {
@@ -42,7 +42,7 @@ impl KnownFiles {
                 Reply::File { id, received },
             ) => {
                 let (owner, upload) = (owner.clone(), (**upload).clone());
-                self.0.entry(*id).or_insert(Begun {
+                self.0.entry(*id).or_insert(KnownUpload {
                     owner,
                     upload,
                     received: *received,
@@ -80,35 +80,36 @@ impl KnownFiles {
 }
 
 impl Generator {
-    /// Mostly a file that exists.
+    /// Picks a file ID, usually an existing one.
     pub(crate) fn any_file(&mut self) -> FileId {
         let known = self.rng.any(self.known.files.0.keys()).copied();
-        known.filter(|_| !self.errs(10)).unwrap_or_else(|| self.new_file())
+        known.filter(|_| !self.invalid_chance(10)).unwrap_or_else(|| self.new_file())
     }
 
     fn new_file(&mut self) -> FileId {
         FileId((u128::from(self.rng.number()) << 64 | u128::from(self.rng.number())).to_be_bytes())
     }
 
-    /// Mostly a complete file of this user.
+    /// Picks a file, usually a complete one of this user.
     pub(crate) fn own_file(&mut self, user: &UserId) -> FileId {
         let own = self.rng.any(self.known.files.complete_of(user).into_iter());
-        own.filter(|_| !self.errs(15)).unwrap_or_else(|| self.any_file())
+        own.filter(|_| !self.invalid_chance(15)).unwrap_or_else(|| self.any_file())
     }
 
     fn has_files(&self) -> bool {
-        self.options.kinds.contains(&Kind::BeginFile) && self.known.rules >= 9
+        self.options.kinds.contains(&Kind::BeginFile) && self.known.state_version >= 9
     }
 
     /// The files of a message; mostly none.
     pub(crate) fn files(&mut self, sender: &UserId) -> Files {
-        if !(self.has_files() && self.rng.chance(45) || self.errs(1)) {
+        if !(self.has_files() && self.rng.chance(45) || self.invalid_chance(1)) {
             return Files::None;
         }
-        if self.errs(2) {
+        if self.invalid_chance(2) {
             return Files::Attached(Vec::new());
         }
-        let count = self.length(2, MAX_FILES_PER_MESSAGE).max(usize::from(!self.errs(30)));
+        let count =
+            self.length(2, MAX_FILES_PER_MESSAGE).max(usize::from(!self.invalid_chance(30)));
         let mut own = self.known.files.complete_of(sender);
         let mut asked = Vec::new();
         while asked.len() < count {
@@ -130,9 +131,9 @@ impl Generator {
         Files::Asked(asked)
     }
 
-    /// Now and then a picture that is a file.
+    /// Occasionally picks an uploaded file as a picture.
     pub(crate) fn picture_file(&mut self, user: &UserId) -> Option<String> {
-        let is_file = self.has_files() && self.rng.chance(35) || self.errs(1);
+        let is_file = self.has_files() && self.rng.chance(35) || self.invalid_chance(1);
         is_file.then(|| format!("{PICTURE_PREFIX}{}", self.own_file(user)))
     }
 
@@ -145,12 +146,12 @@ impl Generator {
     fn upload(&mut self) -> (UserId, Box<Upload>, u64) {
         let owner = self.user();
         // One user has enough files for the longest list.
-        let owner = if self.rng.chance(40) { self.cast[0].clone() } else { owner };
+        let owner = if self.rng.chance(40) { self.active_users[0].clone() } else { owner };
         let part_bytes = match self.size() {
-            Size::Empty if self.errs(30) => 0,
+            Size::Empty if self.invalid_chance(30) => 0,
             Size::Empty | Size::Ordinary => self.rng.pick(&[1, 4, 100]),
             Size::Limit => MAX_PART_BYTES,
-            Size::Past => MAX_PART_BYTES + 1,
+            Size::OverLimit => MAX_PART_BYTES + 1,
         };
         let max = u64::from(part_bytes) * u64::from(MAX_PARTS);
         // Only real uploads have parts in a running cluster.
@@ -159,10 +160,10 @@ impl Generator {
             _ if !has_parts => 0,
             Size::Empty | Size::Ordinary => self.rng.below(u64::from(part_bytes) * 12 + 1),
             Size::Limit => max,
-            Size::Past => max + 1,
+            Size::OverLimit => max + 1,
         };
         let file = Attachment {
-            id: if self.errs(4) { self.any_file() } else { self.new_file() },
+            id: if self.invalid_chance(4) { self.any_file() } else { self.new_file() },
             name: self.text(MAX_FILE_NAME_BYTES).into(),
             content_type: self.text(MAX_CONTENT_TYPE_BYTES).into(),
             size,
@@ -189,15 +190,19 @@ impl Generator {
                 ..earlier.upload
             };
         }
-        let quota = if self.errs(10) { self.rng.below(4) * FILE_OVERHEAD_BYTES } else { u64::MAX };
+        let quota = if self.invalid_chance(10) {
+            self.rng.below(4) * FILE_OVERHEAD_BYTES
+        } else {
+            u64::MAX
+        };
         (owner, Box::new(upload), quota)
     }
 
-    /// Mostly an incomplete file.
+    /// Picks a file, usually an incomplete one.
     fn open_file(&mut self) -> FileId {
         let open = self.known.files.0.iter().filter(|(_, it)| it.received < it.upload.file.size);
         let open = self.rng.any(open.map(|(id, _)| *id).collect::<Vec<_>>().into_iter());
-        open.filter(|_| !self.errs(8)).unwrap_or_else(|| self.any_file())
+        open.filter(|_| !self.invalid_chance(8)).unwrap_or_else(|| self.any_file())
     }
 
     pub(crate) fn add_parts(&mut self) -> Command {
@@ -205,9 +210,9 @@ impl Generator {
         let known = self.known.files.0.get(&id);
         let (full, size, received) =
             known.map_or((4, 8, 0), |it| (it.upload.part_bytes, it.upload.file.size, it.received));
-        let offset = if self.errs(10) { self.position(received) } else { received };
-        let first =
-            u32::try_from(offset / u64::from(full)).unwrap_or(u32::MAX) ^ u32::from(self.errs(3));
+        let offset = if self.invalid_chance(10) { self.position(received) } else { received };
+        let first = u32::try_from(offset / u64::from(full)).unwrap_or(u32::MAX)
+            ^ u32::from(self.invalid_chance(3));
         let (mut left, mut parts) =
             (size.saturating_sub(u64::from(first) * u64::from(full)), Vec::new());
         let count = self.length(MAX_PARTS_PER_COMMAND, MAX_PARTS_PER_COMMAND);
@@ -219,7 +224,7 @@ impl Generator {
                 whole
             };
             left -= whole;
-            // Few different ones, so that a stale command is sometimes a repetition.
+            // Use few distinct values, so that a stale command is sometimes a duplicate.
             parts.push(Part { attempt, len: len as u32, checksum: 7 });
         }
         Command::AddParts { id, offset, first, parts }
@@ -227,8 +232,13 @@ impl Generator {
 
     pub(crate) fn cancel_file(&mut self) -> Command {
         let id = self.any_file();
-        let owner =
-            self.known.files.0.get(&id).map(|file| file.owner.clone()).filter(|_| !self.errs(15));
+        let owner = self
+            .known
+            .files
+            .0
+            .get(&id)
+            .map(|file| file.owner.clone())
+            .filter(|_| !self.invalid_chance(15));
         Command::CancelFile { owner: owner.unwrap_or_else(|| self.user()), id }
     }
 
@@ -284,7 +294,7 @@ impl Generator {
             }
             12 => FileCommand::SetQuota {
                 user: self.user(),
-                quota: self.maybe(50, |this| match this.errs(50) {
+                quota: self.maybe(50, |this| match this.invalid_chance(50) {
                     true => this.rng.pick(&[0, 1 << 20]),
                     false => this.rng.pick(&[1 << 50, u64::MAX]),
                 }),
@@ -293,7 +303,7 @@ impl Generator {
             15..17 => {
                 // In a running cluster, the log's hold is for real uploads.
                 let min = LOG_HOLD + u64::from(!self.options.kinds.contains(&Kind::AddParts));
-                let ids = if self.errs(50) { 2 * MAX_BACKUP_HOLDS as u64 } else { 2 };
+                let ids = if self.invalid_chance(50) { 2 * MAX_BACKUP_HOLDS as u64 } else { 2 };
                 let entries = self.rng.pick(&[0, 0, 40, u64::MAX])
                     ..=self.rng.pick(&[0, 80, u64::MAX, u64::MAX]);
                 FileCommand::Hold {

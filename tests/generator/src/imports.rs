@@ -19,12 +19,12 @@ use roost_storage::store::Store;
 use roost_storage::{Fault, version};
 
 use crate::Generator;
-use crate::known::Known;
+use crate::known::KnownState;
 
 /// The unfinished imports.
 pub(crate) type KnownImports = BTreeMap<ConversationId, (Source, ImportRecord)>;
 
-impl Known {
+impl KnownState {
     pub(crate) fn observe_imports(&mut self, store: &Store) -> Result<(), Fault> {
         for (id, (source, _)) in std::mem::take(&mut self.imports) {
             let record = store.view(|view| view.import(&id))?.filter(|it| it.stage != Stage::Done);
@@ -62,9 +62,10 @@ impl Known {
 impl Generator {
     pub(crate) fn import(&mut self, now_ms: u64) -> Command {
         let known = self.rng.any(self.known.imports.clone().into_iter());
-        let corrects =
-            self.rng.chance(if self.known.rules >= version::IMPORT_CORRECTIONS { 50 } else { 0 })
-                || self.errs(4);
+        let corrects = self
+            .rng
+            .chance(if self.known.state_version >= version::IMPORT_CORRECTIONS { 50 } else { 0 })
+            || self.invalid_chance(4);
         Command::Import(Box::new(match (self.rng.below(25), known) {
             (0, _) if corrects => {
                 let user = self.user();
@@ -81,9 +82,10 @@ impl Generator {
                     id_counter: self.known.id_counter.saturating_sub(is_outdated.into()),
                 }
             }
-            (20.., None) if corrects => {
-                Import::AdoptUnchanged { source: self.source(), restrictions: self.errs(10).into() }
-            }
+            (20.., None) if corrects => Import::AdoptUnchanged {
+                source: self.source(),
+                restrictions: self.invalid_chance(10).into(),
+            },
             (6, _) | (7.., None) if corrects => Import::Adopt(self.source()),
             (0 | 1, _) => {
                 let user = self.user();
@@ -103,9 +105,12 @@ impl Generator {
             (6, _) | (_, None) => Import::Begin(self.source()),
             (_, Some((id, (source, record)))) => {
                 let mut step = self.import_step(&id, (&source, &record), now_ms);
-                let at =
-                    if self.errs(4) { Position::new(self.number(3), 0) } else { record.position };
-                let source = if self.errs(2) { self.source() } else { source };
+                let at = if self.invalid_chance(4) {
+                    Position::new(self.number(3), 0)
+                } else {
+                    record.position
+                };
+                let source = if self.invalid_chance(2) { self.source() } else { source };
                 if corrects {
                     Import::ContinueWith {
                         details: self.import_details(&source, record.position.messages, &mut step),
@@ -130,7 +135,7 @@ impl Generator {
             _ => Restriction::StandIn { at_ms },
         };
         if matches!(restriction, Restriction::Deletion { .. } | Restriction::StandIn { .. })
-            && !self.errs(40)
+            && !self.invalid_chance(40)
         {
             user = format!("deleted-ffff{}", self.rng.below(9)).parse().unwrap_or(user);
         }
@@ -147,8 +152,8 @@ impl Generator {
                     self.rng.pick(&[Progress::Finished { at_ms }, Progress::Interrupted { at_ms }]);
                 it.stopped.extend(self.rng.chance(50).then_some(before + 1));
             }
-        } else if !matches!(source, Source::Direct(_)) || self.errs(5) {
-            let cleared_to = self.rng.below(before + 1) + u64::from(self.errs(4));
+        } else if !matches!(source, Source::Direct(_)) || self.invalid_chance(5) {
+            let cleared_to = self.rng.below(before + 1) + u64::from(self.invalid_chance(4));
             it.former.push(FormerMember::new(
                 self.user(),
                 self.rng.pick(&[0, u64::MAX]),
@@ -175,13 +180,13 @@ impl Generator {
         now_ms: u64,
     ) -> Step {
         let (is_held, count) =
-            ((record.stage == Stage::Held) != self.errs(4), record.position.messages);
+            ((record.stage == Stage::Held) != self.invalid_chance(4), record.position.messages);
         if is_held && self.rng.chance(70) {
             let messages = self.imported_messages(id, record, now_ms);
             return Step::Messages { messages, hash: u128::from(self.rng.number()) << 40 };
         }
         let (users, is_direct) = match source {
-            Source::Direct(users) if !self.errs(10) => (users.to_vec(), true),
+            Source::Direct(users) if !self.invalid_chance(10) => (users.to_vec(), true),
             _ => ((0..self.length(4, MAX_STEP_MEMBERS)).map(|_| self.user()).collect(), false),
         };
         let member = |(n, user)| match n {
@@ -200,9 +205,9 @@ impl Generator {
         }
     }
 
-    /// Mostly a time from `earliest_ms` up to now.
+    /// A timestamp, usually between `earliest_ms` and now.
     fn past_ms(&mut self, earliest_ms: u64, now_ms: u64) -> u64 {
-        if self.errs(2) {
+        if self.invalid_chance(2) {
             return self.rng.pick(&[0, now_ms + 1_000, u64::MAX]);
         }
         earliest_ms.max(now_ms.saturating_sub(self.rng.pick(&[0, 900, 4_000, 500_000, u64::MAX])))
@@ -232,7 +237,7 @@ impl Generator {
             let share = if before > 0 { 35 } else { 0 };
             it.extras.reply_to = self.maybe(share, |this| this.position(before));
             it.extras.thread = self.maybe(share, |this| this.position(before));
-            if !self.errs(20) {
+            if !self.invalid_chance(20) {
                 it.extras.progress = Progress::Whole;
             }
             if self.rng.chance(50) {
@@ -244,7 +249,7 @@ impl Generator {
         };
         let mut messages: Vec<_> = (first..first + count as u64).map(message).collect();
         if count == MAX_STEP_MESSAGES && self.rng.chance(15) {
-            let (each, extra) = (MAX_STEP_REACTIONS / count, usize::from(self.errs(40)));
+            let (each, extra) = (MAX_STEP_REACTIONS / count, usize::from(self.invalid_chance(40)));
             for (n, it) in messages.iter_mut().enumerate() {
                 let texts = 0..each + if n == 0 { extra } else { 0 };
                 it.reactions =
@@ -258,7 +263,7 @@ impl Generator {
         let count = self.length(3, MAX_REACTIONS);
         let reaction = |n: usize| {
             let text = if n == 0 { self.text(MAX_REACTION_BYTES) } else { n.to_string() };
-            let users = if n == 0 && self.errs(2) { 0 } else { 1 + self.rng.index(2) };
+            let users = if n == 0 && self.invalid_chance(2) { 0 } else { 1 + self.rng.index(2) };
             (text.into(), (0..users).map(|_| self.user()).collect())
         };
         (0..count).map(reaction).collect()
@@ -272,10 +277,14 @@ impl Generator {
         let read = it.read.min(messages);
         it.joined_after = self.maybe(30, |this| this.position(read)).unwrap_or(0);
         it.cleared_to = self.maybe(20, |this| this.position(read)).unwrap_or(0);
-        let unread = read + 1..=messages + u64::from(self.errs(2));
+        let unread = read + 1..=messages + u64::from(self.invalid_chance(2));
         let mut some = |max: usize| {
             let is_full = (messages - read) as usize >= max && self.rng.chance(50);
-            let count = if is_full { max + usize::from(self.errs(20)) } else { self.rng.index(3) };
+            let count = if is_full {
+                max + usize::from(self.invalid_chance(20))
+            } else {
+                self.rng.index(3)
+            };
             unread.clone().take(count).collect()
         };
         (it.own, it.mentions) = (some(MAX_OWN_UNREAD), some(MAX_MENTIONS_KEPT));
@@ -289,14 +298,14 @@ impl Generator {
         let mut it = Description::default();
         (it.created_at_ms, it.name) = (self.past_ms(0, now_ms), self.maybe(60, Self::display_name));
         it.retention = match self.retention() {
-            Retention::UntilDelivered { .. } if !self.errs(10) => Retention::Forever,
+            Retention::UntilDelivered { .. } if !self.invalid_chance(10) => Retention::Forever,
             retention => retention,
         };
-        it.pinned = (1..=messages + u64::from(self.errs(4)))
+        it.pinned = (1..=messages + u64::from(self.invalid_chance(4)))
             .rev()
             .take(self.length(2, MAX_PINNED))
             .collect();
-        if !is_direct || self.errs(5) {
+        if !is_direct || self.invalid_chance(5) {
             let user = self.user();
             it.picture = self
                 .picture_file(&user)

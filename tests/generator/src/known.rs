@@ -1,7 +1,7 @@
 //! The generator's approximate view of the store. It only guides generation: an error just causes a rejection.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `rules`
-//! holds the state machine version; `wanted` is a command's payload.
+//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `wanted` is
+//! a command's payload.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -22,11 +22,11 @@ use crate::files::KnownFiles;
 use crate::imports::KnownImports;
 
 /// Conversations that get most of the commands.
-const BUSY: usize = 6;
+const HOT_CONVERSATIONS: usize = 6;
 
 /// A conversation.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Chat {
+pub(crate) struct KnownConversation {
     pub(crate) is_direct: bool,
     pub(crate) owner: Option<UserId>,
     /// Empty once it was deleted.
@@ -45,28 +45,28 @@ pub(crate) struct Chat {
 
 /// A webhook.
 #[derive(Debug, Clone)]
-pub(crate) struct Hook {
+pub(crate) struct KnownWebhook {
     pub(crate) settings: WebhookSettings,
     pub(crate) taken: u64,
     pub(crate) next: u64,
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct KnownState {
     /// An upper bound of the active state machine version.
-    pub(crate) rules: u32,
-    pub(crate) chats: BTreeMap<ConversationId, Chat>,
+    pub(crate) state_version: u32,
+    pub(crate) chats: BTreeMap<ConversationId, KnownConversation>,
     /// Their ids, oldest first.
     pub(crate) all: Vec<ConversationId>,
     /// Those that get most of the commands.
-    pub(crate) busy: VecDeque<ConversationId>,
+    pub(crate) hot: VecDeque<ConversationId>,
     pub(crate) devices: BTreeSet<(UserId, DeviceId)>,
     pub(crate) links: BTreeMap<DeviceId, Link>,
     /// The messages that have waited for a file, with their senders.
     pub(crate) awaited: Vec<(ConversationId, u64, UserId)>,
     /// Lower bounds of the queue tails.
     pub(crate) tails: BTreeMap<UserId, u64>,
-    pub(crate) webhooks: BTreeMap<WebhookId, Hook>,
+    pub(crate) webhooks: BTreeMap<WebhookId, KnownWebhook>,
     pub(crate) feed: Option<FeedKept>,
     pub(crate) files: KnownFiles,
     pub(crate) imports: KnownImports,
@@ -81,36 +81,36 @@ pub(crate) struct Known {
     pub(crate) deleted: BTreeMap<UserId, bool>,
 }
 
-impl Known {
-    pub(crate) fn new(rules: u32) -> Self {
-        Self { rules, ..Self::default() }
+impl KnownState {
+    pub(crate) fn new(state_version: u32) -> Self {
+        Self { state_version, ..Self::default() }
     }
 
     pub(crate) fn tail(&self, user: &UserId) -> u64 {
         self.tails.get(user).copied().unwrap_or(0)
     }
 
-    /// The busy groups and channels, with their owners.
+    /// The hot groups and channels, with their owners.
     pub(crate) fn groups(&self) -> impl Iterator<Item = (&ConversationId, &UserId)> {
-        self.busy.iter().filter_map(|id| Some((id, self.chats.get(id)?.owner.as_ref()?)))
+        self.hot.iter().filter_map(|id| Some((id, self.chats.get(id)?.owner.as_ref()?)))
     }
 
     pub(crate) fn observe(
         &mut self,
         store: &Store,
-        cast: &[UserId],
+        active_users: &[UserId],
         prefix: &str,
     ) -> Result<(), Fault> {
-        (self.rules, self.feed) = (store.active_version(), store.feed().kept);
+        (self.state_version, self.feed) = (store.active_version(), store.feed().kept);
         self.id_counter = store.id_counter();
         self.settings_version = store.settings_version().unwrap_or(0);
         self.eviction_version = store.view(|view| view.eviction())?.version;
-        for user in cast.iter().chain([&UserId::feed()]) {
+        for user in active_users.iter().chain([&UserId::feed()]) {
             self.tails.insert(user.clone(), store.queue_bounds(user)?.tail);
         }
         let hooks = store.feed().webhooks.into_iter();
         let own = hooks.filter(|(id, _)| id.as_str().starts_with(prefix)).map(|(id, hook)| {
-            (id, Hook { settings: hook.settings, taken: hook.taken, next: hook.next })
+            (id, KnownWebhook { settings: hook.settings, taken: hook.taken, next: hook.next })
         });
         self.webhooks = own.collect();
         self.links = store.view(|view| view.links(prefix, None, usize::MAX))?.into_iter().collect();
@@ -125,7 +125,9 @@ impl Known {
     pub(crate) fn learn(&mut self, command: &Command, outcome: &Outcome) {
         let reply = match outcome {
             Ok(reply) => reply,
-            Err(Rejection::NotYet(version)) => return self.rules = version.saturating_sub(1),
+            Err(Rejection::NotYet(version)) => {
+                return self.state_version = version.saturating_sub(1);
+            }
             Err(_) => return,
         };
         self.files.learn(command.unguarded(), reply);
@@ -190,7 +192,9 @@ impl Known {
                 self.change(conversation, |chat| chat.members.extend(members.iter().cloned()));
             }
             (Command::RemoveMembers { conversation, members, .. }, _) => {
-                self.change(conversation, |chat| members.iter().for_each(|user| chat.part(user)));
+                self.change(conversation, |chat| {
+                    members.iter().for_each(|user| chat.remove_member(user))
+                });
             }
             (
                 Command::Leave { user, conversation }
@@ -201,7 +205,7 @@ impl Known {
                     ..
                 },
                 _,
-            ) => self.change(conversation, |chat| chat.part(user)),
+            ) => self.change(conversation, |chat| chat.remove_member(user)),
             (Command::DeleteConversation { conversation }, _) => {
                 self.change(conversation, |chat| (chat.members, chat.owner) = Default::default());
             }
@@ -225,14 +229,17 @@ impl Known {
                 self.devices.remove(&(user.clone(), device.clone()));
             }
             (Command::SetEviction { .. } | Command::Evict { .. }, _) => self.eviction_version += 1,
-            (Command::Rules { version }, _) => self.rules = self.rules.max(*version),
+            (Command::Rules { version }, _) => {
+                self.state_version = self.state_version.max(*version)
+            }
             (Command::SetWebhook { id, settings, after }, _) => {
                 let known =
                     self.webhooks.get(id).filter(|hook| hook.settings.user == settings.user);
                 let start = after.unwrap_or(self.tail(&settings.queue()));
                 let stays = known.filter(|_| after.is_none());
                 let (taken, next) = stays.map_or((start, start), |hook| (hook.taken, hook.next));
-                self.webhooks.insert(id.clone(), Hook { settings: settings.clone(), taken, next });
+                self.webhooks
+                    .insert(id.clone(), KnownWebhook { settings: settings.clone(), taken, next });
             }
             (Command::Feed { kept }, _) => self.feed = *kept,
             (Command::Note { about, value }, _) => match value {
@@ -253,7 +260,7 @@ impl Known {
                 self.deleted.entry(user.clone()).or_insert(false);
                 self.devices.retain(|(owner, _)| owner != user);
                 self.webhooks.retain(|_, hook| hook.settings.queue() != *user);
-                self.chats.values_mut().for_each(|chat| chat.part(user));
+                self.chats.values_mut().for_each(|chat| chat.remove_member(user));
             }
             (Command::Erase { user } | Command::EraseSteps { user, .. }, Reply::Deleted) => {
                 self.deleted.entry(user.clone()).and_modify(|is_done| *is_done = true);
@@ -285,39 +292,49 @@ impl Known {
         let Some(chat) = self.chats.get_mut(id) else { return };
         chat.tail = chat.tail.max(seq);
         if chat.senders.insert(seq, sender.clone()).is_none() {
-            // Only the queues of the users who act are asked for, and those are few.
+            // Only the few active users' queues are tracked.
             for member in chat.members.iter().take(64) {
                 *self.tails.entry(member.clone()).or_default() += 1;
             }
         }
     }
 
-    /// A conversation that may be new. A new one replaces the newest busy one of its sort, so that the oldest grow long.
-    pub(crate) fn add_conversation(&mut self, id: &ConversationId, is_direct: bool) -> &mut Chat {
+    /// Gets or inserts a conversation. A new one replaces the newest hot one of its kind, so that the oldest grow long.
+    pub(crate) fn add_conversation(
+        &mut self,
+        id: &ConversationId,
+        is_direct: bool,
+    ) -> &mut KnownConversation {
         if !self.chats.contains_key(id) {
             self.all.push(id.clone());
             let chats = &self.chats;
-            self.busy.retain(|id| !chats[id].members.is_empty());
+            self.hot.retain(|id| !chats[id].members.is_empty());
             let is_alike = |id: &ConversationId| chats[id].is_direct == is_direct;
-            let max = if is_direct { BUSY / 3 } else { BUSY - BUSY / 3 };
-            if self.busy.iter().filter(|id| is_alike(id)).count() >= max {
-                let newest = self.busy.iter().rposition(is_alike);
-                newest.and_then(|index| self.busy.remove(index));
+            let max = if is_direct {
+                HOT_CONVERSATIONS / 3
+            } else {
+                HOT_CONVERSATIONS - HOT_CONVERSATIONS / 3
+            };
+            if self.hot.iter().filter(|id| is_alike(id)).count() >= max {
+                let newest = self.hot.iter().rposition(is_alike);
+                newest.and_then(|index| self.hot.remove(index));
             }
-            self.busy.push_back(id.clone());
+            self.hot.push_back(id.clone());
         }
-        self.chats.entry(id.clone()).or_insert_with(|| Chat { is_direct, ..Chat::default() })
+        self.chats
+            .entry(id.clone())
+            .or_insert_with(|| KnownConversation { is_direct, ..KnownConversation::default() })
     }
 
-    fn change(&mut self, id: &ConversationId, change: impl FnOnce(&mut Chat)) {
+    fn change(&mut self, id: &ConversationId, change: impl FnOnce(&mut KnownConversation)) {
         if let Some(chat) = self.chats.get_mut(id) {
             change(chat);
         }
     }
 }
 
-impl Chat {
-    fn part(&mut self, user: &UserId) {
+impl KnownConversation {
+    fn remove_member(&mut self, user: &UserId) {
         self.members.remove(user);
         if self.owner.as_ref() == Some(user) {
             self.owner = self.members.first().cloned();

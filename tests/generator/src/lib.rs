@@ -34,7 +34,7 @@ use roost_storage::store::{NEWEST_VERSION, Store};
 
 pub use self::burst::Burst;
 pub use self::kind::{Issuer, Kind};
-use self::known::Known;
+use self::known::KnownState;
 pub use self::rng::{Rng, seed_from_env};
 
 /// Limits on the generated commands.
@@ -42,7 +42,7 @@ pub use self::rng::{Rng, seed_from_env};
 pub struct Options {
     /// The start of every name of a user, device, webhook and setting; at most 32 bytes.
     pub prefix: String,
-    /// How many users act; at least two. Bursts and mentions name others too, with the same prefix.
+    /// The number of active users; at least two. Bursts and mentions add others with the same prefix.
     pub users: usize,
     /// The kinds that are drawn, in bursts too; at least one.
     pub kinds: Vec<Kind>,
@@ -53,7 +53,7 @@ pub struct Options {
     /// The start of the address of every webhook.
     pub url: String,
     /// The highest state machine version to generate.
-    pub rules: u32,
+    pub state_version: u32,
     /// The share of fields that are drawn at their limit, in per cent.
     pub large: u32,
 }
@@ -67,7 +67,7 @@ impl Default for Options {
             invalid: true,
             shared: true,
             url: "http://127.0.0.1/hook".to_owned(),
-            rules: NEWEST_VERSION,
+            state_version: NEWEST_VERSION,
             large: 8,
         }
     }
@@ -78,13 +78,13 @@ impl Default for Options {
 pub struct Generator {
     rng: Rng,
     options: Options,
-    cast: Vec<UserId>,
-    known: Known,
+    active_users: Vec<UserId>,
+    known: KnownState,
     /// Makes names unique.
     serial: u64,
     /// The newest commands with a client id, to be retried.
     requests: VecDeque<Command>,
-    /// A burst that waits for a group, its size, and how often it may still ask for one.
+    /// A burst that is waiting for a group, its size, and the remaining attempts to create one.
     waiting: Option<(Burst, usize, u32)>,
     /// What is left of the current burst.
     planned: VecDeque<Command>,
@@ -102,8 +102,8 @@ impl Generator {
         assert!(options.users >= 2 && !options.kinds.is_empty() && options.prefix.len() <= 32);
         Self {
             rng: Rng::new(seed),
-            cast: values::cast(&options),
-            known: Known::new(options.rules),
+            active_users: values::active_users(&options),
+            known: KnownState::new(options.state_version),
             options,
             serial: 0,
             requests: VecDeque::new(),
@@ -124,7 +124,7 @@ impl Generator {
             let kind = self.rng.weighted(&weights);
             let command = self.draw_kind(kind, now_ms);
             // Most commands should be valid in the active version.
-            if command.required_version() <= self.known.rules || self.rng.chance(15) {
+            if command.required_version() <= self.known.state_version || self.rng.chance(15) {
                 return command;
             }
         }
@@ -158,22 +158,22 @@ impl Generator {
         command
     }
 
-    /// Takes note of a command's outcome. Outcomes may be left out or come in another order; fewer commands succeed then.
+    /// Records a command's outcome. Missing or reordered outcomes only make fewer commands succeed.
     pub fn learn(&mut self, command: &Command, outcome: &Outcome) {
         self.known.learn(command, outcome);
     }
 
-    /// Reads what no outcome tells: exactly where queues end and webhooks stand. Without this it estimates them.
+    /// Reads the exact queue tails and webhook cursors, which are otherwise estimated.
     ///
     /// # Errors
-    /// Those of the store's queries.
+    /// A failed store query.
     pub fn observe(&mut self, store: &Store) -> Result<(), Fault> {
-        self.known.observe(store, &self.cast, &self.options.prefix)
+        self.known.observe(store, &self.active_users, &self.options.prefix)
     }
 
-    /// The users who act.
+    /// The active users.
     pub fn users(&self) -> &[UserId] {
-        &self.cast
+        &self.active_users
     }
 
     /// The conversations that it has learned of, including deleted ones.

@@ -18,7 +18,7 @@ impl Generator {
             user: this.maybe(85, |_| owner.clone()),
             state: this.text(MAX_LINK_BYTES).into(),
         };
-        let expected = if self.errs(10) { self.maybe(60, link) } else { known };
+        let expected = if self.invalid_chance(10) { self.maybe(60, link) } else { known };
         let link = self.maybe(85, link);
         let message = self.maybe(50, |this| {
             let sender = if this.rng.chance(80) { owner.clone() } else { this.user() };
@@ -46,7 +46,7 @@ impl Generator {
     pub(crate) fn attach_media(&mut self) -> Command {
         let awaited = self.rng.any(self.known.awaited.iter().rev().take(3)).cloned();
         let (conversation, seq, sender) =
-            awaited.filter(|_| !self.errs(15)).unwrap_or_else(|| self.message());
+            awaited.filter(|_| !self.invalid_chance(15)).unwrap_or_else(|| self.message());
         Command::AttachMedia {
             conversation,
             seq,

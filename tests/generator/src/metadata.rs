@@ -11,7 +11,7 @@ use crate::Generator;
 
 impl Generator {
     pub(crate) fn metadata_key(&mut self) -> MetadataKey {
-        if self.known.rules >= 7 && self.rng.chance(25) || self.errs(2) {
+        if self.known.state_version >= 7 && self.rng.chance(25) || self.invalid_chance(2) {
             let ((user, device), id) = (self.device(), self.webhook());
             return match self.rng.below(5) {
                 0 => MetadataKey::Webhook(id),
@@ -42,11 +42,11 @@ impl Generator {
             return None;
         }
         Some(match key {
-            MetadataKey::Queue(_) | MetadataKey::Queues if !self.errs(15) => {
+            MetadataKey::Queue(_) | MetadataKey::Queues if !self.invalid_chance(15) => {
                 let items = self.maybe(60, |this| this.number(40));
                 Kept { items, ms: self.maybe(50, |this| this.number(20_000)) }.note()
             }
-            MetadataKey::Oldest if !self.errs(15) => {
+            MetadataKey::Oldest if !self.invalid_chance(15) => {
                 let before_ms = self.maybe(40, |this| now_ms.saturating_sub(this.number(5_000)));
                 Oldest { goes: self.rng.chance(70), before_ms: before_ms.unwrap_or(0) }.note()
             }

@@ -24,7 +24,7 @@ pub(crate) enum Size {
     Ordinary,
     Limit,
     /// One more than the limit.
-    Past,
+    OverLimit,
 }
 
 /// An id with this text.
@@ -37,8 +37,8 @@ pub(crate) fn padded(text: &str, bytes: usize) -> String {
     text.to_owned() + &"_".repeat(bytes.saturating_sub(text.len()))
 }
 
-/// The users who act. One name is the start of another, one is not ASCII, and one is as long as an id may be.
-pub(crate) fn cast(Options { prefix, users, .. }: &Options) -> Vec<UserId> {
+/// The active users. One name is a prefix of another, one is not ASCII, and one has the maximum length.
+pub(crate) fn active_users(Options { prefix, users, .. }: &Options) -> Vec<UserId> {
     let name = |n| match n {
         0 => format!("{prefix}a"),
         1 => padded(&format!("{prefix}long"), MAX_ID_BYTES),
@@ -51,13 +51,13 @@ pub(crate) fn cast(Options { prefix, users, .. }: &Options) -> Vec<UserId> {
 
 impl Generator {
     /// `true` in `percent` of 100 cases, if invalid commands are enabled.
-    pub(crate) fn errs(&mut self, percent: u32) -> bool {
+    pub(crate) fn invalid_chance(&mut self, percent: u32) -> bool {
         self.options.invalid && self.rng.chance(percent)
     }
 
     pub(crate) fn size(&mut self) -> Size {
-        if self.errs(2) {
-            Size::Past
+        if self.invalid_chance(2) {
+            Size::OverLimit
         } else if self.rng.chance(self.options.large) {
             Size::Limit
         } else if self.rng.chance(10) {
@@ -73,7 +73,7 @@ impl Generator {
             Size::Empty => 0,
             Size::Ordinary => 1 + self.rng.index(usual),
             Size::Limit => limit,
-            Size::Past => limit + 1,
+            Size::OverLimit => limit + 1,
         }
     }
 
@@ -110,13 +110,13 @@ impl Generator {
         match self.size() {
             Size::Empty => 0,
             Size::Ordinary => 1 + self.rng.below(usual),
-            Size::Limit | Size::Past => u64::MAX,
+            Size::Limit | Size::OverLimit => u64::MAX,
         }
     }
 
     /// A position in a sequence that ends at `tail`, often near its end.
     pub(crate) fn position(&mut self, tail: u64) -> u64 {
-        if self.errs(6) {
+        if self.invalid_chance(6) {
             return self.rng.pick(&[0, tail + 1, u64::MAX]);
         }
         let reach = self.rng.pick(&[1, 4, tail, tail]);
@@ -135,11 +135,11 @@ impl Generator {
 
     pub(crate) fn lifetime_ms(&mut self) -> u64 {
         match self.size() {
-            Size::Empty if self.errs(30) => 0,
+            Size::Empty if self.invalid_chance(30) => 0,
             Size::Empty => 1,
             Size::Ordinary => self.rng.pick(&[50, 1_000, 5_000, 20_000, 100 * DEDUP_WINDOW_MS]),
             Size::Limit => MAX_TTL_MS,
-            Size::Past => MAX_TTL_MS + 1,
+            Size::OverLimit => MAX_TTL_MS + 1,
         }
     }
 
@@ -150,8 +150,10 @@ impl Generator {
     pub(crate) fn retention(&mut self) -> Retention {
         match self.rng.below(5) {
             0 => Retention::Ttl { ttl_ms: self.lifetime_ms() },
-            1 if self.known.rules >= 5 => Retention::UntilDelivered { ttl_ms: self.lifetime_ms() },
-            2 if self.known.rules >= 5 => Retention::UntilDelivered { ttl_ms: MAX_TTL_MS },
+            1 if self.known.state_version >= 5 => {
+                Retention::UntilDelivered { ttl_ms: self.lifetime_ms() }
+            }
+            2 if self.known.state_version >= 5 => Retention::UntilDelivered { ttl_ms: MAX_TTL_MS },
             _ => Retention::Forever,
         }
     }
@@ -199,7 +201,7 @@ impl Generator {
         }
     }
 
-    /// A name of this generator's own; now and then the longest possible.
+    /// A name with this generator's prefix, occasionally of the maximum length.
     pub(crate) fn name<T: FromStr<Err: Debug>>(&self, stem: &str, n: u64) -> T {
         let name = format!("{}{stem}{n}", self.options.prefix);
         id(&padded(&name, if n % 8 == 2 { MAX_ID_BYTES } else { 0 }))
@@ -210,9 +212,9 @@ impl Generator {
         self.name(stem, self.serial)
     }
 
-    /// Mostly a new client id; else one that another request may have used.
+    /// Usually a new client ID, otherwise one that may have been used.
     pub(crate) fn client_id(&mut self) -> ClientId {
-        if self.errs(8) {
+        if self.invalid_chance(8) {
             let n = self.serial.saturating_sub(self.rng.below(8));
             return self.name("c", n);
         }
@@ -225,8 +227,12 @@ impl Generator {
 
     /// Picks an active user, or rarely a deleted one.
     pub(crate) fn user(&mut self) -> UserId {
-        let user = self.rng.pick(&self.cast);
-        if self.known.deleted.contains_key(&user) { self.rng.pick(&self.cast) } else { user }
+        let user = self.rng.pick(&self.active_users);
+        if self.known.deleted.contains_key(&user) {
+            self.rng.pick(&self.active_users)
+        } else {
+            user
+        }
     }
 
     /// Members for a command. A long list repeats a few users; [`crate::Burst::Members`] has many different ones.
@@ -237,21 +243,21 @@ impl Generator {
     }
 
     pub(crate) fn conversation(&mut self) -> ConversationId {
-        if self.known.all.is_empty() || self.errs(2) {
+        if self.known.all.is_empty() || self.invalid_chance(2) {
             return self.name("nowhere", 2);
         }
-        let busy = self.rng.any(self.known.busy.iter()).cloned();
-        busy.filter(|_| self.rng.chance(80)).unwrap_or_else(|| self.rng.pick(&self.known.all))
+        let hot = self.rng.any(self.known.hot.iter()).cloned();
+        hot.filter(|_| self.rng.chance(80)).unwrap_or_else(|| self.rng.pick(&self.known.all))
     }
 
-    /// Mostly a group or a channel.
+    /// Picks a conversation, usually a group or channel.
     pub(crate) fn group(&mut self) -> ConversationId {
         let groups: Vec<_> = self.known.groups().map(|(id, _)| id.clone()).collect();
         let group = self.rng.any(groups.into_iter());
         group.filter(|_| self.rng.chance(85)).unwrap_or_else(|| self.conversation())
     }
 
-    /// Mostly a group or a channel that has no members any more.
+    /// Picks a conversation, usually an empty group or channel.
     pub(crate) fn former_group(&mut self) -> ConversationId {
         let empty = self.known.chats.iter().filter(|(_, chat)| chat.members.is_empty());
         let empty = self.rng.any(empty.map(|(id, _)| id.clone()).collect::<Vec<_>>().into_iter());
@@ -267,16 +273,16 @@ impl Generator {
         self.known.chats.get(conversation).map_or(0, |chat| chat.tail)
     }
 
-    /// Mostly a member, and one of the users who act.
+    /// Picks a user, usually an active member.
     pub(crate) fn member(&mut self, conversation: &ConversationId) -> UserId {
         let chat = self.known.chats.get(conversation);
         let is_in = |user: &&UserId| chat.is_some_and(|chat| chat.members.contains(*user));
-        let members: Vec<_> = self.cast.iter().filter(is_in).cloned().collect();
+        let members: Vec<_> = self.active_users.iter().filter(is_in).cloned().collect();
         let member = self.rng.any(members.into_iter());
         member.filter(|_| self.rng.chance(93)).unwrap_or_else(|| self.user())
     }
 
-    /// Mostly somebody who may change the conversation.
+    /// Picks an actor, usually one allowed to change the conversation.
     pub(crate) fn actor(&mut self, conversation: &ConversationId) -> Actor {
         let owner = self.known.chats.get(conversation).and_then(|chat| chat.owner.clone());
         match (self.rng.below(4), owner) {
@@ -297,7 +303,7 @@ impl Generator {
         (if is_anybody { self.user() } else { member }, target)
     }
 
-    /// A message, mostly of a conversation that has any, and mostly its sender.
+    /// Picks a message and a user, usually an existing message and its sender.
     pub(crate) fn message(&mut self) -> (ConversationId, u64, UserId) {
         let mut conversation = self.conversation();
         if self.tail_of(&conversation) == 0 {
@@ -319,10 +325,10 @@ impl Generator {
         (self.user(), if is_passive { id("cli-send") } else { self.name("d", n) })
     }
 
-    /// Mostly a registered device.
+    /// Picks a device, usually a registered one.
     pub(crate) fn device(&mut self) -> (UserId, DeviceId) {
         let known = self.rng.any(self.known.devices.iter()).cloned();
-        known.filter(|_| !self.errs(8)).unwrap_or_else(|| self.any_device())
+        known.filter(|_| !self.invalid_chance(8)).unwrap_or_else(|| self.any_device())
     }
 
     /// A webhook that may exist or not.
@@ -331,17 +337,17 @@ impl Generator {
         self.name("w", n)
     }
 
-    /// Mostly a webhook that exists.
+    /// Picks a webhook, usually an existing one.
     pub(crate) fn webhook(&mut self) -> WebhookId {
         let known = self.rng.any(self.known.webhooks.keys()).cloned();
-        known.filter(|_| !self.errs(8)).unwrap_or_else(|| self.any_webhook())
+        known.filter(|_| !self.invalid_chance(8)).unwrap_or_else(|| self.any_webhook())
     }
 
-    /// Mostly a deleted user whose deletion has ended, or has not.
+    /// Picks a user, usually a deleted one whose deletion status matches `has_ended`.
     pub(crate) fn deleted(&mut self, has_ended: bool) -> UserId {
         let deleted = self.known.deleted.iter().filter(|(_, is_done)| **is_done == has_ended);
         let deleted: Vec<_> = deleted.map(|(user, _)| user.clone()).collect();
         let deleted = self.rng.any(deleted.into_iter());
-        deleted.filter(|_| self.rng.chance(90)).unwrap_or_else(|| self.rng.pick(&self.cast))
+        deleted.filter(|_| self.rng.chance(90)).unwrap_or_else(|| self.rng.pick(&self.active_users))
     }
 }

@@ -56,7 +56,7 @@ impl Backend {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Waits until the cluster has formed and takes every command.
+    /// Waits until the cluster has formed and activated the newest version.
     pub(crate) async fn ready(&self) {
         while self.store.active_version() < NEWEST_VERSION && !self.stopping() {
             sleep(RETRY).await;
@@ -75,20 +75,20 @@ impl Backend {
         }
     }
 
-    /// Settles a command that must be accepted, and records it for the checker. If any attempt has an unknown outcome, so
-    /// has the call: that attempt may still take effect.
+    /// Retries a valid command until it is accepted, and records it for the checker. If any attempt has an unknown
+    /// outcome, so has the call: that attempt may still take effect.
     pub(crate) async fn record(&self, op: Op, command: Command) {
         let call = self.history.begin(CALLER, op);
         match self.submit(command.clone()).await {
             Ok(done) => self.history.ok(CALLER, call, Answer::Done { applied: done.index }),
             Err(why) => {
                 self.history.unknown(CALLER, call, &why.to_string());
-                self.settle(command).await.expect("the command is valid");
+                self.retry_until_known(command).await.expect("the command is valid");
             }
         }
     }
 
-    /// Submits commands to one node without waiting in between; their outcomes, in the same order.
+    /// Pipelines commands to one node. Returns their outcomes in order.
     pub(crate) async fn submit_all(&self, commands: Vec<Command>) -> Vec<Submitted> {
         let mut waiting = Vec::new();
         for command in commands {
@@ -112,7 +112,7 @@ impl Backend {
     }
 
     /// Runs a task on any node; `None` on timeout.
-    pub(crate) async fn at_a_node<T: Send + 'static, F: Future<Output = T> + Send>(
+    pub(crate) async fn run_on_any_node<T: Send + 'static, F: Future<Output = T> + Send>(
         &self,
         work: impl FnOnce(Cluster) -> F + Send + 'static,
     ) -> Option<T> {
@@ -124,7 +124,7 @@ impl Backend {
     }
 
     /// Repeats a command until the store has accepted or rejected it.
-    pub(crate) async fn settle(&self, command: Command) -> Result<Committed, Rejection> {
+    pub(crate) async fn retry_until_known(&self, command: Command) -> Result<Committed, Rejection> {
         loop {
             match self.submit(command.clone()).await {
                 Ok(committed) => return Ok(committed),
@@ -138,7 +138,7 @@ impl Backend {
 }
 
 impl World {
-    /// Hands what the backend submitted in this turn to a member that runs.
+    /// Passes this turn's backend commands to a running member.
     pub(crate) fn deliver_commands(&mut self) {
         let requests = std::mem::take(&mut *self.backend.outbox.lock());
         let tasks = std::mem::take(&mut *self.backend.tasks.lock());

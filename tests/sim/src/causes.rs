@@ -1,7 +1,7 @@
 //! Checks that every message deletion is justified, by inspecting the [reference store](crate::reference) around each
 //! log entry.
 //!
-//! A visible message may be deleted (*released*) only if it is older than the eviction cutoff (*horizon*), or if its
+//! A visible message may be deleted (*released*) only if it is older than the eviction cutoff, or if its
 //! conversation has `until_delivered` retention and no device or webhook awaits it. The cutoff may advance only when
 //! Roost's own data filled a disk. A justification (*cause*) counts if it holds before or after the entry.
 //!
@@ -19,18 +19,18 @@ use roost_storage::store::{HistoryRange, View};
 use crate::space::Disks;
 
 /// State carried between entries.
-pub(crate) struct Causes {
-    /// Unconditional releases that the backend asked for, which need no other cause.
+pub(crate) struct DeletionChecker {
+    /// Unconditional deletions that the backend requested, which need no other cause.
     requested: BTreeSet<(ConversationId, u64)>,
-    /// The latest time of any entry: a lifetime that ended by a wrong clock has ended.
+    /// The highest timestamp of any entry. Expiry by a wrong clock still counts.
     latest_ms: u64,
-    /// Messages from before this time may be evicted: they are past the horizon, and have the minimum age.
-    horizon_ms: u64,
+    /// Older messages may be evicted: they precede the eviction cutoff, and have the minimum age.
+    cutoff_ms: u64,
     disks: Disks,
 }
 
-/// A message that must stay, as the state before an entry has it.
-pub(crate) struct Needed {
+/// A message that must be retained, according to the state before an entry.
+pub(crate) struct RequiredMessage {
     conversation: ConversationId,
     record: ConversationRecord,
     seq: u64,
@@ -39,7 +39,7 @@ pub(crate) struct Needed {
     awaited: Option<(UserId, u64)>,
 }
 
-/// The conversation whose oldest messages a command releases, and the last of them.
+/// The conversation that a command purges, and the last sequence purged.
 fn released(command: &Command) -> Option<(ConversationId, u64)> {
     match command.unguarded() {
         Command::Release { conversation, to } | Command::ReleaseDue { conversation, to } => {
@@ -53,10 +53,10 @@ fn may_change_causes(command: &Command) -> bool {
     released(command).is_none() && !matches!(command, Command::Forwarded(_) | Command::Pipelined(_))
 }
 
-impl Causes {
+impl DeletionChecker {
     /// Before the first entry.
     pub(crate) fn new(disks: Disks) -> Self {
-        Self { requested: BTreeSet::new(), latest_ms: 0, horizon_ms: 0, disks }
+        Self { requested: BTreeSet::new(), latest_ms: 0, cutoff_ms: 0, disks }
     }
 
     /// Records a command of the backend.
@@ -66,8 +66,12 @@ impl Causes {
         }
     }
 
-    /// The messages that this batch would release but that must be retained.
-    pub(crate) fn before(&mut self, view: &View<'_>, batch: &Batch) -> Result<Vec<Needed>, Fault> {
+    /// The messages that this batch would purge but that must be retained.
+    pub(crate) fn before(
+        &mut self,
+        view: &View<'_>,
+        batch: &Batch,
+    ) -> Result<Vec<RequiredMessage>, Fault> {
         self.latest_ms = self.latest_ms.max(batch.at_ms);
         let mut needed = Vec::new();
         let releases = batch.commands.iter().filter_map(released);
@@ -90,20 +94,20 @@ impl Causes {
     pub(crate) fn after(
         &mut self,
         view: &View<'_>,
-        needed: &[Needed],
+        needed: &[RequiredMessage],
     ) -> Result<Option<String>, Fault> {
-        let horizon_ms = view.oldest()?.before_ms;
-        if horizon_ms > 0 {
+        let cutoff_ms = view.oldest()?.before_ms;
+        if cutoff_ms > 0 {
             let Some(min_age_ms) = self.disks.evictable_after_ms() else {
                 return Ok(Some("messages are evicted, although they filled no disk".to_owned()));
             };
-            self.horizon_ms = horizon_ms.min((self.latest_ms + 1).saturating_sub(min_age_ms));
+            self.cutoff_ms = cutoff_ms.min((self.latest_ms + 1).saturating_sub(min_age_ms));
         }
-        for Needed { conversation, record: before, seq, at_ms, awaited } in needed {
+        for RequiredMessage { conversation, record: before, seq, at_ms, awaited } in needed {
             let Some(record) = view.conversation(conversation)? else { continue };
             let retention = before.retention;
             let has_changed = (record.retention, record.existence) != (retention, before.existence);
-            if record.let_go.to < *seq || has_changed || *at_ms < self.horizon_ms {
+            if record.let_go.to < *seq || has_changed || *at_ms < self.cutoff_ms {
                 continue;
             }
             let gone = format!("message {seq} of {conversation} was released");
@@ -119,11 +123,16 @@ impl Causes {
     }
 
     /// For each reader, the oldest message up to `to` that must be retained.
-    fn needed(&self, view: &View<'_>, id: &ConversationId, to: u64) -> Result<Vec<Needed>, Fault> {
+    fn needed(
+        &self,
+        view: &View<'_>,
+        id: &ConversationId,
+        to: u64,
+    ) -> Result<Vec<RequiredMessage>, Fault> {
         let Some(record) = view.conversation(id)? else { return Ok(Vec::new()) };
         let shown = self.shown(view, id, to)?;
         let Some((&oldest, _)) = shown.first_key_value() else { return Ok(Vec::new()) };
-        let needed = |seq, awaited| Needed {
+        let needed = |seq, awaited| RequiredMessage {
             conversation: id.clone(),
             record: record.clone(),
             seq,
@@ -142,7 +151,7 @@ impl Causes {
         Ok(all)
     }
 
-    /// The times of the messages up to `to` that have neither ended nor may be evicted, by sequence.
+    /// The timestamps of messages up to `to` that are neither expired nor evictable, by sequence.
     fn shown(
         &self,
         view: &View<'_>,
@@ -154,15 +163,14 @@ impl Causes {
             let page =
                 view.history(id, None, HistoryRange::After(after), MAX_PAGE, self.latest_ms)?;
             after = page.messages.last().filter(|_| page.more).map_or(to, |last| last.seq);
-            let kept =
-                page.messages.iter().filter(|it| it.seq <= to && it.at_ms >= self.horizon_ms);
+            let kept = page.messages.iter().filter(|it| it.seq <= to && it.at_ms >= self.cutoff_ms);
             shown.extend(kept.map(|message| (message.seq, message.at_ms)));
         }
         Ok(shown)
     }
 }
 
-/// The first of these messages that a queue's readers have not all taken, and its position in the queue.
+/// The first of these messages that some reader of a queue has not acknowledged, and its queue position.
 fn awaited(
     view: &View<'_>,
     owner: &UserId,

@@ -13,8 +13,8 @@ mod toggler;
 
 pub(crate) use editor::Editor;
 pub(crate) use idle::{IdleDevice, Messages};
-pub(crate) use leaver::{GUEST, HOST, Leaver, Leaving};
-pub(crate) use streamer::{LISTENER, STREAMER, Streamer, any_is_streaming, wrongly_ended};
+pub(crate) use leaver::{DeletionPlan, DeletionScenario, GUEST, HOST};
+pub(crate) use streamer::{LISTENER, STREAMER, Streamer, any_is_streaming, find_corrupt_stream};
 pub(crate) use toggler::toggle_member;
 
 use std::sync::Arc;
@@ -60,14 +60,14 @@ pub(crate) struct Clients {
     /// Groups that exist, with their members.
     pub(crate) groups: Arc<Mutex<Vec<Group>>>,
     /// Users who may be in groups, and never write there.
-    pub(crate) bystanders: Vec<&'static str>,
+    pub(crate) silent_members: Vec<&'static str>,
     /// Messages that were acknowledged.
     pub(crate) messages: Arc<Mutex<Vec<KnownMessage>>>,
     /// The percentage of calls other than plain chat.
-    pub(crate) variety: u64,
-    /// Set when they shall stop.
+    pub(crate) other_ops_percent: u64,
+    /// Signals clients to stop.
     pub(crate) stop: Arc<AtomicBool>,
-    /// A client's pause between two calls, at most.
+    /// The maximum pause between a client's calls.
     pub(crate) pause_ms: u64,
 }
 
@@ -88,7 +88,7 @@ pub(crate) struct Client {
     pub(crate) only_new: bool,
     sends: u64,
     /// Sent, with an unknown outcome.
-    unsettled: Vec<PendingSend>,
+    unconfirmed: Vec<PendingSend>,
     settled: Option<PendingSend>,
 }
 
@@ -114,7 +114,7 @@ impl Client {
             timeout: Duration::from_secs(6),
             only_new: false,
             sends: 0,
-            unsettled: Vec::new(),
+            unconfirmed: Vec::new(),
             settled: None,
         }
     }
@@ -129,7 +129,7 @@ impl Client {
     }
 
     /// Runs until clients are stopped.
-    pub(crate) async fn live(mut self) {
+    pub(crate) async fn run(mut self) {
         while !self.stopping() {
             let node = self.random.within(1, self.all.nodes);
             if let Some(mut connection) = self.connect(node).await {
@@ -152,7 +152,9 @@ impl Client {
             }
             let who = Caller { process: self.process, node };
             let went = match self.random.within(0, 99) {
-                _ if self.random.percent(self.all.variety) => self.act(connection, who).await,
+                _ if self.random.percent(self.all.other_ops_percent) => {
+                    self.act(connection, who).await
+                }
                 0..50 => self.send(connection, who).await,
                 50..55 => self.burst(connection, who).await,
                 55..70 => self.pull(connection, who).await,
@@ -177,7 +179,7 @@ impl Client {
         }
     }
 
-    /// Connects; none if it did not work.
+    /// Connects to a node; `None` on failure.
     pub(crate) async fn connect(&mut self, node: u64) -> Option<Connection> {
         let encoding = *self.random.pick(&[Encoding::Json, Encoding::MessagePack]);
         let who = Caller { process: self.process, node };
@@ -264,7 +266,7 @@ impl Client {
         self.page(connection, who, after, limit, linearizable, false).await.is_some()
     }
 
-    /// A page of the own queue: the newest sequence of it, and whether more is there.
+    /// Reads a page of the user's queue. Returns its last sequence and whether more follows.
     pub(crate) async fn page(
         &mut self,
         connection: &mut Connection,
@@ -346,10 +348,10 @@ impl Client {
         members.retain(|user| *user != self.user);
         // A separate random stream keeps existing seeds' other choices unchanged.
         let mut random = self.random.fork(&client_id);
-        let bystanders = self.all.bystanders.iter().filter(|_| random.percent(40));
-        members.extend(bystanders.map(|name| (*name).to_owned()));
+        let silent_members = self.all.silent_members.iter().filter(|_| random.percent(40));
+        members.extend(silent_members.map(|name| (*name).to_owned()));
         let until_delivered = random.percent(30);
-        let is_channel = random.percent(self.all.variety);
+        let is_channel = random.percent(self.all.other_ops_percent);
         let request = CreateConversation {
             kind: if is_channel { ConversationKind::Channel } else { ConversationKind::Group },
             members: members.iter().map(CompactString::new).collect(),

@@ -23,9 +23,9 @@ const PUSH_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A failed call.
 #[derive(Debug)]
 pub(crate) enum CallError {
-    /// The node said why.
+    /// The node returned an error.
     Answered(ErrorBody),
-    /// The connection ended, or nothing came in time.
+    /// The connection closed or timed out.
     Gone(&'static str),
 }
 
@@ -49,10 +49,10 @@ pub(crate) struct Connection {
     pub(crate) start: u64,
     /// The newest item that came without a gap.
     pub(crate) seen: u64,
-    /// The newest applied index that it said.
+    /// The highest applied index that the node reported.
     pub(crate) applied: u64,
-    /// Pushed pieces of streaming messages that are not yet consumed.
-    pub(crate) pieces: Vec<Append>,
+    /// Pushed chunks of streaming messages that are not yet consumed.
+    pub(crate) chunks: Vec<Append>,
     /// Unconsumed item pushes, unless they are recorded in the history.
     pub(crate) pushes: Vec<ItemsPush>,
     ended: bool,
@@ -84,7 +84,7 @@ impl Connection {
             start: 0,
             seen: 0,
             applied: 0,
-            pieces: Vec::new(),
+            chunks: Vec::new(),
             pushes: Vec::new(),
             ended: false,
         }
@@ -113,11 +113,11 @@ impl Connection {
     }
 
     async fn execute(&mut self, request: &Request) -> Result<Response, CallError> {
-        let waiting = BTreeMap::from([self.ask(request)]);
+        let waiting = BTreeMap::from([self.send_request(request)]);
         self.answers(waiting).await.pop_first().expect("one call, one answer").1
     }
 
-    /// Several calls, none of which waits for another; their answers in the same order.
+    /// Pipelines several calls. Returns their responses in order.
     pub(crate) async fn calls(
         &mut self,
         operations: Vec<Operation>,
@@ -125,7 +125,7 @@ impl Connection {
         // Half of the bursts are spread over several batches.
         let (is_spread, mut waiting) = (operations.len().is_multiple_of(2), Vec::new());
         for operation in operations {
-            waiting.push(self.ask(&operation.into()));
+            waiting.push(self.send_request(&operation.into()));
             if is_spread {
                 tokio::time::sleep(std::time::Duration::from_millis(3)).await;
             }
@@ -138,7 +138,7 @@ impl Connection {
         self.answers(waiting).await.into_values().map(|answer| answer.map(released)).collect()
     }
 
-    fn ask(&mut self, operation: &Request) -> (u64, RequestKind) {
+    fn send_request(&mut self, operation: &Request) -> (u64, RequestKind) {
         let (id, kind) = (self.next_id, operation.kind());
         self.next_id += 1;
         let mut bytes = BytesMut::new();
@@ -193,7 +193,7 @@ impl Connection {
         self.ended
     }
 
-    /// Reads nothing for a while, as a client does that hangs.
+    /// Stops reading for a while, like a hung client.
     pub(crate) async fn hang(&mut self, time: Duration) {
         self.net.set_slow(self.conn, true);
         tokio::time::sleep(time).await;
@@ -252,7 +252,7 @@ impl Connection {
                 self.record.record_event(self.who, op, answer);
             }
             Some(AnyPush::Released(Push::Items(push))) => self.pushes.push(push),
-            Some(AnyPush::Added(AddedPush::Piece(piece))) => self.pieces.push(piece),
+            Some(AnyPush::Added(AddedPush::Piece(chunk))) => self.chunks.push(chunk),
             _ => {}
         }
     }

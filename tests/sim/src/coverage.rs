@@ -11,7 +11,7 @@ use roost_protocol::current::RequestKind;
 use roost_storage::command::Command;
 
 /// The prefix of a run's coverage line.
-const HEADING: &str = "carried out under faults:";
+const LINE_PREFIX: &str = "carried out under faults:";
 
 /// One run's coverage. Clones share it.
 #[derive(Debug, Clone, Default)]
@@ -19,7 +19,7 @@ pub(crate) struct Coverage(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
 struct State {
-    counts: bool,
+    is_fault_active: bool,
     done: BTreeSet<String>,
 }
 
@@ -33,8 +33,8 @@ fn operation(kind: RequestKind) -> String {
 
 impl Coverage {
     /// Sets whether a fault is active.
-    pub(crate) fn count(&self, counts: bool) {
-        self.0.lock().counts = counts;
+    pub(crate) fn count(&self, is_fault_active: bool) {
+        self.0.lock().is_fault_active = is_fault_active;
     }
 
     /// The store accepted a command.
@@ -50,14 +50,14 @@ impl Coverage {
 
     fn mark_covered(&self, name: impl FnOnce() -> String) {
         let mut state = self.0.lock();
-        if state.counts {
+        if state.is_fault_active {
             state.done.insert(name());
         }
     }
 
     /// The line that a run prints.
     pub(crate) fn line(&self) -> String {
-        self.0.lock().done.iter().fold(HEADING.to_owned(), |line, name| line + " " + name)
+        self.0.lock().done.iter().fold(LINE_PREFIX.to_owned(), |line, name| line + " " + name)
     }
 }
 
@@ -76,11 +76,13 @@ pub(crate) fn everything() -> BTreeSet<String> {
 }
 
 /// Removes the names that a run printed.
-pub(crate) fn strike_off(left_out: &mut BTreeSet<String>, output: &str) {
-    for name in
-        output.lines().filter_map(|line| line.strip_prefix(HEADING)).flat_map(str::split_whitespace)
+pub(crate) fn remove_covered(uncovered: &mut BTreeSet<String>, output: &str) {
+    for name in output
+        .lines()
+        .filter_map(|line| line.strip_prefix(LINE_PREFIX))
+        .flat_map(str::split_whitespace)
     {
-        left_out.remove(name);
+        uncovered.remove(name);
     }
 }
 
@@ -95,9 +97,9 @@ mod tests {
         coverage.count(true);
         coverage.record_operation(RequestKind::Pin);
         coverage.record_command(&Command::Life { id: 1 });
-        let mut left_out = everything();
-        strike_off(&mut left_out, &format!("seed 1: ok\n{}\n", coverage.line()));
-        let struck: Vec<_> = everything().difference(&left_out).cloned().collect();
+        let mut uncovered = everything();
+        remove_covered(&mut uncovered, &format!("seed 1: ok\n{}\n", coverage.line()));
+        let struck: Vec<_> = everything().difference(&uncovered).cloned().collect();
         assert_eq!(struck, ["Command::Life", "Operation::Pin"]);
     }
 }

@@ -25,7 +25,7 @@ pub(crate) async fn run(backend: Backend, mut random: Random) {
     backend.ready().await;
     for (user, device) in devices.clone() {
         let command = Command::RegisterDevice { user, device, kind: DeviceKind::App };
-        backend.settle(command).await.expect("the device is accepted");
+        backend.retry_until_known(command).await.expect("the device is accepted");
     }
     let creations = (0..GROUPS).map(|n| Command::CreateConversation {
         owner: users[0].clone(),

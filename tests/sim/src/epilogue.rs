@@ -119,7 +119,8 @@ impl World {
     /// Commits a command through the backend. It must be accepted.
     pub(crate) fn commit(&mut self, command: Command) -> anyhow::Result<Reply> {
         let (backend, shown) = (self.backend.clone(), format!("{command:?}"));
-        let settled = self.complete(None, async move { backend.settle(command).await })?;
+        let settled =
+            self.complete(None, async move { backend.retry_until_known(command).await })?;
         settled.map(|done| done.reply).map_err(|why| anyhow!("{shown} was rejected: {why}"))
     }
 
@@ -131,7 +132,7 @@ impl World {
 
     /// The members that vote, in random order.
     pub(crate) fn voters(&mut self) -> Vec<Host> {
-        let mut voters = self.able_nodes();
+        let mut voters = self.intact_nodes();
         voters.retain(|id| !self.roster.replicas.contains(id));
         self.random.shuffle(&mut voters);
         voters
@@ -139,7 +140,8 @@ impl World {
 
     /// A replica. If there is none, a voter is demoted.
     pub(crate) fn replica(&mut self) -> anyhow::Result<Host> {
-        if let Some(id) = self.able_nodes().into_iter().find(|id| self.roster.replicas.contains(id))
+        if let Some(id) =
+            self.intact_nodes().into_iter().find(|id| self.roster.replicas.contains(id))
         {
             return Ok(id);
         }
@@ -151,7 +153,7 @@ impl World {
     /// The leader, if all members serve and follow it.
     pub(crate) fn common_leader(&self) -> Option<Host> {
         let mut named = self
-            .able_nodes()
+            .intact_nodes()
             .into_iter()
             .map(|id| self.running(id).filter(|it| it.cluster.is_ready())?.cluster.status().leader);
         let first = named.next()??;

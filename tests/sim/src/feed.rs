@@ -41,7 +41,7 @@ pub(crate) fn check(store: &Store) -> Result<(), String> {
     let mut newest: BTreeMap<ConversationId, u64> = BTreeMap::new();
     let (feed, mut after) = (UserId::feed(), 0);
     loop {
-        // At the beginning of time nothing has expired.
+        // Read at time 0, so that nothing has expired.
         let page = store.queue_page(&feed, after, PAGE, 0).map_err(fault)?;
         for item in &page.items {
             if item.seq != after + 1 {

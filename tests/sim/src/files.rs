@@ -86,7 +86,7 @@ impl Uploader {
     }
 
     /// Runs until the faults end.
-    pub(crate) async fn live(mut self) {
+    pub(crate) async fn run(mut self) {
         self.backend.ready().await;
         self.begin_backups().await;
         while !self.backend.stopping() {
@@ -112,7 +112,7 @@ impl Uploader {
                 _ => self.upload().await,
             }
         }
-        // Whatever was drawn, attempts have overlapped, and a deleted file waits for a backup in the end.
+        // Every run must cover overlapping attempts, and end with a deleted file that awaits a backup.
         for _ in 0..10 {
             if let Some(id) = self.overlap().await {
                 return self.remove(id).await;
@@ -166,7 +166,7 @@ impl Uploader {
                 return drop(self.backend.submit(Command::CancelFile { owner, id }).await);
             }
             let max = self.random.within(1, 2 * size);
-            match self.backend.at_a_node(move |cluster| append(cluster, id, max)).await {
+            match self.backend.run_on_any_node(move |cluster| append(cluster, id, max)).await {
                 Some(Ok(Some((before, _)))) if before < acknowledged => {
                     return self.trace.violate(
                         "files",
@@ -277,7 +277,7 @@ fn message_without_its_file(
 }
 
 impl World {
-    /// Checks and disturbs files, in one turn with faults.
+    /// Checks files and injects corruption, once per turn while faults are active.
     pub(crate) fn test_files(&mut self) {
         if self.plan.work.has_files
             && self.now_ms % COUNT_EVERY_MS < self.plan.tick_ms
@@ -295,7 +295,7 @@ impl World {
             return;
         }
         let files = stored(&self.reference.store).expect("the reference store meets no fault");
-        let nodes: Vec<_> = self.nodes.iter().filter(|node| node.is_able()).collect();
+        let nodes: Vec<_> = self.nodes.iter().filter(|node| node.is_intact_member()).collect();
         let is_everywhere = |name: &PartName| {
             nodes.iter().all(|node| node.disk.exists(&name.path()).unwrap_or(false))
         };
@@ -319,13 +319,13 @@ impl World {
 
     /// Has every node reread its parts.
     pub(crate) fn scrub_parts(&self) {
-        for running in self.able_nodes().into_iter().filter_map(|id| self.running(id)) {
+        for running in self.intact_nodes().into_iter().filter_map(|id| self.running(id)) {
             let cluster = running.cluster.clone();
             running.runtime.spawn(async move { cluster.check_parts().await });
         }
     }
 
-    /// The first way in which files are not as they must be in the end.
+    /// Checks the final state of all files.
     pub(crate) fn check_files(&self) -> anyhow::Result<()> {
         if let Some(seq) =
             message_without_its_file(&self.reference.store, &self.reference.file_causes.removed)?
@@ -335,8 +335,8 @@ impl World {
         self.check_bucket()?;
         let files = stored(&self.reference.store)?;
         let kept = backups::kept_parts(&self.reference.store)?;
-        for node in self.nodes.iter().filter(|node| node.is_able()) {
-            // A copy, since opening removes drafts.
+        for node in self.nodes.iter().filter(|node| node.is_intact_member()) {
+            // Use a copy, since opening removes temporary files.
             let disk = Parts::open(Arc::new(node.disk.crash(CrashPolicy::KeepAll)))?;
             let mut listed = BTreeSet::new();
             for first_byte in 0..=u8::MAX {

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use crate::bounded;
-use crate::client::{Client, any_is_streaming, wrongly_ended};
+use crate::client::{Client, any_is_streaming, find_corrupt_stream};
 use crate::feed;
 use crate::links::{self, Cut};
 use crate::net::Host;
@@ -70,7 +70,7 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
     }
     world.hold_leader();
     if world.trace.violation().is_none() {
-        live_with_cut_links(world, &random);
+        check_partial_partition(world, &random);
     }
     if world.trace.violation().is_none() {
         settle_streaming(world);
@@ -104,13 +104,13 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
     }
     if world.trace.violation().is_none() {
         wait(world, ERASURE_MS, "an erasure did not finish", |world| {
-            let mut nodes = world.able_nodes().into_iter().filter_map(|id| world.running(id));
+            let mut nodes = world.intact_nodes().into_iter().filter_map(|id| world.running(id));
             nodes.all(|node| {
                 let status = node.cluster.erasure();
                 // A scheduled pass keeps the log for days while a member is lost.
                 let spares_peer = status.obstacle == Some(Obstacle::Log)
                     && status.setting.requested_ms <= status.erased_before_ms
-                    && node.cluster.status().nodes.len() > world.able_nodes().len();
+                    && node.cluster.status().nodes.len() > world.intact_nodes().len();
                 // Expiry takes a minute, and up to a day while no majority confirms the leader's clock.
                 !status.is_running || spares_peer || status.obstacle == Some(Obstacle::Deletions)
             })
@@ -136,13 +136,13 @@ fn settle_streaming(world: &mut World) {
         !world.reference.store.view(any_is_streaming).expect(NO_FAULT)
     });
     if world.trace.violation().is_none()
-        && let Some(what) = world.reference.store.view(wrongly_ended).expect(NO_FAULT)
+        && let Some(what) = world.reference.store.view(find_corrupt_stream).expect(NO_FAULT)
     {
         world.trace.violate("streamed messages", what);
     }
 }
 
-/// Webhooks must take all there is, and the bot's replies must have been sent once.
+/// Webhooks must receive all events, and each bot reply must have been sent once.
 fn catch_up_webhooks(world: &mut World) {
     wait(world, WEBHOOK_MS, "webhooks did not catch up", |world| {
         Receiver::has_caught_up(&world.reference.store)
@@ -194,19 +194,18 @@ fn activate_newest_version(world: &mut World) {
     }
 }
 
-/// Every node that can run must carry out a write in time.
+/// Every intact node must complete a write in time.
 fn serve(world: &mut World, random: &Random) {
-    let served = begin_probes(world, PROBES, &world.able_nodes(), random);
+    let served = begin_probes(world, PROBES, &world.intact_nodes(), random);
     wait(world, SERVE_MS, "not every node carried out a write", |world| {
         // A node may find only now that its disk is damaged.
         let served = served.lock();
-        world.able_nodes().iter().all(|node| served.contains(node))
+        world.intact_nodes().iter().all(|node| served.contains(node))
     });
 }
 
-/// A majority whose links hold must carry out a write in time; once all links are there again,
-/// everybody in it must.
-fn live_with_cut_links(world: &mut World, random: &Random) {
+/// A connected majority must complete a write in time. Once the partition heals, each of its nodes must.
+fn check_partial_partition(world: &mut World, random: &Random) {
     let random = random.fork("links");
     let Some(Cut { majority, directions }) = links::draw(world, &mut random.clone()) else {
         return;
@@ -233,7 +232,7 @@ fn begin_probes(
     let served: Arc<Mutex<BTreeSet<Host>>> = Arc::default();
     for &node in nodes {
         let who = Caller { process: first_process + node, node };
-        let client = world.visitor(who.process, 0, random);
+        let client = world.probe_client(who.process, 0, random);
         world.client_runtime.spawn(probe(client, who, served.clone()));
     }
     served
@@ -264,12 +263,12 @@ async fn probe(mut client: Client, who: Caller, served: Arc<Mutex<BTreeSet<Host>
 
 /// Reads every queue on every node, and counts every store.
 fn read_everything(world: &mut World, random: &Random) {
-    let nodes = world.able_nodes();
+    let nodes = world.intact_nodes();
     let mut readers: Vec<JoinHandle<()>> = Vec::new();
     for &node in &nodes {
         for user in 0..world.clients.users.len() {
             let process = READERS + node * 100 + user as u64;
-            let client = world.visitor(process, user, random);
+            let client = world.probe_client(process, user, random);
             readers.push(world.client_runtime.spawn(read_queue(client, node, process)));
         }
     }

@@ -21,7 +21,7 @@ use crate::webhooks::URL;
 /// Commands that the generator must not issue here: they would lie to the nodes about their clocks, leaders, members and
 /// disks, and about the bytes of files, or end the feed that is checked.
 /// The nodes and [`space`](crate::space) issue them, and [`coverage`](crate::coverage) checks that they do.
-const LEFT_TO_OTHERS: [Kind; 11] = [
+const EXCLUDED_KINDS: [Kind; 11] = [
     Kind::Feed,
     Kind::Clock,
     Kind::Life,
@@ -50,14 +50,14 @@ const FOLLOWED_PERCENT: u64 = 70;
 /// The seeded parameters of generated commands.
 #[derive(Debug, Clone)]
 pub(crate) struct Generated {
-    /// The pause after some commands, at most.
+    /// The maximum pause between groups of commands.
     pause_ms: u64,
-    /// When which burst begins.
+    /// Each burst with its start time.
     bursts: Vec<(u64, Burst)>,
 }
 
 impl Generated {
-    /// For a run whose faults end then.
+    /// Draws the parameters for a run whose faults end at `end_ms`.
     pub(crate) fn new(random: &mut Random, end_ms: u64) -> Self {
         let mut bursts = Vec::new();
         for _ in 0..random.within(0, 3) {
@@ -80,7 +80,7 @@ impl Generated {
             kinds: Kind::ALL
                 .iter()
                 .copied()
-                .filter(|kind| !LEFT_TO_OTHERS.contains(kind))
+                .filter(|kind| !EXCLUDED_KINDS.contains(kind))
                 .collect(),
             shared: false,
             url: URL.to_owned(),
@@ -105,7 +105,7 @@ impl Generated {
                     _ => LARGEST_BURST,
                 };
                 generator.begin(burst, burst.past_step().min(max));
-                // The nodes then erase beside the burst and the faults.
+                // Request an erasure, which runs concurrently with the burst and the faults.
                 if backend.store.active_version() >= version::ERASURE {
                     let request = format!(r#"{{"requested_ms":{}}}"#, backend.store.now_ms());
                     drop(

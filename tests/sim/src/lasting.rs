@@ -32,9 +32,9 @@ const READER: &str = "idler";
 pub(crate) enum Kind {
     /// A follower is cut off from all other nodes.
     Follower,
-    /// The leader is.
+    /// The leader is cut off from all other nodes.
     Leader,
-    /// A replica is.
+    /// A replica is cut off from all other nodes.
     Replica,
     /// As many voters as may fail, and all replicas, reach only each other.
     Minority,
@@ -75,13 +75,13 @@ impl Kind {
 
 /// Checks the guarantee under one fault, and that all nodes serve again after it.
 pub(crate) fn run(world: &mut World, kind: Kind) -> anyhow::Result<()> {
-    // Two voters can spare none.
+    // Two voters cannot tolerate a failure.
     let kind = if world.voters().len() < 3 { Kind::Replica } else { kind };
     if kind == Kind::Replica {
         world.replica()?;
     }
     world.until(STEP_MS, "not all nodes served", |world| world.common_leader().is_some())?;
-    let (mut nodes, mut devices) = (world.able_nodes(), Vec::new());
+    let (mut nodes, mut devices) = (world.intact_nodes(), Vec::new());
     for _ in 0..nodes.len() {
         let device = IdleDevice::new(world, READER, format!("device-{}", nodes[0]))?;
         device.go_online(world, nodes.clone());
@@ -124,7 +124,7 @@ pub(crate) fn run(world: &mut World, kind: Kind) -> anyhow::Result<()> {
 /// Begins the fault; returns the nodes that it takes out of the majority.
 fn begin(world: &mut World, kind: Kind) -> anyhow::Result<Vec<Host>> {
     let leader = world.common_leader().context("there is no leader")?;
-    let (all, mut voters) = (world.able_nodes(), world.voters());
+    let (all, mut voters) = (world.intact_nodes(), world.voters());
     let others = |of: &[Host]| of.iter().copied().filter(|id| *id != leader).collect::<Vec<_>>();
     let faulty = match kind {
         Kind::Follower => vec![others(&voters)[0]],
@@ -194,6 +194,6 @@ fn deliver(world: &mut World, majority: &[Host], devices: &[IdleDevice]) -> anyh
             return Ok(longest_ms);
         }
         let pause_ms = world.random.within(0, PAUSE_MS);
-        world.pass(pause_ms);
+        world.advance(pause_ms);
     }
 }

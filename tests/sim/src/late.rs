@@ -9,11 +9,11 @@ use parking_lot::Mutex;
 use crate::net::Host;
 
 /// A fault for the response to a node's next request that contains a given text.
-pub(crate) struct Late {
+pub(crate) struct ResponseFault {
     /// The node.
     pub(crate) from: Host,
     /// The text.
-    pub(crate) naming: String,
+    pub(crate) pattern: String,
     /// How long the response is held.
     pub(crate) delay: Duration,
     /// Whether the connection breaks then.
@@ -22,11 +22,11 @@ pub(crate) struct Late {
 
 /// The pending response fault, if any. Clones share it.
 #[derive(Clone, Default)]
-pub(crate) struct NextLate(Arc<Mutex<Option<Late>>>);
+pub(crate) struct PendingResponseFault(Arc<Mutex<Option<ResponseFault>>>);
 
-impl NextLate {
+impl PendingResponseFault {
     /// Sets or clears the pending fault.
-    pub(crate) fn set(&self, late: Option<Late>) {
+    pub(crate) fn set(&self, late: Option<ResponseFault>) {
         *self.0.lock() = late;
     }
 
@@ -36,8 +36,8 @@ impl NextLate {
     }
 
     /// Takes the pending fault if this request matches it.
-    pub(crate) fn take(&self, from: Host, request: &[u8]) -> Option<Late> {
+    pub(crate) fn take(&self, from: Host, request: &[u8]) -> Option<ResponseFault> {
         let has = |text: &str| request.windows(text.len()).any(|part| part == text.as_bytes());
-        self.0.lock().take_if(|late| late.from == from && has(&late.naming))
+        self.0.lock().take_if(|late| late.from == from && has(&late.pattern))
     }
 }

@@ -58,7 +58,7 @@ impl Link for SimLink {
     async fn serve(&self, server: PeerServer) {
         let inbox = self.inbox.lock().take();
         let Some(mut inbox) = inbox else { return };
-        // Connections, and whether they were greeted.
+        // Connections, and whether each has completed its handshake.
         let connections: Arc<Mutex<BTreeMap<u64, bool>>> = Arc::default();
         while let Some(Envelope { from, what, .. }) = inbox.recv().await {
             match what {
@@ -76,8 +76,8 @@ impl Link for SimLink {
                     tokio::spawn(async move {
                         let late = net.late.take(from, &bytes);
                         let mut answer = answer(&server, &connections, from, conn, &bytes).await;
-                        // The connection breaks, after a quarter of a snapshot's parts and installations.
-                        if is_of_snapshot(&bytes)
+                        // Break the connection after a quarter of snapshot chunk and install requests.
+                        if is_snapshot_call(&bytes)
                             && net.is_unreliable()
                             && Random::new(call).percent(25)
                         {
@@ -119,7 +119,7 @@ async fn answer(
     Some(answer.into())
 }
 
-fn is_of_snapshot(call: &Bytes) -> bool {
+fn is_snapshot_call(call: &Bytes) -> bool {
     const RAFT: u32 = 1;
     let Ok((RAFT, _shard, message)) = codec::decode::<(u32, u16, Bytes)>("a call", call, 1 << 24)
     else {

@@ -24,7 +24,7 @@ pub(crate) fn draw(world: &World, random: &mut Random) -> Option<Cut> {
     let leads = |node: &Host| {
         world.running(*node).is_some_and(|running| running.cluster.status().role == "leader")
     };
-    let mut nodes = world.able_nodes();
+    let mut nodes = world.intact_nodes();
     let leader = nodes.iter().copied().find(leads)?;
     let votes = |node: &Host| !world.roster.replicas.contains(node);
     nodes.retain(|node| *node != leader && votes(node));

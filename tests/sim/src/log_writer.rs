@@ -10,11 +10,11 @@ use tokio::time::sleep;
 
 use crate::random::Random;
 
-/// Writes the log: what gathered while the last sync ran shares the next one.
+/// Writes the log: writes that queue up during a sync share the next one.
 pub(crate) async fn sync_log(
     mut driver: LogDriver,
     wake: Arc<Notify>,
-    (lasting_ms, sync_ms): (u64, Arc<AtomicU64>),
+    (base_ms, sync_ms): (u64, Arc<AtomicU64>),
     mut random: Random,
 ) {
     loop {
@@ -23,8 +23,8 @@ pub(crate) async fn sync_log(
             sleep(Duration::from_millis(20)).await;
         }
         let max = sync_ms.load(Ordering::Relaxed);
-        if lasting_ms + max > 0 {
-            sleep(Duration::from_millis(lasting_ms + random.within(0, max))).await;
+        if base_ms + max > 0 {
+            sleep(Duration::from_millis(base_ms + random.within(0, max))).await;
         }
         driver.write_waiting();
     }

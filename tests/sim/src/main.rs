@@ -127,24 +127,24 @@ struct Arguments {
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    match go(&arguments) {
+    match run_command(&arguments) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(1),
         Err(error) => {
-            say(&format!("roost-sim: {error:#}"));
+            print_line(&format!("roost-sim: {error:#}"));
             ExitCode::from(2)
         }
     }
 }
 
 /// Prints a line, ignoring a closed stdout.
-fn say(text: &str) {
+fn print_line(text: &str) {
     use std::io::Write as _;
     let _ = writeln!(std::io::stdout(), "{text}");
 }
 
 /// Runs the command; returns whether it passed.
-fn go(arguments: &Arguments) -> anyhow::Result<bool> {
+fn run_command(arguments: &Arguments) -> anyhow::Result<bool> {
     let seed = arguments.seed.unwrap_or(1);
     if let Some(seeds) = arguments.all_planted {
         return planted::run_all(seed, seeds, arguments.jobs);
@@ -168,15 +168,15 @@ fn go(arguments: &Arguments) -> anyhow::Result<bool> {
         history: arguments.history.clone(),
     };
     if arguments.plan {
-        say(&format!("{:#?}", plan(&settings)));
+        print_line(&format!("{:#?}", plan(&settings)));
         return Ok(true);
     }
     let outcome = run(&settings)?;
-    say(&format!("seed {seed}: {outcome}"));
+    print_line(&format!("seed {seed}: {outcome}"));
     if outcome.violation.is_some() {
-        say(&outcome.evidence);
+        print_line(&outcome.evidence);
     } else {
-        say(&outcome.coverage.line());
+        print_line(&outcome.coverage.line());
     }
     Ok(outcome.violation.is_none())
 }

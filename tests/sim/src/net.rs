@@ -14,7 +14,7 @@ use roost_protocol::Encoding;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
-use crate::late::NextLate;
+use crate::late::PendingResponseFault;
 use crate::plan::NetworkConditions;
 use crate::random::Random;
 use crate::trace::Trace;
@@ -101,7 +101,7 @@ struct State {
     fifo: BTreeMap<(u64, bool), u64>,
     /// Client connections whose frames vanish.
     mute: BTreeSet<u64>,
-    /// Directions of client connections that lost something: a stream brings nothing past a hole.
+    /// Client stream directions that lost a frame. Nothing is delivered after the gap.
     torn: BTreeSet<(u64, bool)>,
     /// Client connections that nobody reads from.
     slow: BTreeSet<u64>,
@@ -115,7 +115,7 @@ pub(crate) struct Net {
     state: Arc<Mutex<State>>,
     trace: Trace,
     /// The response that a workload has chosen to be late.
-    pub(crate) late: NextLate,
+    pub(crate) late: PendingResponseFault,
 }
 
 impl Net {
@@ -143,7 +143,7 @@ impl Net {
             listeners: BTreeMap::new(),
             delivered: 0,
         };
-        Self { state: Arc::new(Mutex::new(state)), trace, late: NextLate::default() }
+        Self { state: Arc::new(Mutex::new(state)), trace, late: PendingResponseFault::default() }
     }
 
     /// Disables or enables random network faults.
@@ -252,7 +252,7 @@ impl Net {
         }
     }
 
-    /// Sends.
+    /// Sends a one-way message.
     pub(crate) fn send(&self, from: Host, to: Host, what: Payload) {
         self.state.lock().send(Envelope { from, to, what });
     }
@@ -330,7 +330,7 @@ impl Net {
             }
             self.trace_delivery(&envelope);
             state.delivered += 1;
-            state.hand_over(envelope);
+            state.dispatch(envelope);
         }
     }
 
@@ -383,7 +383,7 @@ impl State {
         }
         let doubled = matches!(envelope.what, Payload::Request { .. })
             && !self.is_fault_free
-            && self.random.next() % 1_000 < self.conditions.doubled_permille;
+            && self.random.next() % 1_000 < self.conditions.duplicated_permille;
         if doubled {
             let late = self.now_ms + self.delay() + self.random.within(0, 400);
             self.put(late, envelope.clone());
@@ -438,7 +438,7 @@ impl State {
         self.random.within(low, high) + if late { self.random.within(20, 900) } else { 0 }
     }
 
-    fn hand_over(&mut self, envelope: Envelope) {
+    fn dispatch(&mut self, envelope: Envelope) {
         match envelope.what {
             Payload::Reply { call, bytes } => {
                 if let Some(call) =
@@ -451,7 +451,7 @@ impl State {
                 if let Some((_, closed)) = self.peer_connections.remove(&conn) {
                     closed.store(true, Ordering::Relaxed);
                 }
-                self.bring(envelope);
+                self.deliver_to_node(envelope);
             }
             Payload::ToClient { conn, bytes } => {
                 let ended = bytes.is_none();
@@ -466,11 +466,11 @@ impl State {
                     let _ = door.send(envelope);
                 }
             }
-            _ => self.bring(envelope),
+            _ => self.deliver_to_node(envelope),
         }
     }
 
-    fn bring(&mut self, envelope: Envelope) {
+    fn deliver_to_node(&mut self, envelope: Envelope) {
         // A node that is down receives nothing.
         match self.inboxes.get(&envelope.to) {
             Some(inbox) => {

@@ -37,11 +37,11 @@ use crate::sessions;
 use crate::space::Disks;
 use crate::webhooks::Receiver;
 
-/// The wall clocks' beginning.
+/// The wall clock time at the start of a run.
 pub(crate) const EPOCH_MS: u64 = 1_760_000_000_000;
 /// The log's folder on a node's disk.
 pub(crate) const LOG_FOLDER: &str = "log";
-/// The cold tier's.
+/// The cold tier's folder.
 pub(crate) const STATE_FOLDER: &str = "state";
 
 /// The expiry scan interval, shortened because runs last less than ten minutes.
@@ -58,10 +58,10 @@ pub(crate) struct Environment {
     pub(crate) bucket: SimBucket,
 }
 
-/// A node that runs.
+/// A running node.
 pub(crate) struct Running {
     pub(crate) runtime: Runtime,
-    /// Its part of the cluster.
+    /// Its cluster handle.
     pub(crate) cluster: Cluster,
     /// Its store.
     pub(crate) store: Arc<Store>,
@@ -105,15 +105,15 @@ impl Clock {
 
 /// A node's membership state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Part {
-    /// It is not there yet.
-    Waits,
+pub(crate) enum MembershipState {
+    /// It has not been started yet.
+    NotStarted,
     /// It is running and joining.
-    Joins,
+    Joining,
     /// It belongs to the cluster.
     Member,
     /// It is being removed.
-    Leaves,
+    Leaving,
     /// It was removed.
     Left,
 }
@@ -123,7 +123,7 @@ pub(crate) struct Node {
     /// Its number.
     pub(crate) id: Host,
     /// Its membership state.
-    pub(crate) part: Part,
+    pub(crate) membership: MembershipState,
     /// While it runs.
     pub(crate) running: Option<Running>,
     /// Its disk.
@@ -141,7 +141,7 @@ pub(crate) struct Node {
     pub(crate) missed_ms: u64,
     /// When it is started again.
     pub(crate) start_at: Option<u64>,
-    /// Whether its disk was damaged so that it need not start.
+    /// Whether its disk was corrupted, so that startup may fail.
     pub(crate) damaged: bool,
     /// Whether an injected fault justifies the node stopping.
     pub(crate) excused: bool,
@@ -163,7 +163,11 @@ impl Node {
         let is_first = id <= plan.nodes;
         Self {
             id,
-            part: if is_first { Part::Member } else { Part::Waits },
+            membership: if is_first {
+                MembershipState::Member
+            } else {
+                MembershipState::NotStarted
+            },
             running: None,
             disk: SimDisk::new(),
             engine: engine(plan),
@@ -185,19 +189,19 @@ impl Node {
     }
 
     /// Whether it is a member with an intact disk.
-    pub(crate) fn is_able(&self) -> bool {
-        !self.lost && self.part == Part::Member
+    pub(crate) fn is_intact_member(&self) -> bool {
+        !self.lost && self.membership == MembershipState::Member
     }
 
     /// Whether an operator keeps it running.
-    pub(crate) fn is_there(&self) -> bool {
-        !self.lost && self.part != Part::Waits
+    pub(crate) fn should_run(&self) -> bool {
+        !self.lost && self.membership != MembershipState::NotStarted
     }
 
     /// Whether it received a removal notice that is, or will become, true.
     pub(crate) fn is_removed(&self) -> bool {
         let reported = self.running.as_ref().is_some_and(|it| it.cluster.removed().is_some());
-        reported && matches!(self.part, Part::Leaves | Part::Left)
+        reported && matches!(self.membership, MembershipState::Leaving | MembershipState::Left)
     }
 
     /// Sets the maximum sync latency.
@@ -337,7 +341,7 @@ impl Node {
         }
     }
 
-    /// Gives it its turn.
+    /// Runs the node for one tick.
     pub(crate) fn turn(&mut self, now_ms: u64, tick_ms: u64) {
         let is_hung = self.is_hung();
         let Some(running) = &mut self.running else { return };
@@ -403,7 +407,7 @@ impl Node {
         self.running.as_ref().is_some_and(|running| running.stopping.is_some())
     }
 
-    /// Whether it takes longer to stop than it may.
+    /// Whether its shutdown has exceeded the deadline.
     pub(crate) fn is_slow_to_stop(&self, plan: &Plan) -> bool {
         let stopping = self.running.as_ref().and_then(|running| running.stopping.as_ref());
         stopping.is_some_and(|stopping| stopping.took_ms > plan.slowness.scale(STOP_MS))
@@ -421,7 +425,7 @@ impl Node {
         })
     }
 
-    /// Whether it runs on a disk whose power went.
+    /// Whether its disk has lost power while it runs.
     pub(crate) fn is_dead(&self) -> bool {
         self.running.is_some() && self.disk.has_stopped()
     }
@@ -449,7 +453,7 @@ impl Node {
 
     /// For how long it has run on a disk or an engine that failed, in milliseconds.
     pub(crate) fn failed_for_ms(&mut self, now_ms: u64) -> u64 {
-        // A part of a file that cannot be written is only refused.
+        // A failed write of an uploaded file's part is not fatal.
         let was_a_part =
             self.running.as_ref().is_some_and(|it| it.cluster.file_status().failed > 0);
         // Raft stops only after its pending sync.

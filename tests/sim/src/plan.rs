@@ -19,7 +19,7 @@ use crate::workload::Workload;
 
 /// The largest clock jump.
 const LONGEST_JUMP_MS: u64 = 2 * 3_600_000;
-/// Calm time at the beginning, in which the cluster forms.
+/// The initial fault-free period, in which the cluster forms.
 pub(crate) const WARMUP_MS: u64 = 2_500;
 
 /// The sync time of a disk that completes nothing until its fault ends.
@@ -30,12 +30,12 @@ pub(crate) const HUNG: u64 = u64::MAX;
 pub(crate) struct NetworkConditions {
     /// The minimum and the usual maximum message delay, in milliseconds.
     pub(crate) delay_ms: (u64, u64),
-    /// Messages of a thousand that are far later.
+    /// The rate of heavily delayed messages, per thousand.
     pub(crate) late_permille: u64,
-    /// Messages of a thousand that are lost.
+    /// The rate of lost messages, per thousand.
     pub(crate) lost_permille: u64,
-    /// Requests of a thousand that arrive twice.
-    pub(crate) doubled_permille: u64,
+    /// The rate of duplicated requests, per thousand.
+    pub(crate) duplicated_permille: u64,
 }
 
 /// Where a bit is flipped.
@@ -69,7 +69,7 @@ pub(crate) enum Step {
     Demote { node: Host },
     /// A node leaves, which may be dead.
     Leave { node: Host, dead: bool },
-    /// A node loses its disk, and is started on an empty one as if nothing had been.
+    /// A node restarts on an empty disk under its old identity.
     Wipe { node: Host },
     /// A node is killed, its disk is copied, and it runs on until all others have seen that.
     Copy { node: Host },
@@ -82,14 +82,13 @@ pub(crate) enum Step {
 pub(crate) enum Kind {
     /// Nodes die; what their disks had not synced is lost, kept or torn.
     Crash { nodes: Vec<Host>, power: bool },
-    /// A node's disk has trouble at one of its next operations.
+    /// One of a node's next disk operations fails.
     Disk { node: Host, after: u64, trouble: Trouble },
     /// A node's engine fails partway through an upcoming operation, and at all later ones, as on a full disk.
     Engine { node: Host, after: u64 },
     /// A node dies, a bit of its files is flipped, and it is started again.
     Flip { node: Host, place: Flip },
-    /// A node is away until the log was purged behind it; then its disk has trouble while it catches
-    /// up.
+    /// A node stays down until it needs a snapshot, then hits a disk fault while catching up.
     Away { node: Host, since: Since, after: u64, trouble: Trouble },
     /// A graceful restart: the node redirects its clients, and transfers leadership if it leads.
     Restart { node: Host },
@@ -97,7 +96,7 @@ pub(crate) enum Kind {
     Pause { nodes: Vec<Host> },
     /// Directions are cut; with `flap_ms`, on and off.
     Cut { directions: BTreeSet<(Host, Host)>, flap_ms: Option<u64> },
-    /// A day passes on all clocks, and a little more: the dedup window ends, and lifetimes do.
+    /// All clocks advance by over a day, so that the dedup window and TTLs expire.
     Day { by_ms: i64 },
     /// A node's clock jumps.
     Jump { node: Host, by_ms: i64 },
@@ -133,7 +132,7 @@ pub(crate) struct Plan {
     pub(crate) nodes: u64,
     /// How many of them become replicas.
     pub(crate) replicas: u64,
-    /// Nodes that come later, numbered from there.
+    /// Nodes that join later, numbered after the initial ones.
     pub(crate) newcomers: u64,
     /// How long one turn of every node is.
     pub(crate) tick_ms: u64,
@@ -143,7 +142,7 @@ pub(crate) struct Plan {
     pub(crate) users: u64,
     /// Sessions that clients keep.
     pub(crate) clients: u64,
-    /// A client's pause between two calls, at most.
+    /// The maximum pause between a client's calls.
     pub(crate) pause_ms: u64,
     /// Network conditions.
     pub(crate) conditions: NetworkConditions,
@@ -161,7 +160,7 @@ pub(crate) struct Plan {
     pub(crate) dirty_bytes: usize,
     /// The stores' thresholds: mostly small ones, which a few users reach.
     pub(crate) thresholds: Thresholds,
-    /// Whether the engine takes a checkpoint as a whole.
+    /// Whether the engine writes checkpoints atomically.
     pub(crate) whole_checkpoints: bool,
     /// Snapshot installation time, during which a node answers no Raft calls.
     pub(crate) install_ms: u64,
@@ -198,7 +197,7 @@ impl Plan {
             delay_ms: (1, random.within(1, 15)),
             late_permille: if quiet { 0 } else { random.within(0, 15) },
             lost_permille: if quiet { 0 } else { random.within(0, 15) },
-            doubled_permille: if quiet { 0 } else { random.within(0, 25) },
+            duplicated_permille: if quiet { 0 } else { random.within(0, 25) },
         };
         let mut plan = Self {
             nodes,
@@ -299,7 +298,7 @@ impl Plan {
         }
     }
 
-    /// Of one node, or of all as on shared storage.
+    /// Hangs one node's disk, or all of them, as on shared storage.
     fn draw_hung_disks(&mut self, random: &mut Random) {
         if random.percent(25) {
             let at_ms = random.within(WARMUP_MS, self.faults_end_ms);
@@ -310,7 +309,7 @@ impl Plan {
         }
     }
 
-    /// Early, so that the snapshot comes before the faults end, and with a log so short that it must.
+    /// Schedules these early, so that the transfer precedes the end of the faults, and shortens the log to force it.
     fn draw_snapshot_faults(&mut self, random: &mut Random) {
         let count = if random.percent(75) { 0 } else { random.within(1, 2) };
         for _ in 0..count {
@@ -327,7 +326,7 @@ impl Plan {
         }
     }
 
-    /// One node now and then, or all in turn, as an upgrade does.
+    /// Schedules single restarts, or a rolling restart.
     fn draw_restarts(&mut self, random: &mut Random) {
         if random.percent(60) {
             return;
@@ -351,7 +350,7 @@ impl Plan {
         }
     }
 
-    /// Nodes that join, leave and are replaced: never fewer than at the beginning for long.
+    /// Schedules joins, removals and replacements. The cluster is only briefly below its initial size.
     fn draw_members(&mut self, random: &mut Random) {
         let times = if random.percent(65) { 0 } else { random.within(1, 3) };
         // A damaged disk already uses up the fault tolerance.

@@ -5,7 +5,7 @@
 use anyhow::{Context as _, bail};
 use roost_storage::planted::Bug;
 
-use crate::say;
+use crate::print_line;
 use crate::seed_runner::{start, wait};
 
 /// Plants a bug in this process.
@@ -34,19 +34,21 @@ pub(crate) fn run_all(first: u64, seeds: u64, jobs: usize) -> anyhow::Result<boo
     if !cfg!(feature = "planted") {
         bail!("this build lacks the feature `planted`");
     }
-    say("| planted bug | caught by | seeds needed |\n| --- | --- | --- |");
+    print_line("| planted bug | caught by | seeds needed |\n| --- | --- | --- |");
     let mut missed = Vec::new();
     for bug in Bug::ALL {
         match catch(*bug, first, seeds, jobs)? {
-            Some((needed, rule)) => say(&format!("| `{}` | {rule} | {needed} |", bug.name())),
+            Some((needed, rule)) => {
+                print_line(&format!("| `{}` | {rule} | {needed} |", bug.name()))
+            }
             None => {
-                say(&format!("| `{}` | NOTHING | {seeds} |", bug.name()));
+                print_line(&format!("| `{}` | NOTHING | {seeds} |", bug.name()));
                 missed.push(bug.name());
             }
         }
     }
     if !missed.is_empty() {
-        say(&format!("missed: {}", missed.join(", ")));
+        print_line(&format!("missed: {}", missed.join(", ")));
     }
     Ok(missed.is_empty())
 }
@@ -64,8 +66,8 @@ fn catch(bug: Bug, first: u64, seeds: u64, jobs: usize) -> anyhow::Result<Option
             .collect::<anyhow::Result<_>>()?;
         let mut caught = None;
         for (n, child) in (begun..).zip(children) {
-            let (well, output) = wait(child)?;
-            if !well && caught.is_none() {
+            let (succeeded, output) = wait(child)?;
+            if !succeeded && caught.is_none() {
                 caught = Some((n + 1, rule(&output)));
             }
         }

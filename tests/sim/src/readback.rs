@@ -10,7 +10,7 @@ use roost_storage::store::{HistoryRange, MetadataKey, Prefix, Store, View};
 
 use crate::world::World;
 
-/// Lifetimes are judged at this time, so that all content that is still stored is read.
+/// Expiry is evaluated at this time, so that all content that is still stored is read.
 const EARLIEST_MS: u64 = 0;
 
 /// The reference store and the nodes, all at the same index.
@@ -21,7 +21,7 @@ struct Stores<'a> {
 
 /// Compares all nodes that can run. They have applied the same entries.
 pub(crate) fn check(world: &World) -> Result<(), String> {
-    let running = world.able_nodes().into_iter().filter_map(|id| Some((id, world.running(id)?)));
+    let running = world.intact_nodes().into_iter().filter_map(|id| Some((id, world.running(id)?)));
     let nodes = running.map(|(id, running)| (id, &*running.store)).collect();
     let stores = Stores { reference: &world.reference.store, nodes };
     for (id, store) in &stores.nodes {
@@ -30,12 +30,12 @@ pub(crate) fn check(world: &World) -> Result<(), String> {
             return Err(format!("node {id} is at {found:?}, the log gives {expected:?}"));
         }
     }
-    stores.same(&"the feed's state", |view| Ok(view.feed()))?;
-    stores.same(&"reports and streaming messages", |view| {
+    stores.compare(&"the feed's state", |view| Ok(view.feed()))?;
+    stores.compare(&"reports and streaming messages", |view| {
         Ok((view.reports(0, usize::MAX)?, view.streaming(None, usize::MAX)?))
     })?;
     for prefix in [Prefix::Id(""), Prefix::Name(""), Prefix::Key("")] {
-        stores.same(&("the lists by", prefix), |view| {
+        stores.compare(&("the lists by", prefix), |view| {
             Ok((
                 view.list_users(prefix, &[], MAX_PAGE)?,
                 view.list_conversations(prefix, &[], MAX_PAGE)?,
@@ -51,7 +51,7 @@ pub(crate) fn check(world: &World) -> Result<(), String> {
 
 impl Stores<'_> {
     /// The reference store's result, provided that every node agrees with it.
-    fn same<T: PartialEq + Debug>(
+    fn compare<T: PartialEq + Debug>(
         &self,
         what: &dyn Debug,
         query: impl Fn(&View<'_>) -> Result<T, Fault>,
@@ -69,9 +69,9 @@ impl Stores<'_> {
         Ok(expected)
     }
 
-    /// Reads all of a user, and adds the user's conversations to the list.
+    /// Compares all of a user's data, and adds the user's conversations to `listed`.
     fn user(&self, user: &UserId, listed: &mut BTreeSet<ConversationId>) -> Result<(), String> {
-        self.same(&("the records of", user), |view| {
+        self.compare(&("the records of", user), |view| {
             let metadata_records =
                 (view.metadata(&MetadataKey::User(user.clone()))?, view.device_metadata(user)?);
             let relations = (view.relations(user, None, MAX_PAGE)?, view.barred_by(user)?);
@@ -85,7 +85,7 @@ impl Stores<'_> {
         })?;
         let mut after = 0;
         loop {
-            let page = self.same(&("the queue of", user, after), |view| {
+            let page = self.compare(&("the queue of", user, after), |view| {
                 view.queue_page(user, after, MAX_PAGE, EARLIEST_MS)
             })?;
             match page.items.last().filter(|_| page.more) {
@@ -95,7 +95,7 @@ impl Stores<'_> {
         }
         let mut after = None;
         loop {
-            let (page, more) = self.same(&("the conversations of", user), |view| {
+            let (page, more) = self.compare(&("the conversations of", user), |view| {
                 view.conversations(user, after.as_ref(), MAX_PAGE, view.now_ms())
             })?;
             after = page.last().map(|summary| summary.id.clone()).filter(|_| more);
@@ -107,12 +107,12 @@ impl Stores<'_> {
     }
 
     fn conversation(&self, id: &ConversationId) -> Result<(), String> {
-        self.same(&("the records of", id), |view| {
+        self.compare(&("the records of", id), |view| {
             Ok((view.conversation(id)?, view.members(id)?, view.card(id)?, view.banned(id)?))
         })?;
         let mut after = 0;
         loop {
-            let page = self.same(&("the history of", id, after), |view| {
+            let page = self.compare(&("the history of", id, after), |view| {
                 view.history(id, None, HistoryRange::After(after), MAX_PAGE, EARLIEST_MS)
             })?;
             match page.messages.last().filter(|_| page.more) {

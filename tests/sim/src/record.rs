@@ -23,7 +23,7 @@ struct State {
     history: History,
 }
 
-/// A client, a node, and a call between them.
+/// The client and node of a call.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Caller {
     /// The client.
@@ -39,7 +39,7 @@ impl Record {
         Self { state: Arc::new(Mutex::new(state)), trace, coverage: Coverage::default() }
     }
 
-    /// The time of later events.
+    /// Sets the timestamp of subsequent events.
     pub(crate) fn set_time(&self, now_ms: u64) {
         self.state.lock().now_ms = now_ms;
     }
@@ -49,19 +49,19 @@ impl Record {
         self.state.lock().now_ms
     }
 
-    /// A call begins; its number.
+    /// Records an invocation and returns its call ID.
     pub(crate) fn begin(&self, who: Caller, op: Op) -> u64 {
         let call = self.number();
         self.push(who, call, Stage::Invoke, Some(op), None, None);
         call
     }
 
-    /// A call was carried out.
+    /// Records a success.
     pub(crate) fn ok(&self, who: Caller, call: u64, answer: Answer) {
         self.push(who, call, Stage::Ok, None, Some(answer), None);
     }
 
-    /// A call had no effect.
+    /// Records a definite failure.
     pub(crate) fn fail(&self, who: Caller, call: u64, error: &str) {
         self.push(who, call, Stage::Fail, None, None, Some(error.to_owned()));
     }
@@ -77,7 +77,7 @@ impl Record {
         self.push(who, call, Stage::Ok, Some(op), Some(answer), None);
     }
 
-    /// A client saw a rule broken that the history can't show.
+    /// Records a violation that the history cannot show.
     pub(crate) fn violate(&self, rule: &'static str, what: String) {
         self.trace.violate(rule, what);
     }
@@ -111,7 +111,7 @@ impl Record {
     }
 }
 
-/// Short, but different for different events.
+/// A short trace line that distinguishes events.
 fn line(event: &Event) -> String {
     let Event { process, node, call, stage, op, answer, error, .. } = event;
     let mut text = format!("client {process} node {node} call {call} {stage:?}");

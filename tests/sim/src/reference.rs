@@ -19,9 +19,9 @@ use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{Payload, Store, StoreOptions};
 use roost_storage::{Fault, codec};
 
-use crate::causes::Causes;
+use crate::causes::DeletionChecker;
 use crate::coverage::Coverage;
-use crate::files::causes::FileCauses;
+use crate::files::causes::FileDeletionChecker;
 use crate::node::{Node, STATE_FOLDER};
 use crate::plan::Plan;
 use crate::trace::Trace;
@@ -32,7 +32,7 @@ const READ_BYTES: usize = 4 * 1024 * 1024;
 
 /// The reference store and its checks.
 pub(crate) struct Reference {
-    /// It has applied all that any node has.
+    /// The store, which has applied every entry that any node has.
     pub(crate) store: Arc<Store>,
     /// Its disk.
     pub(crate) disk: Arc<SimDisk>,
@@ -40,9 +40,9 @@ pub(crate) struct Reference {
     pub(crate) users: BTreeSet<UserId>,
     /// Every conversation that a reply named.
     pub(crate) conversations: BTreeSet<ConversationId>,
-    /// Judges deletions.
-    pub(crate) causes: Causes,
-    pub(crate) file_causes: FileCauses,
+    /// Checks that deletions are justified.
+    pub(crate) causes: DeletionChecker,
+    pub(crate) file_causes: FileDeletionChecker,
     /// The most dirty memory that one entry has added. A small entry may change large messages.
     pub(crate) largest_growth: usize,
     /// Whether a leader whose clock was far behind has set the log's time back. No client need have seen that entry.
@@ -55,10 +55,10 @@ pub(crate) struct Reference {
 }
 
 impl Reference {
-    /// An empty one.
+    /// Creates an empty reference store.
     pub(crate) fn new(
         plan: &Plan,
-        causes: Causes,
+        causes: DeletionChecker,
         receiver: Receiver,
         coverage: Coverage,
         trace: Trace,
@@ -77,7 +77,7 @@ impl Reference {
             users,
             conversations,
             causes,
-            file_causes: FileCauses::default(),
+            file_causes: FileDeletionChecker::default(),
             largest_growth: 0,
             was_set_back: false,
             next: 0,
@@ -87,8 +87,8 @@ impl Reference {
         })
     }
 
-    /// Continues from the restored state that its store was given, with what was noted of the old cluster.
-    pub(crate) fn succeed(&mut self, old: &mut Self) {
+    /// Continues from a restored state, carrying over the old cluster's checker state.
+    pub(crate) fn inherit_from(&mut self, old: &mut Self) {
         self.next = self.store.applied_state().applied.map_or(0, |last| last.index + 1);
         std::mem::swap(&mut self.causes, &mut old.causes);
         std::mem::swap(&mut self.file_causes, &mut old.file_causes);

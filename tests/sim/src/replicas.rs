@@ -55,7 +55,7 @@ impl Plan {
 impl World {
     /// Checks, once the nodes agree, that each knows the roles that the operator gave.
     pub(crate) fn check_roles(&self) {
-        for id in self.able_nodes() {
+        for id in self.intact_nodes() {
             let Some(running) = self.running(id) else { continue };
             for (member, info) in running.cluster.status().nodes {
                 let requested = self.roster.replicas.contains(&member);

@@ -18,7 +18,7 @@ use roost_storage::limits::MAX_TTL_MS;
 use roost_storage::model::{ConversationId, DeviceId, DeviceKind, Retention};
 
 use self::backup::Backup;
-use self::outside::{Customer, Mirror, create_group, request};
+use self::outside::{AssignedIds, Mirror, create_group, request};
 use crate::client::{IdleDevice, Messages};
 use crate::epilogue::{STEP_MS, send, user};
 use crate::plan::Step;
@@ -39,10 +39,10 @@ const PAUSED_MS: u64 = 8_000;
 
 /// External state at one moment.
 struct ExternalState {
-    customer: Customer,
+    assigned_ids: AssignedIds,
     device: IdleDevice,
     mirror: Mirror,
-    /// Whether the backup is newer.
+    /// Whether the backup includes this state.
     is_saved: bool,
 }
 
@@ -58,7 +58,7 @@ fn conversation() -> ConversationId {
     ConversationId::direct(&user(WRITER), &user(READER))
 }
 
-/// Runs the whole story. The world has the restored cluster afterwards.
+/// Runs the scenario, leaving the restored cluster in `world`.
 pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
     let source = if from_replica { world.replica()? } else { world.voters()[0] };
     world.commit(Command::Feed { kept: Some(FeedKept::default()) })?;
@@ -85,7 +85,7 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
     for _ in 0..world.random.within(1, 2) {
         moments.push(timeline.advance(world)?);
         let mut plain = new_device(world)?;
-        plain.passes_mark = false;
+        plain.sends_resume_token = false;
         timeline.sync(world, &plain)?;
         catch_up_webhooks(world)?;
 
@@ -105,7 +105,7 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
         moments.extend(new);
         check_deleted_user(world)?;
         import::finish(world)?;
-        world.pass(resume_ms.saturating_sub(world.now_ms));
+        world.advance(resume_ms.saturating_sub(world.now_ms));
         timeline.resume_webhooks(world, &saved, &archived)?;
     }
     world.until(STEP_MS, "nodes did not agree", World::nodes_agree)?;
@@ -147,7 +147,7 @@ fn check_deleted_user(world: &mut World) -> anyhow::Result<()> {
 }
 
 impl Timeline {
-    /// Lets things happen that no other history has, and the outside world see them.
+    /// Makes writes unique to this timeline, and lets external clients observe them.
     fn advance(&mut self, world: &mut World) -> anyhow::Result<ExternalState> {
         for _ in 0..world.random.within(1, 4) {
             let body = format!("sent-at-{}", world.now_ms);
@@ -155,19 +155,19 @@ impl Timeline {
             let Reply::Sent { conversation, seq, .. } = sent else { bail!("a send gave {sent:?}") };
             self.messages.insert((conversation.to_string(), seq), body);
         }
-        let customer = Customer::create(world, &format!("customer-{}", world.now_ms))?;
+        let assigned_ids = AssignedIds::create(world, &format!("customer-{}", world.now_ms))?;
         let device = new_device(world)?;
         self.sync(world, &device)?;
         ensure!(
             self.mirror.read(world, &conversation())?,
             "a feed cursor of this history was refused"
         );
-        Ok(ExternalState { customer, device, mirror: self.mirror.clone(), is_saved: false })
+        Ok(ExternalState { assigned_ids, device, mirror: self.mirror.clone(), is_saved: false })
     }
 
     /// Brings a device online until it shows exactly this history's messages.
     fn sync(&self, world: &mut World, device: &IdleDevice) -> anyhow::Result<()> {
-        let mut nodes = world.able_nodes();
+        let mut nodes = world.intact_nodes();
         world.random.shuffle(&mut nodes);
         let online = device.go_online(world, nodes);
         let is_equal = |_: &World| device.memory.lock().messages == self.messages;
@@ -180,8 +180,8 @@ impl Timeline {
 
     /// Reconnects external clients with their state from before the restore.
     fn check(&self, world: &mut World, moment: &ExternalState) -> anyhow::Result<()> {
-        let ExternalState { customer, device, mirror, is_saved } = moment;
-        customer.check(&world.reference.store, *is_saved)?;
+        let ExternalState { assigned_ids, device, mirror, is_saved } = moment;
+        assigned_ids.check(&world.reference.store, *is_saved)?;
         let is_ahead = !is_saved || device.memory.lock().messages != mirror.messages;
         self.sync(world, device)?;
         let was_reset = std::mem::take(&mut device.memory.lock().was_reset);
@@ -190,7 +190,7 @@ impl Timeline {
         let continues = mirror.read(world, &conversation())?;
         ensure!(
             continues == *is_saved,
-            "the feed cursor of {customer:?} was accepted: {continues}"
+            "the feed cursor of {assigned_ids:?} was accepted: {continues}"
         );
         ensure!(!continues || mirror.messages == self.messages, "the feed gave {mirror:?}");
         Ok(())
@@ -213,7 +213,7 @@ impl Timeline {
         let later = self.messages.keys().filter(|key| !saved.messages.contains_key(key));
         for message in later.chain([awaited]) {
             ensure!(
-                world.environment.receiver.has_taken(message),
+                world.environment.receiver.has_received(message),
                 "the webhook did not get {message:?}"
             );
         }

@@ -12,7 +12,7 @@ use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::sim::{CrashPolicy, SimDisk};
 
 use crate::net::Host;
-use crate::node::{Part, Running};
+use crate::node::{MembershipState, Running};
 use crate::plan::Step;
 use crate::world::World;
 
@@ -34,19 +34,19 @@ pub(crate) struct DiskCopy {
 
 /// The operator's pending steps.
 #[derive(Default)]
-pub(crate) struct Roster {
+pub(crate) struct MembershipQueue {
     steps: VecDeque<Step>,
     /// When the first of them began.
     began_ms: Option<u64>,
     /// The request in flight, and its deadline.
     asked: Option<(Outcome, u64)>,
-    again_ms: u64,
+    repeat_at_ms: u64,
     /// The nodes that were made replicas.
     pub(crate) replicas: BTreeSet<Host>,
 }
 
-impl Roster {
-    /// Puts steps on the list.
+impl MembershipQueue {
+    /// Queues steps.
     pub(crate) fn plan(&mut self, steps: &[Step]) {
         self.steps.extend(steps);
     }
@@ -98,10 +98,10 @@ impl World {
                 None => {}
             }
             self.roster.asked = None;
-            self.roster.again_ms = self.now_ms + PAUSE_MS;
+            self.roster.repeat_at_ms = self.now_ms + PAUSE_MS;
         }
-        if self.now_ms >= self.roster.again_ms {
-            self.ask_for(request);
+        if self.now_ms >= self.roster.repeat_at_ms {
+            self.request_change(request);
         }
     }
 
@@ -115,7 +115,7 @@ impl World {
         true
     }
 
-    /// Whether all other members know a run of this node that is not on the copy of its disk.
+    /// Whether all other members have seen an incarnation of this node that is newer than its disk copy.
     fn have_seen_later_run(&mut self, id: Host) -> bool {
         let node = self.node(id);
         let run = node.incarnation;
@@ -142,19 +142,20 @@ impl World {
             Step::Promote { .. } | Step::Demote { .. } => {}
             Step::Join { node, .. } | Step::JoinReplica { node } => {
                 let node = self.node(node);
-                (node.part, node.start_at) = (Part::Joins, Some(now_ms));
+                (node.membership, node.start_at) = (MembershipState::Joining, Some(now_ms));
             }
             Step::Leave { node, dead } => {
                 if dead {
                     self.kill(node, true, u64::MAX);
                 }
-                self.node(node).part = Part::Leaves;
+                self.node(node).membership = MembershipState::Leaving;
             }
             Step::Wipe { node } => {
                 let (plan, net) = (self.plan.clone(), self.net.clone());
                 let node = self.node(node);
                 node.wipe(&plan, &net);
-                (node.part, node.start_at) = (Part::Leaves, Some(now_ms + PAUSE_MS));
+                (node.membership, node.start_at) =
+                    (MembershipState::Leaving, Some(now_ms + PAUSE_MS));
             }
             Step::Copy { node } => {
                 self.kill(node, false, now_ms + PAUSE_MS);
@@ -172,7 +173,7 @@ impl World {
                 if let Some(copy) = node.copy.take() {
                     (node.disk, node.engine) = (copy.disk, copy.engine);
                 }
-                node.part = Part::Leaves;
+                node.membership = MembershipState::Leaving;
                 node.is_rewound = true;
             }
         }
@@ -183,19 +184,19 @@ impl World {
         self.trace.line(&format!("done: {step:?}"));
         (self.roster.began_ms, self.roster.asked) = (None, None);
         match step {
-            Step::Join { node, .. } => self.node(node).part = Part::Member,
+            Step::Join { node, .. } => self.node(node).membership = MembershipState::Member,
             Step::JoinReplica { node } | Step::Demote { node } => {
-                self.node(node).part = Part::Member;
+                self.node(node).membership = MembershipState::Member;
                 self.roster.replicas.insert(node);
             }
             Step::Promote { node } => drop(self.roster.replicas.remove(&node)),
-            Step::Leave { node, .. } => self.node(node).part = Part::Left,
+            Step::Leave { node, .. } => self.node(node).membership = MembershipState::Left,
             Step::Wipe { .. } | Step::Copy { .. } | Step::Rewind { .. } => {}
         }
     }
 
-    /// Asks any member that runs.
-    fn ask_for(&mut self, request: NodeChange) {
+    /// Sends the request to any running member.
+    fn request_change(&mut self, request: NodeChange) {
         let mut members = self.members();
         members.retain(|id| self.running(*id).is_some());
         if members.is_empty() {
@@ -209,14 +210,14 @@ impl World {
 
     /// The members that are to stay.
     pub(crate) fn members(&self) -> Vec<Host> {
-        let members = self.nodes.iter().filter(|node| node.part == Part::Member);
+        let members = self.nodes.iter().filter(|node| node.membership == MembershipState::Member);
         members.map(|node| node.id).collect()
     }
 
     /// Whether every running removed node has learned of its removal and stopped serving. Exempts nodes that know no
     /// remaining member's address.
     pub(crate) fn removed_nodes_know(&self) -> bool {
-        let mut removed = self.nodes.iter().filter(|node| node.part == Part::Left);
+        let mut removed = self.nodes.iter().filter(|node| node.membership == MembershipState::Left);
         removed.all(|node| {
             let running = node.running.as_ref();
             running.is_none_or(|running| {
@@ -224,7 +225,7 @@ impl World {
                 if !known.contains(&node.id) {
                     known.extend(1..=self.plan.nodes);
                 }
-                let is_alone = !self.able_nodes().iter().any(|id| known.contains(id));
+                let is_alone = !self.intact_nodes().iter().any(|id| known.contains(id));
                 running.cluster.removed().is_some() || is_alone
             })
         })

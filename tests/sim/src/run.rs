@@ -57,7 +57,7 @@ pub(crate) struct Outcome {
     pub(crate) simulated: Duration,
     /// Real time.
     pub(crate) real: Duration,
-    /// Calls that clients made and that were carried out.
+    /// The number of successful client calls.
     pub(crate) calls: usize,
     /// Messages delivered.
     pub(crate) delivered: u64,
@@ -114,7 +114,7 @@ pub(crate) fn run(settings: &Settings) -> anyhow::Result<Outcome> {
         .name("simulation".to_owned())
         .stack_size(64 * 1024 * 1024)
         .spawn(move || simulate(&settings, taken))?;
-    if let Some(turn) = endless_turn(&simulation, &turns, TURN_CPU_LIMIT) {
+    if let Some(turn) = find_hung_turn(&simulation, &turns, TURN_CPU_LIMIT) {
         anyhow::bail!("VIOLATION of liveness at turn {turn}: a task never waits");
     }
     let outcome = simulation.join();
@@ -122,7 +122,7 @@ pub(crate) fn run(settings: &Settings) -> anyhow::Result<Outcome> {
 }
 
 /// Waits for the simulation to end, or returns the number of a turn that exceeds its time limit.
-fn endless_turn<T>(
+fn find_hung_turn<T>(
     simulation: &thread::JoinHandle<T>,
     turns: &AtomicU64,
     limit: Duration,
@@ -158,7 +158,7 @@ fn simulate(settings: &Settings, turns: Arc<AtomicU64>) -> anyhow::Result<Outcom
     }
     if trace.violation().is_none() {
         let mut report = roost_checker::check(&history);
-        // The checker knows only the stamps that clients saw; the reference store has judged all of them.
+        // The checker knows only the timestamps that clients saw; the reference store has checked all of them.
         report
             .violations
             .retain(|found| found.anomaly != "time went back" || !world.reference.was_set_back);
@@ -207,7 +207,7 @@ fn processor_time() -> Duration {
     Duration::try_from(time).unwrap_or_default()
 }
 
-/// A task that panics must not pass for one that ended.
+/// Reports task panics as violations, so that they are not mistaken for normal exits.
 fn panics_are_violations(trace: Trace) {
     std::panic::set_hook(Box::new(move |panic| {
         // For anyone watching stderr; the verdict includes it too.
@@ -233,7 +233,7 @@ mod tests {
                 std::hint::spin_loop();
             }
         });
-        let found = endless_turn(&simulation, &turns, Duration::from_millis(100));
+        let found = find_hung_turn(&simulation, &turns, Duration::from_millis(100));
         end.store(true, Ordering::Relaxed);
         simulation.join().unwrap();
         found

@@ -17,13 +17,17 @@ use crate::workload::Workload;
 use crate::world::World;
 use crate::{finale, lasting};
 
-pub(crate) const FAIR: NetworkConditions =
-    NetworkConditions { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
+pub(crate) const FAULT_FREE: NetworkConditions = NetworkConditions {
+    delay_ms: (1, 1),
+    late_permille: 0,
+    lost_permille: 0,
+    duplicated_permille: 0,
+};
 
 /// The call that installs a snapshot has a timeout of minutes, and relies on its connection to break.
 #[test]
 fn every_call_to_a_node_that_is_down_fails_as_it_would_over_tcp() {
-    let net = Net::new(Random::new(0), FAIR, Trace::new(false));
+    let net = Net::new(Random::new(0), FAULT_FREE, Trace::new(false));
     let _inbox = net.listen(1);
     let request = |call| Payload::Request { call, conn: 1, bytes: Bytes::new() };
     let calls: Vec<_> = (0..100).map(|_| net.call(1, 2, 1, request)).collect();
@@ -45,7 +49,7 @@ fn a_removed_node_whose_last_checkpoint_fails_is_restarted_like_any_other() {
         newcomers: 0,
         clients: 0,
         tick_ms: 10,
-        conditions: FAIR,
+        conditions: FAULT_FREE,
         slowness: Slowness::default(),
         checkpoint_entries: u64::MAX,
         faults: faults.map(|(at_ms, kind)| Fault { at_ms, for_ms: 100, kind }).into(),
@@ -65,7 +69,7 @@ fn quiet(nodes: u64) -> World {
         newcomers: 0,
         clients: 0,
         tick_ms: 10,
-        conditions: FAIR,
+        conditions: FAULT_FREE,
         slowness: Slowness::default(),
         kept_items: None,
         work: Workload::default(),
@@ -84,9 +88,9 @@ fn a_voter_that_is_lost_before_the_version_is_raised_does_not_keep_the_run_from_
     world.kill(3, true, u64::MAX);
     world.node(3).lost = true;
     let backend = world.backend.clone();
-    let needs_newer = async move { drop(backend.settle(Command::ExpireReports).await) };
+    let needs_newer = async move { drop(backend.retry_until_known(Command::ExpireReports).await) };
     world.tasks.push(world.client_runtime.spawn(needs_newer));
-    world.pass(3_000);
+    world.advance(3_000);
     assert_eq!(world.reference.store.active_version(), FIRST_VERSION);
     finale::finish(&mut world, 1);
     assert!(world.trace.violation().is_none(), "{:?}", world.trace.violation());
@@ -107,7 +111,7 @@ fn every_lasting_fault_and_both_restores_keep_the_guarantees() {
 fn a_pause_of_all_nodes_turns_no_client_away() {
     for (nodes, at_ms) in [(1, 3_000), (3, 3_000), (3, 3_030), (3, 3_060), (3, 3_090)] {
         let mut world = quiet(nodes);
-        world.pass(at_ms);
+        world.advance(at_ms);
         world.elections.has_lasting_fault = true;
         world.nodes.iter_mut().for_each(|node| node.paused_until = Some(at_ms + 20_000));
         while world.now_ms < at_ms + 26_000 {

@@ -6,61 +6,61 @@ use std::process::{Child, Command, Stdio};
 
 use crate::coverage;
 use crate::run::real_time;
-use crate::shrink::{Form, shrink};
-use crate::{Arguments, say};
+use crate::shrink::{RunOptions, shrink};
+use crate::{Arguments, print_line};
 
 /// Runs `seeds` seeds starting at `first`. Returns whether all passed.
 pub(crate) fn run(arguments: &Arguments, first: u64, seeds: u64) -> anyhow::Result<bool> {
     let began = real_time();
-    let whole = Form {
+    let original = RunOptions {
         planted: arguments.planted.clone(),
         replicas: arguments.replicas,
-        ..Form::default()
+        ..RunOptions::default()
     };
     let mut running: VecDeque<(u64, Child)> = VecDeque::new();
     let mut begun = 0;
     let (mut passed, mut failed, mut simulated_s) = (0_u64, Vec::new(), 0.0);
-    let mut left_out = coverage::everything();
+    let mut uncovered = coverage::everything();
     loop {
         let stopping = !failed.is_empty() && !arguments.go_on
-            || arguments.until_covered && left_out.is_empty();
+            || arguments.until_covered && uncovered.is_empty();
         while !stopping && running.len() < arguments.jobs && begun < seeds {
             let seed = first.wrapping_add(begun);
-            running.push_back((seed, start(&whole.arguments(seed))?));
+            running.push_back((seed, start(&original.arguments(seed))?));
             begun += 1;
         }
         let Some((seed, child)) = running.pop_front() else { break };
-        let (well, output) = wait(child)?;
+        let (succeeded, output) = wait(child)?;
         simulated_s += simulated(&output);
-        if well {
+        if succeeded {
             passed += 1;
-            coverage::strike_off(&mut left_out, &output);
+            coverage::remove_covered(&mut uncovered, &output);
         } else {
             failed.push(seed);
-            say(&output);
-            say(&format!("replay it with: {}", whole.command(seed)));
+            print_line(&output);
+            print_line(&format!("replay it with: {}", original.command(seed)));
         }
         if (passed + failed.len() as u64).is_multiple_of(100) {
-            say(&format!("{passed} seeds passed, {} failed, at seed {seed}", failed.len()));
+            print_line(&format!("{passed} seeds passed, {} failed, at seed {seed}", failed.len()));
         }
     }
     let minutes = real_time().saturating_sub(began).as_secs_f64() / 60.0;
-    say(&format!(
+    print_line(&format!(
         "{passed} seeds passed, {} failed {failed:?}; {:.2} simulated hours in {minutes:.2} minutes: {:.2} hours a minute",
         failed.len(),
         simulated_s / 3_600.0,
         simulated_s / 3_600.0 / minutes,
     ));
-    if !left_out.is_empty() {
-        say(&format!(
+    if !uncovered.is_empty() {
+        print_line(&format!(
             "never carried out under faults: {}",
-            Vec::from_iter(left_out.clone()).join(", ")
+            Vec::from_iter(uncovered.clone()).join(", ")
         ));
     }
     if let Some(&seed) = failed.first().filter(|_| !arguments.no_shrink) {
-        shrink(seed, whole)?;
+        shrink(seed, original)?;
     }
-    Ok(failed.is_empty() && (left_out.is_empty() || !arguments.until_covered))
+    Ok(failed.is_empty() && (uncovered.is_empty() || !arguments.until_covered))
 }
 
 pub(crate) fn start(arguments: &[String]) -> anyhow::Result<Child> {

@@ -11,10 +11,10 @@ use crate::net::{CLIENTS, Envelope, Host, Net, Payload};
 
 /// Frames that a socket's buffer holds for a client.
 const SOCKET_FRAMES: usize = 16;
-/// Frames that a client may be ahead.
+/// The inbound frame buffer per client.
 const AHEAD_FRAMES: usize = 1_024;
 
-/// Lets clients in until the node ends.
+/// Accepts clients until the node stops.
 pub(crate) async fn listen(net: Net, node: Host, edge: LocalEdge) {
     let mut inbox = net.listen_clients(node);
     let mut open: BTreeMap<u64, mpsc::Sender<Bytes>> = BTreeMap::new();

@@ -5,8 +5,8 @@
 
 use crate::plan::WARMUP_MS;
 use crate::planted::rule;
+use crate::print_line;
 use crate::run::{Settings, plan};
-use crate::say;
 use crate::seed_runner::{start, wait};
 
 /// Runs that shrinking may take.
@@ -16,7 +16,7 @@ const MIN_MS: u64 = WARMUP_MS + 500;
 
 /// Options that reduce or vary a seed's run.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Form {
+pub(crate) struct RunOptions {
     /// Only these faults, by number; all if none are named.
     pub(crate) keep: Option<Vec<usize>>,
     /// Overrides the plan's number of clients.
@@ -29,8 +29,8 @@ pub(crate) struct Form {
     pub(crate) replicas: bool,
 }
 
-impl Form {
-    /// The arguments that run a seed in this form.
+impl RunOptions {
+    /// The command-line arguments for a seed with these options.
     pub(crate) fn arguments(&self, seed: u64) -> Vec<String> {
         let mut arguments = vec![seed.to_string()];
         if let Some(keep) = &self.keep {
@@ -62,24 +62,29 @@ impl Form {
 }
 
 /// Finds a seed's smallest run with the same violation, and prints its command line.
-pub(crate) fn shrink(seed: u64, whole: Form) -> anyhow::Result<()> {
-    let broken = |form: &Form| -> anyhow::Result<Option<String>> {
-        let (well, output) = wait(start(&form.arguments(seed))?)?;
-        Ok((!well).then(|| rule(&output)))
+pub(crate) fn shrink(seed: u64, original: RunOptions) -> anyhow::Result<()> {
+    let violated_rule = |options: &RunOptions| -> anyhow::Result<Option<String>> {
+        let (succeeded, output) = wait(start(&options.arguments(seed))?)?;
+        Ok((!succeeded).then(|| rule(&output)))
     };
-    let Some(requested) = broken(&whole)? else {
-        say(&format!("seed {seed} does not fail again: something that no seed decides is in it"));
+    let Some(requested) = violated_rule(&original)? else {
+        print_line(&format!(
+            "seed {seed} does not fail again: something that no seed decides is in it"
+        ));
         return Ok(());
     };
-    let plan = plan(&Settings { seed, replicas: whole.replicas, ..Settings::default() });
+    let plan = plan(&Settings { seed, replicas: original.replicas, ..Settings::default() });
     let size =
         Size { faults: plan.faults.len(), clients: plan.clients, until_ms: plan.faults_end_ms };
     let mut runs = 0;
-    let smallest = smallest(&size, whole, |form| {
+    let smallest = smallest(&size, original, |options| {
         runs += 1;
-        Ok(runs <= SHRINK_RUNS && broken(form)?.as_ref() == Some(&requested))
+        Ok(runs <= SHRINK_RUNS && violated_rule(options)?.as_ref() == Some(&requested))
     })?;
-    say(&format!("the smallest run found that breaks {requested}: {}", smallest.command(seed)));
+    print_line(&format!(
+        "the smallest run found that breaks {requested}: {}",
+        smallest.command(seed)
+    ));
     Ok(())
 }
 
@@ -94,44 +99,44 @@ struct Size {
 /// time.
 fn smallest(
     size: &Size,
-    whole: Form,
-    mut fails: impl FnMut(&Form) -> anyhow::Result<bool>,
-) -> anyhow::Result<Form> {
-    let mut best = fewer_faults(size, whole, &mut fails)?;
+    original: RunOptions,
+    mut fails: impl FnMut(&RunOptions) -> anyhow::Result<bool>,
+) -> anyhow::Result<RunOptions> {
+    let mut best = fewer_faults(size, original, &mut fails)?;
     for clients in 1..size.clients {
-        let form = Form { clients: Some(clients), ..best.clone() };
-        if fails(&form)? {
-            best = form;
+        let options = RunOptions { clients: Some(clients), ..best.clone() };
+        if fails(&options)? {
+            best = options;
             break;
         }
     }
     let mut until_ms = size.until_ms;
     while until_ms > MIN_MS {
         until_ms = (until_ms * 3 / 4).max(MIN_MS);
-        let form = Form { until_ms: Some(until_ms), ..best.clone() };
-        if !fails(&form)? {
+        let options = RunOptions { until_ms: Some(until_ms), ..best.clone() };
+        if !fails(&options)? {
             break;
         }
-        best = form;
+        best = options;
     }
     Ok(best)
 }
 
 fn fewer_faults(
     size: &Size,
-    whole: Form,
-    fails: &mut impl FnMut(&Form) -> anyhow::Result<bool>,
-) -> anyhow::Result<Form> {
-    let mut best = Form { keep: Some((0..size.faults).collect()), ..whole };
+    original: RunOptions,
+    fails: &mut impl FnMut(&RunOptions) -> anyhow::Result<bool>,
+) -> anyhow::Result<RunOptions> {
+    let mut best = RunOptions { keep: Some((0..size.faults).collect()), ..original };
     let mut chunk = size.faults.div_ceil(2).max(1);
     loop {
         let mut at = 0;
         while let Some(keep) = best.keep.clone().filter(|keep| at < keep.len()) {
             let mut fewer = keep.clone();
             fewer.drain(at..(at + chunk).min(keep.len()));
-            let form = Form { keep: Some(fewer), ..best.clone() };
-            if fails(&form)? {
-                best = form;
+            let options = RunOptions { keep: Some(fewer), ..best.clone() };
+            if fails(&options)? {
+                best = options;
             } else {
                 at += chunk;
             }
@@ -149,40 +154,41 @@ mod tests {
 
     const SIZE: Size = Size { faults: 13, clients: 7, until_ms: 20_000 };
 
-    fn found(fails: impl Fn(&Form) -> bool) -> Form {
-        smallest(&SIZE, Form::default(), |form| Ok(fails(form))).unwrap()
+    fn found(fails: impl Fn(&RunOptions) -> bool) -> RunOptions {
+        smallest(&SIZE, RunOptions::default(), |options| Ok(fails(options))).unwrap()
     }
 
     #[test]
     fn only_the_faults_clients_and_time_that_a_failure_needs_are_left() {
-        let form = found(|form| {
-            let keep = form.keep.clone().unwrap_or_default();
+        let options = found(|options| {
+            let keep = options.keep.clone().unwrap_or_default();
             keep.contains(&3)
                 && keep.contains(&11)
-                && form.clients.is_none_or(|clients| clients >= 4)
-                && form.until_ms.is_none_or(|until_ms| until_ms >= 9_000)
+                && options.clients.is_none_or(|clients| clients >= 4)
+                && options.until_ms.is_none_or(|until_ms| until_ms >= 9_000)
         });
-        assert_eq!(form.keep, Some(vec![3, 11]));
-        assert_eq!(form.clients, Some(4));
-        assert_eq!(form.until_ms, Some(11_250));
+        assert_eq!(options.keep, Some(vec![3, 11]));
+        assert_eq!(options.clients, Some(4));
+        assert_eq!(options.until_ms, Some(11_250));
     }
 
     #[test]
     fn a_failure_that_needs_no_fault_keeps_none() {
-        let form = found(|_| true);
-        assert_eq!((form.keep, form.clients), (Some(vec![]), Some(1)));
-        assert_eq!(form.until_ms, Some(MIN_MS));
+        let options = found(|_| true);
+        assert_eq!((options.keep, options.clients), (Some(vec![]), Some(1)));
+        assert_eq!(options.until_ms, Some(MIN_MS));
     }
 
     #[test]
     fn a_failure_that_needs_everything_stays_whole() {
-        let form = found(|form| form.keep.as_ref().is_some_and(|keep| keep.len() == SIZE.faults));
-        assert_eq!(form.keep.map(|keep| keep.len()), Some(SIZE.faults));
+        let options =
+            found(|options| options.keep.as_ref().is_some_and(|keep| keep.len() == SIZE.faults));
+        assert_eq!(options.keep.map(|keep| keep.len()), Some(SIZE.faults));
     }
 
     #[test]
     fn a_form_is_what_one_types() {
-        let form = Form {
+        let options = RunOptions {
             keep: Some(vec![1, 4]),
             clients: Some(2),
             until_ms: Some(4_000),
@@ -190,11 +196,11 @@ mod tests {
             replicas: false,
         };
         assert_eq!(
-            form.command(7),
+            options.command(7),
             "cargo run -p roost-sim --features planted -- \
              7 --keep 1,4 --clients 2 --until-ms 4000 --planted no-dedup"
         );
-        let none = Form { keep: Some(vec![]), ..Form::default() };
+        let none = RunOptions { keep: Some(vec![]), ..RunOptions::default() };
         assert_eq!(none.command(7), "just sim 7 --keep none");
     }
 }

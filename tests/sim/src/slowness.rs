@@ -7,7 +7,7 @@ use roost_storage::limits::CLOCK_SKEW_MS;
 
 use crate::finale::SERVE_MS;
 use crate::net::Host;
-use crate::node::{Node, Part};
+use crate::node::{MembershipState, Node};
 use crate::random::Random;
 use crate::world::World;
 
@@ -42,7 +42,7 @@ impl Slowness {
         Self { avoids_leading, ..Self::matched(round_trip_ms, sync_ms) }
     }
 
-    /// With the setting that the manual gives for it, or the default if that is enough.
+    /// Uses the timers that the manual recommends for these latencies, or the default if that suffices.
     pub(crate) fn matched(round_trip_ms: u64, sync_ms: u64) -> Self {
         let latency = Duration::from_millis(round_trip_ms + sync_ms).max(Timing::DEFAULT_LATENCY);
         let timing = Timing::new(latency).expect("a latency that can be set");
@@ -54,7 +54,7 @@ impl Slowness {
         self.round_trip_ms + self.sync_ms > 0
     }
 
-    /// A limit that is `local_ms` on a local network.
+    /// Scales a local-network time limit to this run's latency.
     pub(crate) fn scale(self, local_ms: u64) -> u64 {
         let scaled = self.timing.scale(Duration::from_millis(local_ms));
         u64::try_from(scaled.as_millis()).expect("minutes at most")
@@ -108,7 +108,7 @@ impl World {
 
     /// Neither load nor lasting slowness makes a node turn its clients away.
     fn check_all_serve(&self, since_ms: u64) {
-        for id in self.able_nodes() {
+        for id in self.intact_nodes() {
             let unfit = self.running(id).and_then(|it| it.cluster.unfit());
             if let Some(why) = unfit.filter(|why| *why != Unfit::DiskFull) {
                 self.trace.violate(
@@ -121,7 +121,7 @@ impl World {
 
     /// Whether anything else than lasting slowness may move leadership.
     fn is_disturbed(&self) -> bool {
-        let members = || self.nodes.iter().filter(|node| node.is_able());
+        let members = || self.nodes.iter().filter(|node| node.is_intact_member());
         let is_unwell = |node: &Node| {
             node.is_stopping()
                 || node
@@ -133,7 +133,9 @@ impl World {
         let skew_ms = clocks().max().unwrap_or(0) - clocks().min().unwrap_or(0);
         self.net.is_unreliable()
             || !self.roster.is_done()
-            || self.nodes.iter().any(|node| matches!(node.part, Part::Joins | Part::Leaves))
+            || self.nodes.iter().any(|node| {
+                matches!(node.membership, MembershipState::Joining | MembershipState::Leaving)
+            })
             || members().any(is_unwell)
             || skew_ms > CLOCK_SKEW_MS / 2
     }
@@ -141,12 +143,12 @@ impl World {
     /// Gives a slow cluster the time to hold an election that it should not.
     pub(crate) fn hold_leader(&mut self) {
         if self.plan.slowness.is_slow() {
-            self.pass(self.plan.slowness.scale(SETTLE_MS + HOLD_MS));
+            self.advance(self.plan.slowness.scale(SETTLE_MS + HOLD_MS));
         }
     }
 
     /// Advances the simulation by `time_ms`, or until a violation.
-    pub(crate) fn pass(&mut self, time_ms: u64) {
+    pub(crate) fn advance(&mut self, time_ms: u64) {
         let until = self.now_ms + time_ms;
         while self.now_ms < until && self.trace.violation().is_none() {
             self.turn();

@@ -18,7 +18,7 @@ use crate::record::Record;
 use crate::workload::span;
 
 /// The size of a disk that no run fills.
-const AMPLE: u64 = 1 << 30;
+const LARGE_DISK_BYTES: u64 = 1 << 30;
 
 /// The seeded parameters of a disk space shortage.
 #[derive(Debug, Clone)]
@@ -28,8 +28,8 @@ pub(crate) struct Shortage {
     evicts: bool,
     /// Younger messages are not evicted; 0 for no such age.
     min_age_ms: u64,
-    /// When the same is set again, which ends a round that is running.
-    again_ms: u64,
+    /// When the policy is set again, which cancels a running round.
+    repeat_at_ms: u64,
 }
 
 #[derive(Debug, Clone)]
@@ -62,7 +62,7 @@ impl Shortage {
             _ => return None,
         };
         let (evicts, min_age_ms) = (random.percent(85), *random.pick(&[0, 0, 3_000]));
-        Some(Self { cause, evicts, min_age_ms, again_ms: random.within(0, end_ms) })
+        Some(Self { cause, evicts, min_age_ms, repeat_at_ms: random.within(0, end_ms) })
     }
 
     /// Whether messages may be evicted in this run.
@@ -75,10 +75,10 @@ impl Shortage {
 pub(crate) async fn set_eviction(backend: Backend, shortage: Shortage) {
     let (enabled, min_age_ms) = (Some(shortage.evicts), Some(shortage.min_age_ms));
     backend.ready().await;
-    for at_ms in [0, shortage.again_ms] {
+    for at_ms in [0, shortage.repeat_at_ms] {
         backend.sleep_until(at_ms).await;
         let command = Command::SetEviction { enabled, min_age_ms };
-        backend.settle(command).await.expect("the age is valid");
+        backend.retry_until_known(command).await.expect("the age is valid");
     }
 }
 
@@ -105,8 +105,7 @@ impl Disks {
         self.0.has_ended.store(true, Ordering::Relaxed);
     }
 
-    /// If eviction is enabled and a node has measured that its store takes nine tenths of what it may: the age below
-    /// which nothing may be evicted.
+    /// The minimum age for eviction, if it is enabled and some node's store has reached 90 % of its limit.
     pub(crate) fn evictable_after_ms(&self) -> Option<u64> {
         let shortage = self.0.shortage.as_ref()?;
         self.0.were_filled.load(Ordering::Relaxed).then_some(shortage.min_age_ms)
@@ -116,7 +115,7 @@ impl Disks {
     pub(crate) fn measure(&self, node: Host, disk: SimDisk) -> MeasureDisk {
         let shared = self.0.clone();
         Arc::new(move |store: &Store| {
-            // A node adds the parts of files itself, and takes them off other programs' files.
+            // A node counts uploaded parts itself, and subtracts them from foreign usage.
             let parts = crate::files::bytes_on(&disk);
             let usage = shared.usage(node, store.tier_stats().cold_bytes + parts);
             DiskUsage { store: usage.store - parts, foreign: usage.foreign + parts, ..usage }
@@ -126,17 +125,22 @@ impl Disks {
 
 impl Shared {
     fn usage(&self, id: Host, store: u64) -> DiskUsage {
-        let usage = DiskUsage { store, capacity: AMPLE, limit: u64::MAX, ..DiskUsage::default() };
+        let usage = DiskUsage {
+            store,
+            capacity: LARGE_DISK_BYTES,
+            limit: u64::MAX,
+            ..DiskUsage::default()
+        };
         let shortage = self.shortage.as_ref().filter(|_| !self.has_ended.load(Ordering::Relaxed));
         let Some(Shortage { cause, evicts, .. }) = shortage else { return usage };
         match cause {
             Cause::Own { limit } => {
                 let is_due = *evicts && store >= limit / 10 * 9;
                 if is_due && !self.were_filled.swap(true, Ordering::Relaxed) {
-                    // It never ends: messages may be evicted from now on.
+                    // The call never completes: messages may be evicted from now on.
                     self.record.begin(CALLER, Op::Evict {});
                 }
-                // Nodes measure every second from four fifths on, and every ten before: too seldom for a run.
+                // Nodes measure every second above 80 % usage. Below that, every ten seconds is too rare for a run.
                 let other = (limit / 100 * 82).saturating_sub(store);
                 DiskUsage { limit: *limit, other, ..usage }
             }
@@ -144,7 +148,7 @@ impl Shared {
                 let is_short = *node == id && during_ms.contains(&self.record.now_ms());
                 // An empty store with more than its size left is not full.
                 let left = store * percent_left / 100 + u64::from(*percent_left > 100);
-                let files = if is_short { AMPLE - left } else { 0 };
+                let files = if is_short { LARGE_DISK_BYTES - left } else { 0 };
                 match are_foreign {
                     true => DiskUsage { foreign: files, ..usage },
                     false => DiskUsage { other: files, ..usage },

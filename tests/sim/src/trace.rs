@@ -108,7 +108,7 @@ impl Trace {
         })
     }
 
-    /// All lines, and the hash of what has none.
+    /// All lines, and the hash that also covers untraced data.
     pub(crate) fn all(&self) -> String {
         let hash = self.hash();
         let mut text = self.state.lock().all.clone().unwrap_or_default();

@@ -8,7 +8,7 @@ use roost_storage::store::Thresholds;
 use crate::finale;
 use crate::net::Host;
 use crate::plan::Plan;
-use crate::scenarios::FAIR;
+use crate::scenarios::FAULT_FREE;
 use crate::slowness::Slowness;
 use crate::trace::Trace;
 use crate::workload::Workload;
@@ -26,7 +26,7 @@ fn transferring(seed: u64) -> (World, Host, Host) {
         clients: 3,
         pause_ms: 60,
         tick_ms: 5,
-        conditions: FAIR,
+        conditions: FAULT_FREE,
         slowness: Slowness::default(),
         checkpoint_entries: 5,
         log_keep_entries: 0,
@@ -39,11 +39,11 @@ fn transferring(seed: u64) -> (World, Host, Host) {
     };
     let mut world = World::new(seed, plan, Trace::new(false), Arc::default()).unwrap();
     world.elections.has_lasting_fault = true;
-    world.pass(2_000);
+    world.advance(2_000);
     let leader = world.common_leader().unwrap();
     let follower = leader % 3 + 1;
     world.kill(follower, false, u64::MAX);
-    world.pass(12_000);
+    world.advance(12_000);
     world.node(follower).start_at = Some(0);
     let percent = world.random.within(30, 70);
     let has_begun = |world: &World| {
@@ -67,7 +67,7 @@ fn a_transfer_resumes_after_a_partition_or_a_restart_and_the_log_follows_it() {
             0 => world.kill(follower, false, u64::MAX),
             _ => world.net.cut([(leader, follower), (follower, leader)].into()),
         }
-        world.pass(12_000);
+        world.advance(12_000);
         let requested = world.running(leader).unwrap().cluster.applied();
         world.node(follower).start_at = (seed % 2 == 0).then_some(0);
         world.net.cut([].into());

@@ -35,9 +35,9 @@ const OWNER: &str = "bot-owner";
 pub(crate) const FEED: &str = "feed";
 /// The URL of every webhook. No call leaves the process.
 pub(crate) const URL: &str = "http://receiver.invalid/";
-/// Calls of a hundred that fail before the receiver takes them, and as many after.
+/// The percentage of calls that fail before being processed. As many fail afterwards.
 const FAILED_PERCENT: u64 = 2;
-/// Of the feed's calls with several events, those of a hundred that are too large.
+/// The percentage of multi-event feed calls that are rejected as too large.
 const TOO_LARGE_PERCENT: u64 = 5;
 /// The length of an event ID's prefix: `evt_` and the cluster's epoch.
 const EVENT_ID_PREFIX: usize = 20;
@@ -64,8 +64,8 @@ struct State {
     down_ms: Range<u64>,
     is_reliable: bool,
     /// The events accepted for [`FEED`] and [`BOT`].
-    hooks: BTreeMap<&'static str, Taken>,
-    /// The bot's calls that it replied to, by their last events, and whether any repetition of one must have had events.
+    hooks: BTreeMap<&'static str, ReceivedEvents>,
+    /// The calls that the bot replied to, by last event, and whether any retry must also have had events.
     replied: BTreeMap<String, bool>,
     /// The conversation, sequence number and time of each message in the feed, by its event's ID. A receiver drops an
     /// event whose ID it knows, so no other message may have that ID, even after a restore.
@@ -73,7 +73,7 @@ struct State {
 }
 
 #[derive(Default)]
-struct Taken {
+struct ReceivedEvents {
     /// Events by sequence, and the message of each that showed one.
     events: BTreeMap<u64, BTreeSet<(String, u64)>>,
     /// Up to where the cursor was checked.
@@ -89,7 +89,7 @@ pub(crate) async fn set(backend: Backend, receiver: Receiver, webhooks: Webhooks
     receiver.state.lock().down_ms = webhooks.down_ms;
     backend.sleep_until(webhooks.at_ms).await;
     let feed = Command::Feed { kept: Some(FeedKept::default()) };
-    backend.settle(feed).await.expect("the default feed is valid");
+    backend.retry_until_known(feed).await.expect("the default feed is valid");
     for (name, reads) in [(FEED, None), (BOT, Some(BOT))] {
         let op = Op::SetWebhook { name: name.to_owned(), user: reads.map(str::to_owned) };
         backend.record(op, setting(name, reads)).await;
@@ -111,7 +111,7 @@ pub(crate) fn setting(name: &str, reads: Option<&str>) -> Command {
 impl Receiver {
     /// A receiver without events.
     pub(crate) fn new(random: Random, record: Record, trace: Trace) -> Self {
-        let hooks = [FEED, BOT].map(|id| (id, Taken::default())).into();
+        let hooks = [FEED, BOT].map(|id| (id, ReceivedEvents::default())).into();
         let state = State {
             random,
             down_ms: 0..0,
@@ -135,13 +135,13 @@ impl Receiver {
     }
 
     /// Becomes the receiver of a restored cluster, which still knows the old one's event IDs.
-    pub(crate) fn succeed(&self, old: &Self) {
+    pub(crate) fn inherit_from(&self, old: &Self) {
         self.heal();
         self.state.lock().ids = std::mem::take(&mut old.state.lock().ids);
     }
 
-    /// Whether the feed's webhook has brought this message.
-    pub(crate) fn has_taken(&self, message: &(String, u64)) -> bool {
+    /// Whether the feed's webhook has delivered this message.
+    pub(crate) fn has_received(&self, message: &(String, u64)) -> bool {
         self.state.lock().hooks[FEED].events.values().any(|shown| shown.contains(message))
     }
 
@@ -175,7 +175,7 @@ impl Receiver {
         returns.then_some(response).ok_or(504)
     }
 
-    /// Takes a call; the response's body.
+    /// Processes a call and returns the response body.
     fn take(&self, id: &str, body: &Value) -> Vec<u8> {
         let events = body["events"].as_array().expect("a call has events");
         let name = body["webhook"].as_str().expect("a call names its webhook");
@@ -189,7 +189,7 @@ impl Receiver {
                     .violate("webhooks", format!("event {} is {known} and {message}", event["id"]));
             }
         }
-        // The generator's webhooks are not judged.
+        // The generator's webhooks are not checked.
         let Some(taken) = state.hooks.get_mut(name) else { return Vec::new() };
         let (mut newest, mut messages) = (0, Vec::new());
         for event in events {

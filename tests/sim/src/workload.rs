@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use crate::client::{
-    Client, Clients, Editor, GUEST, HOST, LISTENER, Leaver, Leaving, STREAMER, Streamer,
-    toggle_member,
+    Client, Clients, DeletionPlan, DeletionScenario, Editor, GUEST, HOST, LISTENER, STREAMER,
+    Streamer, toggle_member,
 };
 use crate::files::{Uploader, moves};
 use crate::generated::Generated;
@@ -27,7 +27,7 @@ const TOGGLERS: [u64; 2] = [700, 701];
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Workload {
     /// The percentage of calls other than plain chat.
-    pub(crate) variety: u64,
+    pub(crate) other_ops_percent: u64,
     /// How disks run short of space, if they do.
     pub(crate) shortage: Option<Shortage>,
     /// Whether a client edits and recalls its messages.
@@ -42,7 +42,7 @@ pub(crate) struct Workload {
     pub(crate) has_files: bool,
     generated: Option<Generated>,
     webhooks: Option<Webhooks>,
-    leaving: Option<Leaving>,
+    leaving: Option<DeletionPlan>,
 }
 
 /// A span of time before `end_ms` that lasts `longest_ms` at most.
@@ -56,11 +56,11 @@ impl Workload {
     pub(crate) fn new(seed: u64, nodes: u64, end_ms: u64) -> Self {
         let random = &mut Random::new(seed).fork("workload");
         let shortage = Shortage::draw(random, nodes, end_ms);
-        // The editor and the streamer take every missing message for lost.
+        // The editor and the streamer treat every missing message as lost.
         let keeps_all = !shortage.as_ref().is_some_and(Shortage::may_evict);
         let has_editor = random.percent(40) && keeps_all;
         Self {
-            variety: *random.pick(&[0, 0, 5, 20, 40]),
+            other_ops_percent: *random.pick(&[0, 0, 5, 20, 40]),
             shortage,
             has_editor,
             has_streamer: Random::new(seed).fork("streamer").percent(30) && keeps_all,
@@ -72,7 +72,7 @@ impl Workload {
                 at_ms: random.within(0, 2 * WARMUP_MS),
                 down_ms: span(random, end_ms, 7_000),
             }),
-            leaving: random.percent(30).then(|| Leaving {
+            leaving: random.percent(30).then(|| DeletionPlan {
                 at_ms: random.within(1_000, end_ms),
                 keeps_messages: random.percent(50),
             }),
@@ -80,7 +80,7 @@ impl Workload {
     }
 
     /// Users who may be in the clients' groups, and never write there.
-    pub(crate) fn bystanders(&self) -> Vec<&'static str> {
+    pub(crate) fn silent_members(&self) -> Vec<&'static str> {
         let guest = self.leaving.map(|_| GUEST);
         guest.into_iter().chain(self.webhooks.as_ref().map(|_| BOT)).collect()
     }
@@ -105,10 +105,10 @@ impl World {
             Client::new(all, process, user, "phone", random.fork(&format!("client {process}")))
         });
         if has_editor {
-            self.start(Editor::new(editor).live());
+            self.start(Editor::new(editor).run());
         }
         if self.plan.work.has_streamer {
-            self.start(Streamer::live(streamer, listener, backend.clone()));
+            self.start(Streamer::run(streamer, listener, backend.clone()));
         }
         if self.plan.work.has_toggler {
             let devices = TOGGLERS.map(|process| {
@@ -124,7 +124,11 @@ impl World {
         }
         if let Some(leaving) = leaving {
             let may_evict = shortage.as_ref().is_some_and(Shortage::may_evict);
-            self.start(Leaver::new(guest, host, may_evict).live(backend.clone(), keys, leaving));
+            self.start(DeletionScenario::new(guest, host, may_evict).run(
+                backend.clone(),
+                keys,
+                leaving,
+            ));
         }
         if let Some(items) = self.plan.kept_items {
             self.start(bounded::set_limit(backend.clone(), items));
@@ -140,7 +144,7 @@ impl World {
         }
         if self.plan.work.has_files {
             self.start(
-                Uploader::new(backend.clone(), random.fork("files"), self.trace.clone()).live(),
+                Uploader::new(backend.clone(), random.fork("files"), self.trace.clone()).run(),
             );
             let (bucket, mut moves) = (self.environment.bucket.clone(), random.fork("bucket"));
             if moves.percent(60) {

@@ -13,18 +13,18 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use crate::backend::Backend;
-use crate::causes::Causes;
+use crate::causes::DeletionChecker;
 use crate::client::{Client, Clients};
 use crate::clocks::Clocks;
 use crate::damage;
 use crate::invariants::Invariants;
 use crate::net::{Host, Net};
-use crate::node::{Environment, Node, Part, Running};
+use crate::node::{Environment, MembershipState, Node, Running};
 use crate::plan::{Fault, Kind, Plan, Since, WARMUP_MS};
 use crate::random::Random;
 use crate::record::Record;
 use crate::reference::Reference;
-use crate::roster::Roster;
+use crate::roster::MembershipQueue;
 use crate::slowness::Elections;
 use crate::space::Disks;
 use crate::tokens::{token_keys, tokens};
@@ -42,13 +42,10 @@ const FULL_MS: u64 = 4_000;
 pub(crate) struct World {
     /// The seed's plan.
     pub(crate) plan: Plan,
-    /// The event trace.
     pub(crate) trace: Trace,
     /// The clients' history.
     pub(crate) record: Record,
-    /// The network.
     pub(crate) net: Net,
-    /// The nodes.
     pub(crate) nodes: Vec<Node>,
     /// State shared by clients.
     pub(crate) clients: Clients,
@@ -56,9 +53,7 @@ pub(crate) struct World {
     pub(crate) client_runtime: Runtime,
     /// Their tasks, and the backend's.
     pub(crate) tasks: Vec<JoinHandle<()>>,
-    /// The backend.
     pub(crate) backend: Backend,
-    /// The reference store.
     pub(crate) reference: Reference,
     /// The environment shared by all nodes.
     pub(crate) environment: Environment,
@@ -69,7 +64,7 @@ pub(crate) struct World {
     /// The number of turns begun, read by the watchdog thread.
     pub(crate) turns: Arc<AtomicU64>,
     /// The simulated operator's pending membership changes.
-    pub(crate) roster: Roster,
+    pub(crate) roster: MembershipQueue,
     pub(crate) random: Random,
     pub(crate) elections: Elections,
     /// In a run with files: the random source for bit flips, and the corrupted parts.
@@ -78,9 +73,8 @@ pub(crate) struct World {
     /// Faults that have begun, with their end.
     active: Vec<(u64, Fault)>,
     next_fault: usize,
-    /// Nodes whose disks have trouble after their next start: since when, and after how many
-    /// operations.
-    again: Vec<(Host, Trouble, Since, u64)>,
+    /// Disk faults to inject after a node's next start: the trigger, and the operation count.
+    faults_after_restart: Vec<(Host, Trouble, Since, u64)>,
 }
 
 impl World {
@@ -102,15 +96,15 @@ impl World {
             nodes: plan.nodes + plan.newcomers,
             users: Arc::new(tokens(&keys, (1..=plan.users).map(|n| format!("user-{n}")))?),
             groups: Arc::default(),
-            bystanders: plan.work.bystanders(),
+            silent_members: plan.work.silent_members(),
             messages: Arc::default(),
-            variety: plan.work.variety,
+            other_ops_percent: plan.work.other_ops_percent,
             stop: Arc::new(AtomicBool::new(false)),
             pause_ms: plan.pause_ms,
         };
         let receiver = Receiver::new(random.fork("receiver"), record.clone(), trace.clone());
         let disks = Disks::new(plan.work.shortage.clone(), record.clone());
-        let (causes, coverage) = (Causes::new(disks.clone()), record.coverage.clone());
+        let (causes, coverage) = (DeletionChecker::new(disks.clone()), record.coverage.clone());
         let reference = Reference::new(&plan, causes, receiver.clone(), coverage, trace.clone())?;
         let backend = Backend::new(reference.store.clone(), clients.stop.clone(), record.clone());
         let all = 1..=plan.nodes + plan.newcomers;
@@ -119,13 +113,13 @@ impl World {
             Builder::new_current_thread().enable_time().start_paused(true).build()?;
         let mut world = Self {
             random: random.fork("world"),
-            roster: Roster::default(),
+            roster: MembershipQueue::default(),
             part_flips: None,
             invariants: Invariants::default(),
             elections: Elections::default(),
             active: Vec::new(),
             next_fault: 0,
-            again: Vec::new(),
+            faults_after_restart: Vec::new(),
             now_ms: 0,
             turns,
             plan,
@@ -153,7 +147,7 @@ impl World {
         let device = format!("device-{}", (process - 1) / self.plan.users);
         let random = random.fork(&format!("client {process}"));
         let client = Client::new(self.clients.clone(), process, user, &device, random);
-        self.tasks.push(self.client_runtime.spawn(client.live()));
+        self.tasks.push(self.client_runtime.spawn(client.run()));
     }
 
     /// Runs until the faults end, or until a violation.
@@ -168,7 +162,7 @@ impl World {
         }
     }
 
-    /// Ends all faults and lets every node start that can.
+    /// Heals all faults and starts every intact node.
     pub(crate) fn heal(&mut self) {
         self.trace.line("all faults end");
         self.net.set_fault_free(true);
@@ -176,7 +170,7 @@ impl World {
         self.environment.receiver.heal();
         self.environment.disks.heal();
         self.active.clear();
-        self.again.clear();
+        self.faults_after_restart.clear();
         self.next_fault = self.plan.faults.len();
         self.net.cut(BTreeSet::new());
         for node in &mut self.nodes {
@@ -184,7 +178,7 @@ impl World {
             node.set_sync_ms(self.plan.sync_ms);
             node.clock.ppm = 0;
             node.clear_disk_faults();
-            if node.running.is_none() && node.start_at != Some(u64::MAX) && node.is_there() {
+            if node.running.is_none() && node.start_at != Some(u64::MAX) && node.should_run() {
                 node.start_at = Some(self.now_ms);
             }
         }
@@ -196,7 +190,7 @@ impl World {
     }
 
     /// Creates an extra client for external checks.
-    pub(crate) fn visitor(&self, process: u64, user: usize, random: &Random) -> Client {
+    pub(crate) fn probe_client(&self, process: u64, user: usize, random: &Random) -> Client {
         let random = random.fork(&format!("visitor {process}"));
         let device = format!("visitor-{process}");
         let mut client = Client::new(self.clients.clone(), process, user, &device, random);
@@ -204,28 +198,28 @@ impl World {
         client
     }
 
-    /// Whether all clients have gone.
+    /// Whether all clients have stopped.
     pub(crate) fn clients_stopped(&self) -> bool {
         self.tasks.iter().all(JoinHandle::is_finished)
     }
 
     /// The members with intact disks.
-    pub(crate) fn able_nodes(&self) -> Vec<Host> {
-        self.nodes.iter().filter(|node| node.is_able()).map(|node| node.id).collect()
+    pub(crate) fn intact_nodes(&self) -> Vec<Host> {
+        self.nodes.iter().filter(|node| node.is_intact_member()).map(|node| node.id).collect()
     }
 
-    /// A node's inside, while it runs.
+    /// A node's components, if it is running.
     pub(crate) fn running(&self, id: Host) -> Option<&Running> {
         self.nodes.iter().find(|node| node.id == id)?.running.as_ref()
     }
 
-    /// Whether all that can run do, and have applied the same.
+    /// Whether all intact nodes are running and have the same applied index.
     pub(crate) fn nodes_agree(&self) -> bool {
         let applied = |node: &Node| {
             let position = node.running.as_ref()?.store.applied_state().applied?;
             Some(position.index)
         };
-        let mut able = self.nodes.iter().filter(|node| node.is_able()).map(applied);
+        let mut able = self.nodes.iter().filter(|node| node.is_intact_member()).map(applied);
         let committed = self.reference.store.applied_state().applied.map_or(0, |last| last.index);
         match able.next() {
             Some(Some(first)) => first >= committed && able.all(|other| other == Some(first)),
@@ -234,9 +228,9 @@ impl World {
     }
 
     /// Whether the predicate holds for the store of every node that can run.
-    pub(crate) fn all_stores(&self, is_so: impl Fn(&Store) -> bool) -> bool {
-        let mut running = self.able_nodes().into_iter().filter_map(|id| self.running(id));
-        running.all(|running| is_so(&running.store))
+    pub(crate) fn all_stores(&self, predicate: impl Fn(&Store) -> bool) -> bool {
+        let mut running = self.intact_nodes().into_iter().filter_map(|id| self.running(id));
+        running.all(|running| predicate(&running.store))
     }
 
     /// Describes the nodes' status, for diagnostics.
@@ -250,7 +244,9 @@ impl World {
                 )
             }
             None if node.lost => format!("{}: lost", node.id),
-            None if node.part != Part::Member => format!("{}: {:?}", node.id, node.part),
+            None if node.membership != MembershipState::Member => {
+                format!("{}: {:?}", node.id, node.membership)
+            }
             None => format!("{}: down", node.id),
         };
         self.nodes.iter().map(describe).collect::<Vec<_>>().join("; ")
@@ -294,8 +290,11 @@ impl World {
             Ok(()) => {
                 self.trace.line(&format!("node {id} starts"));
                 self.invariants.started(id);
-                let again = self.again.iter().position(|(node, ..)| *node == id);
-                if let Some((_, fault, since, after)) = again.map(|at| self.again.remove(at)) {
+                let faults_after_restart =
+                    self.faults_after_restart.iter().position(|(node, ..)| *node == id);
+                if let Some((_, fault, since, after)) =
+                    faults_after_restart.map(|at| self.faults_after_restart.remove(at))
+                {
                     node.inject_disk_fault(fault, since, after);
                     self.schedule_free_space(id, fault);
                 }
@@ -329,7 +328,7 @@ impl World {
             node.start_at = Some(self.now_ms + OPERATOR_MS);
             return;
         }
-        // One that stopped since it was removed serves nothing, whatever becomes of its disk.
+        // A removed node serves nothing, so its disk failures do not matter.
         if !node.is_removed() && node.failed_for_ms(self.now_ms) > STOP_MS {
             let what = format!("node {} went on after its disk failed", node.id);
             self.trace.violate("fail-stop", what);
@@ -352,7 +351,7 @@ impl World {
         if !has_reason && !node.damaged {
             self.trace.violate("fail-stop", format!("node {id} stopped for no reason: {reason}"));
         }
-        // A dead process loses nothing that it wrote; a power cut is told by its fault.
+        // A process crash loses no writes; only a power cut does.
         let power = self.random.percent(50);
         node.kill(&self.net, power);
         node.start_at = (!node.lost).then_some(self.now_ms + OPERATOR_MS);
@@ -400,7 +399,7 @@ impl World {
             }
             Kind::Away { node, since, after, trouble } => {
                 self.kill(*node, true, end_ms);
-                self.again.push((*node, *trouble, *since, *after));
+                self.faults_after_restart.push((*node, *trouble, *since, *after));
             }
             Kind::Flip { node, place: location } => {
                 if !self.node(*node).lost {

@@ -16,12 +16,12 @@ fn sim(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_roost-sim")).args(arguments).output().expect("it runs")
 }
 
-fn assert_well(output: &Output) {
+fn assert_passed(output: &Output) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
 
 /// The regression seeds, one per line, each with its finding.
-fn kept() -> Vec<String> {
+fn regression_seeds() -> Vec<String> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("seeds.txt");
     let text = std::fs::read_to_string(path).expect("seeds.txt reads");
     let lines = text.lines().filter(|line| !line.starts_with('#') && !line.trim().is_empty());
@@ -43,14 +43,14 @@ fn the_commits_seeds_break_no_promise() {
 #[test]
 fn three_voters_and_two_replicas_break_no_promise() {
     let first = seed_from_env(1_000).wrapping_mul(SEEDS).to_string();
-    assert_well(&sim(&[&first, "--replicas", "--seeds", "8", "--jobs", JOBS]));
+    assert_passed(&sim(&[&first, "--replicas", "--seeds", "8", "--jobs", JOBS]));
     // A voter is lost before the upgrade that demotions need.
-    assert_well(&sim(&["1230710192", "--replicas"]));
+    assert_passed(&sim(&["1230710192", "--replicas"]));
 }
 
 #[test]
 fn every_command_and_operation_is_carried_out_under_faults() {
-    assert_well(&sim(&["1", "--seeds", COVERING_SEEDS, "--jobs", JOBS, "--until-covered"]));
+    assert_passed(&sim(&["1", "--seeds", COVERING_SEEDS, "--jobs", JOBS, "--until-covered"]));
 }
 
 #[test]
@@ -63,10 +63,10 @@ fn what_was_left_out_fails_the_run_and_is_named() {
 
 #[test]
 fn seeds_that_found_something_find_nothing_any_more() {
-    let seeds = kept();
+    let seeds = regression_seeds();
     assert!(!seeds.is_empty());
     for seed in seeds {
-        assert_well(&sim(&[&seed]));
+        assert_passed(&sim(&[&seed]));
     }
 }
 

@@ -14,8 +14,8 @@ fn sim(arguments: &[&str]) -> (bool, String) {
 
 #[test]
 fn a_failing_seed_shrinks_to_a_smaller_run_that_fails_in_the_same_way() {
-    let (well, output) = sim(&["1", "--seeds", "40", "--planted", BUG]);
-    assert!(!well, "no seed showed {BUG}");
+    let (succeeded, output) = sim(&["1", "--seeds", "40", "--planted", BUG]);
+    assert!(!succeeded, "no seed showed {BUG}");
     let line = output.lines().find(|line| line.starts_with("the smallest run found"));
     let line = line.unwrap_or_else(|| panic!("nothing was shrunk:\n{output}"));
     let (about, command) = line.split_once(": cargo run ").expect("a command");
@@ -24,8 +24,8 @@ fn a_failing_seed_shrinks_to_a_smaller_run_that_fails_in_the_same_way() {
     let (_, arguments) = command.split_once("-- ").expect("arguments");
     let arguments: Vec<&str> = arguments.split(' ').collect();
 
-    let (well, again) = sim(&arguments);
-    assert!(!well && again.contains(rule), "{command} does not break {rule}:\n{again}");
+    let (succeeded, again) = sim(&arguments);
+    assert!(!succeeded && again.contains(rule), "{command} does not break {rule}:\n{again}");
 
     // Smaller: this bug needs no fault and no second client.
     let after = |name: &str| {

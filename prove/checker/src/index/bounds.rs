@@ -65,7 +65,7 @@ impl<'h> Index<'h> {
         tail.map(|(_, tail)| *tail).max(before.map(|(_, cursor)| *cursor)).unwrap_or(0) + 1
     }
 
-    /// The highest one, for a message that shows from this applied index on; none if nothing that was read bounds it.
+    /// The highest possible queue sequence of a message that is visible at `applied`; `None` if no read bounds it.
     pub(crate) fn max_queue_seq(
         &self,
         user: &'h str,

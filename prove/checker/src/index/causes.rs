@@ -5,7 +5,7 @@
 use roost_protocol::Retention;
 
 use super::changes::Effect;
-use super::delivery::Awaited;
+use super::delivery::PendingRecipient;
 use super::{Index, Position, Stored};
 
 /// The upper bound of until-delivered retention, in milliseconds.
@@ -38,12 +38,12 @@ pub(crate) enum Unexplained<'h> {
     /// Nothing could have removed it.
     NoCause,
     /// Retention is `until_delivered`, and a recipient had not received the message.
-    Awaited(Awaited<'h>),
+    PendingRecipient(PendingRecipient<'h>),
 }
 
 impl<'h> Index<'h> {
     /// Whether a message may be gone by this event from a user's queue, or from the feed.
-    pub(crate) fn may_be_gone(
+    pub(crate) fn may_be_absent(
         &self,
         position: Position<'h>,
         reader: Option<&'h str>,
@@ -71,8 +71,11 @@ impl<'h> Index<'h> {
         if !retentions.contains(&Retention::UntilDelivered) {
             return Err(Unexplained::NoCause);
         }
-        let awaited = stored.and_then(|stored| self.awaited(position, stored, miss));
-        awaited.map_or(Ok(()), |awaited| Err(Unexplained::Awaited(awaited)))
+        let pending_recipient =
+            stored.and_then(|stored| self.pending_recipient(position, stored, miss));
+        pending_recipient.map_or(Ok(()), |pending_recipient| {
+            Err(Unexplained::PendingRecipient(pending_recipient))
+        })
     }
 
     /// Whether the message may have been recalled by this event, directly or by its sender's deletion.
@@ -152,15 +155,15 @@ impl<'h> Index<'h> {
     /// The retentions that a conversation may have had at some time between two events.
     fn retentions(&self, conversation: &str, (from, until): (usize, usize)) -> Vec<Retention> {
         let changes = self.changes.conversations.get(conversation);
-        let retained = changes.map_or(&[][..], |changes| &changes.retained);
+        let retention_changes = changes.map_or(&[][..], |changes| &changes.retention_changes);
         let created = match changes {
             Some(changes) if !changes.created.is_empty() => &changes.created,
             _ => &self.changes.unanswered,
         };
         // Settings that completed before this one began were superseded by `from`.
-        let replacing = retained.iter().filter(|(_, effect)| effect.is_before(from));
+        let replacing = retention_changes.iter().filter(|(_, effect)| effect.is_before(from));
         let replaced = replacing.map(|(_, effect)| effect.begin).max().unwrap_or(0);
-        let all = created.iter().chain(retained);
+        let all = created.iter().chain(retention_changes);
         all.filter(|(_, effect)| effect.may_be_within((replaced, until)))
             .map(|(retention, _)| *retention)
             .collect()

@@ -43,7 +43,7 @@ impl Effect {
     }
 
     /// Whether the effect is certainly visible at this applied index.
-    pub(crate) fn shows_at(&self, applied: u64) -> bool {
+    pub(crate) fn is_visible_at(&self, applied: u64) -> bool {
         self.applied.is_some_and(|own| own <= applied)
     }
 }
@@ -61,7 +61,7 @@ pub(crate) type Reaction<'h> = (&'h str, &'h str);
 
 /// Changes to one message.
 #[derive(Debug, Default)]
-pub(crate) struct OfMessage<'h> {
+pub(crate) struct MessageChanges<'h> {
     pub(crate) edits: Vec<Edit<'h>>,
     pub(crate) recalls: Vec<Effect>,
     /// Each reaction's calls, and whether they add it.
@@ -70,10 +70,10 @@ pub(crate) struct OfMessage<'h> {
 
 /// Changes to one conversation.
 #[derive(Debug, Default)]
-pub(crate) struct OfConversation<'h> {
+pub(crate) struct ConversationChanges<'h> {
     /// Its initial retention, and later settings.
     pub(crate) created: Vec<(Retention, Effect)>,
-    pub(crate) retained: Vec<(Retention, Effect)>,
+    pub(crate) retention_changes: Vec<(Retention, Effect)>,
     pub(crate) deletions: Vec<Effect>,
     /// The first request to hide earlier history from new members.
     pub(crate) hidden: Option<usize>,
@@ -93,11 +93,11 @@ pub(crate) struct Limit<'h> {
 /// All changes in a history.
 #[derive(Debug, Default)]
 pub(crate) struct Changes<'h> {
-    pub(crate) messages: HashMap<Position<'h>, OfMessage<'h>>,
-    pub(crate) conversations: HashMap<&'h str, OfConversation<'h>>,
+    pub(crate) messages: HashMap<Position<'h>, MessageChanges<'h>>,
+    pub(crate) conversations: HashMap<&'h str, ConversationChanges<'h>>,
     /// The retention of conversations whose creation was not answered.
     pub(crate) unanswered: Vec<(Retention, Effect)>,
-    /// When the first send with a lifetime and an unknown outcome began, by conversation; none for direct sends.
+    /// The start of the first send with a TTL and an unknown outcome, by conversation (`None` for direct sends).
     pub(crate) unanswered_lifetimes: HashMap<Option<&'h str>, usize>,
     /// Each deleted user's deletions, and whether they keep its messages.
     pub(crate) users: HashMap<&'h str, Vec<(bool, Effect)>>,
@@ -107,7 +107,7 @@ pub(crate) struct Changes<'h> {
     limits: Vec<Limit<'h>>,
     /// When the first call began that may make any message disappear.
     pub(crate) first_removal: Option<usize>,
-    /// The records of the clocks, by event.
+    /// Clock readings, by event index.
     clocks: Vec<(usize, u64)>,
     newest_stamp_ms: u64,
     upgrade: Option<Effect>,
@@ -154,7 +154,7 @@ impl<'h> Changes<'h> {
                 reactions.entry((user, reaction)).or_default().push((*on, effect));
             }
             Op::SetRetention { conversation, retention } => {
-                self.conversation(conversation).retained.push((*retention, effect));
+                self.conversation(conversation).retention_changes.push((*retention, effect));
             }
             Op::Clear { user, conversation, to } => {
                 self.conversation(conversation).cleared.push((user, *to, call.begin));
@@ -182,11 +182,11 @@ impl<'h> Changes<'h> {
         }
     }
 
-    fn message(&mut self, conversation: &'h str, seq: u64) -> &mut OfMessage<'h> {
+    fn message(&mut self, conversation: &'h str, seq: u64) -> &mut MessageChanges<'h> {
         self.messages.entry((conversation, seq)).or_default()
     }
 
-    fn conversation(&mut self, conversation: &'h str) -> &mut OfConversation<'h> {
+    fn conversation(&mut self, conversation: &'h str) -> &mut ConversationChanges<'h> {
         self.conversations.entry(conversation).or_default()
     }
 

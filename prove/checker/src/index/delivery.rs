@@ -16,7 +16,7 @@ const MAX_DEVICES: usize = 64;
 
 /// A recipient that had not received the message.
 #[derive(Debug)]
-pub(crate) enum Awaited<'h> {
+pub(crate) enum PendingRecipient<'h> {
     /// A user's device, which had not acknowledged this item.
     Device(&'h str, &'h str, u64),
     /// A user with no device that had acknowledged this item.
@@ -25,7 +25,7 @@ pub(crate) enum Awaited<'h> {
     Webhook(&'h str),
 }
 
-impl fmt::Display for Awaited<'_> {
+impl fmt::Display for PendingRecipient<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Device(user, device, seq) => {
@@ -111,12 +111,12 @@ impl<'h> Index<'h> {
     }
 
     /// A recipient who certainly had not received a message when it went missing.
-    pub(super) fn awaited(
+    pub(super) fn pending_recipient(
         &self,
         position: Position<'h>,
         stored: &Stored<'h>,
         miss: Miss<'h>,
-    ) -> Option<Awaited<'h>> {
+    ) -> Option<PendingRecipient<'h>> {
         let span = (stored.begin, miss.event);
         let mut members = Vec::new();
         for user in self.recipients(stored.op, span) {
@@ -129,8 +129,8 @@ impl<'h> Index<'h> {
             if self.may_be_trimmed(user, seq, miss.event) {
                 continue;
             }
-            if let Some(awaited) = self.awaited_by(user, seq, span) {
-                return Some(awaited);
+            if let Some(pending_recipient) = self.pending_device(user, seq, span) {
+                return Some(pending_recipient);
             }
             members.push(user);
         }
@@ -149,16 +149,18 @@ impl<'h> Index<'h> {
                     .is_none_or(|delivered_at| *delivered_at > span.1)
         };
         let mut webhooks = self.receivers.webhooks.iter();
-        webhooks.find(|(_, webhook)| waits(webhook)).map(|(name, _)| Awaited::Webhook(name))
+        webhooks
+            .find(|(_, webhook)| waits(webhook))
+            .map(|(name, _)| PendingRecipient::Webhook(name))
     }
 
     /// Which of a user's devices had not acknowledged an item by the end of the span.
-    fn awaited_by(
+    fn pending_device(
         &self,
         user: &'h str,
         seq: u64,
         (from, until): (usize, usize),
-    ) -> Option<Awaited<'h>> {
+    ) -> Option<PendingRecipient<'h>> {
         let mut devices = self.receivers.devices.get(user).into_iter().flatten();
         let lacking = devices.clone().find(|(name, device)| {
             device.registered.is_some_and(|registered| registered < from)
@@ -166,20 +168,20 @@ impl<'h> Index<'h> {
                 && !device.may_have(seq, until)
         });
         if let Some((name, _)) = lacking {
-            return Some(Awaited::Device(user, name, seq));
+            return Some(PendingRecipient::Device(user, name, seq));
         }
         // A user without devices has acknowledged nothing, unless a webhook reads the queue.
         let mut webhooks = self.receivers.webhooks.values().flat_map(|webhook| &webhook.set);
         let is_read = devices.any(|(_, device)| device.may_have(seq, until))
             || webhooks.any(|(whose, set)| *whose == Some(user) && set.begin < until);
-        (!is_read).then_some(Awaited::User(user, seq))
+        (!is_read).then_some(PendingRecipient::User(user, seq))
     }
 
     /// Whether a user's queue may have dropped an item by this event.
     fn may_be_trimmed(&self, user: &str, seq: u64, event: usize) -> bool {
-        let drains = self.drains.get(user).into_iter().flat_map(BTreeMap::values);
-        let later = drains.filter(|drain| drain.event >= event);
+        let final_reads = self.final_reads.get(user).into_iter().flat_map(BTreeMap::values);
+        let later = final_reads.filter(|final_read| final_read.event >= event);
         (self.changes.limits(user, event).next().is_some() || self.changes.may_evict(event))
-            && later.map(|drain| drain.head).max().is_none_or(|head| head > seq)
+            && later.map(|final_read| final_read.head).max().is_none_or(|head| head > seq)
     }
 }

@@ -33,7 +33,7 @@ impl Group<'_> {
         own.map(|change| (change.begin, change.end.unwrap_or(usize::MAX)))
     }
 
-    /// The earliest event at which a membership may have begun that a user had between two events; `None` if there was none.
+    /// The earliest possible start of a membership that overlaps this interval; `None` if there was none.
     pub(crate) fn earliest_join(&self, user: &str, (from, until): (usize, usize)) -> Option<usize> {
         let removals = self.changes_of(user, false).filter(|(_, end)| *end < from);
         let removed = removals.map(|(begin, _)| begin).max().unwrap_or(0);

@@ -14,13 +14,18 @@ const ANOMALY: &str = "partial fan-out";
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     for (&key, attempts) in &index.attempts {
-        at_the_end(index, report, key, attempts);
+        check_final_reads(index, report, key, attempts);
     }
-    by_applied_index(index, report);
+    check_by_applied_index(index, report);
 }
 
-/// Every message that somebody saw, at each of its positions.
-fn at_the_end<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attempts: &Attempts) {
+/// Checks an observed message against the final reads, at each of its positions.
+fn check_final_reads<'h>(
+    index: &Index<'h>,
+    report: &mut Report,
+    key: Key<'h>,
+    attempts: &Attempts,
+) {
     let Some(&first) = attempts.calls.first() else { return };
     let op = index.calls[first].op;
     // If a message was stored again after the dedup window, the responsible attempt is unknown, and so is the membership
@@ -35,13 +40,17 @@ fn at_the_end<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attempts
         let mut has: Option<(&str, usize)> = None;
         let mut lacks: Option<(&str, usize)> = None;
         for user in index.recipients(op, span) {
-            let mut drains = index.drains.get(user).into_iter().flat_map(|all| all.values());
-            let Some(drain) = drains.find(|drain| drain.whole) else { continue };
+            let mut final_reads =
+                index.final_reads.get(user).into_iter().flat_map(|all| all.values());
+            let Some(final_read) = final_reads.find(|final_read| final_read.is_complete) else {
+                continue;
+            };
             match index.queue_seqs.get(&(user, position)) {
                 Some(&(_, event)) => has = Some((user, event)),
                 // It may have been among the trimmed or legitimately deleted items.
-                None if drain.head > 1 || index.may_be_gone(position, Some(user), drain.event) => {}
-                None => lacks = Some((user, drain.event)),
+                None if final_read.head > 1
+                    || index.may_be_absent(position, Some(user), final_read.event) => {}
+                None => lacks = Some((user, final_read.event)),
             }
         }
         if let (Some((with, seen)), Some((without, read))) = (has, lacks) {
@@ -52,8 +61,8 @@ fn at_the_end<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attempts
 }
 
 /// Computes the sequence that each queue must reach at each applied index, and checks every page against it.
-fn by_applied_index(index: &Index<'_>, report: &mut Report) {
-    let mut demands: HashMap<&str, Vec<(u64, u64, usize)>> = HashMap::new();
+fn check_by_applied_index(index: &Index<'_>, report: &mut Report) {
+    let mut required_tails: HashMap<&str, Vec<(u64, u64, usize)>> = HashMap::new();
     for call in &index.calls {
         let (
             Op::Send { .. },
@@ -66,11 +75,11 @@ fn by_applied_index(index: &Index<'_>, report: &mut Report) {
         for recipient in index.candidates(call.op) {
             let position = (recipient, (conversation.as_str(), *seq));
             if let Some(&(seq, _)) = index.queue_seqs.get(&position) {
-                demands.entry(recipient).or_default().push((*applied, seq, end));
+                required_tails.entry(recipient).or_default().push((*applied, seq, end));
             }
         }
     }
-    for list in demands.values_mut() {
+    for list in required_tails.values_mut() {
         list.sort_unstable();
         // Each entry then holds the greatest sequence up to its index.
         for at in 1..list.len() {
@@ -85,7 +94,7 @@ fn by_applied_index(index: &Index<'_>, report: &mut Report) {
         else {
             continue;
         };
-        let Some(list) = demands.get(user.as_str()) else { continue };
+        let Some(list) = required_tails.get(user.as_str()) else { continue };
         let upto = list.partition_point(|demand| demand.0 <= *applied);
         let Some(&(at, seq, event)) = upto.checked_sub(1).map(|last| &list[last]) else { continue };
         if *tail < seq {

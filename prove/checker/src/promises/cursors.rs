@@ -15,9 +15,9 @@ const PROMISE: u8 = 12;
 #[derive(Default)]
 struct Device {
     /// The highest cursor of a completed call, and its event.
-    shown: (u64, usize),
+    max_observed: (u64, usize),
     /// The highest sequence that anybody asked to acknowledge, and the event.
-    asked: (u64, usize),
+    max_requested: (u64, usize),
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
@@ -41,19 +41,19 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         }
         let state = devices.entry((user, device)).or_default();
         if is_end {
-            end(report, call, state, floors.remove(&at).unwrap_or_default(), event);
+            check_response(report, call, state, floors.remove(&at).unwrap_or_default(), event);
         } else {
-            floors.insert(at, state.shown);
+            floors.insert(at, state.max_observed);
             if let Op::Ack { seq, .. } = call.op
-                && *seq > state.asked.0
+                && *seq > state.max_requested.0
             {
-                state.asked = (*seq, event);
+                state.max_requested = (*seq, event);
             }
         }
     }
 }
 
-fn end(
+fn check_response(
     report: &mut Report,
     call: &Call<'_>,
     state: &mut Device,
@@ -83,11 +83,12 @@ fn end(
         let what = || format!("a cursor of {cursor} with a tail of {tail}");
         report.add(PROMISE, "cursor past the tail", what, &[event]);
     }
-    if cursor > state.asked.0 {
-        let what = || format!("a cursor of {cursor}, and at most {} was asked for", state.asked.0);
-        report.add(PROMISE, "invented cursor", what, &[state.asked.1, event]);
+    if cursor > state.max_requested.0 {
+        let what =
+            || format!("a cursor of {cursor}, and at most {} was asked for", state.max_requested.0);
+        report.add(PROMISE, "invented cursor", what, &[state.max_requested.1, event]);
     }
-    if cursor > state.shown.0 {
-        state.shown = (cursor, event);
+    if cursor > state.max_observed.0 {
+        state.max_observed = (cursor, event);
     }
 }

@@ -14,33 +14,35 @@ const PROMISE: u8 = 4;
 const ANOMALY: &str = "gap";
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    for (user, drains) in &index.drains {
-        for (node, drain) in drains.iter().filter(|(_, drain)| drain.whole) {
-            let mut expected = drain.head.max(1);
-            for &seq in drain.seqs.range(drain.head..) {
+    for (user, final_reads) in &index.final_reads {
+        for (node, final_read) in
+            final_reads.iter().filter(|(_, final_read)| final_read.is_complete)
+        {
+            let mut expected = final_read.head.max(1);
+            for &seq in final_read.seqs.range(final_read.head..) {
                 if seq > expected {
                     let what =
                         || format!("{user}'s queue on node {node} lacks {expected} to {}", seq - 1);
-                    report.add(PROMISE, ANOMALY, what, &[drain.event]);
+                    report.add(PROMISE, ANOMALY, what, &[final_read.event]);
                 }
                 expected = seq + 1;
             }
-            if expected <= drain.tail {
+            if expected <= final_read.tail {
                 let what = || {
                     format!(
                         "{user}'s queue on node {node} ends at {} of {}",
                         expected - 1,
-                        drain.tail
+                        final_read.tail
                     )
                 };
-                report.add(PROMISE, ANOMALY, what, &[drain.event]);
+                report.add(PROMISE, ANOMALY, what, &[final_read.event]);
             }
         }
     }
     conversations(index, report);
 }
 
-/// Conversations that were read to the end.
+/// Checks the conversations that were read to the end.
 fn conversations(index: &Index<'_>, report: &mut Report) {
     for (conversation, read) in last_histories(index) {
         let seen = index.conversations.get(conversation).and_then(|all| all.last_key_value());

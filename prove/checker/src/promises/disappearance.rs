@@ -37,7 +37,9 @@ fn violate(
 ) {
     let (anomaly, why) = match why {
         Unexplained::NoCause => (anomaly, "nothing explains that".to_owned()),
-        Unexplained::Awaited(awaited) => ("gone too early", awaited.to_string()),
+        Unexplained::PendingRecipient(pending_recipient) => {
+            ("gone too early", pending_recipient.to_string())
+        }
     };
     let reader = miss.reader.unwrap_or_default();
     let from = match miss.location {
@@ -51,9 +53,9 @@ fn violate(
     report.add(PROMISE, anomaly, what, &[sent.unwrap_or(miss.event), miss.event]);
 }
 
-/// Each item at the first time that it is shown as expired, or as recalled.
+/// Checks each item when it is first observed as expired or recalled.
 fn items(index: &Index<'_>, report: &mut Report) {
-    let mut judged = HashSet::new();
+    let mut checked = HashSet::new();
     for seen in &index.seen {
         for item in seen.items {
             let miss = Miss {
@@ -62,11 +64,11 @@ fn items(index: &Index<'_>, report: &mut Report) {
                 location: Location::Item(item.seq),
             };
             match &item.content {
-                ItemContent::Expired if judged.insert((seen.user, item.seq, true)) => {
+                ItemContent::Expired if checked.insert((seen.user, item.seq, true)) => {
                     expired(index, report, index.queues[seen.user][&item.seq].0, miss);
                 }
                 ItemContent::Recall { conversation, message }
-                    if judged.insert((seen.user, item.seq, false)) =>
+                    if checked.insert((seen.user, item.seq, false)) =>
                 {
                     let position = (conversation.as_str(), message.seq);
                     if !index.may_be_recalled(position, seen.event) {
@@ -103,7 +105,7 @@ fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Mi
         if may_follow_its_message && index.may_be_cleared(position, reader, miss.event) {
             return;
         }
-        // An edit or a reaction stands later in the queue than its message.
+        // An edit or reaction comes later in the queue than its message.
         let location = if message_of(known).is_some() { miss.location } else { Location::Queue };
         if let Err(why) = index.explain(position, Miss { location, ..miss }) {
             violate(index, report, EXPIRED, position, miss, &why);
@@ -116,7 +118,7 @@ fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Mi
 
 /// Acknowledged messages that a recipient's queue never showed: one of the items that could be it must have a cause.
 fn unseen(index: &Index<'_>, report: &mut Report) {
-    let mut judged = HashSet::new();
+    let mut checked = HashSet::new();
     for call in &index.calls {
         let (Some(Answer::Sent { conversation, seq, applied, .. }), Some(end)) =
             (call.answer, call.end)
@@ -124,7 +126,7 @@ fn unseen(index: &Index<'_>, report: &mut Report) {
             continue;
         };
         let position = (conversation.as_str(), *seq);
-        let Some(stored) = index.stored.get(&position).filter(|_| judged.insert(position)) else {
+        let Some(stored) = index.stored.get(&position).filter(|_| checked.insert(position)) else {
             continue;
         };
         for user in index.recipients(call.op, (stored.begin, end)) {
@@ -174,7 +176,7 @@ fn histories(index: &Index<'_>, report: &mut Report) {
             acknowledged.entry(conversation).or_default().entry(*seq).or_insert((*applied, end));
         }
     }
-    let mut judged = HashSet::new();
+    let mut checked = HashSet::new();
     for call in &index.calls {
         let (
             Op::History { user, conversation, after, last },
@@ -197,7 +199,7 @@ fn histories(index: &Index<'_>, report: &mut Report) {
         for seq in after.saturating_add(1)..=newest.unwrap_or(0) {
             let position = (conversation.as_str(), seq);
             if !shown.contains(&seq)
-                && judged.insert((user, position))
+                && checked.insert((user, position))
                 && let Err(why) = index.explain(position, miss)
             {
                 violate(index, report, "missing without a cause", position, miss, &why);
@@ -207,9 +209,9 @@ fn histories(index: &Index<'_>, report: &mut Report) {
     }
 }
 
-/// Each queue's head, wherever a page or a connection names it.
+/// Checks every queue head that a page or a connect response reports.
 fn heads(index: &Index<'_>, report: &mut Report) {
-    let mut judged = HashSet::new();
+    let mut checked = HashSet::new();
     for call in &index.calls {
         let (
             Op::Pull { user, .. } | Op::Connect { user, .. },
@@ -220,11 +222,11 @@ fn heads(index: &Index<'_>, report: &mut Report) {
             continue;
         };
         if *head > 1
-            && judged.insert((user, *head))
+            && checked.insert((user, *head))
             && !may_begin_at(index, user, (*head, *tail), event)
         {
             let what = || format!("{user}'s queue holds items {head} to {tail} only");
-            report.add(PROMISE, "trimmed without a cause", what, &index.both_ends(call));
+            report.add(PROMISE, "trimmed without a cause", what, &index.event_indices(call));
         }
     }
 }

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use crate::history::Answer;
-use crate::index::{Attempts, Drain, Index, Key, message_of};
+use crate::index::{Attempts, FinalRead, Index, Key, message_of};
 use crate::report::Report;
 
 const PROMISE: u8 = 1;
@@ -16,7 +16,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     for (&key, attempts) in &index.attempts {
         check_message(index, report, key, attempts);
     }
-    seen_and_gone(index, report);
+    check_lost_after_seen(index, report);
 }
 
 /// Checks a message at every position that was reported for it.
@@ -29,31 +29,33 @@ fn check_message<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attem
             continue;
         }
         for user in index.recipients(call.op, index.span(attempts, end)) {
-            let drains = index.drains.get(user).into_iter().flatten();
-            let whole: Vec<_> = drains.filter(|(_, drain)| drain.whole).collect();
-            if whole.is_empty() {
+            let final_reads = index.final_reads.get(user).into_iter().flatten();
+            let complete_reads: Vec<_> =
+                final_reads.filter(|(_, final_read)| final_read.is_complete).collect();
+            if complete_reads.is_empty() {
                 report.unseen += 1;
                 continue;
             }
             let cursor = index.queue_seqs.get(&(user, position)).map(|(seq, _)| *seq);
-            let event = whole.iter().map(|(_, drain)| drain.event).min().unwrap_or(end);
-            if cursor.is_none() && index.may_be_gone(position, Some(user), event) {
+            let event =
+                complete_reads.iter().map(|(_, final_read)| final_read.event).min().unwrap_or(end);
+            if cursor.is_none() && index.may_be_absent(position, Some(user), event) {
                 continue;
             }
             report.looked_for += 1;
-            for (node, drain) in whole {
-                let there = match cursor {
-                    Some(cursor) => cursor < drain.head || drain.seqs.contains(&cursor),
-                    None => may_be_trimmed(index, user, drain, position),
+            for (node, final_read) in complete_reads {
+                let is_present = match cursor {
+                    Some(cursor) => cursor < final_read.head || final_read.seqs.contains(&cursor),
+                    None => may_be_trimmed(index, user, final_read, position),
                 };
-                if !there {
+                if !is_present {
                     let what = || {
                         format!(
                             "{}'s send {} was acknowledged, and is not in {user}'s queue on node {node}",
                             key.0, key.1
                         )
                     };
-                    report.add(PROMISE, "lost write", what, &[call.begin, end, drain.event]);
+                    report.add(PROMISE, "lost write", what, &[call.begin, end, final_read.event]);
                 }
             }
         }
@@ -62,24 +64,30 @@ fn check_message<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attem
 
 /// Whether an unobserved message may have been trimmed. Only an older message of its conversation in the queue disproves
 /// that.
-fn may_be_trimmed(index: &Index<'_>, user: &str, drain: &Drain, (id, seq): (&str, u64)) -> bool {
-    let Some(queue) = index.queues.get(user).filter(|_| drain.head > 1) else {
-        return drain.head > 1;
+fn may_be_trimmed(
+    index: &Index<'_>,
+    user: &str,
+    final_read: &FinalRead,
+    (id, seq): (&str, u64),
+) -> bool {
+    let Some(queue) = index.queues.get(user).filter(|_| final_read.head > 1) else {
+        return final_read.head > 1;
     };
-    let kept = drain.seqs.range(drain.head..).filter_map(|kept| message_of(queue.get(kept)?.0));
+    let kept =
+        final_read.seqs.range(final_read.head..).filter_map(|kept| message_of(queue.get(kept)?.0));
     !kept.into_iter().any(|(conversation, message)| conversation == id && message.seq < seq)
 }
 
-fn seen_and_gone(index: &Index<'_>, report: &mut Report) {
+fn check_lost_after_seen(index: &Index<'_>, report: &mut Report) {
     for (user, queue) in &index.queues {
-        let drains = index.drains.get(user).into_iter().flatten();
-        for (node, drain) in drains.filter(|(_, drain)| drain.whole) {
-            for (&seq, &(_, event)) in queue.range(drain.head..) {
-                if !drain.seqs.contains(&seq) {
+        let final_reads = index.final_reads.get(user).into_iter().flatten();
+        for (node, final_read) in final_reads.filter(|(_, final_read)| final_read.is_complete) {
+            for (&seq, &(_, event)) in queue.range(final_read.head..) {
+                if !final_read.seqs.contains(&seq) {
                     let what = || {
                         format!("item {seq} of {user}'s queue was seen, and is gone on node {node}")
                     };
-                    report.add(PROMISE, "lost after seen", what, &[event, drain.event]);
+                    report.add(PROMISE, "lost after seen", what, &[event, final_read.event]);
                 }
             }
         }

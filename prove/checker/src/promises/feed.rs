@@ -32,7 +32,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
                 PROMISE,
                 "lost place",
                 || "it was sent back".to_owned(),
-                &index.both_ends(call),
+                &index.event_indices(call),
             );
         }
         let (Some(Answer::Heard { messages, last }), Some(end)) = (call.answer, call.end) else {
@@ -67,7 +67,9 @@ fn check_received<'h>(
     let anomaly = match seq {
         _ if seq <= before => "told twice",
         // The feed no longer reports the position of a removed message.
-        _ if (before + 1..seq).any(|seq| !index.may_be_gone((conversation, seq), None, event)) => {
+        _ if (before + 1..seq)
+            .any(|seq| !index.may_be_absent((conversation, seq), None, event)) =>
+        {
             "feed skip"
         }
         _ => return,
@@ -92,10 +94,10 @@ fn check_undelivered(
     let position = (conversation.as_str(), *seq);
     if is_required
         && !follower.received.contains(&position)
-        && !index.may_be_gone(position, None, ended)
+        && !index.may_be_absent(position, None, ended)
     {
         let what = || format!("{conversation}: nobody told of message {seq}");
-        let events: Vec<usize> = index.both_ends(call).into_iter().chain([ended]).collect();
+        let events: Vec<usize> = index.event_indices(call).into_iter().chain([ended]).collect();
         report.add(PROMISE, "untold write", what, &events);
     }
 }

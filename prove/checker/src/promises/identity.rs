@@ -59,7 +59,7 @@ fn is_same(known: &Item, item: &Item) -> bool {
 /// Whether two observations of a message differ only in ways that some call explains.
 fn is_revised(index: &Index<'_>, conversation: &str, one: &Message, other: &Message) -> bool {
     let changes = index.changes.messages.get(&(conversation, one.seq));
-    let retained = index.changes.conversations.get(conversation);
+    let retention_changes = index.changes.conversations.get(conversation);
     index.key(conversation, one) == index.key(conversation, other)
         && one.at_ms == other.at_ms
         && one.files() == other.files()
@@ -67,7 +67,7 @@ fn is_revised(index: &Index<'_>, conversation: &str, one: &Message, other: &Mess
             || one.status().streaming != other.status().streaming
             || changes.is_some_and(|changes| !changes.edits.is_empty()))
         && (one.expires_at_ms == other.expires_at_ms
-            || retained.is_some_and(|changes| !changes.retained.is_empty()))
+            || retention_changes.is_some_and(|changes| !changes.retention_changes.is_empty()))
 }
 
 fn check_message(
@@ -100,7 +100,7 @@ fn check_replies(index: &Index<'_>, report: &mut Report) {
                     "{user}'s send {client_id} was said to be message {seq} of {conversation}, which is another one"
                 )
             };
-            let mut events = index.both_ends(call);
+            let mut events = index.event_indices(call);
             events.push(event);
             report.add(PROMISE, ANOMALY, what, &events);
         }

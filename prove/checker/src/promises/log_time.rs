@@ -18,14 +18,14 @@ pub(crate) const CLOCK_SKEW_MS: u64 = 60 * 1_000;
 
 /// The timestamps in send responses.
 #[derive(Default)]
-struct Stamps<'h> {
-    /// In the order of the answers, by event.
+struct Timestamps<'h> {
+    /// Event indices and timestamps, in response order.
     given: Vec<(usize, u64)>,
     /// The event that acknowledged each message.
     answered: HashMap<Position<'h>, usize>,
 }
 
-impl<'h> Stamps<'h> {
+impl<'h> Timestamps<'h> {
     fn of(index: &Index<'h>) -> Self {
         let mut stamps = Self::default();
         for call in &index.calls {
@@ -41,7 +41,7 @@ impl<'h> Stamps<'h> {
     }
 
     /// Whether the log's time was far from `at_ms` at some moment between two messages.
-    fn were_far(&self, at_ms: u64, from: Position<'_>, to: Position<'_>) -> bool {
+    fn has_clock_jump(&self, at_ms: u64, from: Position<'_>, to: Position<'_>) -> bool {
         let from = self.answered.get(&from).copied().unwrap_or(0);
         let to = self.answered.get(&to).copied().unwrap_or(usize::MAX);
         let mut between = self.given.iter().filter(|(event, _)| (from..=to).contains(event));
@@ -50,26 +50,26 @@ impl<'h> Stamps<'h> {
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    let stamps = Stamps::of(index);
+    let stamps = Timestamps::of(index);
     for (user, queue) in &index.queues {
         let messages = queue.values().filter_map(|&(item, event)| {
             let (conversation, message) = message_of(item)?;
             Some(((conversation, message.seq), message, event))
         });
-        rises(report, &stamps, &format!("{user}'s queue"), messages);
+        check_monotonic(report, &stamps, &format!("{user}'s queue"), messages);
     }
     for (conversation, messages) in &index.conversations {
         let messages = messages.iter();
         let messages =
             messages.map(|(&seq, &(message, event))| ((*conversation, seq), message, event));
-        rises(report, &stamps, conversation, messages);
+        check_monotonic(report, &stamps, conversation, messages);
     }
-    agrees(index, report);
+    check_agreement(index, report);
 }
 
-fn rises<'h>(
+fn check_monotonic<'h>(
     report: &mut Report,
-    stamps: &Stamps<'_>,
+    stamps: &Timestamps<'_>,
     name: &str,
     messages: impl Iterator<Item = (Position<'h>, &'h Message, usize)>,
 ) {
@@ -77,7 +77,7 @@ fn rises<'h>(
     for (position, message, event) in messages {
         if let Some((at_ms, last, before)) = newest
             && (1..=CLOCK_SKEW_MS).contains(&at_ms.saturating_sub(message.at_ms))
-            && !stamps.were_far(at_ms, last, position)
+            && !stamps.has_clock_jump(at_ms, last, position)
         {
             let what = || format!("{name} goes back from {at_ms} ms to {} ms", message.at_ms);
             report.add(PROMISE, "time went back", what, &[before, event]);
@@ -86,7 +86,7 @@ fn rises<'h>(
     }
 }
 
-fn agrees(index: &Index<'_>, report: &mut Report) {
+fn check_agreement(index: &Index<'_>, report: &mut Report) {
     let mut times: HashMap<Position<'_>, (u64, usize)> = HashMap::new();
     for (&conversation, messages) in &index.conversations {
         let seen = messages.iter().map(|(&seq, &(message, event))| (seq, message.at_ms, event));

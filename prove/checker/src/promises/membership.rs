@@ -19,7 +19,7 @@ const PROMISE: u8 = 15;
 struct MemberState {
     /// Whether the user is a member, and the event that says so.
     member: bool,
-    because: Option<usize>,
+    evidence: Option<usize>,
     /// The newest message since the user joined, and how many items had expired by then.
     newest: Option<(u64, u64)>,
 }
@@ -69,12 +69,12 @@ fn walk(index: &Index<'_>, report: &mut Report, user: &str, groups: &BTreeSet<&s
             continue;
         }
         let state = states.entry(conversation).or_default();
-        let events: Vec<usize> = state.because.into_iter().chain([event]).collect();
+        let events: Vec<usize> = state.evidence.into_iter().chain([event]).collect();
         let what = |how: String| move || format!("item {seq} of {user}'s queue: {how}");
         match &item.content {
             ItemContent::Member { user: whose, change, .. } if whose == user => {
                 let member = *change == MemberChange::Joined;
-                *state = MemberState { member, because: Some(event), newest: None };
+                *state = MemberState { member, evidence: Some(event), newest: None };
             }
             _ if !state.member => {
                 let how = format!("{user} is no member of {conversation}");

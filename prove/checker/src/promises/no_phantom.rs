@@ -46,7 +46,8 @@ fn check_message(
     let mut calls = attempts.calls.iter().map(|&at| &index.calls[at]);
     let ends = |stage: Stage| calls.clone().filter(move |call| call.stage == stage);
     if ends(Stage::Ok).chain(ends(Stage::Unknown)).next().is_none() {
-        let mut events: Vec<usize> = calls.clone().flat_map(|call| index.both_ends(call)).collect();
+        let mut events: Vec<usize> =
+            calls.clone().flat_map(|call| index.event_indices(call)).collect();
         events.push(event);
         found("aborted read", "every attempt had failed, and yet it was read", &events);
         return;
@@ -60,7 +61,7 @@ fn check_message(
     let changes = index.changes.messages.get(&(conversation, message.seq));
     let mut edits = changes.into_iter().flat_map(|changes| &changes.edits);
     let is_edit = edits.any(|edit| edit.effect.begin < event && Some(edit.body) == text);
-    // The text of an interrupted message is compared with its pieces instead.
+    // The text of an interrupted message is compared with its chunks instead.
     if !is_edit && !message.status().interrupted && !calls.clone().any(|call| same(call.op)) {
         found("corrupt", "it was read with a body that no attempt had", &[first.begin, event]);
     }

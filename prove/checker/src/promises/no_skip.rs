@@ -21,15 +21,15 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         else {
             continue;
         };
-        within(report, items, end);
+        check_contiguous(report, items, end);
         match call.op {
             Op::Pull { after, .. } => {
-                page(index, report, call, *after, (*head, *tail), items);
-                ended(index, report, call);
+                check_page_start(index, report, call, *after, (*head, *tail), items);
+                check_page_end(index, report, call);
             }
             Op::Push { connection, .. } => {
                 if let Some(stream) = streams.get_mut(connection) {
-                    pushed(report, stream, items, end);
+                    check_push(report, stream, items, end);
                 }
             }
             _ => {}
@@ -38,7 +38,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 }
 
 /// Within a page, each item follows the one before.
-fn within(report: &mut Report, items: &[Item], event: usize) {
+fn check_contiguous(report: &mut Report, items: &[Item], event: usize) {
     for pair in items.windows(2) {
         let (one, next) = (pair[0].seq, pair[1].seq);
         let anomaly = if next > one + 1 {
@@ -52,7 +52,7 @@ fn within(report: &mut Report, items: &[Item], event: usize) {
     }
 }
 
-fn page(
+fn check_page_start(
     index: &Index<'_>,
     report: &mut Report,
     call: &Call<'_>,
@@ -65,32 +65,32 @@ fn page(
     match items.first() {
         Some(item) if item.seq > expected => {
             let what = what(format!("{} came", item.seq));
-            report.add(PROMISE, "poll skip", what, &index.both_ends(call));
+            report.add(PROMISE, "poll skip", what, &index.event_indices(call));
         }
         Some(item) if item.seq < expected => {
             let what = what(format!("{} came", item.seq));
-            report.add(PROMISE, "nonmonotonic poll", what, &index.both_ends(call));
+            report.add(PROMISE, "nonmonotonic poll", what, &index.event_indices(call));
         }
         None if tail >= expected => {
             let what = what(format!("nothing came, with a tail of {tail}"));
-            report.add(PROMISE, "poll skip", what, &index.both_ends(call));
+            report.add(PROMISE, "poll skip", what, &index.event_indices(call));
         }
         _ => {}
     }
 }
 
 /// A page without more has everything up to its own tail.
-fn ended(index: &Index<'_>, report: &mut Report, call: &Call<'_>) {
+fn check_page_end(index: &Index<'_>, report: &mut Report, call: &Call<'_>) {
     let Some(Answer::Items { items, tail, more: false, .. }) = call.answer else { return };
     let Some(last) = items.last().filter(|last| last.seq < *tail) else { return };
     let what = || format!("a page ends at {} of {tail}, and says that there is no more", last.seq);
-    report.add(PROMISE, "poll skip", what, &index.both_ends(call));
+    report.add(PROMISE, "poll skip", what, &index.event_indices(call));
 }
 
 /// A connection's pushes: the next sequence, and the event that fixed it.
 struct Stream {
     next: u64,
-    because: usize,
+    evidence: usize,
 }
 
 fn streams(index: &Index<'_>) -> HashMap<u64, Stream> {
@@ -100,12 +100,12 @@ fn streams(index: &Index<'_>) -> HashMap<u64, Stream> {
             return None;
         };
         let start = if *resumed { after.unwrap_or(*cursor) + 1 } else { *head };
-        Some((call.id, Stream { next: start, because: call.end? }))
+        Some((call.id, Stream { next: start, evidence: call.end? }))
     };
     index.calls.iter().filter_map(connect).collect()
 }
 
-fn pushed(report: &mut Report, stream: &mut Stream, items: &[Item], event: usize) {
+fn check_push(report: &mut Report, stream: &mut Stream, items: &[Item], event: usize) {
     let (Some(first), Some(last)) = (items.first(), items.last()) else { return };
     let anomaly = match first.seq.cmp(&stream.next) {
         std::cmp::Ordering::Greater => Some("poll skip"),
@@ -114,7 +114,7 @@ fn pushed(report: &mut Report, stream: &mut Stream, items: &[Item], event: usize
     };
     if let Some(anomaly) = anomaly {
         let what = || format!("{} was pushed where {} was next", first.seq, stream.next);
-        report.add(PROMISE, anomaly, what, &[stream.because, event]);
+        report.add(PROMISE, anomaly, what, &[stream.evidence, event]);
     }
-    *stream = Stream { next: last.seq + 1, because: event };
+    *stream = Stream { next: last.seq + 1, evidence: event };
 }

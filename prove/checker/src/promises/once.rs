@@ -36,7 +36,7 @@ enum Change<'h> {
 struct Unused {
     /// Those that began after the last item was seen, the latest first.
     later: Vec<Span>,
-    /// The others, as end and beginning.
+    /// The remaining calls, as (end, begin).
     begun: BinaryHeap<Reverse<(usize, usize)>>,
     /// The start of the last call used.
     last: Option<usize>,
@@ -118,7 +118,7 @@ impl<'h> Change<'h> {
                     let deletions = changes.users.get(user).into_iter().flatten();
                     calls.extend(deletions.map(|(_, effect)| (effect.begin, OPEN)));
                 }
-                // A group's creation and deletion tell each member only of itself.
+                // A group's creation and deletion notify each member only of its own membership.
                 let own = changes.conversations.get(conversation).filter(|_| user == owner);
                 match own {
                     Some(own) if joins => {

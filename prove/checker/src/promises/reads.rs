@@ -109,11 +109,11 @@ impl<'h> Walk<'h> {
             ) => {
                 let (floor, session) = self.at_begin.remove(&at).unwrap_or_default();
                 if *linearizable {
-                    fresh(report, call, *tail, floor, event);
+                    check_linearizable(report, call, *tail, floor, event);
                     self.floors.entry(user).or_default().raise(*tail, event);
                 }
                 if carried.is_some_and(|carried| carried >= session.applied) {
-                    in_session(report, call, *tail, session, event);
+                    check_session(report, call, *tail, session, event);
                 }
                 let own = self.sessions.entry((call.process, user)).or_default();
                 own.read.raise(*tail, event);
@@ -122,7 +122,7 @@ impl<'h> Walk<'h> {
             // A node without a leader may accept a `connect` that has `after`.
             (Op::Connect { user, after: None, .. }, Some(Answer::Connected { tail, .. })) => {
                 let (floor, _) = self.at_begin.remove(&at).unwrap_or_default();
-                fresh(report, call, *tail, floor, event);
+                check_linearizable(report, call, *tail, floor, event);
                 self.floors.entry(user).or_default().raise(*tail, event);
             }
             _ => {}
@@ -130,7 +130,7 @@ impl<'h> Walk<'h> {
     }
 }
 
-fn fresh(report: &mut Report, call: &Call<'_>, tail: u64, floor: Floor, event: usize) {
+fn check_linearizable(report: &mut Report, call: &Call<'_>, tail: u64, floor: Floor, event: usize) {
     if tail < floor.seq {
         let what = || {
             format!("a linearizable {} shows a tail of {tail}, after {}", call.op.name(), floor.seq)
@@ -139,7 +139,7 @@ fn fresh(report: &mut Report, call: &Call<'_>, tail: u64, floor: Floor, event: u
     }
 }
 
-fn in_session(report: &mut Report, call: &Call<'_>, tail: u64, session: Session, event: usize) {
+fn check_session(report: &mut Report, call: &Call<'_>, tail: u64, session: Session, event: usize) {
     let floors = [("nonmonotonic read", session.read), ("own write unseen", session.wrote)];
     for (anomaly, floor) in floors {
         if tail < floor.seq {

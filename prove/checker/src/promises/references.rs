@@ -19,7 +19,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     dangling(index, report);
 }
 
-/// The node's newest status.
+/// Checks the counts in each node's latest status.
 fn counts(index: &Index<'_>, report: &mut Report) {
     let mut newest: HashMap<u64, usize> = HashMap::new();
     for (at, call) in index.calls.iter().enumerate() {
@@ -34,26 +34,28 @@ fn counts(index: &Index<'_>, report: &mut Report) {
         else {
             continue;
         };
-        let drains: Vec<_> = index
-            .drains
+        let final_reads: Vec<_> = index
+            .final_reads
             .iter()
-            .filter_map(|(user, drains)| Some((*user, drains.get(&node)?)))
-            .filter(|(_, drain)| drain.whole)
+            .filter_map(|(user, final_reads)| Some((*user, final_reads.get(&node)?)))
+            .filter(|(_, final_read)| final_read.is_complete)
             .collect();
         // An empty queue may belong to a nonexistent user.
-        let filled = drains.iter().filter(|(_, drain)| drain.tail > 0).count();
-        if drains.len() as u64 != *users && filled as u64 != *users {
+        let filled = final_reads.iter().filter(|(_, final_read)| final_read.tail > 0).count();
+        if final_reads.len() as u64 != *users && filled as u64 != *users {
             continue;
         }
-        let held: u64 =
-            drains.iter().map(|(_, drain)| drain.seqs.range(drain.head..).count() as u64).sum();
+        let held: u64 = final_reads
+            .iter()
+            .map(|(_, final_read)| final_read.seqs.range(final_read.head..).count() as u64)
+            .sum();
         let mut different: HashSet<(&str, u64)> = HashSet::new();
         // It is unknown whether possibly removed messages are still counted.
         let mut unknown = index.changes.first_removal.is_some();
-        for (user, drain) in &drains {
+        for (user, final_read) in &final_reads {
             let queue = &index.queues.get(user);
-            let items = drain.seqs.iter().filter_map(|seq| Some(queue.as_ref()?.get(seq)?.0));
-            unknown |= drain.head > 1;
+            let items = final_read.seqs.iter().filter_map(|seq| Some(queue.as_ref()?.get(seq)?.0));
+            unknown |= final_read.head > 1;
             let messages = items.filter_map(message_of);
             different.extend(messages.map(|(conversation, message)| (conversation, message.seq)));
         }

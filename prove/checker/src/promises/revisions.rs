@@ -6,7 +6,7 @@
 
 use roost_protocol::{ItemContent, Message};
 
-use crate::index::changes::{Effect, OfMessage};
+use crate::index::changes::{Effect, MessageChanges};
 use crate::index::{Index, content_of};
 use crate::report::Report;
 
@@ -25,7 +25,7 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let (reader, event, applied) = (seen.user, seen.event, seen.applied);
         for item in seen.items {
             if let Some((conversation, message)) = content_of(item) {
-                judge(
+                check_message(
                     index,
                     report,
                     &Observation { reader, conversation, message, event, applied },
@@ -46,16 +46,20 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let (reader, conversation) = (seen.user, seen.conversation);
         let (event, applied) = (seen.event, seen.applied);
         for message in seen.messages {
-            judge(index, report, &Observation { reader, conversation, message, event, applied });
+            check_message(
+                index,
+                report,
+                &Observation { reader, conversation, message, event, applied },
+            );
         }
     }
 }
 
-fn judge(index: &Index<'_>, report: &mut Report, observation: &Observation<'_>) {
+fn check_message(index: &Index<'_>, report: &mut Report, observation: &Observation<'_>) {
     let Observation { conversation, message, event, applied, .. } = *observation;
-    let mut found = |promise: u8, anomaly: &'static str, how: &str, because: usize| {
+    let mut found = |promise: u8, anomaly: &'static str, how: &str, evidence: usize| {
         let what = || format!("message {} of {conversation} at index {applied} {how}", message.seq);
-        report.add(promise, anomaly, what, &[because, event]);
+        report.add(promise, anomaly, what, &[evidence, event]);
     };
     let shown = message.more.as_ref().map_or(&[][..], |more| &more.reactions);
     let Some(changes) = index.changes.messages.get(&(conversation, message.seq)) else {
@@ -64,17 +68,18 @@ fn judge(index: &Index<'_>, report: &mut Report, observation: &Observation<'_>) 
         }
         return;
     };
-    if let Some(recall) = changes.recalls.iter().find(|recall| recall.shows_at(applied)) {
+    if let Some(recall) = changes.recalls.iter().find(|recall| recall.is_visible_at(applied)) {
         found(7, "recall undone", "is shown, and had been recalled", recall.begin);
     }
-    if let Some(edit) = replacing(changes, observation) {
+    if let Some(edit) = superseding_edit(changes, observation) {
         found(7, "stale edit", "has a body that had been replaced", edit);
     }
     let calls =
         |text: &str| changes.reactions.iter().filter(|((_, one), _)| *one == text).collect();
     for reaction in shown {
         let calls: Vec<_> = calls(&reaction.text);
-        let users = calls.into_iter().filter(|(_, calls)| may_be(true, calls, observation));
+        let users =
+            calls.into_iter().filter(|(_, calls)| reaction_may_be(true, calls, observation));
         let users: Vec<&str> = users.map(|((user, _), _)| *user).collect();
         if reaction.count as usize > users.len()
             || reaction.mine && !users.contains(&observation.reader)
@@ -89,23 +94,23 @@ fn judge(index: &Index<'_>, report: &mut Report, observation: &Observation<'_>) 
     {
         return;
     }
-    let sure = changes.reactions.iter().filter(|((user, _), calls)| {
-        !may_be(false, calls, observation) && !index.changes.may_be_deleted(user, event)
+    let certain = changes.reactions.iter().filter(|((user, _), calls)| {
+        !reaction_may_be(false, calls, observation) && !index.changes.may_be_deleted(user, event)
     });
-    let sure: Vec<&str> = sure.map(|((_, text), _)| *text).collect();
-    for text in &sure {
+    let certain: Vec<&str> = certain.map(|((_, text), _)| *text).collect();
+    for text in &certain {
         let count = shown.iter().find(|one| one.text == *text).map_or(0, |one| one.count);
-        if (count as usize) < sure.iter().filter(|one| *one == text).count() {
+        if (count as usize) < certain.iter().filter(|one| *one == text).count() {
             found(7, "lost reaction", &format!("has {count} reactions {text:?}, too few"), event);
         }
     }
 }
 
 /// The start of an applied edit that certainly followed the write of the shown body.
-fn replacing(changes: &OfMessage<'_>, observation: &Observation<'_>) -> Option<usize> {
+fn superseding_edit(changes: &MessageChanges<'_>, observation: &Observation<'_>) -> Option<usize> {
     let body = observation.message.body.text();
     let edits = &changes.edits;
-    let applied = edits.iter().filter(|edit| edit.effect.shows_at(observation.applied));
+    let applied = edits.iter().filter(|edit| edit.effect.is_visible_at(observation.applied));
     // A retry gets the response of the attempt that took effect.
     let first = applied.filter_map(|edit| edits.iter().find(|one| one.client_id == edit.client_id));
     let begin = first.map(|edit| edit.effect.begin).max()?;
@@ -114,8 +119,8 @@ fn replacing(changes: &OfMessage<'_>, observation: &Observation<'_>) -> Option<u
 }
 
 /// Whether a user's reaction may be on, or off, in what was seen.
-fn may_be(on: bool, calls: &[(bool, Effect)], observation: &Observation<'_>) -> bool {
-    let applied = calls.iter().filter(|(_, effect)| effect.shows_at(observation.applied));
+fn reaction_may_be(on: bool, calls: &[(bool, Effect)], observation: &Observation<'_>) -> bool {
+    let applied = calls.iter().filter(|(_, effect)| effect.is_visible_at(observation.applied));
     let newest = applied.map(|(_, effect)| effect.begin).max();
     let span = (newest.unwrap_or(0), observation.event);
     newest.is_none() && !on

@@ -51,7 +51,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let horizon = reached.last().map_or(0, |(_, horizon)| *horizon);
         for (conversation, message) in hits {
             let hit = Hit { user, conversation, message, horizon, event };
-            if let Some(anomaly) = judge(index, access.get(hit.conversation).unwrap_or(&none), &hit)
+            if let Some(anomaly) =
+                find_anomaly(index, access.get(hit.conversation).unwrap_or(&none), &hit)
             {
                 let what = || format!("{user} finds message {} of {conversation}", message.seq);
                 report.add(PROMISE, anomaly, what, &[call.begin, event]);
@@ -103,7 +104,7 @@ fn access<'h>(index: &Index<'h>) -> HashMap<&'h str, Access<'h>> {
 }
 
 /// The anomaly, if the user surely could not read the message.
-fn judge<'h>(index: &Index<'h>, access: &Access<'h>, hit: &Hit<'h>) -> Option<&'static str> {
+fn find_anomaly<'h>(index: &Index<'h>, access: &Access<'h>, hit: &Hit<'h>) -> Option<&'static str> {
     let Hit { user, conversation, message, horizon, event } = *hit;
     // The message existed at this event.
     let (_, stored) =

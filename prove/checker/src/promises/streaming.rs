@@ -1,6 +1,6 @@
 //! Promise 2, for streamed replies: readers get the sender's text.
 //!
-//! *Corrupt piece*: a piece, or the text so far, differs from what the sender had appended at that offset. *Corrupt
+//! *Corrupt piece*: a chunk, or the text so far, differs from what the sender had appended at that offset. *Corrupt
 //! streamed text*: a streaming message does not have its start, an interrupted one has no prefix of the sender's text, or
 //! a finished one does not have the text of an edit.
 
@@ -17,7 +17,7 @@ const PROMISE: u8 = 2;
 /// The texts that senders streamed.
 struct Texts<'a, 'h> {
     index: &'a Index<'h>,
-    /// Each message's appends in the order of their first events: that event, the offset and the piece.
+    /// Each message's appends in the order of their first events: that event, the offset and the chunk.
     appends: HashMap<Position<'h>, Vec<(usize, usize, &'h str)>>,
 }
 
@@ -40,27 +40,27 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     }
     for seen in &index.seen {
         for (conversation, message) in seen.items.iter().filter_map(content_of) {
-            texts.judge(report, conversation, message, seen.event);
+            texts.check_message(report, conversation, message, seen.event);
         }
     }
     for seen in &index.histories {
         for message in seen.messages {
-            texts.judge(report, seen.conversation, message, seen.event);
+            texts.check_message(report, seen.conversation, message, seen.event);
         }
     }
 }
 
 impl<'h> Texts<'_, 'h> {
-    /// Whether the sender had written this piece at this offset before an event.
-    fn has(&self, position: Position<'h>, offset: usize, piece: &str, event: usize) -> bool {
+    /// Whether the sender had written this chunk at this offset before an event.
+    fn has(&self, position: Position<'h>, offset: usize, chunk: &str, event: usize) -> bool {
         let mut text = self.index.streamed_start(position).unwrap_or_default().to_owned();
         let appends = self.appends.get(&position).into_iter().flatten();
         for (_, at, appended) in appends.take_while(|(begin, ..)| *begin < event) {
-            // Nodes ignore what is repeated, and what follows a gap.
+            // Nodes ignore duplicate bytes and anything after a gap.
             text.extend(text.len().checked_sub(*at).and_then(|known| appended.get(known..)));
         }
-        text.get(offset..).is_some_and(|rest| rest.starts_with(piece))
-            || offset == 0 && self.is_edit(position, piece, event)
+        text.get(offset..).is_some_and(|rest| rest.starts_with(chunk))
+            || offset == 0 && self.is_edit(position, chunk, event)
     }
 
     fn is_edit(&self, position: Position<'h>, body: &str, event: usize) -> bool {
@@ -69,9 +69,15 @@ impl<'h> Texts<'_, 'h> {
         edits.any(|edit| edit.effect.begin < event && edit.body == body)
     }
 
-    fn judge(&self, report: &mut Report, conversation: &'h str, message: &Message, event: usize) {
+    fn check_message(
+        &self,
+        report: &mut Report,
+        conversation: &'h str,
+        message: &Message,
+        event: usize,
+    ) {
         let (position, status) = ((conversation, message.seq), message.status());
-        let is_right = match (self.index.streamed_start(position), message.body.text()) {
+        let is_valid = match (self.index.streamed_start(position), message.body.text()) {
             (None, _) => !status.streaming && !status.interrupted,
             (Some(_), None) => false,
             (Some(start), Some(body)) if status.streaming => body == start,
@@ -80,7 +86,7 @@ impl<'h> Texts<'_, 'h> {
             }
             (Some(_), Some(body)) => self.is_edit(position, body, event),
         };
-        if !is_right {
+        if !is_valid {
             let (seq, body) = (message.seq, message.body.text());
             let what = || format!("message {seq} of {conversation} has {body:?} with {status:?}");
             report.add(PROMISE, "corrupt streamed text", what, &[event]);

@@ -25,7 +25,7 @@ struct Reply {
 type Threads<'h> = HashMap<Position<'h>, Vec<Reply>>;
 
 impl Reply {
-    fn shows_at(&self, applied: u64) -> bool {
+    fn is_visible_at(&self, applied: u64) -> bool {
         self.applied.is_some_and(|own| own <= applied)
     }
 }
@@ -85,7 +85,7 @@ fn page<'h>(index: &Index<'h>, report: &mut Report, threads: &Threads<'h>, call:
     let miss = Miss { event, reader: Some(user), location: Location::History };
     for reply in threads.get(&(conversation.as_str(), *root)).into_iter().flatten() {
         if let Some(seq) = reply.seq.filter(|seq| seq > after)
-            && (seq < last || !more && reply.shows_at(*applied))
+            && (seq < last || !more && reply.is_visible_at(*applied))
             && !messages.iter().any(|message| message.seq == seq)
             && index.explain((conversation, seq), miss).is_err()
         {
@@ -105,11 +105,11 @@ fn count<'h>(
     let SeenMessages { conversation, event, applied, .. } = *seen;
     let is_recalled = |seq| {
         let changes = index.changes.messages.get(&(conversation, seq));
-        changes.is_some_and(|changes| changes.recalls.iter().any(|one| one.shows_at(applied)))
+        changes.is_some_and(|changes| changes.recalls.iter().any(|one| one.is_visible_at(applied)))
     };
-    let is_kept = |seq| !index.may_be_gone((conversation, seq), None, event);
+    let is_kept = |seq| !index.may_be_absent((conversation, seq), None, event);
     let max = replies.iter().filter(|it| it.begin < event && !it.seq.is_some_and(is_recalled));
-    let min = replies.iter().filter(|it| it.shows_at(applied) && it.seq.is_some_and(is_kept));
+    let min = replies.iter().filter(|it| it.is_visible_at(applied) && it.seq.is_some_and(is_kept));
     let (possible, shown) = (min.count() as u64..=max.count() as u64, root.status().reply_count);
     if !possible.contains(&shown) {
         let what = || {

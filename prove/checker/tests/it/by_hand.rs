@@ -8,7 +8,7 @@ use crate::support::{
     send_body, sent, sent_at,
 };
 
-/// Two sends that everything went well with, read by both on two nodes.
+/// Two successful sends, read by both users on two nodes.
 pub(crate) fn valid_history() -> Script {
     let mut script = Script::default();
     script.call(1, send("a"), sent(1));
@@ -21,7 +21,7 @@ pub(crate) fn valid_history() -> Script {
 }
 
 #[track_caller]
-pub(crate) fn breaks(script: &Script, promise: u8, anomaly: &str) {
+pub(crate) fn assert_violation(script: &Script, promise: u8, anomaly: &str) {
     let report = script.report();
     assert!(
         report.counts.keys().any(|&kind| kind == (promise, anomaly)),
@@ -32,14 +32,14 @@ pub(crate) fn breaks(script: &Script, promise: u8, anomaly: &str) {
 }
 
 #[track_caller]
-pub(crate) fn holds(script: &Script) {
+pub(crate) fn assert_valid(script: &Script) {
     let report = script.report();
     assert_eq!(report.verdict(), Verdict::Valid, "{}", report.text(&script.history()));
 }
 
 #[test]
 fn a_sound_history_is_valid() {
-    holds(&valid_history());
+    assert_valid(&valid_history());
 }
 
 #[test]
@@ -48,22 +48,22 @@ fn an_acknowledged_send_that_one_node_lacks_is_a_lost_write() {
     script.call(1, send("c"), sent(3));
     script.drain(1, "bob", vec![item(1, "a", 1), item(2, "b", 2), item(3, "c", 3)]);
     script.drain(1, "alice", vec![item(1, "a", 1), item(2, "b", 2), item(3, "c", 3)]);
-    breaks(&script, 1, "lost write");
-    breaks(&script, 1, "lost after seen");
+    assert_violation(&script, 1, "lost write");
+    assert_violation(&script, 1, "lost after seen");
 }
 
 #[test]
 fn a_send_whose_outcome_is_unknown_may_be_there_or_not() {
-    for there in [true, false] {
+    for is_present in [true, false] {
         let mut script = Script::default();
         script.call(1, send("a"), sent(1));
-        let begun = script.begin(1, 1, send("b"));
-        script.unknown(begun);
+        let pending = script.begin(1, 1, send("b"));
+        script.unknown(pending);
         let mut items = vec![item(1, "a", 1)];
-        items.extend(there.then(|| item(2, "b", 2)));
+        items.extend(is_present.then(|| item(2, "b", 2)));
         script.drain(1, "alice", items.clone());
         script.drain(1, "bob", items);
-        holds(&script);
+        assert_valid(&script);
     }
 }
 
@@ -80,16 +80,16 @@ fn an_unchecked_write_is_unseen_and_not_lost() {
 fn an_item_that_nobody_sent_is_unexpected() {
     let mut script = valid_history();
     script.drain(3, "bob", vec![item(1, "a", 1), item(2, "b", 2), item(3, "x", 3)]);
-    breaks(&script, 2, "unexpected");
+    assert_violation(&script, 2, "unexpected");
 }
 
 #[test]
 fn an_item_of_a_failed_send_is_an_aborted_read() {
     let mut script = valid_history();
-    let begun = script.begin(1, 1, send("c"));
-    script.fail(begun, "not_available");
+    let pending = script.begin(1, 1, send("c"));
+    script.fail(pending, "not_available");
     script.drain(3, "bob", vec![item(1, "a", 1), item(2, "b", 2), item(3, "c", 3)]);
-    breaks(&script, 2, "aborted read");
+    assert_violation(&script, 2, "aborted read");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn an_item_with_another_body_is_corrupt() {
     let mut script = valid_history();
     script.call(1, send("c"), sent(3));
     script.call(2, pull("bob", 2, false, None), page(vec![item_with(3, 3, "c", "?", 3)], 3));
-    breaks(&script, 2, "corrupt");
+    assert_violation(&script, 2, "corrupt");
 }
 
 #[test]
@@ -105,14 +105,14 @@ fn an_item_that_is_read_before_it_is_sent_is_a_future_read() {
     let mut script = Script::default();
     script.call(2, pull("bob", 0, false, None), page(vec![item(1, "a", 1)], 1));
     script.call(1, send("a"), sent(1));
-    breaks(&script, 2, "future read");
+    assert_violation(&script, 2, "future read");
 }
 
 #[test]
 fn two_contents_at_one_position_are_an_inconsistent_offset() {
     let mut script = valid_history();
     script.drain(3, "bob", vec![item(1, "b", 2), item(2, "a", 1)]);
-    breaks(&script, 3, "inconsistent offset");
+    assert_violation(&script, 3, "inconsistent offset");
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn a_hole_in_a_queue_is_a_gap() {
     let mut script = valid_history();
     script.call(1, send("c"), sent(3));
     script.drain(3, "bob", vec![item(1, "a", 1), item(3, "c", 3)]);
-    breaks(&script, 4, "gap");
+    assert_violation(&script, 4, "gap");
 }
 
 #[test]
@@ -132,65 +132,65 @@ fn a_hole_in_a_conversation_is_a_gap() {
         _ => unreachable!(),
     });
     script.call(2, op, Answer::Messages { messages: messages.into(), more: false, applied: 2 });
-    breaks(&script, 4, "gap");
-    breaks(&script, 10, "dangling reference");
+    assert_violation(&script, 4, "gap");
+    assert_violation(&script, 10, "dangling reference");
 }
 
 #[test]
 fn a_send_that_is_stored_twice_is_a_duplicate() {
     let mut script = Script::default();
-    let begun = script.begin(1, 1, send("a"));
-    script.unknown(begun);
+    let pending = script.begin(1, 1, send("a"));
+    script.unknown(pending);
     script.call(1, send("a"), sent(2));
     script.drain(1, "bob", vec![item(1, "a", 1), item(2, "a", 2)]);
     script.drain(1, "alice", vec![item(1, "a", 1), item(2, "a", 2)]);
-    breaks(&script, 5, "duplicate");
+    assert_violation(&script, 5, "duplicate");
 }
 
 #[test]
-fn a_repetition_gets_the_first_reply() {
+fn a_retry_gets_the_first_reply() {
     let mut script = Script::default();
-    let begun = script.begin(1, 1, send("a"));
-    script.unknown(begun);
+    let pending = script.begin(1, 1, send("a"));
+    script.unknown(pending);
     script.call(1, send("a"), duplicate(1));
-    let begun = script.begin(1, 1, send_body("a", "other"));
-    script.fail(begun, "client_id_reused");
+    let pending = script.begin(1, 1, send_body("a", "other"));
+    script.fail(pending, "client_id_reused");
     script.drain(1, "bob", vec![item(1, "a", 1)]);
     script.drain(1, "alice", vec![item(1, "a", 1)]);
-    holds(&script);
+    assert_valid(&script);
 }
 
 #[test]
 fn two_replies_that_differ_are_duplicates() {
     let mut script = valid_history();
     script.call(1, send("a"), duplicate(2));
-    breaks(&script, 5, "duplicate");
-    breaks(&script, 5, "not linearizable");
+    assert_violation(&script, 5, "duplicate");
+    assert_violation(&script, 5, "not linearizable");
 }
 
 #[test]
 fn another_body_under_a_client_id_must_be_refused() {
     let mut script = valid_history();
     script.call(1, send_body("a", "other"), duplicate(1));
-    breaks(&script, 5, "reused client id");
+    assert_violation(&script, 5, "reused client id");
 }
 
 #[test]
 fn a_first_attempt_cannot_be_a_duplicate() {
     let mut script = valid_history();
     script.call(1, send("c"), duplicate(3));
-    breaks(&script, 5, "false duplicate");
+    assert_violation(&script, 5, "false duplicate");
 }
 
 #[test]
 fn a_page_that_passes_over_an_item_is_a_poll_skip() {
     let mut script = valid_history();
     script.call(2, pull("bob", 0, false, None), page(vec![item(2, "b", 2)], 2));
-    breaks(&script, 6, "poll skip");
+    assert_violation(&script, 6, "poll skip");
     let mut script = valid_history();
     script.call(1, send("c"), sent(3));
     script.call(2, pull("bob", 0, false, None), page(vec![item(1, "a", 1), item(3, "c", 3)], 2));
-    breaks(&script, 6, "internal poll skip");
+    assert_violation(&script, 6, "internal poll skip");
 }
 
 #[test]
@@ -202,73 +202,73 @@ fn a_page_that_ends_below_its_tail_must_say_that_there_is_more() {
         script.call(2, pull("bob", 0, false, None), answer);
         script
     };
-    holds(&short(true));
-    breaks(&short(false), 6, "poll skip");
+    assert_valid(&short(true));
+    assert_violation(&short(false), 6, "poll skip");
 }
 
 #[test]
 fn a_page_that_goes_back_is_a_nonmonotonic_poll() {
     let mut script = valid_history();
     script.call(2, pull("bob", 1, false, None), page(vec![item(1, "a", 1), item(2, "b", 2)], 2));
-    breaks(&script, 6, "nonmonotonic poll");
+    assert_violation(&script, 6, "nonmonotonic poll");
     let mut script = valid_history();
     script.call(2, pull("bob", 0, false, None), page(vec![item(1, "a", 1), item(1, "a", 1)], 2));
-    breaks(&script, 6, "internal nonmonotonic poll");
+    assert_violation(&script, 6, "internal nonmonotonic poll");
 }
 
 #[test]
 fn pushes_resume_at_the_connections_position() {
     let stream = |first: u64, second: u64| {
         let mut script = valid_history();
-        let begun = script.begin(2, 1, connect(Some(0)));
-        script.ok(begun, connected(2, 0));
+        let pending = script.begin(2, 1, connect(Some(0)));
+        script.ok(pending, connected(2, 0));
         let names = ["", "a", "b"];
         for seq in [first, second] {
-            script.pushed("bob", begun, vec![item(seq, names[seq as usize], seq)]);
+            script.pushed("bob", pending, vec![item(seq, names[seq as usize], seq)]);
         }
         script
     };
-    holds(&stream(1, 2));
-    breaks(&stream(2, 2), 6, "poll skip");
-    breaks(&stream(1, 1), 6, "nonmonotonic poll");
+    assert_valid(&stream(1, 2));
+    assert_violation(&stream(2, 2), 6, "poll skip");
+    assert_violation(&stream(1, 1), 6, "nonmonotonic poll");
 }
 
 #[test]
 fn a_linearizable_read_without_a_completed_send_is_stale() {
     let mut script = valid_history();
     script.call(2, pull("bob", 0, true, None), page(vec![item(1, "a", 1)], 1));
-    breaks(&script, 7, "stale read");
+    assert_violation(&script, 7, "stale read");
     // A default read may lag.
     let mut script = valid_history();
     script.call(2, pull("bob", 0, false, None), page(vec![item(1, "a", 1)], 1));
-    holds(&script);
+    assert_valid(&script);
 }
 
 #[test]
 fn a_read_that_began_before_the_ack_may_miss_it() {
     let mut script = Script::default();
-    let begun = script.begin(2, 1, pull("bob", 0, true, None));
+    let pending = script.begin(2, 1, pull("bob", 0, true, None));
     script.call(1, send("a"), sent(1));
-    script.ok(begun, page(vec![], 0));
+    script.ok(pending, page(vec![], 0));
     script.drain(1, "alice", vec![item(1, "a", 1)]);
     script.drain(1, "bob", vec![item(1, "a", 1)]);
-    holds(&script);
+    assert_valid(&script);
 }
 
 #[test]
 fn a_client_that_carries_its_index_is_not_shown_less() {
-    let with = |carried| {
+    let with = |applied_indexes| {
         let mut script = valid_history();
         let both = vec![item(1, "a", 1), item(2, "b", 2)];
         script.call(2, pull("bob", 0, false, None), page(both, 2));
-        script.call(2, pull("bob", 0, false, carried), page(vec![item(1, "a", 1)], 1));
+        script.call(2, pull("bob", 0, false, applied_indexes), page(vec![item(1, "a", 1)], 1));
         script
     };
-    breaks(&with(Some(2)), 7, "nonmonotonic read");
-    holds(&with(None));
+    assert_violation(&with(Some(2)), 7, "nonmonotonic read");
+    assert_valid(&with(None));
     let mut script = valid_history();
     script.call(1, pull("alice", 0, false, Some(2)), page(vec![item(1, "a", 1)], 1));
-    breaks(&script, 7, "own write unseen");
+    assert_violation(&script, 7, "own write unseen");
 }
 
 #[test]
@@ -279,33 +279,33 @@ fn sends_one_after_the_other_keep_their_order() {
     for user in ["alice", "bob"] {
         script.drain(1, user, vec![item(1, "b", 1), item(2, "a", 2)]);
     }
-    breaks(&script, 8, "real-time reorder");
+    assert_violation(&script, 8, "real-time reorder");
     // Overlapping ones may come in any order.
     let mut script = Script::default();
-    let begun = script.begin(1, 1, send("a"));
+    let pending = script.begin(1, 1, send("a"));
     script.call(2, send("b"), sent(1));
-    script.ok(begun, sent(2));
+    script.ok(pending, sent(2));
     for user in ["alice", "bob"] {
         script.drain(1, user, vec![item(1, "b", 1), item(2, "a", 2)]);
     }
-    holds(&script);
+    assert_valid(&script);
 }
 
 #[test]
 fn a_message_in_one_recipients_queue_only_is_a_partial_fan_out() {
     let mut script = Script::default();
-    let begun = script.begin(1, 1, send("a"));
-    script.unknown(begun);
+    let pending = script.begin(1, 1, send("a"));
+    script.unknown(pending);
     script.drain(1, "alice", vec![item(1, "a", 1)]);
     script.drain(1, "bob", vec![]);
-    breaks(&script, 9, "partial fan-out");
+    assert_violation(&script, 9, "partial fan-out");
 }
 
 #[test]
 fn a_node_that_applied_a_send_shows_it_to_every_recipient() {
     let mut script = valid_history();
     script.call(2, pull("bob", 0, false, None), page(vec![item(1, "a", 1)], 2));
-    breaks(&script, 9, "partial fan-out");
+    assert_violation(&script, 9, "partial fan-out");
 }
 
 fn status(references: u64, digest: &str) -> Answer {
@@ -323,10 +323,10 @@ fn status(references: u64, digest: &str) -> Answer {
 fn counts_are_what_a_full_reading_finds() {
     let mut script = valid_history();
     script.call(9, Op::Status {}, status(4, "x"));
-    holds(&script);
+    assert_valid(&script);
     let mut script = valid_history();
     script.call(9, Op::Status {}, status(5, "x"));
-    breaks(&script, 10, "count mismatch");
+    assert_violation(&script, 10, "count mismatch");
 }
 
 #[test]
@@ -334,7 +334,7 @@ fn equal_indices_have_equal_digests() {
     let mut script = valid_history();
     script.call(9, Op::Status {}, status(4, "x"));
     script.call(9, Op::Status {}, status(4, "y"));
-    breaks(&script, 13, "diverged");
+    assert_violation(&script, 13, "diverged");
 }
 
 #[test]
@@ -346,8 +346,8 @@ fn the_logs_time_rises_and_is_the_same_everywhere() {
     for user in ["alice", "bob"] {
         script.drain(1, user, back.clone());
     }
-    breaks(&script, 11, "time went back");
-    breaks(&script, 11, "two times");
+    assert_violation(&script, 11, "time went back");
+    assert_violation(&script, 11, "two times");
 }
 
 #[test]
@@ -360,7 +360,7 @@ fn a_clock_that_was_ahead_may_be_set_right() {
     for user in ["alice", "bob"] {
         script.drain(1, user, back.clone());
     }
-    holds(&script);
+    assert_valid(&script);
 }
 
 #[test]
@@ -371,23 +371,23 @@ fn a_cursor_does_not_go_back() {
         script.call(2, connect(None), connected(2, cursor));
         script
     };
-    holds(&after(2));
-    breaks(&after(1), 12, "cursor went back");
-    breaks(&after(1), 12, "not linearizable");
-    breaks(&after(3), 12, "cursor past the tail");
-    breaks(&after(3), 12, "invented cursor");
+    assert_valid(&after(2));
+    assert_violation(&after(1), 12, "cursor went back");
+    assert_violation(&after(1), 12, "not linearizable");
+    assert_violation(&after(3), 12, "cursor past the tail");
+    assert_violation(&after(3), 12, "invented cursor");
 }
 
 #[test]
 fn an_acknowledgement_whose_outcome_is_unknown_may_count_late() {
     let mut script = valid_history();
-    let begun = script.begin(2, 1, ack(2));
-    script.unknown(begun);
+    let pending = script.begin(2, 1, ack(2));
+    script.unknown(pending);
     script.call(3, connect(None), connected(2, 0));
     script.call(3, connect(None), connected(2, 2));
-    holds(&script);
+    assert_valid(&script);
     script.call(3, connect(None), connected(2, 0));
-    breaks(&script, 12, "not linearizable");
+    assert_violation(&script, 12, "not linearizable");
 }
 
 #[test]
@@ -407,8 +407,8 @@ fn a_violation_has_a_picture_with_its_calls_and_faults() {
     let fault = script.begin(0, 2, fault);
     script.call(1, send("a<b"), sent(1));
     script.drain(1, "bob", vec![]);
-    let begun = script.begin(99, 1, last_pull("alice"));
-    script.unknown(begun);
+    let pending = script.begin(99, 1, last_pull("alice"));
+    script.unknown(pending);
     script.ok(fault, Answer::Ended {});
     let report = script.report();
     let violation = report.violations.iter().find(|one| one.anomaly == "lost write").unwrap();
@@ -442,8 +442,8 @@ fn a_backend_that_follows_the_feed_receives_each_message_once_and_in_order() {
         }
         script
     };
-    holds(&reported(&[&[1], &[2]]));
-    breaks(&reported(&[&[1, 2], &[2]]), 19, "told twice");
-    breaks(&reported(&[&[1]]), 19, "untold write");
-    breaks(&reported(&[&[1], &[3]]), 19, "feed skip");
+    assert_valid(&reported(&[&[1], &[2]]));
+    assert_violation(&reported(&[&[1, 2], &[2]]), 19, "told twice");
+    assert_violation(&reported(&[&[1]]), 19, "untold write");
+    assert_violation(&reported(&[&[1], &[3]]), 19, "feed skip");
 }

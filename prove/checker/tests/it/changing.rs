@@ -4,11 +4,11 @@ use roost_checker::{Answer, Op};
 use roost_protocol::limits::DEDUP_WINDOW_MS;
 use roost_protocol::{Item, ItemContent, MemberChange};
 
-use crate::by_hand::{breaks, holds, valid_history};
+use crate::by_hand::{assert_valid, assert_violation, valid_history};
 use crate::support::{Script, ack, connected, item, item_with, page, pull, send, sent, sent_at};
 
 /// A direct send of alice's with a lifetime, and its item.
-pub(crate) fn brief_send(client_id: &str, ttl_ms: u64) -> Op {
+pub(crate) fn send_with_ttl(client_id: &str, ttl_ms: u64) -> Op {
     match send(client_id) {
         Op::Send { user, client_id, body, conversation, to, .. } => {
             Op::Send { user, client_id, body, conversation, to, ttl_ms: Some(ttl_ms), extras: None }
@@ -17,7 +17,7 @@ pub(crate) fn brief_send(client_id: &str, ttl_ms: u64) -> Op {
     }
 }
 
-fn brief_item(seq: u64, client_id: &str, message: u64, expires_at_ms: u64) -> Item {
+fn expiring_item(seq: u64, client_id: &str, message: u64, expires_at_ms: u64) -> Item {
     let mut item = item(seq, client_id, message);
     if let ItemContent::Message { message, .. } = &mut item.content {
         message.expires_at_ms = Some(expires_at_ms);
@@ -32,16 +32,16 @@ pub(crate) fn expired(seq: u64) -> Item {
 #[test]
 fn a_message_with_a_lifetime_may_expire_and_no_other_may() {
     let mut script = Script::default();
-    script.call(1, brief_send("a", 5), sent(1));
+    script.call(1, send_with_ttl("a", 5), sent(1));
     script.call(1, send("b"), sent(2));
-    let shown = vec![brief_item(1, "a", 1, 6), item(2, "b", 2)];
+    let shown = vec![expiring_item(1, "a", 1, 6), item(2, "b", 2)];
     script.call(2, pull("bob", 0, false, None), page(shown, 2));
     for user in ["alice", "bob"] {
         script.drain(1, user, vec![expired(1), item(2, "b", 2)]);
     }
-    holds(&script);
+    assert_valid(&script);
     script.drain(2, "bob", vec![expired(1), expired(2)]);
-    breaks(&script, 20, "expired without a cause");
+    assert_violation(&script, 20, "expired without a cause");
 }
 
 #[test]
@@ -59,50 +59,50 @@ fn what_expired_before_anybody_saw_it_is_not_lost() {
         }
         script
     };
-    holds(&with(brief_send("c", 5)));
-    breaks(&with(send("c")), 1, "lost write");
+    assert_valid(&with(send_with_ttl("c", 5)));
+    assert_violation(&with(send("c")), 1, "lost write");
 }
 
 #[test]
 fn a_message_is_not_shown_once_the_logs_time_has_passed_its_lifetime() {
     let shown_at = |applied| {
         let mut script = Script::default();
-        script.call(1, brief_send("a", 1), sent(1));
+        script.call(1, send_with_ttl("a", 1), sent(1));
         script.call(1, send("b"), sent(2));
         script.call(1, send("c"), sent(3));
-        let items = vec![brief_item(1, "a", 1, 2)];
+        let items = vec![expiring_item(1, "a", 1, 2)];
         let answer = Answer::Items { items, head: 1, tail: 1, more: false, applied };
         script.call(2, pull("bob", 0, false, None), answer);
         script
     };
     assert!(!shown_at(1).report().found("outlived"));
-    breaks(&shown_at(2), 11, "outlived");
+    assert_violation(&shown_at(2), 11, "outlived");
 }
 
 #[test]
 fn a_clock_that_was_ahead_says_nothing_of_when_lifetimes_ended() {
     let mut script = Script::default();
-    script.call(1, brief_send("a", 500), sent(1));
+    script.call(1, send_with_ttl("a", 500), sent(1));
     script.call(1, send("b"), sent_at(2, 4_000_000));
     // Time rolls back to before the next timestamp.
-    script.call(2, pull("bob", 0, false, None), page(vec![brief_item(1, "a", 1, 501)], 2));
+    script.call(2, pull("bob", 0, false, None), page(vec![expiring_item(1, "a", 1, 501)], 2));
     script.call(1, send("c"), sent_at(3, 900));
     script.call(1, send("d"), sent_at(4, 901));
     assert!(!script.report().found("outlived"));
-    script.call(2, pull("bob", 0, false, None), page(vec![brief_item(1, "a", 1, 501)], 3));
-    breaks(&script, 11, "outlived");
+    script.call(2, pull("bob", 0, false, None), page(vec![expiring_item(1, "a", 1, 501)], 3));
+    assert_violation(&script, 11, "outlived");
 }
 
 #[test]
 fn between_two_stamps_of_a_clock_that_is_ahead_the_time_may_have_come_back() {
     let shown_at = |applied| {
         let mut script = Script::default();
-        script.call(1, brief_send("a", 500), sent(1));
+        script.call(1, send_with_ttl("a", 500), sent(1));
         script.call(1, send("b"), sent_at(2, 4_000_000));
         script.call(
             2,
             pull("bob", 0, false, None),
-            page(vec![brief_item(1, "a", 1, 501)], applied),
+            page(vec![expiring_item(1, "a", 1, 501)], applied),
         );
         let (conversation, at_ms) = ("d".into(), 4_000_100);
         script.call(
@@ -113,7 +113,7 @@ fn between_two_stamps_of_a_clock_that_is_ahead_the_time_may_have_come_back() {
         script
     };
     assert!(!shown_at(5).report().found("outlived"));
-    breaks(&shown_at(2), 11, "outlived");
+    assert_violation(&shown_at(2), 11, "outlived");
 }
 
 #[test]
@@ -135,8 +135,8 @@ fn a_client_id_may_be_used_again_after_the_window_and_not_before() {
         }
         script
     };
-    holds(&again_after(DEDUP_WINDOW_MS));
-    breaks(&again_after(DEDUP_WINDOW_MS - 1), 5, "duplicate");
+    assert_valid(&again_after(DEDUP_WINDOW_MS));
+    assert_violation(&again_after(DEDUP_WINDOW_MS - 1), 5, "duplicate");
 }
 
 #[test]
@@ -149,21 +149,21 @@ fn pushes_stay_within_the_window() {
             after: None,
             window: Some(window),
         };
-        let begun = script.begin(2, 1, op);
-        script.ok(begun, connected(2, 0));
-        script.pushed("bob", begun, vec![item(1, "a", 1)]);
+        let pending = script.begin(2, 1, op);
+        script.ok(pending, connected(2, 0));
+        script.pushed("bob", pending, vec![item(1, "a", 1)]);
         if acknowledged {
             script.call(3, ack(1), Answer::Acked { cursor: 1 });
         }
-        script.pushed("bob", begun, vec![item(2, "b", 2)]);
+        script.pushed("bob", pending, vec![item(2, "b", 2)]);
         script
     };
-    holds(&with(2, false));
-    holds(&with(1, true));
-    breaks(&with(1, false), 18, "past the window");
+    assert_valid(&with(2, false));
+    assert_valid(&with(1, true));
+    assert_violation(&with(1, false), 18, "past the window");
 }
 
-/// A group of alice's and bob's: alice's sends into it, and what queues say of it.
+/// A send by Alice to her group with Bob.
 pub(crate) fn group_send(client_id: &str) -> Op {
     match send(client_id) {
         Op::Send { user, client_id, body, .. } => {
@@ -215,10 +215,10 @@ fn removed(bobs: Vec<Item>) -> Script {
 fn a_removed_member_gets_nothing_more() {
     use MemberChange::{Joined, Removed};
     let mut bobs = vec![member(1, "bob", Joined), item(2, "a", 1), member(3, "bob", Removed)];
-    holds(&removed(bobs.clone()));
+    assert_valid(&removed(bobs.clone()));
     bobs.push(item(4, "b", 2));
-    breaks(&removed(bobs.clone()), 15, "received outside");
-    breaks(&removed(bobs), 2, "unexpected");
+    assert_violation(&removed(bobs.clone()), 15, "received outside");
+    assert_violation(&removed(bobs), 2, "unexpected");
 }
 
 #[test]
@@ -239,12 +239,12 @@ fn a_member_misses_nothing() {
     }
     let bobs = vec![member(1, "bob", Joined), item(2, "a", 1), item(3, "c", 3)];
     script.drain(1, "bob", bobs);
-    breaks(&script, 15, "missed inside");
-    breaks(&script, 1, "lost write");
+    assert_violation(&script, 15, "missed inside");
+    assert_violation(&script, 1, "lost write");
 }
 
 #[test]
-fn a_send_beside_a_change_of_members_may_reach_them_or_not() {
+fn a_send_concurrent_with_a_change_of_members_may_reach_them_or_not() {
     let with = |reached: bool| {
         let mut script = Script::default();
         let members = vec!["alice".to_owned(), "bob".to_owned()];
@@ -265,6 +265,6 @@ fn a_send_beside_a_change_of_members_may_reach_them_or_not() {
         script.drain(1, "bob", bobs);
         script
     };
-    holds(&with(true));
-    holds(&with(false));
+    assert_valid(&with(true));
+    assert_valid(&with(false));
 }

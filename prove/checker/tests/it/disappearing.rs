@@ -3,8 +3,8 @@
 use roost_checker::{Answer, History, Op, Verdict, check};
 use roost_protocol::{Item, ItemContent, Reacted, Recalled, Retention};
 
-use crate::by_hand::{breaks, holds};
-use crate::changing::{brief_send, expired, group_send};
+use crate::by_hand::{assert_valid, assert_violation};
+use crate::changing::{expired, group_send, send_with_ttl};
 use crate::support::{Script, item, last_pull, pull, send, sent};
 
 const EXPIRED: &str = "expired without a cause";
@@ -78,27 +78,27 @@ fn a_cause_counts_from_its_beginning_unless_it_failed() {
         let mut open = two_messages();
         open.begin(3, 1, cause.clone());
         first_expires(&mut open);
-        open.breaks_nothing();
+        open.assert_no_violations();
 
         let mut unknown = two_messages();
-        let begun = unknown.begin(3, 1, cause.clone());
-        unknown.unknown(begun);
+        let pending = unknown.begin(3, 1, cause.clone());
+        unknown.unknown(pending);
         // It takes effect late, and a node that is behind still shows the message.
         first_expires(&mut unknown);
         unknown.bob_reads(vec![item(1, "a", 1), item(2, "b", 2)], 2);
         history(&mut unknown, vec![item(2, "b", 2)], 9);
-        unknown.breaks_nothing();
+        unknown.assert_no_violations();
 
         let mut failed = two_messages();
-        let begun = failed.begin(3, 1, cause.clone());
-        failed.fail(begun, "forbidden");
+        let pending = failed.begin(3, 1, cause.clone());
+        failed.fail(pending, "forbidden");
         first_expires(&mut failed);
-        breaks(&failed, 20, EXPIRED);
+        assert_violation(&failed, 20, EXPIRED);
 
         let mut late = two_messages();
         first_expires(&mut late);
         late.done(cause, 10);
-        breaks(&late, 20, EXPIRED);
+        assert_violation(&late, 20, EXPIRED);
     }
 }
 
@@ -120,8 +120,8 @@ fn what_concerns_something_else_is_no_cause() {
         script.done(other, 0);
         first_expires(&mut script);
         history(&mut script, vec![item(2, "b", 2)], 9);
-        breaks(&script, 20, EXPIRED);
-        breaks(&script, 20, MISSING);
+        assert_violation(&script, 20, EXPIRED);
+        assert_violation(&script, 20, MISSING);
     }
 }
 
@@ -129,9 +129,9 @@ fn what_concerns_something_else_is_no_cause() {
 fn what_ended_before_a_send_is_no_cause() {
     let with = |causes: &[Op], is_answered: bool| {
         let mut script = group(false);
-        let begun = script.begin(1, 1, causes[0].clone());
+        let pending = script.begin(1, 1, causes[0].clone());
         if is_answered {
-            script.ok(begun, Answer::Done { applied: 0 });
+            script.ok(pending, Answer::Done { applied: 0 });
         }
         causes[1..].iter().for_each(|op| script.done(op.clone(), 0));
         script.call(1, group_send("a"), sent(1));
@@ -141,8 +141,8 @@ fn what_ended_before_a_send_is_no_cause() {
     let replaced = [retain(Retention::Ttl { ttl_ms: 5 }), retain(Retention::Forever)];
     let deleted = [Op::DeleteConversation { conversation: "d".into() }];
     for causes in [&replaced[..], &deleted, &[Op::Evict {}]] {
-        with(causes, false).breaks_nothing();
-        breaks(&with(causes, true), 20, EXPIRED);
+        with(causes, false).assert_no_violations();
+        assert_violation(&with(causes, true), 20, EXPIRED);
     }
 }
 
@@ -150,7 +150,7 @@ fn what_ended_before_a_send_is_no_cause() {
 fn a_lifetime_is_a_cause_once_some_clock_may_have_passed_it() {
     let with = |latest_ms, is_own: bool| {
         let mut script = Script::default();
-        script.call(1, if is_own { brief_send("a", 1_000) } else { send("a") }, sent(1));
+        script.call(1, if is_own { send_with_ttl("a", 1_000) } else { send("a") }, sent(1));
         if !is_own {
             script.done(retain(Retention::Ttl { ttl_ms: 1_000 }), 2);
         }
@@ -161,8 +161,8 @@ fn a_lifetime_is_a_cause_once_some_clock_may_have_passed_it() {
         script
     };
     for is_own in [true, false] {
-        with(1_001, is_own).breaks_nothing();
-        breaks(&with(1_000, is_own), 20, EXPIRED);
+        with(1_001, is_own).assert_no_violations();
+        assert_violation(&with(1_000, is_own), 20, EXPIRED);
     }
 }
 
@@ -174,9 +174,9 @@ fn an_item_says_recalled_only_after_a_recall() {
         script.bob_reads(vec![recalled(1), item(2, "b", 2)], 2);
         script
     };
-    with(recall(1)).breaks_nothing();
-    with(delete_user("alice", false)).breaks_nothing();
-    breaks(&with(Op::Evict {}), 20, "recalled without a cause");
+    with(recall(1)).assert_no_violations();
+    with(delete_user("alice", false)).assert_no_violations();
+    assert_violation(&with(Op::Evict {}), 20, "recalled without a cause");
 }
 
 #[test]
@@ -189,8 +189,8 @@ fn a_message_that_is_gone_leaves_an_item() {
         script.bob_reads(items, 9);
         script
     };
-    with(vec![recalled(1), item(2, "b", 2)]).breaks_nothing();
-    breaks(&with(vec![item(1, "b", 2)]), 20, "no trace");
+    with(vec![recalled(1), item(2, "b", 2)]).assert_no_violations();
+    assert_violation(&with(vec![item(1, "b", 2)]), 20, "no trace");
 }
 
 #[test]
@@ -200,8 +200,8 @@ fn a_history_ends_with_what_its_node_has_applied() {
         history(&mut script, vec![item(1, "a", 1)], applied);
         script
     };
-    with(1).breaks_nothing();
-    breaks(&with(2), 20, MISSING);
+    with(1).assert_no_violations();
+    assert_violation(&with(2), 20, MISSING);
 }
 
 #[test]
@@ -209,11 +209,11 @@ fn clearing_hides_history_up_to_a_message_and_leaves_the_queue() {
     let mut script = two_messages();
     script.done(Op::Clear { user: "bob".into(), conversation: "d".into(), to: 1 }, 3);
     history(&mut script, vec![item(2, "b", 2)], 9);
-    script.breaks_nothing();
+    script.assert_no_violations();
     history(&mut script, vec![], 9);
-    breaks(&script, 20, MISSING);
+    assert_violation(&script, 20, MISSING);
     first_expires(&mut script);
-    breaks(&script, 20, EXPIRED);
+    assert_violation(&script, 20, EXPIRED);
 }
 
 #[test]
@@ -228,8 +228,8 @@ fn an_edit_of_a_cleared_message_may_be_expired_and_later_a_recall() {
         script.bob_reads(vec![recalled(1), item(2, "b", 2), Item { seq: 3, ..recalled(1) }], 5);
         script
     };
-    with(true).breaks_nothing();
-    breaks(&with(false), 20, EXPIRED);
+    with(true).assert_no_violations();
+    assert_violation(&with(false), 20, EXPIRED);
 }
 
 #[test]
@@ -245,8 +245,8 @@ fn the_past_is_hidden_only_from_who_joined_after_it() {
         history(&mut script, messages, 9);
         script
     };
-    with(vec![item(2, "b", 2)]).breaks_nothing();
-    breaks(&with(vec![]), 20, MISSING);
+    with(vec![item(2, "b", 2)]).assert_no_violations();
+    assert_violation(&with(vec![]), 20, MISSING);
 }
 
 #[test]
@@ -263,9 +263,13 @@ fn a_former_member_loses_reactions_and_keeps_their_messages() {
         script.bob_reads(items, 9);
         script
     };
-    with("bob", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]).breaks_nothing();
-    breaks(&with("alice", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]), 20, EXPIRED);
-    breaks(&with("bob", vec![expired(1), item(2, "b", 2), expired(3)]), 20, EXPIRED);
+    with("bob", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]).assert_no_violations();
+    assert_violation(
+        &with("alice", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]),
+        20,
+        EXPIRED,
+    );
+    assert_violation(&with("bob", vec![expired(1), item(2, "b", 2), expired(3)]), 20, EXPIRED);
 }
 
 fn connects(script: &mut Script, user: &str, device: &str) {
@@ -297,17 +301,18 @@ fn nearly_delivered(before: impl FnOnce(&mut Script), after: impl FnOnce(&mut Sc
 #[test]
 fn delivery_waits_for_every_device_that_was_there() {
     let tablet = |script: &mut Script| connects(script, "bob", "tablet");
-    nearly_delivered(|_| {}, |_| {}).breaks_nothing();
-    breaks(&nearly_delivered(tablet, |_| {}), 20, EARLY);
-    nearly_delivered(tablet, |script| acknowledges(script, "bob", "tablet", 1)).breaks_nothing();
-    nearly_delivered(|_| {}, tablet).breaks_nothing();
+    nearly_delivered(|_| {}, |_| {}).assert_no_violations();
+    assert_violation(&nearly_delivered(tablet, |_| {}), 20, EARLY);
+    nearly_delivered(tablet, |script| acknowledges(script, "bob", "tablet", 1))
+        .assert_no_violations();
+    nearly_delivered(|_| {}, tablet).assert_no_violations();
     let excuses = [
         Op::RemoveDevice { user: "bob".into(), device: "tablet".into() },
         Op::Ban { conversation: "d".into(), member: "bob".into() },
         Op::LimitQueue { user: Some("bob".into()), items: None, ms: Some(1) },
     ];
     for op in excuses {
-        nearly_delivered(tablet, |script| script.done(op, 0)).breaks_nothing();
+        nearly_delivered(tablet, |script| script.done(op, 0)).assert_no_violations();
     }
 }
 
@@ -315,8 +320,8 @@ fn delivery_waits_for_every_device_that_was_there() {
 fn delivery_waits_for_a_member_without_a_device() {
     let members = vec!["carol".into()];
     let op = Op::AddMembers { user: "alice".into(), conversation: "d".into(), members };
-    breaks(&nearly_delivered(|script| script.done(op.clone(), 0), |_| {}), 20, EARLY);
-    nearly_delivered(|_| {}, |script| script.done(op.clone(), 0)).breaks_nothing();
+    assert_violation(&nearly_delivered(|script| script.done(op.clone(), 0), |_| {}), 20, EARLY);
+    nearly_delivered(|_| {}, |script| script.done(op.clone(), 0)).assert_no_violations();
 }
 
 #[test]
@@ -327,11 +332,11 @@ fn delivery_waits_for_webhooks() {
         let received = Answer::Heard { messages: vec![("d".into(), 1)], last: false };
         script.call(5, Op::Webhook { name: name() }, received);
     };
-    breaks(&nearly_delivered(set, |_| {}), 20, EARLY);
-    nearly_delivered(set, reported).breaks_nothing();
+    assert_violation(&nearly_delivered(set, |_| {}), 20, EARLY);
+    nearly_delivered(set, reported).assert_no_violations();
     nearly_delivered(set, |script| script.done(Op::RemoveWebhook { name: name() }, 0))
-        .breaks_nothing();
-    nearly_delivered(|_| {}, set).breaks_nothing();
+        .assert_no_violations();
+    nearly_delivered(|_| {}, set).assert_no_violations();
 }
 
 #[test]
@@ -350,8 +355,8 @@ fn acknowledging_an_expired_item_afterwards_is_no_delivery() {
         script.drain(1, "bob", vec![expired(1), expired(2)]);
         script
     };
-    with(2).breaks_nothing();
-    breaks(&with(1), 20, EARLY);
+    with(2).assert_no_violations();
+    assert_violation(&with(1), 20, EARLY);
 }
 
 #[test]
@@ -366,13 +371,13 @@ fn a_queue_drops_only_what_is_past_its_limits() {
         script
     };
     let limit = |user: &str, items, ms| Op::LimitQueue { user: Some(user.into()), items, ms };
-    with(limit("bob", Some(1), None), 9).breaks_nothing();
-    with(limit("bob", None, Some(100)), 101).breaks_nothing();
-    with(delete_user("bob", true), 9).breaks_nothing();
-    with(Op::Evict {}, 9).breaks_nothing();
-    breaks(&with(limit("bob", Some(2), None), 9), 20, TRIMMED);
-    breaks(&with(limit("bob", None, Some(100)), 100), 20, TRIMMED);
-    breaks(&with(limit("alice", Some(1), None), 9), 20, TRIMMED);
+    with(limit("bob", Some(1), None), 9).assert_no_violations();
+    with(limit("bob", None, Some(100)), 101).assert_no_violations();
+    with(delete_user("bob", true), 9).assert_no_violations();
+    with(Op::Evict {}, 9).assert_no_violations();
+    assert_violation(&with(limit("bob", Some(2), None), 9), 20, TRIMMED);
+    assert_violation(&with(limit("bob", None, Some(100)), 100), 20, TRIMMED);
+    assert_violation(&with(limit("alice", Some(1), None), 9), 20, TRIMMED);
 }
 
 #[test]
@@ -382,7 +387,7 @@ fn a_queue_that_was_emptied_is_read_whole() {
     script.drain(1, "alice", vec![item(1, "a", 1), item(2, "b", 2)]);
     let empty = Answer::Items { items: vec![], head: 3, tail: 2, more: false, applied: 9 };
     script.call(2, last_pull("bob"), empty);
-    holds(&script);
+    assert_valid(&script);
 }
 
 #[test]
@@ -395,8 +400,8 @@ fn the_feed_skips_only_what_is_gone() {
         script.call(5, Op::Follow {}, Answer::Heard { messages, last: false });
         script
     };
-    with(recall(2)).breaks_nothing();
-    breaks(&with(recall(1)), 19, "feed skip");
+    with(recall(2)).assert_no_violations();
+    assert_violation(&with(recall(1)), 19, "feed skip");
 }
 
 #[test]

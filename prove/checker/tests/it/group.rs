@@ -82,8 +82,8 @@ impl Script {
 
     /// A call whose outcome stays unknown.
     pub(crate) fn times_out(&mut self, op: Op) {
-        let begun = self.begin(3, 2, op);
-        self.unknown(begun);
+        let pending = self.begin(3, 2, op);
+        self.unknown(pending);
     }
 
     /// Alice reads the group's first message at a node that has applied this index.

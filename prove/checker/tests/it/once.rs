@@ -4,7 +4,7 @@ use roost_checker::{Answer, Op};
 use roost_protocol::MemberChange::{self, Joined, Left, Removed};
 use roost_protocol::{Item, ItemContent, Reacted};
 
-use crate::by_hand::breaks;
+use crate::by_hand::assert_violation;
 use crate::group::{add_bob, created, edit, message, remove_bob};
 use crate::support::Script;
 
@@ -24,23 +24,23 @@ fn read(mut script: Script, contents: impl IntoIterator<Item = ItemContent>) -> 
 
 /// The history after a slow call, and another one that was acknowledged meanwhile.
 fn around(mut script: Script, slow: Op, between: Op) -> Script {
-    let begun = script.begin(3, 2, slow);
+    let pending = script.begin(3, 2, slow);
     script.done(between, 0);
-    script.ok(begun, Answer::Done { applied: 0 });
+    script.ok(pending, Answer::Done { applied: 0 });
     script
 }
 
 #[track_caller]
-fn repeats(script: &Script) {
-    breaks(script, 5, "repeated effect");
+fn assert_repeated_effect(script: &Script) {
+    assert_violation(script, 5, "repeated effect");
 }
 
 #[test]
 fn one_addition_does_not_undo_a_removal() {
     let script = || around(created(&[]), add_bob(), remove_bob());
-    read(script(), [Joined].map(bob)).breaks_nothing();
-    read(script(), [Joined, Removed].map(bob)).breaks_nothing();
-    repeats(&read(script(), [Joined, Removed, Joined].map(bob)));
+    read(script(), [Joined].map(bob)).assert_no_violations();
+    read(script(), [Joined, Removed].map(bob)).assert_no_violations();
+    assert_repeated_effect(&read(script(), [Joined, Removed, Joined].map(bob)));
 }
 
 #[test]
@@ -49,16 +49,16 @@ fn a_retry_has_an_effect_of_its_own_unless_it_failed_or_came_later() {
     let twice = || [Joined, Removed, Joined].map(bob);
     let mut retried = script();
     retried.times_out(add_bob());
-    read(retried, twice()).breaks_nothing();
+    read(retried, twice()).assert_no_violations();
 
     let mut refused = script();
-    let begun = refused.begin(1, 1, add_bob());
-    refused.fail(begun, "not_available");
-    repeats(&read(refused, twice()));
+    let pending = refused.begin(1, 1, add_bob());
+    refused.fail(pending, "not_available");
+    assert_repeated_effect(&read(refused, twice()));
 
     let mut later = read(script(), twice());
     later.done(add_bob(), 0);
-    repeats(&later);
+    assert_repeated_effect(&later);
 }
 
 #[test]
@@ -70,8 +70,8 @@ fn a_call_that_had_ended_explains_no_later_item() {
         script.done(remove_bob(), 0);
         read(script, [bob(Joined), first_message(), bob(Removed), bob(Joined)])
     };
-    with(|script| script.times_out(add_bob())).breaks_nothing();
-    repeats(&with(|script| script.done(add_bob(), 0)));
+    with(|script| script.times_out(add_bob())).assert_no_violations();
+    assert_repeated_effect(&with(|script| script.done(add_bob(), 0)));
 }
 
 #[test]
@@ -84,12 +84,12 @@ fn a_membership_ends_once_for_each_call() {
     ];
     for (op, end) in [(remove_bob(), Removed), (leave, Left), (ban, Removed)] {
         let script = || around(created(&["bob"]), op.clone(), add_bob());
-        read(script(), [Joined, end, Joined].map(bob)).breaks_nothing();
-        repeats(&read(script(), [Joined, end, Joined, end].map(bob)));
+        read(script(), [Joined, end, Joined].map(bob)).assert_no_violations();
+        assert_repeated_effect(&read(script(), [Joined, end, Joined, end].map(bob)));
         for (deletion, last) in deletions.clone() {
             let mut script = script();
             script.done(deletion, 0);
-            read(script, [Joined, end, Joined, last].map(bob)).breaks_nothing();
+            read(script, [Joined, end, Joined, last].map(bob)).assert_no_violations();
         }
     }
 }
@@ -110,8 +110,8 @@ fn a_reaction_that_was_removed_does_not_return() {
     let with = |shown: &[bool]| {
         read(around(created(&["bob"]), react(true), react(false)), shown.iter().map(item))
     };
-    with(&[true, false]).breaks_nothing();
-    repeats(&with(&[true, false, true]));
+    with(&[true, false]).assert_no_violations();
+    assert_repeated_effect(&with(&[true, false, true]));
 }
 
 #[test]
@@ -124,8 +124,8 @@ fn edits_with_one_client_id_have_one_effect() {
         let edited = || ItemContent::Edit { conversation: "g".into(), message: message(1) };
         read(script, [bob(Joined), first_message(), edited(), edited()])
     };
-    with("two").breaks_nothing();
-    repeats(&with("one"));
+    with("two").assert_no_violations();
+    assert_repeated_effect(&with("one"));
 }
 
 #[test]
@@ -136,8 +136,8 @@ fn a_relation_changes_once_for_each_call_of_either_user() {
         let script = around(Script::default(), relate("alice", "bob"), relate("bob", "alice"));
         read(script, vec![ItemContent::Relation { relation }; items])
     };
-    with(2).breaks_nothing();
-    repeats(&with(3));
+    with(2).assert_no_violations();
+    assert_repeated_effect(&with(3));
 }
 
 #[test]
@@ -150,6 +150,6 @@ fn only_calls_that_begin_after_an_upgrade_are_held_to_it() {
         }
         read(around(script, add_bob(), remove_bob()), [Joined, Removed, Joined].map(bob))
     };
-    with(false).breaks_nothing();
-    repeats(&with(true));
+    with(false).assert_no_violations();
+    assert_repeated_effect(&with(true));
 }

@@ -13,7 +13,7 @@ enum Corruption {
     /// An item is missing, the last one too: a page says whether there is more.
     Drop,
     /// An item is duplicated at the next position.
-    Double,
+    Duplicate,
     /// Two items swap contents.
     Swap,
     /// All sequences from one item on are incremented.
@@ -22,13 +22,13 @@ enum Corruption {
     Body,
 }
 
-fn spoil(items: &mut Vec<Item>, at: usize, how: Corruption) {
+fn corrupt(items: &mut Vec<Item>, at: usize, how: Corruption) {
     let at = at % items.len();
     match how {
         Corruption::Drop => {
             items.remove(at);
         }
-        Corruption::Double => {
+        Corruption::Duplicate => {
             let again = items[at].clone();
             items.insert(at, again);
             for (n, item) in items.iter_mut().enumerate().skip(at) {
@@ -49,7 +49,7 @@ fn spoil(items: &mut Vec<Item>, at: usize, how: Corruption) {
     }
 }
 
-/// The answers with at least two items, the last readings among them.
+/// The responses with at least two items, including the final reads.
 fn pages(history: &mut History) -> Vec<&mut Vec<Item>> {
     let answers = history.events.iter_mut().filter_map(|event| event.answer.as_mut());
     let items = answers.filter_map(|answer| match answer {
@@ -76,13 +76,13 @@ proptest! {
         page: prop::sample::Index,
         at: usize,
         how in prop::sample::select(
-            vec![Corruption::Drop, Corruption::Double, Corruption::Swap, Corruption::Shift, Corruption::Body]
+            vec![Corruption::Drop, Corruption::Duplicate, Corruption::Swap, Corruption::Shift, Corruption::Body]
         ),
     ) {
         let mut history = history(seed, 300);
         let mut pages = pages(&mut history);
         let page = page.get_mut(&mut pages);
-        spoil(page, at, how);
+        corrupt(page, at, how);
         let report = check(&history);
         prop_assert_eq!(report.verdict(), Verdict::Invalid);
     }

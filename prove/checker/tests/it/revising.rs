@@ -4,7 +4,7 @@ use roost_checker::Op;
 use roost_checker::history::Extras;
 use roost_protocol::{Item, ItemContent, Message, Reaction};
 
-use crate::by_hand::breaks;
+use crate::by_hand::assert_violation;
 use crate::disappearing::recall;
 use crate::support::{Script, item, item_with, send, sent};
 
@@ -35,20 +35,20 @@ fn a_body_is_the_newest_that_its_node_has_applied() {
     let with = |body, applied| {
         let mut script = one_message();
         script.done(edit("one"), 2);
-        let begun = script.begin(1, 1, edit("late"));
-        script.unknown(begun);
-        let begun = script.begin(1, 1, edit("refused"));
-        script.fail(begun, "forbidden");
+        let pending = script.begin(1, 1, edit("late"));
+        script.unknown(pending);
+        let pending = script.begin(1, 1, edit("refused"));
+        script.fail(pending, "forbidden");
         script.done(edit("two"), 3);
         script.bob_reads(vec![item_with(1, 1, "a", body, 1)], applied);
         script
     };
     for (body, applied) in [("body of a", 1), ("one", 2), ("two", 2), ("two", 3), ("late", 3)] {
-        with(body, applied).breaks_nothing();
+        with(body, applied).assert_no_violations();
     }
-    breaks(&with("body of a", 2), 7, "stale edit");
-    breaks(&with("one", 3), 7, "stale edit");
-    breaks(&with("refused", 1), 2, "corrupt");
+    assert_violation(&with("body of a", 2), 7, "stale edit");
+    assert_violation(&with("one", 3), 7, "stale edit");
+    assert_violation(&with("refused", 1), 2, "corrupt");
 }
 
 #[test]
@@ -56,9 +56,9 @@ fn a_recalled_message_is_shown_only_by_a_node_that_is_behind() {
     let mut script = one_message();
     script.done(recall(1), 2);
     script.bob_reads(vec![item(1, "a", 1)], 1);
-    script.breaks_nothing();
+    script.assert_no_violations();
     script.bob_reads(vec![item(1, "a", 1)], 2);
-    breaks(&script, 7, "recall undone");
+    assert_violation(&script, 7, "recall undone");
 }
 
 #[test]
@@ -83,11 +83,11 @@ fn data_and_mentions_come_back_but_for_the_names_of_deleted_users() {
         script.bob_reads(items, 1);
         script
     };
-    with(&[], "alice", "carol", "v").breaks_nothing();
-    with(&["alice", "carol"], "deleted-1", "deleted-2", "v").breaks_nothing();
-    breaks(&with(&[], "alice", "carol", "w"), 2, "corrupt");
-    breaks(&with(&["alice"], "deleted-1", "deleted-2", "v"), 2, "corrupt");
-    breaks(&with(&["carol"], "deleted-1", "carol", "v"), 2, "unexpected");
+    with(&[], "alice", "carol", "v").assert_no_violations();
+    with(&["alice", "carol"], "deleted-1", "deleted-2", "v").assert_no_violations();
+    assert_violation(&with(&[], "alice", "carol", "w"), 2, "corrupt");
+    assert_violation(&with(&["alice"], "deleted-1", "deleted-2", "v"), 2, "corrupt");
+    assert_violation(&with(&["carol"], "deleted-1", "carol", "v"), 2, "unexpected");
 }
 
 #[test]
@@ -107,9 +107,9 @@ fn reactions_count_who_reacts() {
         script
     };
     for (count, mine, applied) in [(0, false, 1), (2, true, 3), (1, false, 3), (1, false, 4)] {
-        with(count, mine, applied).breaks_nothing();
+        with(count, mine, applied).assert_no_violations();
     }
-    breaks(&with(0, false, 2), 7, "lost reaction");
-    breaks(&with(2, false, 4), 2, "invented reaction");
-    breaks(&with(1, true, 4), 2, "invented reaction");
+    assert_violation(&with(0, false, 2), 7, "lost reaction");
+    assert_violation(&with(2, false, 4), 2, "invented reaction");
+    assert_violation(&with(1, true, 4), 2, "invented reaction");
 }

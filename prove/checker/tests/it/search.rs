@@ -3,7 +3,7 @@
 use roost_checker::{Answer, Op};
 use roost_protocol::Message;
 
-use crate::by_hand::breaks;
+use crate::by_hand::assert_violation;
 use crate::group::{add_bob, created, edit, message, recall, remove_bob};
 use crate::support::{Script, send_body, sent, sent_at};
 
@@ -30,16 +30,16 @@ fn clear(user: &str, to: u64) -> Op {
 
 #[test]
 fn only_members_find_a_message() {
-    found_after(&["bob"], &[], 2).breaks_nothing();
-    found_after(&["bob"], &[remove_bob(), add_bob()], 2).breaks_nothing();
-    breaks(&found_after(&[], &[], 2), 15, "found outside");
+    found_after(&["bob"], &[], 2).assert_no_violations();
+    found_after(&["bob"], &[remove_bob(), add_bob()], 2).assert_no_violations();
+    assert_violation(&found_after(&[], &[], 2), 15, "found outside");
 
     let mut direct = Script::default();
     direct.call(1, send_body("1", "text"), sent(1));
     find(&mut direct, "bob", ("d", message(1)), 1);
-    direct.breaks_nothing();
+    direct.assert_no_violations();
     find(&mut direct, "eve", ("d", message(1)), 1);
-    breaks(&direct, 15, "found outside");
+    assert_violation(&direct, 15, "found outside");
 }
 
 #[test]
@@ -52,10 +52,10 @@ fn what_became_unreadable_is_found_only_at_a_node_that_is_behind() {
         (edit("edit", "other"), 7, "stale edit"),
     ] {
         let calls = [op];
-        found_after(&["bob"], &calls, 1).breaks_nothing();
-        breaks(&found_after(&["bob"], &calls, 2), promise, anomaly);
+        found_after(&["bob"], &calls, 1).assert_no_violations();
+        assert_violation(&found_after(&["bob"], &calls, 2), promise, anomaly);
     }
-    found_after(&["bob"], &[clear("alice", 1), clear("bob", 0)], 2).breaks_nothing();
+    found_after(&["bob"], &[clear("alice", 1), clear("bob", 0)], 2).assert_no_violations();
 }
 
 #[test]
@@ -65,17 +65,21 @@ fn an_addition_that_timed_out_may_follow_a_removal() {
     script.done(remove_bob(), 0);
     script.posts(1);
     find(&mut script, "bob", ("g", message(1)), 1);
-    script.breaks_nothing();
+    script.assert_no_violations();
 }
 
 #[test]
 fn a_new_member_does_not_find_a_hidden_past() {
     let hide = || Op::HidePast { conversation: "g".into() };
     let show = Op::ShowPast { conversation: "g".into() };
-    found_after(&["bob"], &[hide(), add_bob()], 2).breaks_nothing();
-    found_after(&[], &[hide(), add_bob(), show], 2).breaks_nothing();
-    breaks(&found_after(&[], &[hide(), add_bob()], 2), 15, "found hidden");
-    breaks(&found_after(&["bob"], &[remove_bob(), add_bob(), hide()], 2), 15, "found hidden");
+    found_after(&["bob"], &[hide(), add_bob()], 2).assert_no_violations();
+    found_after(&[], &[hide(), add_bob(), show], 2).assert_no_violations();
+    assert_violation(&found_after(&[], &[hide(), add_bob()], 2), 15, "found hidden");
+    assert_violation(
+        &found_after(&["bob"], &[remove_bob(), add_bob(), hide()], 2),
+        15,
+        "found hidden",
+    );
 }
 
 #[test]
@@ -86,6 +90,6 @@ fn an_expired_message_is_not_found() {
         find(&mut script, "bob", ("g", Message { expires_at_ms: Some(2), ..message(1) }), applied);
         script
     };
-    with(1).breaks_nothing();
-    breaks(&with(2), 11, "outlived");
+    with(1).assert_no_violations();
+    assert_violation(&with(2), 11, "outlived");
 }

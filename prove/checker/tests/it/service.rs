@@ -25,7 +25,7 @@ struct State {
 }
 
 /// A call that is under way.
-struct Open {
+struct InFlightCall {
     event: Event,
     /// Its answer, once it has taken effect.
     answer: Option<Answer>,
@@ -37,8 +37,8 @@ struct Service {
     rng: StdRng,
     /// The state after each entry, so that a node may lag.
     states: Vec<State>,
-    open: Vec<Option<Open>>,
-    carried: Vec<u64>,
+    open: Vec<Option<InFlightCall>>,
+    applied_indexes: Vec<u64>,
     /// Sends to repeat, because their outcome was unknown.
     repeat: Vec<Option<Op>>,
     events: Vec<Event>,
@@ -51,7 +51,7 @@ pub(crate) fn history(seed: u64, steps: usize) -> History {
         rng: StdRng::seed_from_u64(seed),
         states: vec![State::default()],
         open: (0..CLIENTS).map(|_| None).collect(),
-        carried: vec![0; CLIENTS],
+        applied_indexes: vec![0; CLIENTS],
         repeat: vec![None; CLIENTS],
         events: Vec::new(),
         calls: 0,
@@ -64,11 +64,11 @@ pub(crate) fn history(seed: u64, steps: usize) -> History {
         until_delivered: false,
         ttl_ms: None,
     };
-    service.whole(op, 1, Answer::Created { conversation: GROUP.into() });
+    service.record_call(op, 1, Answer::Created { conversation: GROUP.into() });
     for _ in 0..steps {
         service.step();
     }
-    service.last_reading();
+    service.final_read();
     History { events: service.events }
 }
 
@@ -82,7 +82,7 @@ impl Service {
         self.events.push(Event { time_ns, ..event });
     }
 
-    fn begun(&mut self, process: u64, node: u64, op: Op) -> Event {
+    fn pending(&mut self, process: u64, node: u64, op: Op) -> Event {
         self.calls += 1;
         Event {
             time_ns: 0,
@@ -96,8 +96,8 @@ impl Service {
         }
     }
 
-    fn whole(&mut self, op: Op, node: u64, answer: Answer) {
-        let event = self.begun(99, node, op);
+    fn record_call(&mut self, op: Op, node: u64, answer: Answer) {
+        let event = self.pending(99, node, op);
         self.event(event.clone());
         self.event(Event { stage: Stage::Ok, op: None, answer: Some(answer), ..event });
     }
@@ -108,14 +108,14 @@ impl Service {
         let Some(mut open) = self.open[client].take() else {
             let op = self.repeat[client].take().unwrap_or_else(|| self.op(client));
             let node = self.rng.random_range(1..=NODES);
-            let event = self.begun(client as u64, node, op);
+            let event = self.pending(client as u64, node, op);
             self.event(event.clone());
             let ends = match self.rng.random_range(0..10) {
                 0 if matches!(event.op, Some(Op::Send { .. })) => Stage::Fail,
                 1 => Stage::Unknown,
                 _ => Stage::Ok,
             };
-            self.open[client] = Some(Open { event, answer: None, ends });
+            self.open[client] = Some(InFlightCall { event, answer: None, ends });
             return;
         };
         let takes_effect = match open.ends {
@@ -134,14 +134,14 @@ impl Service {
         self.end(client, open);
     }
 
-    fn end(&mut self, client: usize, open: Open) {
+    fn end(&mut self, client: usize, open: InFlightCall) {
         let op = open.event.op.clone();
         if open.ends == Stage::Unknown && matches!(op, Some(Op::Send { .. })) {
             self.repeat[client] = op;
         }
         let answer = open.answer.filter(|_| open.ends == Stage::Ok);
         if let Some(Answer::Items { applied, .. } | Answer::Sent { applied, .. }) = &answer {
-            self.carried[client] = self.carried[client].max(*applied);
+            self.applied_indexes[client] = self.applied_indexes[client].max(*applied);
         }
         let error = (open.ends != Stage::Ok).then(|| "deadline_exceeded".to_owned());
         self.event(Event { stage: open.ends, op: None, answer, error, ..open.event });
@@ -168,7 +168,7 @@ impl Service {
                 user: user.into(),
                 after: self.rng.random_range(0..=tail),
                 linearizable: self.rng.random(),
-                applied: self.rng.random_bool(0.7).then_some(self.carried[client]),
+                applied: self.rng.random_bool(0.7).then_some(self.applied_indexes[client]),
                 last: false,
             },
             8 if tail > 0 => {
@@ -256,12 +256,12 @@ impl Service {
         Answer::Sent { conversation, seq, at_ms, duplicate: false, applied }
     }
 
-    fn last_reading(&mut self) {
+    fn final_read(&mut self) {
         let state = self.state().clone();
         for node in 1..=NODES {
             for user in USERS {
                 let op = crate::support::last_pull(user);
-                self.whole(op, node, items(&state, user, 0));
+                self.record_call(op, node, items(&state, user, 0));
             }
             let messages = state.tails.values().sum();
             let references = state.queues.values().map(Vec::len).sum::<usize>() as u64;
@@ -273,7 +273,7 @@ impl Service {
                 messages,
                 references,
             };
-            self.whole(Op::Status {}, node, answer);
+            self.record_call(Op::Status {}, node, answer);
         }
     }
 }

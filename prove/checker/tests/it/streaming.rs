@@ -4,7 +4,7 @@ use roost_checker::history::Extras;
 use roost_checker::{Answer, Op};
 use roost_protocol::Status;
 
-use crate::by_hand::breaks;
+use crate::by_hand::assert_violation;
 use crate::group::{created, edit, message_with};
 use crate::support::Script;
 
@@ -32,10 +32,10 @@ fn a_piece_is_what_the_sender_had_appended_at_its_offset() {
         script
     };
     for (offset, body) in [(0, "text"), (4, " one two"), (8, " two"), (12, "")] {
-        with(offset, body).breaks_nothing();
+        with(offset, body).assert_no_violations();
     }
     for (offset, body) in [(4, " two"), (0, "text one one"), (12, " three")] {
-        breaks(&with(offset, body), 2, "corrupt piece");
+        assert_violation(&with(offset, body), 2, "corrupt piece");
     }
 }
 
@@ -47,8 +47,8 @@ fn a_message_has_the_whole_text_unless_it_is_marked() {
         script.reads_first(message_with(1, body, mark), 2);
         script
     };
-    with("text one two three", |_| {}).breaks_nothing();
-    with("text one", |status| status.interrupted = true).breaks_nothing();
+    with("text one two three", |_| {}).assert_no_violations();
+    with("text one", |status| status.interrupted = true).assert_no_violations();
     for script in [
         with("text", |_| {}),
         with("text one", |_| {}),
@@ -56,7 +56,7 @@ fn a_message_has_the_whole_text_unless_it_is_marked() {
         with("te", |status| status.interrupted = true),
         with("text one two three", |status| status.streaming = true),
     ] {
-        breaks(&script, 2, "corrupt streamed text");
+        assert_violation(&script, 2, "corrupt streamed text");
     }
 }
 
@@ -68,6 +68,6 @@ fn only_a_streamed_reply_is_interrupted_without_a_call() {
     for script in [&mut plain, &mut streamed] {
         script.reads_first(message_with(1, "text one", |status| status.interrupted = true), 2);
     }
-    streamed.breaks_nothing();
-    breaks(&plain, 2, "corrupt streamed text");
+    streamed.assert_no_violations();
+    assert_violation(&plain, 2, "corrupt streamed text");
 }

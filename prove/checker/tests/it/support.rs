@@ -12,19 +12,19 @@ pub(crate) struct Script {
 
 /// A pending call.
 #[derive(Clone, Copy)]
-pub(crate) struct Begun {
+pub(crate) struct PendingCall {
     call: u64,
     process: u64,
     node: u64,
 }
 
 impl Script {
-    fn push(&mut self, begun: Begun, stage: Stage, op: Option<Op>, answer: Option<Answer>) {
+    fn push(&mut self, pending: PendingCall, stage: Stage, op: Option<Op>, answer: Option<Answer>) {
         self.events.push(Event {
             time_ns: self.events.len() as u64 * 1_000_000,
-            process: begun.process,
-            node: begun.node,
-            call: begun.call,
+            process: pending.process,
+            node: pending.node,
+            call: pending.call,
             stage,
             op,
             answer,
@@ -32,30 +32,30 @@ impl Script {
         });
     }
 
-    pub(crate) fn begin(&mut self, process: u64, node: u64, op: Op) -> Begun {
+    pub(crate) fn begin(&mut self, process: u64, node: u64, op: Op) -> PendingCall {
         self.calls += 1;
-        let begun = Begun { call: self.calls, process, node };
-        self.push(begun, Stage::Invoke, Some(op), None);
-        begun
+        let pending = PendingCall { call: self.calls, process, node };
+        self.push(pending, Stage::Invoke, Some(op), None);
+        pending
     }
 
-    pub(crate) fn ok(&mut self, begun: Begun, answer: Answer) {
-        self.push(begun, Stage::Ok, None, Some(answer));
+    pub(crate) fn ok(&mut self, pending: PendingCall, answer: Answer) {
+        self.push(pending, Stage::Ok, None, Some(answer));
     }
 
-    pub(crate) fn fail(&mut self, begun: Begun, code: &str) {
-        self.push(begun, Stage::Fail, None, None);
+    pub(crate) fn fail(&mut self, pending: PendingCall, code: &str) {
+        self.push(pending, Stage::Fail, None, None);
         self.events.last_mut().unwrap().error = Some(code.to_owned());
     }
 
-    pub(crate) fn unknown(&mut self, begun: Begun) {
-        self.push(begun, Stage::Unknown, None, None);
+    pub(crate) fn unknown(&mut self, pending: PendingCall) {
+        self.push(pending, Stage::Unknown, None, None);
     }
 
     /// A call and its answer, with nothing between.
     pub(crate) fn call(&mut self, process: u64, op: Op, answer: Answer) {
-        let begun = self.begin(process, 1, op);
-        self.ok(begun, answer);
+        let pending = self.begin(process, 1, op);
+        self.ok(pending, answer);
     }
 
     /// A call that succeeds, and shows from this applied index on.
@@ -70,26 +70,26 @@ impl Script {
 
     /// Checks that no promise is broken, whether or not everything was read at the end.
     #[track_caller]
-    pub(crate) fn breaks_nothing(&self) {
+    pub(crate) fn assert_no_violations(&self) {
         let report = self.report();
         assert!(report.violations.is_empty(), "{}", report.text(&self.history()));
     }
 
     /// Records a push.
-    pub(crate) fn pushed(&mut self, user: &str, connection: Begun, items: Vec<Item>) {
+    pub(crate) fn pushed(&mut self, user: &str, connection: PendingCall, items: Vec<Item>) {
         self.calls += 1;
         let op = Op::Push { user: user.into(), connection: connection.call };
-        let begun = Begun { call: self.calls, ..connection };
+        let pending = PendingCall { call: self.calls, ..connection };
         let tail = items.last().map_or(0, |item| item.seq);
         let answer = Answer::Items { items, head: 0, tail, more: false, applied: 0 };
-        self.push(begun, Stage::Ok, Some(op), Some(answer));
+        self.push(pending, Stage::Ok, Some(op), Some(answer));
     }
 
     /// Records the final read of a whole queue on a node.
     pub(crate) fn drain(&mut self, node: u64, user: &str, items: Vec<Item>) {
         let tail = items.last().map_or(0, |item| item.seq);
-        let begun = self.begin(99, node, last_pull(user));
-        self.ok(begun, Answer::Items { items, head: 1, tail, more: false, applied: 1_000 });
+        let pending = self.begin(99, node, last_pull(user));
+        self.ok(pending, Answer::Items { items, head: 1, tail, more: false, applied: 1_000 });
     }
 
     pub(crate) fn history(&self) -> History {

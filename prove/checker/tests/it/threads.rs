@@ -4,7 +4,7 @@ use roost_checker::history::Extras;
 use roost_checker::{Answer, Op};
 use roost_protocol::Message;
 
-use crate::by_hand::breaks;
+use crate::by_hand::assert_violation;
 use crate::group::{created, message, message_with, post, recall};
 use crate::support::Script;
 
@@ -35,21 +35,21 @@ fn read(mut script: Script, messages: Vec<Message>, more: bool, applied: u64) ->
 #[test]
 fn a_thread_has_only_its_replies_and_each_once() {
     let with = |messages| read(thread(), messages, false, 4);
-    with(vec![reply(2), reply(4)]).breaks_nothing();
-    breaks(&with(vec![reply(2), message(3), reply(4)]), 2, "foreign reply");
-    breaks(&with(vec![reply(2), reply(2), reply(4)]), 2, "foreign reply");
-    breaks(&with(vec![reply(2), reply(3), reply(4)]), 2, "corrupt");
+    with(vec![reply(2), reply(4)]).assert_no_violations();
+    assert_violation(&with(vec![reply(2), message(3), reply(4)]), 2, "foreign reply");
+    assert_violation(&with(vec![reply(2), reply(2), reply(4)]), 2, "foreign reply");
+    assert_violation(&with(vec![reply(2), reply(3), reply(4)]), 2, "corrupt");
 }
 
 #[test]
 fn a_reply_is_missing_only_with_a_cause() {
-    read(thread(), vec![reply(2)], true, 4).breaks_nothing();
-    read(thread(), vec![reply(2)], false, 3).breaks_nothing();
-    breaks(&read(thread(), vec![reply(2)], false, 4), 20, "missing reply");
-    breaks(&read(thread(), vec![reply(4)], true, 4), 20, "missing reply");
+    read(thread(), vec![reply(2)], true, 4).assert_no_violations();
+    read(thread(), vec![reply(2)], false, 3).assert_no_violations();
+    assert_violation(&read(thread(), vec![reply(2)], false, 4), 20, "missing reply");
+    assert_violation(&read(thread(), vec![reply(4)], true, 4), 20, "missing reply");
     let mut script = thread();
     script.times_out(recall(2));
-    read(script, vec![reply(4)], false, 4).breaks_nothing();
+    read(script, vec![reply(4)], false, 4).assert_no_violations();
 }
 
 #[test]
@@ -63,9 +63,9 @@ fn the_first_message_counts_the_replies_that_remain() {
         script
     };
     for (count, applied) in [(0, 1), (3, 4), (1, 5), (2, 5)] {
-        with(count, applied).breaks_nothing();
+        with(count, applied).assert_no_violations();
     }
     for (count, applied) in [(0, 4), (4, 4), (3, 5)] {
-        breaks(&with(count, applied), 2, "wrong reply count");
+        assert_violation(&with(count, applied), 2, "wrong reply count");
     }
 }

@@ -58,9 +58,9 @@ async fn read_page(shared: &Shared, node: u64, last: bool) -> anyhow::Result<boo
         messages.collect::<Option<_>>().context("a message has its place")?;
     *shared.feed_position.lock() =
         Some(page["next"].as_str().context("a page has its end")?.to_owned());
-    let is_over = events.is_empty() && position.is_some();
-    shared.recorder.ok(ticket, Answer::Heard { messages, last: last && is_over });
-    Ok(!is_over)
+    let is_drained = events.is_empty() && position.is_some();
+    shared.recorder.ok(ticket, Answer::Heard { messages, last: last && is_drained });
+    Ok(!is_drained)
 }
 
 fn message(event: &Value) -> Option<(String, u64)> {

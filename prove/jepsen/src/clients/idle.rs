@@ -14,7 +14,7 @@ use roost_client::protocol::{ItemContent, Target};
 use roost_client::{Client, ClientOptions, Delivery, Items, Link};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::session::{SendEnd, Session};
+use super::session::{SendOutcome, Session};
 use super::{Shared, User, any_transport};
 
 /// The listeners' user.
@@ -132,8 +132,8 @@ impl Idle {
                 sender.connect(node, None, None, 0).await;
             }
             match sender.send(Target::User(LISTENER.into()), client_id, client_id).await {
-                SendEnd::Stored => return,
-                SendEnd::Failed | SendEnd::Unknown => sleep(RETRY_PAUSE).await,
+                SendOutcome::Stored => return,
+                SendOutcome::Failed | SendOutcome::Unknown => sleep(RETRY_PAUSE).await,
             }
         }
     }

@@ -24,7 +24,7 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
     while session.shared.is_running() {
         let nodes = session.shared.cluster.numbers();
         let node = nodes[session.rng.random_range(0..nodes.len())];
-        // Mostly from the cursor, sometimes from where the device says it is.
+        // Usually resume from the cursor, and sometimes from an explicit position.
         let after = session.rng.random_bool(0.3).then_some(newest);
         let Some((connection, cursor, mut pushes)) =
             session.connect(node, None, after, WINDOW).await
@@ -41,8 +41,8 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
         {
             let pushed = tokio::select! {
                 pushed = tokio::time::timeout(Duration::from_millis(200), pushes.next()) => pushed,
-                Some(AddedPush::Piece(piece)) = added.next() => {
-                    record_piece(&mut session, piece).await;
+                Some(AddedPush::Piece(chunk)) = added.next() => {
+                    record_chunk(&mut session, chunk).await;
                     continue;
                 }
             };
@@ -78,12 +78,12 @@ pub(crate) async fn run(shared: Arc<Shared>, user: User, process: u64, rng: StdR
     }
 }
 
-/// Records a piece of a streamed reply, and sometimes asks for the text so far.
-async fn record_piece(session: &mut Session, piece: Append) {
-    let Append { conversation, seq, offset, body, .. } = piece;
+/// Records a chunk of a streamed reply, and sometimes asks for the text so far.
+async fn record_chunk(session: &mut Session, chunk: Append) {
+    let Append { conversation, seq, offset, body, .. } = chunk;
     let op = Op::Piece { conversation: conversation.to_string(), seq };
     session.shared.recorder.event(session.process, session.node, op, Answer::Text { offset, body });
-    session.shared.tried.record_outcome(tried::RECEIVE_PIECE, true);
+    session.shared.tried.record_outcome(tried::RECEIVE_CHUNK, true);
     if session.rng.random_bool(0.3) {
         let mut partial = Partial::default();
         (partial.conversation, partial.seq) = (conversation, seq);

@@ -15,12 +15,12 @@ use roost_client::protocol::{
 };
 use tokio::time::{Instant, sleep};
 
-use super::requests::{Draw, MessageRef, topic};
+use super::requests::{MessageRef, RequestGenerator, topic};
 use super::session::Session;
 use super::{Shared, User};
 
 /// Retry limit for a request with a client ID and an unknown outcome.
-const REPETITIONS: usize = 20;
+const MAX_RETRIES: usize = 20;
 /// Maximum sent or received messages that a member remembers.
 const MAX_REMEMBERED: usize = 12;
 
@@ -30,8 +30,8 @@ pub(crate) struct Community {
     /// The users that requests may refer to.
     pub(super) present: Vec<CompactString>,
     /// All users ever created.
-    pub(crate) everybody: Vec<String>,
-    /// Every conversation that an answer named.
+    pub(crate) all_users: Vec<String>,
+    /// Every conversation seen in a response.
     pub(crate) conversations: BTreeSet<CompactString>,
     /// The groups and channels that nobody tried to delete, oldest first.
     pub(super) groups: Vec<CompactString>,
@@ -40,7 +40,7 @@ pub(crate) struct Community {
 impl Community {
     pub(super) fn add(&mut self, user: &str) {
         self.present.push(user.into());
-        self.everybody.push(user.to_owned());
+        self.all_users.push(user.to_owned());
     }
 }
 
@@ -101,7 +101,7 @@ impl Member {
         let Session { shared, user, rng, .. } = &mut self.session;
         let mut others = shared.community.lock().present.clone();
         others.retain(|other| *other != user.name);
-        let mut draw = Draw {
+        let mut draw = RequestGenerator {
             rng,
             names: &mut self.names,
             others: &others,
@@ -136,9 +136,9 @@ impl Member {
         AnyOperation::Added(search.into())
     }
 
-    /// Makes a request, and repeats it where that is safe; whether it succeeded.
+    /// Makes a request, retrying where that is safe. Returns whether it succeeded.
     async fn issue(&mut self, request: Operation) -> bool {
-        for _ in 0..REPETITIONS {
+        for _ in 0..MAX_RETRIES {
             if !self.session.shared.is_running() {
                 break;
             }

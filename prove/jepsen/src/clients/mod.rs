@@ -108,12 +108,12 @@ impl Shared {
         self.is_running()
     }
 
-    /// A user whom the members do not know, and whose queue is read in the end like theirs.
+    /// Creates a user unknown to the members, whose queue is included in the final read.
     async fn extra_user(&self, name: &str) -> anyhow::Result<User> {
         let user = user(&self.cluster, name).await?;
-        let everybody = &mut self.community.lock().everybody;
-        if !everybody.contains(&user.name) {
-            everybody.push(user.name.clone());
+        let all_users = &mut self.community.lock().all_users;
+        if !all_users.contains(&user.name) {
+            all_users.push(user.name.clone());
         }
         Ok(user)
     }
@@ -202,7 +202,7 @@ impl Clients {
         Ok(clients)
     }
 
-    /// Ends the clients; their calls in flight are waited for.
+    /// Stops the clients and waits for their calls in flight.
     pub(crate) async fn stop(self) -> anyhow::Result<()> {
         self.stop.send_replace(true);
         for task in self.tasks {
@@ -212,7 +212,7 @@ impl Clients {
     }
 
     /// All users with a queue, except members and guests.
-    pub(crate) fn everybody(&self) -> Vec<String> {
+    pub(crate) fn all_users(&self) -> Vec<String> {
         let users = self.shared.users.iter().map(|user| user.name.clone());
         let probes = self.shared.cluster.numbers().into_iter().map(|node| format!("probe{node}"));
         users

@@ -43,7 +43,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
             let mut community = shared.community.lock();
             let chosen = match community.groups.len() > MAX_GROUPS {
                 true => community.groups.first().cloned(),
-                // It may be a direct one, which begins again with its next message.
+                // A direct conversation is recreated by its next message.
                 false if turn % 3 == 0 => community.conversations.iter().choose(&mut rng).cloned(),
                 false => None,
             };
@@ -93,7 +93,7 @@ async fn limit(shared: &Shared, rng: &mut StdRng, by_items: bool) {
     issue(shared, rng, name, op, (Method::PUT, &path, Some(body))).await;
 }
 
-/// One guest after the other joins the members, acts like them for a while, and is deleted.
+/// Runs guests one at a time: each acts as a member for a while, and is then deleted.
 pub(super) async fn host_guests(shared: Arc<Shared>, mut rng: StdRng) {
     let mut keeps_messages: bool = rng.random();
     let mut number = 0;
@@ -171,8 +171,8 @@ pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<Vec<String>> {
         let path = format!("/v1/users/{user}/queue");
         settled(shared, Method::DELETE, &path, |_| true).await?;
     }
-    let everybody = shared.community.lock().everybody.clone();
-    for guest in everybody.iter().filter(|user| user.starts_with(GUEST)) {
+    let all_users = shared.community.lock().all_users.clone();
+    for guest in all_users.iter().filter(|user| user.starts_with(GUEST)) {
         let path = format!("/v1/users/{guest}/deletion");
         let is_done = |deletion: &Value| deletion["done"] == true;
         let Some(deletion) = settled(shared, Method::GET, &path, is_done).await? else { continue };

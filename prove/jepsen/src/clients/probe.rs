@@ -10,7 +10,7 @@ use roost_client::Transport;
 use roost_client::protocol::Target;
 use tokio::time::Instant;
 
-use super::session::{SendEnd, Session};
+use super::session::{SendOutcome, Session};
 use super::{SINK, Shared, User};
 
 /// The time between two probes of a node.
@@ -54,10 +54,10 @@ pub(crate) async fn run(shared: Arc<Shared>, probes: Arc<Probes>, user: User, no
         let body = format!("probe {number} at node {node}");
         let sending = session.send(Target::User(SINK.into()), &client_id, &body);
         match tokio::time::timeout(TIMEOUT, sending).await {
-            Ok(SendEnd::Stored) => probes.0.lock().push((node, started, Instant::now())),
-            Ok(SendEnd::Failed) => {}
+            Ok(SendOutcome::Stored) => probes.0.lock().push((node, started, Instant::now())),
+            Ok(SendOutcome::Failed) => {}
             // An incomplete call counts as unknown in the history.
-            Ok(SendEnd::Unknown) | Err(_) => session.connection = None,
+            Ok(SendOutcome::Unknown) | Err(_) => session.connection = None,
         }
         number += 1;
     }

@@ -66,7 +66,7 @@ const BURST: usize = 64;
 pub(super) type MessageRef = (CompactString, u64);
 
 /// The inputs for generating a member's next requests.
-pub(super) struct Draw<'a> {
+pub(super) struct RequestGenerator<'a> {
     pub(super) rng: &'a mut StdRng,
     /// Counts the member's client ids.
     pub(super) names: &'a mut u64,
@@ -85,7 +85,7 @@ pub(super) struct Draw<'a> {
     pub(super) is_upgraded: bool,
 }
 
-impl Draw<'_> {
+impl RequestGenerator<'_> {
     /// The next requests: usually one, none if the member knows nothing to act on.
     pub(super) fn next(&mut self) -> Vec<Operation> {
         let drawn = MIX.choose_weighted(self.rng, |(_, weight)| *weight);
@@ -382,7 +382,7 @@ mod tests {
 
     fn drawn(is_upgraded: bool) -> Vec<Operation> {
         let (groups, messages) = (["g".into()], [("g".into(), 1)]);
-        let mut draw = Draw {
+        let mut draw = RequestGenerator {
             rng: &mut StdRng::seed_from_u64(1),
             names: &mut 0,
             others: &["m1".into(), "m2".into()],

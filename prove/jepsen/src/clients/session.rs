@@ -31,7 +31,7 @@ pub(crate) struct Session {
 }
 
 /// How a send ended.
-pub(crate) enum SendEnd {
+pub(crate) enum SendOutcome {
     /// It is stored.
     Stored,
     /// The send definitely failed.
@@ -52,11 +52,11 @@ impl Session {
         Self { shared, user, process, rng, applied: 0, connection: None, node: 0, device }
     }
 
-    fn saw(&mut self, applied: u64) {
+    fn observe_applied(&mut self, applied: u64) {
         self.applied = self.applied.max(applied);
     }
 
-    /// Connects to a node; gives the connection's number in the history, the cursor and the pushes.
+    /// Connects to a node. Returns the connection's call ID, the cursor and the push stream.
     pub(crate) async fn connect(
         &mut self,
         node: u64,
@@ -90,7 +90,7 @@ impl Session {
                 };
                 self.shared.recorder.ok(ticket, answer);
                 self.shared.tried.record_outcome(OperationKind::Connect.as_str(), true);
-                self.saw(connected.applied);
+                self.observe_applied(connected.applied);
                 self.connection = Some(connection);
                 Some((ticket.call, connected.cursor, pushes))
             }
@@ -147,7 +147,7 @@ impl Session {
                 }
                 self.shared.recorder.ok(ticket, answer);
                 if let AnyAnswer::Released(ok) = ok {
-                    self.saw(ok.applied());
+                    self.observe_applied(ok.applied());
                 }
             }
             Err(error) => {
@@ -163,7 +163,12 @@ impl Session {
     }
 
     /// Sends a message.
-    pub(crate) async fn send(&mut self, target: Target, client_id: &str, body: &str) -> SendEnd {
+    pub(crate) async fn send(
+        &mut self,
+        target: Target,
+        client_id: &str,
+        body: &str,
+    ) -> SendOutcome {
         let request = SendMessage {
             target,
             client_id: client_id.into(),
@@ -172,9 +177,9 @@ impl Session {
             ttl_ms: None,
         };
         match self.call(Operation::Send(request)).await {
-            Ok(_) => SendEnd::Stored,
-            Err(error) if error.outcome_unknown() => SendEnd::Unknown,
-            Err(_) => SendEnd::Failed,
+            Ok(_) => SendOutcome::Stored,
+            Err(error) if error.outcome_unknown() => SendOutcome::Unknown,
+            Err(_) => SendOutcome::Failed,
         }
     }
 

@@ -13,14 +13,14 @@ use tokio::time::{Instant, sleep};
 
 use super::session::Session;
 use super::{Shared, listener};
-use crate::recorder::LONGEST_BODY;
+use crate::recorder::MAX_RECORDED_BODY;
 
 const SENDER: &str = "assistant";
 const READER: &str = "reader";
 /// The sender in the history; the reader is the next.
 const PROCESS: u64 = 80_000;
-/// The length of a piece, in bytes.
-const PIECE: usize = 8;
+/// The length of a chunk, in bytes.
+const CHUNK_BYTES: usize = 8;
 /// One of this many replies is abandoned.
 const ABANDON_EVERY: u64 = 8;
 /// How long a request is retried.
@@ -45,19 +45,19 @@ async fn write(mut session: Session) {
         sleep(POLL).await;
         number += 1;
         // The history holds longer bodies only as a hash.
-        let pieces = session.rng.random_range(2..=LONGEST_BODY / PIECE);
+        let chunks = session.rng.random_range(2..=MAX_RECORDED_BODY / CHUNK_BYTES);
         let text: String =
-            (0..pieces).map(|_| format!("{:04x}字 ", session.rng.random::<u16>())).collect();
+            (0..chunks).map(|_| format!("{:04x}字 ", session.rng.random::<u16>())).collect();
         let start = Operation::Send(SendMessage {
             target: Target::User(READER.into()),
             client_id: format!("s{number}").into(),
-            body: Body::from(&text[..PIECE]).streaming(true),
+            body: Body::from(&text[..CHUNK_BYTES]).streaming(true),
             content_type: None,
             ttl_ms: None,
         });
         let Some(OkBody::Sent(sent)) = settle(&mut session, start).await else { continue };
-        // The last piece comes only with the whole text.
-        append(&mut session, &sent, &text[..text.len() - PIECE]).await;
+        // The last chunk comes only with the whole text.
+        append(&mut session, &sent, &text[..text.len() - CHUNK_BYTES]).await;
         let end = Operation::Edit(Edit {
             conversation: sent.conversation,
             seq: sent.seq,
@@ -70,7 +70,7 @@ async fn write(mut session: Session) {
             settle(&mut session, end).await;
         }
     }
-    // No interruption may change a queue during the last reading.
+    // Finish abandoned replies, so that no interruption changes a queue during the final read.
     for end in abandoned {
         if settle(&mut session, end).await.is_none() {
             return;
@@ -80,8 +80,9 @@ async fn write(mut session: Session) {
 
 /// Appends from wherever the current node's text ends, until it has all or refuses.
 async fn append(session: &mut Session, sent: &Sent, text: &str) {
-    let mut offset = PIECE;
-    while let Some(body) = text.get(offset..offset + PIECE).filter(|_| session.shared.is_running())
+    let mut offset = CHUNK_BYTES;
+    while let Some(body) =
+        text.get(offset..offset + CHUNK_BYTES).filter(|_| session.shared.is_running())
     {
         sleep(session.shared.think).await;
         if session.rng.random_bool(0.1) {
@@ -90,10 +91,10 @@ async fn append(session: &mut Session, sent: &Sent, text: &str) {
         if !session.connect_anywhere().await {
             continue;
         }
-        let mut piece = Append::default();
-        (piece.conversation, piece.seq) = (sent.conversation.clone(), sent.seq);
-        (piece.offset, piece.body) = (offset as u64, body.to_owned());
-        match session.call_any(AnyOperation::Added(piece.into())).await {
+        let mut chunk = Append::default();
+        (chunk.conversation, chunk.seq) = (sent.conversation.clone(), sent.seq);
+        (chunk.offset, chunk.body) = (offset as u64, body.to_owned());
+        match session.call_any(AnyOperation::Added(chunk.into())).await {
             Ok(AnyAnswer::Added(AddedAnswer::Appended(has))) => offset = has.offset as usize,
             Err(_) if session.connection.is_none() => {}
             _ => return,
@@ -101,7 +102,7 @@ async fn append(session: &mut Session, sent: &Sent, text: &str) {
     }
 }
 
-/// Retries a request at any node until it succeeds or is refused, also once clients shall stop.
+/// Retries a request at any node until it succeeds or is refused, even after the workload stops.
 async fn settle(session: &mut Session, request: Operation) -> Option<OkBody> {
     let deadline = Instant::now() + RETRY_FOR;
     while Instant::now() < deadline {

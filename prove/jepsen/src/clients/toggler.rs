@@ -44,7 +44,7 @@ pub(super) async fn run(shared: Arc<Shared>, host: User, number: u64, mut rng: S
         if sessions.iter().any(|session| session.connection.is_none()) {
             continue;
         }
-        // A new group each time: a call with an unknown outcome would explain a later repetition.
+        // Use a new group each time: a call with an unknown outcome would mask a later duplicate.
         let request = Operation::CreateConversation(CreateConversation {
             kind: ConversationKind::Group,
             members: vec![VISITOR.into()],

@@ -1,4 +1,4 @@
-//! A client that uploads files by tus, each piece at any node, and deletes the older ones. In the end every node must serve
+//! A client that uploads files by tus, each chunk at any node, and deletes the older ones. In the end every node must serve
 //! each acknowledged file, and have its parts and no others on its disk.
 
 use std::collections::BTreeMap;
@@ -31,7 +31,7 @@ pub(crate) struct Uploads {
     /// Files that are to be deleted, until a node has confirmed that.
     to_delete: Vec<String>,
     /// Inconsistent responses from nodes.
-    wrong: Vec<String>,
+    problems: Vec<String>,
 }
 
 /// A request of the tus protocol, as the first user.
@@ -90,7 +90,7 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
             let what = format!(
                 "node {node} has {offset:?} of the {acknowledged} acknowledged bytes of file {id}"
             );
-            shared.uploads.lock().wrong.push(what);
+            shared.uploads.lock().problems.push(what);
             return None;
         }
         let Some(offset) = offset else {
@@ -98,11 +98,11 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
             continue;
         };
         let end = bytes.len().min(offset + rng.random_range(1..=max));
-        let piece = tus(shared, node, Method::PATCH, &path).header("upload-offset", offset);
-        let piece = piece
+        let chunk = tus(shared, node, Method::PATCH, &path).header("upload-offset", offset);
+        let chunk = chunk
             .header("content-type", "application/offset+octet-stream")
             .body(bytes[offset..end].to_vec());
-        acknowledged = piece.send().await.ok().and_then(offset_in).unwrap_or(offset);
+        acknowledged = chunk.send().await.ok().and_then(offset_in).unwrap_or(offset);
     }
     shared.tried.record_outcome(tried::UPLOAD, true);
     shared.uploads.lock().stored.push((id, bytes));
@@ -119,20 +119,20 @@ async fn delete_pending(shared: &Shared, node: u64) {
     }
 }
 
-/// After the faults: what is wrong with the files, once the nodes have had time to fetch and remove parts.
+/// Returns any problems with the files, once nodes have had time to fetch and remove parts after the faults.
 pub(crate) async fn finish(shared: &Shared) -> Vec<String> {
     let deadline = Instant::now() + REPLICATION_TIMEOUT;
-    let mut wrong = std::mem::take(&mut shared.uploads.lock().wrong);
+    let mut problems = std::mem::take(&mut shared.uploads.lock().problems);
     for node in shared.cluster.numbers() {
         while let Err(what) = check(shared, node).await {
             if Instant::now() > deadline {
-                wrong.push(format!("node {node}: {what:#}"));
+                problems.push(format!("node {node}: {what:#}"));
                 break;
             }
             sleep(PAUSE).await;
         }
     }
-    wrong
+    problems
 }
 
 async fn check(shared: &Shared, node: u64) -> anyhow::Result<()> {

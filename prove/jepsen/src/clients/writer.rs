@@ -8,11 +8,11 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use roost_client::protocol::Target;
 
-use super::session::{SendEnd, Session};
+use super::session::{SendOutcome, Session};
 use super::{Shared, User};
 
 /// Retry limit for a send with an unknown outcome.
-const REPETITIONS: usize = 20;
+const MAX_RETRIES: usize = 20;
 
 /// A send that may be made again.
 #[derive(Clone)]
@@ -72,14 +72,14 @@ fn draft(session: &mut Session, number: usize) -> Draft {
     };
     let client_id = format!("w{number}");
     // One in five is long, so that frames and records differ in size and checkpoints come often.
-    let filling = if session.rng.random_bool(0.2) { 12_000 } else { 0 };
-    let body = format!("{name} {client_id} {}", "x".repeat(filling));
+    let padding = if session.rng.random_bool(0.2) { 12_000 } else { 0 };
+    let body = format!("{name} {client_id} {}", "x".repeat(padding));
     Draft { target, client_id, body }
 }
 
 /// Sends until the outcome is known, on any node, for a while.
 async fn deliver(session: &mut Session, draft: &Draft) {
-    for _ in 0..REPETITIONS {
+    for _ in 0..MAX_RETRIES {
         if !session.shared.is_running() {
             return;
         }
@@ -88,8 +88,8 @@ async fn deliver(session: &mut Session, draft: &Draft) {
             continue;
         }
         match session.send(draft.target.clone(), &draft.client_id, &draft.body).await {
-            SendEnd::Stored | SendEnd::Failed => return,
-            SendEnd::Unknown => {}
+            SendOutcome::Stored | SendOutcome::Failed => return,
+            SendOutcome::Unknown => {}
         }
     }
 }

@@ -23,9 +23,9 @@ use crate::shell::sh;
 /// The address of the restored single-node cluster, in the clients' network.
 const RESTORED: &str = "127.0.77.200";
 /// The window for killing the node: roughly a backup's duration.
-const MIDDLE: Duration = Duration::from_millis(400);
+const KILL_WINDOW: Duration = Duration::from_millis(400);
 /// For how long that node stays down.
-const DOWN: Duration = Duration::from_millis(1_500);
+const DOWNTIME: Duration = Duration::from_millis(1_500);
 
 /// The process ID of the restored cluster's reader.
 const READER: u64 = 21_000;
@@ -34,18 +34,18 @@ const READER: u64 = 21_000;
 type Pages = Vec<(u64, Page)>;
 
 /// A completed backup.
-pub(crate) struct Saved {
+pub(crate) struct CompletedBackup {
     begun: Instant,
 }
 
 impl Cluster {
     /// Interrupts one backup by killing its node, then completes one at any available node.
     pub(crate) async fn back_up(&self, node: u64, mut rng: StdRng) -> anyhow::Result<()> {
-        let broken = self.saving(node);
+        let broken = self.take_backup(node);
         let killed = async {
-            sleep(MIDDLE.mul_f64(rng.random())).await;
+            sleep(KILL_WINDOW.mul_f64(rng.random())).await;
             self.hold_down(node).await?;
-            sleep(DOWN).await;
+            sleep(DOWNTIME).await;
             self.release(node)
         };
         let (broken, killed) = tokio::join!(broken, killed);
@@ -56,7 +56,7 @@ impl Cluster {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             for node in self.numbers() {
-                match self.saving(node).await {
+                match self.take_backup(node).await {
                     Ok(saved) => {
                         self.keep(saved);
                         return Ok(());
@@ -72,29 +72,31 @@ impl Cluster {
         self.folder.join("backups")
     }
 
-    fn keep(&self, saved: Saved) {
+    fn keep(&self, saved: CompletedBackup) {
         *self.saved.lock() = Some(saved);
     }
 
-    async fn saving(&self, node: u64) -> anyhow::Result<Saved> {
+    async fn take_backup(&self, node: u64) -> anyhow::Result<CompletedBackup> {
         let (roost, keys) = (self.binary.display(), self.keys());
         let begun = Instant::now();
         let (to, address) = (self.backups(), network::address(node));
         let (to, keys) = (to.display(), keys.display());
         let at = format!("--addr {address}:{CLIENT_PORT} --keys {keys}");
         sh(&format!("{roost} backup {to} --since-last {at}")).await?;
-        Ok(Saved { begun })
+        Ok(CompletedBackup { begun })
     }
 
-    /// Verifies the last backup, if any. The queues of `everybody` never change, and are compared here. Those of
+    /// Verifies the last backup, if any. The queues of `all_users` never change, and are compared here. Those of
     /// `members` are recorded as a lagging node's reads, for the checker.
     pub(crate) async fn restored(
         &self,
-        everybody: &[String],
+        all_users: &[String],
         members: &[String],
         recorder: &Recorder,
     ) -> anyhow::Result<Vec<String>> {
-        let Some(Saved { begun }) = self.saved.lock().take() else { return Ok(Vec::new()) };
+        let Some(CompletedBackup { begun }) = self.saved.lock().take() else {
+            return Ok(Vec::new());
+        };
         let (roost, data) = (self.binary.display(), self.folder.join("restored"));
         let backups = self.backups();
         sh(&format!("{roost} restore {} --data {}", backups.display(), data.display())).await?;
@@ -109,18 +111,19 @@ impl Cluster {
             }
         };
         let token = output.lines().last().context("no token")?;
-        let mut wrong = Vec::new();
+        let mut problems = Vec::new();
         let mut there = HashSet::new();
-        for user in everybody {
+        for user in all_users {
             let old = items(self.queue(&network::address(1), &self.admin, user).await?);
             let new = items(self.queue(RESTORED, token, user).await?);
             if !old.starts_with(&new) {
-                wrong.push(format!("the restored queue of {user} is no beginning of the old one"));
+                problems
+                    .push(format!("the restored queue of {user} is no beginning of the old one"));
             }
             there.extend(new.into_iter().filter_map(position));
         }
         let acknowledged = acknowledged(&recorder.history()?, recorder.at(begun));
-        let steady = acknowledged.iter().filter(|(_, sender)| everybody.contains(sender));
+        let steady = acknowledged.iter().filter(|(_, sender)| all_users.contains(sender));
         let mut lost: Vec<_> =
             steady.map(|(message, _)| message.clone()).filter(|it| !there.contains(it)).collect();
         for user in members {
@@ -135,11 +138,11 @@ impl Cluster {
         lost.dedup();
         if let Some((conversation, seq)) = lost.first() {
             let count = lost.len();
-            wrong.push(format!(
+            problems.push(format!(
                 "the backup lacks {count} messages that were acknowledged before it, such as {seq} of {conversation}"
             ));
         }
-        Ok(wrong)
+        Ok(problems)
     }
 
     fn serve(&self, data: &std::path::Path) -> anyhow::Result<Child> {

@@ -103,9 +103,9 @@ impl Cluster {
         damage: Damage,
         mut rng: StdRng,
     ) -> anyhow::Result<()> {
-        let _alone = self.replacing.lock().await;
+        let _guard = self.replacing.lock().await;
         // It exits if no peer responds for a while, which other faults may cause.
-        self.may_end(node, true);
+        self.may_exit(node, true);
         self.hold_down(node).await?;
         let victim = damage.inject(&self.data(node).join("shards/0"), &mut rng)?;
         // And a bit of an uploaded file, if it has one.
@@ -117,16 +117,16 @@ impl Cluster {
         // A node stops if a fault recurs after a repair. Clear its repair record, as an operator would for a new fault.
         fs::remove_file(self.data(node).join("repairs.toml")).ok();
         self.release(node)?;
-        self.perhaps_kill(node, &mut rng).await?;
-        let is_whole = self.start_until(node, 2 * TIMEOUT, move || self.is_whole(node));
-        is_whole.await.with_context(|| {
+        self.maybe_kill(node, &mut rng).await?;
+        let is_intact = self.start_until(node, 2 * TIMEOUT, move || self.is_intact(node));
+        is_intact.await.with_context(|| {
             let (victim, output) = (victim.display(), self.log_tail(node));
             format!("node {node} does not mend {victim}, and says {output:?}")
         })
     }
 
     /// Whether a node has its role and an intact store. A full scan finds damage that startup does not.
-    async fn is_whole(&self, node: u64) -> bool {
+    async fn is_intact(&self, node: u64) -> bool {
         let Some(status) = self.status(node).await else { return false };
         let own = &status["nodes"][status["node"].to_string()];
         if own["voter"] != true && own["replica"] != true {

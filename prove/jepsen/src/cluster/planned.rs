@@ -14,14 +14,14 @@ use super::{Cluster, TIMEOUT};
 use crate::network::{self, CLIENT_PORT};
 
 /// The window for a kill: roughly the operation's duration.
-const HAND_OVER: Duration = Duration::from_millis(300);
+const TRANSFER_WINDOW: Duration = Duration::from_millis(300);
 const START: Duration = Duration::from_millis(2_500);
 /// How long an upgrade waits for readiness, which a concurrent fault may prevent.
 const READY_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl Cluster {
     /// Transfers leadership. Either node may be killed and restarted meanwhile.
-    pub(crate) async fn hand_over(
+    pub(crate) async fn transfer_leadership(
         &self,
         leader: u64,
         successor: u64,
@@ -35,7 +35,7 @@ impl Cluster {
         let victim = [None, Some(leader), Some(successor)].choose(&mut rng).copied().flatten();
         let killed = async {
             let Some(victim) = victim else { return anyhow::Ok(()) };
-            sleep(HAND_OVER.mul_f64(rng.random())).await;
+            sleep(TRANSFER_WINDOW.mul_f64(rng.random())).await;
             self.hold_down(victim).await?;
             sleep(START.mul_f64(rng.random())).await;
             self.release(victim)
@@ -47,14 +47,14 @@ impl Cluster {
 
     /// Restarts a node at a new address, which it announces to its peers.
     pub(crate) async fn relocate(&self, node: u64, mut rng: StdRng) -> anyhow::Result<()> {
-        let _alone = self.replacing.lock().await;
+        let _guard = self.replacing.lock().await;
         self.hold_down(node).await?;
         {
             let mut state = self.node(node).lock();
             state.moved = !state.moved;
         }
         self.release(node)?;
-        self.perhaps_kill(node, &mut rng).await?;
+        self.maybe_kill(node, &mut rng).await?;
         let there = self.peer_address(node);
         let is_known = || async {
             for other in self.numbers().into_iter().filter(|other| *other != node) {
@@ -83,7 +83,7 @@ impl Cluster {
             self.stop(node).await?;
             self.node(node).lock().upgraded = true;
             self.launch(node)?;
-            self.perhaps_kill(node, &mut rng).await?;
+            self.maybe_kill(node, &mut rng).await?;
             // If the node does not become ready, the final checks deal with it.
             let _ = timeout(READY_TIMEOUT, self.await_ready(node)).await;
         }
@@ -100,7 +100,7 @@ impl Cluster {
     }
 
     /// Kills a node that was just started, half of the time, and starts it again.
-    pub(super) async fn perhaps_kill(&self, node: u64, rng: &mut StdRng) -> anyhow::Result<()> {
+    pub(super) async fn maybe_kill(&self, node: u64, rng: &mut StdRng) -> anyhow::Result<()> {
         if rng.random_bool(0.5) {
             sleep(START.mul_f64(rng.random())).await;
             self.kill(node).await?;

@@ -20,7 +20,7 @@ const STALE_IDENTITY_PERIOD: Duration = Duration::from_secs(2);
 
 /// Why a node is replaced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Gone {
+pub(crate) enum ReplaceReason {
     /// It died.
     Dead,
     /// The node is still running.
@@ -39,16 +39,16 @@ impl Cluster {
     pub(crate) async fn replace(
         &self,
         node: u64,
-        why: Gone,
+        why: ReplaceReason,
         mut rng: StdRng,
     ) -> anyhow::Result<()> {
-        let _alone = self.replacing.lock().await;
+        let _guard = self.replacing.lock().await;
         let role = if self.replicas().await?.contains(&node) { " --replica" } else { "" };
-        self.may_end(node, true);
-        if why != Gone::Leaving {
+        self.may_exit(node, true);
+        if why != ReplaceReason::Leaving {
             self.kill(node).await?;
         }
-        if why == Gone::Wiped {
+        if why == ReplaceReason::Wiped {
             self.empty(node)?;
             self.launch(node)?;
             sleep(STALE_IDENTITY_PERIOD).await;
@@ -62,7 +62,7 @@ impl Cluster {
             + role;
         self.node(node).lock().invitation = Some(invitation);
         self.release(node)?;
-        self.perhaps_kill(node, &mut rng).await?;
+        self.maybe_kill(node, &mut rng).await?;
         // It exits if the inviting node does not respond.
         let has_joined =
             self.start_until(node, TIMEOUT, move || async move { self.has_joined(node) });
@@ -74,7 +74,7 @@ impl Cluster {
     /// Replaces every node in turn, so that no disk exposed to the faults remains.
     pub(crate) async fn replace_all(&self, rng: &mut StdRng) -> anyhow::Result<()> {
         for node in self.numbers() {
-            self.replace(node, Gone::Dead, StdRng::seed_from_u64(rng.random())).await?;
+            self.replace(node, ReplaceReason::Dead, StdRng::seed_from_u64(rng.random())).await?;
             self.await_ready(node).await?;
         }
         Ok(())

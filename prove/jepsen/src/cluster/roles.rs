@@ -24,7 +24,7 @@ impl Cluster {
 
     /// A replica becomes a voter and a voter a replica, in either order. Each may be killed right after its change.
     pub(crate) async fn swap_roles(&self, mut rng: StdRng) -> anyhow::Result<()> {
-        let _alone = self.replacing.lock().await;
+        let _guard = self.replacing.lock().await;
         let replicas = self.replicas().await?;
         let mut voters = self.numbers();
         voters.retain(|node| !replicas.contains(node));
@@ -38,7 +38,7 @@ impl Cluster {
         }
         for (node, change) in changes {
             self.change_role(node, change).await?;
-            self.perhaps_kill(node, &mut rng).await?;
+            self.maybe_kill(node, &mut rng).await?;
         }
         Ok(())
     }

@@ -31,7 +31,7 @@ struct State {
     /// How long each sync takes without a fault.
     base_sync_time: Duration,
     /// Extra sync latency injected by a fault.
-    sync_takes: Duration,
+    extra_sync_time: Duration,
     /// Syncs fail, and what they should have written is never written.
     sync_fails: bool,
     /// The syncs that are hanging. They hold no thread, so other operations continue.
@@ -72,7 +72,7 @@ impl LossyDisk {
     pub(crate) fn clear_faults(&self) {
         let mut state = self.state.lock();
         state.capacity = None;
-        state.sync_takes = Duration::ZERO;
+        state.extra_sync_time = Duration::ZERO;
         state.sync_fails = false;
         for complete in state.hung_syncs.take().unwrap_or_default() {
             complete(&mut state.tree);
@@ -91,7 +91,7 @@ impl LossyDisk {
 
     /// From now on each sync takes this much longer.
     pub(crate) fn slow_syncs(&self, each: Duration) {
-        self.state.lock().sync_takes = each;
+        self.state.lock().extra_sync_time = each;
     }
 
     /// From now on syncs fail.

@@ -14,7 +14,7 @@ use fuser::{
 use parking_lot::Mutex;
 
 use super::State;
-use super::tree::{BLOCK, Node, ROOT, Refused, Tree};
+use super::tree::{BLOCK, FsError, Node, ROOT, Tree};
 
 /// Disables the kernel's metadata cache.
 const TTL: Duration = Duration::ZERO;
@@ -36,17 +36,17 @@ pub(super) fn mount(state: Arc<Mutex<State>>, at: &Path) -> std::io::Result<Back
     fuser::spawn_mount(Mounted(state), at, &config)
 }
 
-fn errno(refused: Refused) -> Errno {
-    match refused {
-        Refused::NotFound => Errno::ENOENT,
-        Refused::Exists => Errno::EEXIST,
-        Refused::NotEmpty => Errno::ENOTEMPTY,
-        Refused::NotAFolder => Errno::ENOTDIR,
-        Refused::IsAFolder => Errno::EISDIR,
+fn errno(error: FsError) -> Errno {
+    match error {
+        FsError::NotFound => Errno::ENOENT,
+        FsError::Exists => Errno::EEXIST,
+        FsError::NotEmpty => Errno::ENOTEMPTY,
+        FsError::NotAFolder => Errno::ENOTDIR,
+        FsError::IsAFolder => Errno::EISDIR,
     }
 }
 
-fn attributes(tree: &Tree, number: u64) -> Result<FileAttr, Refused> {
+fn attributes(tree: &Tree, number: u64) -> Result<FileAttr, FsError> {
     let size = tree.len(number)?;
     let (kind, perm) = match tree.node(number)? {
         Node::File(_) => (FileType::RegularFile, 0o600),
@@ -71,17 +71,17 @@ fn attributes(tree: &Tree, number: u64) -> Result<FileAttr, Refused> {
     })
 }
 
-fn entry(reply: ReplyEntry, found: Result<FileAttr, Refused>) {
+fn entry(reply: ReplyEntry, found: Result<FileAttr, FsError>) {
     match found {
         Ok(attributes) => reply.entry(&TTL, &attributes, Generation(0)),
-        Err(refused) => reply.error(errno(refused)),
+        Err(error) => reply.error(errno(error)),
     }
 }
 
-fn done(reply: ReplyEmpty, result: Result<(), Refused>) {
+fn done(reply: ReplyEmpty, result: Result<(), FsError>) {
     match result {
         Ok(()) => reply.ok(),
-        Err(refused) => reply.error(errno(refused)),
+        Err(error) => reply.error(errno(error)),
     }
 }
 
@@ -93,7 +93,7 @@ impl State {
 }
 
 impl Mounted {
-    fn make(&self, parent: INodeNo, name: &OsStr, folder: bool) -> Result<FileAttr, Refused> {
+    fn make(&self, parent: INodeNo, name: &OsStr, folder: bool) -> Result<FileAttr, FsError> {
         let tree = &mut self.0.lock().tree;
         let number = tree.make(parent.0, name, folder)?;
         attributes(tree, number)
@@ -103,13 +103,13 @@ impl Mounted {
         &self,
         reply: ReplyEmpty,
         number: u64,
-        sync: fn(&mut Tree, u64) -> Result<(), Refused>,
+        sync: fn(&mut Tree, u64) -> Result<(), FsError>,
     ) {
-        let takes = {
+        let latency = {
             let state = self.0.lock();
-            state.base_sync_time + state.sync_takes
+            state.base_sync_time + state.extra_sync_time
         };
-        std::thread::sleep(takes);
+        std::thread::sleep(latency);
         let mut state = self.0.lock();
         if state.sync_fails {
             reply.error(Errno::EIO);
@@ -130,7 +130,7 @@ impl Filesystem for Mounted {
     fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
         match attributes(&self.0.lock().tree, ino.0) {
             Ok(attributes) => reply.attr(&TTL, &attributes),
-            Err(refused) => reply.error(errno(refused)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -156,7 +156,7 @@ impl Filesystem for Mounted {
         let cut = size.map_or(Ok(()), |size| tree.set_len(ino.0, size));
         match cut.and_then(|()| attributes(tree, ino.0)) {
             Ok(attributes) => reply.attr(&TTL, &attributes),
-            Err(refused) => reply.error(errno(refused)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -205,7 +205,7 @@ impl Filesystem for Mounted {
                 let flags = FopenFlags::FOPEN_DIRECT_IO;
                 reply.created(&TTL, &attributes, Generation(0), FileHandle(0), flags);
             }
-            Err(refused) => reply.error(errno(refused)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -220,7 +220,7 @@ impl Filesystem for Mounted {
         };
         match tree.opened(ino.0) {
             Ok(()) => reply.opened(FileHandle(0), flags),
-            Err(refused) => reply.error(errno(refused)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -237,7 +237,7 @@ impl Filesystem for Mounted {
     ) {
         match self.0.lock().tree.read(ino.0, offset, size as usize) {
             Ok(bytes) => reply.data(&bytes),
-            Err(refused) => reply.error(errno(refused)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -259,7 +259,7 @@ impl Filesystem for Mounted {
         }
         match state.tree.write(ino.0, offset, data) {
             Ok(()) => reply.written(data.len() as u32),
-            Err(refused) => reply.error(errno(refused)),
+            Err(error) => reply.error(errno(error)),
         }
     }
 
@@ -324,7 +324,7 @@ impl Filesystem for Mounted {
         let tree = &self.0.lock().tree;
         let folder = match tree.folder(ino.0) {
             Ok(folder) => folder,
-            Err(refused) => return reply.error(errno(refused)),
+            Err(error) => return reply.error(errno(error)),
         };
         let own = [(OsStr::new("."), ino.0), (OsStr::new(".."), ROOT)];
         let inner = folder.live.iter().map(|(name, number)| (name.as_os_str(), *number));

@@ -47,7 +47,7 @@ pub(super) enum Node {
 
 /// Why an operation is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Refused {
+pub(super) enum FsError {
     NotFound,
     Exists,
     NotEmpty,
@@ -55,7 +55,7 @@ pub(super) enum Refused {
     IsAFolder,
 }
 
-type Result<T> = std::result::Result<T, Refused>;
+type Result<T> = std::result::Result<T, FsError>;
 
 /// The file system.
 #[derive(Debug)]
@@ -81,32 +81,32 @@ impl Tree {
     }
 
     pub(super) fn node(&self, number: u64) -> Result<&Node> {
-        self.nodes.get(&number).ok_or(Refused::NotFound)
+        self.nodes.get(&number).ok_or(FsError::NotFound)
     }
 
     pub(super) fn folder(&self, number: u64) -> Result<&Folder> {
         match self.node(number)? {
             Node::Folder(folder) => Ok(folder),
-            Node::File(_) => Err(Refused::NotAFolder),
+            Node::File(_) => Err(FsError::NotAFolder),
         }
     }
 
     fn folder_mut(&mut self, number: u64) -> Result<&mut Folder> {
-        match self.nodes.get_mut(&number).ok_or(Refused::NotFound)? {
+        match self.nodes.get_mut(&number).ok_or(FsError::NotFound)? {
             Node::Folder(folder) => Ok(folder),
-            Node::File(_) => Err(Refused::NotAFolder),
+            Node::File(_) => Err(FsError::NotAFolder),
         }
     }
 
     fn file_mut(&mut self, number: u64) -> Result<&mut File> {
-        match self.nodes.get_mut(&number).ok_or(Refused::NotFound)? {
+        match self.nodes.get_mut(&number).ok_or(FsError::NotFound)? {
             Node::File(file) => Ok(file),
-            Node::Folder(_) => Err(Refused::IsAFolder),
+            Node::Folder(_) => Err(FsError::IsAFolder),
         }
     }
 
     pub(super) fn lookup(&self, folder: u64, name: &OsStr) -> Result<u64> {
-        self.folder(folder)?.live.get(name).copied().ok_or(Refused::NotFound)
+        self.folder(folder)?.live.get(name).copied().ok_or(FsError::NotFound)
     }
 
     /// Whether a file is in a folder, at any depth.
@@ -128,7 +128,7 @@ impl Tree {
         let number = self.next;
         let parent = self.folder_mut(folder)?;
         if parent.live.contains_key(name) {
-            return Err(Refused::Exists);
+            return Err(FsError::Exists);
         }
         parent.live.insert(name.to_owned(), number);
         self.next += 1;
@@ -146,7 +146,7 @@ impl Tree {
         if let Node::Folder(inner) = self.node(number)?
             && !inner.live.is_empty()
         {
-            return Err(Refused::NotEmpty);
+            return Err(FsError::NotEmpty);
         }
         self.folder_mut(folder)?.live.remove(name);
         self.sweep();
@@ -181,7 +181,7 @@ impl Tree {
     pub(super) fn read(&self, number: u64, offset: u64, size: usize) -> Result<Vec<u8>> {
         match self.node(number)? {
             Node::File(file) => Ok(file.live.read(offset, size)),
-            Node::Folder(_) => Err(Refused::IsAFolder),
+            Node::Folder(_) => Err(FsError::IsAFolder),
         }
     }
 
@@ -198,7 +198,7 @@ impl Tree {
     /// The file's bytes and length become durable.
     pub(super) fn sync(&mut self, number: u64) -> Result<()> {
         let file = self.file_mut(number)?;
-        file.settle(|_| true);
+        file.persist(|_| true);
         file.durable.len = file.live.len;
         Ok(())
     }
@@ -254,8 +254,8 @@ impl Content {
         out
     }
 
-    /// Cuts off what is past a length.
-    fn cut(&mut self, len: u64) {
+    /// Truncates to `len`.
+    fn truncate(&mut self, len: u64) {
         self.blocks.split_off(&len.div_ceil(BLOCK));
         if let Some(block) = self.blocks.get_mut(&(len / BLOCK)) {
             Arc::make_mut(block)[(len % BLOCK) as usize..].fill(0);
@@ -284,13 +284,13 @@ impl File {
             let gone: Vec<u64> =
                 self.live.blocks.range(len / BLOCK..).map(|(number, _)| *number).collect();
             self.dirty.extend(gone);
-            self.live.cut(len);
+            self.live.truncate(len);
         }
         self.live.len = len;
     }
 
     /// Persists the dirty blocks that `keeps` selects, and clears the dirty set.
-    fn settle(&mut self, mut keeps: impl FnMut(u64) -> bool) {
+    fn persist(&mut self, mut keeps: impl FnMut(u64) -> bool) {
         for number in std::mem::take(&mut self.dirty) {
             if !keeps(number) {
                 continue;
@@ -309,7 +309,7 @@ impl File {
             let cut = self.dirty.iter().copied().collect::<Vec<_>>();
             let halved = cut.get(rng.random_range(0..=cut.len())).copied();
             let before = halved.and_then(|number| self.durable.blocks.get(&number).cloned());
-            self.settle(|_| rng.random());
+            self.persist(|_| rng.random());
             if let Some(number) = halved
                 && let Some(new) = self.live.blocks.get(&number)
             {
@@ -323,7 +323,7 @@ impl File {
             }
         }
         self.dirty.clear();
-        self.durable.cut(self.durable.len);
+        self.durable.truncate(self.durable.len);
         self.live = self.durable.clone();
     }
 }
@@ -338,7 +338,7 @@ mod tests {
         OsStr::new(text)
     }
 
-    /// A power cut of which nothing survives that was not synced.
+    /// A power cut that loses all unsynced data.
     fn plain_cut(tree: &mut Tree) {
         let plain = |seed: &u64| !StdRng::seed_from_u64(*seed).random_bool(0.5);
         let seed = (0..).find(plain).unwrap();
@@ -359,7 +359,7 @@ mod tests {
         assert_eq!(tree.read(file, 0, 100).unwrap(), b"synLOST, AND LONGER");
         plain_cut(&mut tree);
         assert_eq!(tree.read(file, 0, 100).unwrap(), b"synced");
-        assert_eq!(tree.lookup(ROOT, name("b")), Err(Refused::NotFound), "its name was not synced");
+        assert_eq!(tree.lookup(ROOT, name("b")), Err(FsError::NotFound), "its name was not synced");
     }
 
     #[test]
@@ -423,6 +423,6 @@ mod tests {
         tree.remove(ROOT, name("a")).unwrap();
         assert_eq!(tree.read(file, 0, 1).unwrap(), b"x");
         tree.closed(file);
-        assert_eq!(tree.read(file, 0, 1), Err(Refused::NotFound));
+        assert_eq!(tree.read(file, 0, 1), Err(FsError::NotFound));
     }
 }

@@ -11,7 +11,7 @@ use tokio::task::JoinHandle;
 
 use super::Kind;
 use crate::clocks::MAX_OFFSET_MS;
-use crate::cluster::{Cluster, Damage, Gone};
+use crate::cluster::{Cluster, Damage, ReplaceReason};
 use crate::links::{self, NetworkConditions};
 
 /// The ID that represents the clients in a partition.
@@ -29,24 +29,24 @@ type Cuts = BTreeMap<u64, BTreeSet<u64>>;
 pub(crate) struct Fault {
     pub(crate) name: String,
     pub(crate) nodes: Vec<u64>,
-    end: End,
+    end: Heal,
 }
 
 /// An action that ends a fault.
-enum End {
+enum Heal {
     Start,
     Resume,
-    Join(u64),
+    Reconnect(u64),
     Flapping(u64, JoinHandle<anyhow::Result<()>>),
     /// It ends by itself.
     Done(JoinHandle<anyhow::Result<()>>),
-    Direct,
+    RestoreRoutes,
     Clock,
     ClearDiskFaults,
     /// The node must have reported its hung disk.
     MustReportDisk,
-    /// The node must have ended by itself, unless another fault kept it from syncing.
-    MustHaveEnded {
+    /// The node must have exited on its own, unless another fault kept it from syncing.
+    MustHaveExited {
         alone: bool,
     },
 }
@@ -68,40 +68,40 @@ impl Fault {
         Ok(Some(match kind {
             Kind::Kill => {
                 cluster.hold_down(one).await?;
-                fault("kill", vec![one], End::Start)
+                fault("kill", vec![one], Heal::Start)
             }
             Kind::KillLeader => {
                 let Some(leader) = cluster.leader().await else { return Ok(None) };
                 cluster.hold_down(leader).await?;
-                fault("kill the leader", vec![leader], End::Start)
+                fault("kill the leader", vec![leader], Heal::Start)
             }
             Kind::KillAll => {
                 for &node in &nodes {
                     cluster.hold_down(node).await?;
                 }
-                fault("kill all", nodes, End::Start)
+                fault("kill all", nodes, Heal::Start)
             }
             Kind::Pause => {
                 cluster.pause(one)?;
-                fault("pause", vec![one], End::Resume)
+                fault("pause", vec![one], Heal::Resume)
             }
             Kind::PauseLeader => {
                 let Some(leader) = cluster.leader().await else { return Ok(None) };
                 cluster.pause(leader)?;
-                fault("pause the leader", vec![leader], End::Resume)
+                fault("pause the leader", vec![leader], Heal::Resume)
             }
             Kind::Partition => Self::partition(id, cluster, rng, nodes).await?,
             Kind::CutOff | Kind::LongPause => {
                 let Some(&one) = cluster.dispensable().await?.choose(rng) else { return Ok(None) };
                 if kind == Kind::LongPause {
                     cluster.pause(one)?;
-                    return Ok(Some(fault("long pause", vec![one], End::Resume)));
+                    return Ok(Some(fault("long pause", vec![one], Heal::Resume)));
                 }
                 nodes.retain(|node| *node != one);
                 let mut cuts: Cuts = nodes.iter().map(|&other| (other, [one].into())).collect();
                 cuts.insert(one, nodes.into_iter().collect());
                 cut(id, cluster, &cuts).await?;
-                fault("cut off from its peers", vec![one], End::Join(id))
+                fault("cut off from its peers", vec![one], Heal::Reconnect(id))
             }
             Kind::LostResponses => {
                 let leader = cluster.leader().await;
@@ -110,45 +110,45 @@ impl Fault {
                 };
                 let follower = nodes.remove(at);
                 cluster.block(id, follower, nodes.into_iter().collect()).await?;
-                fault("lost responses", vec![follower], End::Join(id))
+                fault("lost responses", vec![follower], Heal::Reconnect(id))
             }
             Kind::Restart => {
-                let task = tokio::spawn(restart_in_turn(cluster.clone(), nodes.clone()));
-                fault("restart in turn", nodes, End::Done(task))
+                let task = tokio::spawn(rolling_restart(cluster.clone(), nodes.clone()));
+                fault("restart in turn", nodes, Heal::Done(task))
             }
             Kind::Slow => {
                 let slow = if rng.random_bool(0.3) { nodes.clone() } else { vec![one] };
                 for &node in &slow {
-                    links::detour(node, &nodes, true).await?;
+                    links::route_through_delay(node, &nodes, true).await?;
                 }
                 let weather = conditions(rng);
                 cluster.links.set(weather);
-                fault(&format!("slow links: {}", describe(&weather)), slow, End::Direct)
+                fault(&format!("slow links: {}", describe(&weather)), slow, Heal::RestoreRoutes)
             }
             Kind::Clock => {
                 let far = rng.random_bool(0.5);
                 let offset_ms =
                     rng.random_range(-MAX_OFFSET_MS..MAX_OFFSET_MS) / if far { 1 } else { 100 };
                 cluster.set_clock(one, offset_ms)?;
-                fault(if far { "clock, far" } else { "clock, near" }, vec![one], End::Clock)
+                fault(if far { "clock, far" } else { "clock, near" }, vec![one], Heal::Clock)
             }
             Kind::PowerLoss => {
                 cut_power(cluster, &[one], rng).await?;
-                fault("power loss", vec![one], End::Start)
+                fault("power loss", vec![one], Heal::Start)
             }
             Kind::PowerLossAll => {
                 cut_power(cluster, &nodes, rng).await?;
-                fault("power loss of all", nodes, End::Start)
+                fault("power loss of all", nodes, Heal::Start)
             }
             Kind::FullDisk => {
-                cluster.may_end(one, true);
+                cluster.may_exit(one, true);
                 cluster.disk(one).fill(rng.random_range(0..200_000));
-                fault("full disk", vec![one], End::ClearDiskFaults)
+                fault("full disk", vec![one], Heal::ClearDiskFaults)
             }
             Kind::SlowDisk => {
                 let each = Duration::from_millis(rng.random_range(20..600));
                 cluster.disk(one).slow_syncs(each);
-                fault("slow disk", vec![one], End::ClearDiskFaults)
+                fault("slow disk", vec![one], Heal::ClearDiskFaults)
             }
             Kind::HungDisk => {
                 let able = cluster.dispensable().await?;
@@ -156,50 +156,51 @@ impl Fault {
                     cluster.leader().await.filter(|it| able.contains(it) && rng.random_bool(0.7));
                 let Some(one) = leader.or(able.choose(rng).copied()) else { return Ok(None) };
                 cluster.disk(one).hang_syncs();
-                fault("hung disk", vec![one], End::MustReportDisk)
+                fault("hung disk", vec![one], Heal::MustReportDisk)
             }
             Kind::FailedSync => {
-                cluster.may_end(one, true);
+                cluster.may_exit(one, true);
                 cluster.disk(one).fail_syncs();
-                fault("failed sync", vec![one], End::MustHaveEnded { alone })
+                fault("failed sync", vec![one], Heal::MustHaveExited { alone })
             }
             Kind::Replace => {
                 let Some(&one) = cluster.replaceable().choose(rng) else { return Ok(None) };
                 let (name, why) = *[
-                    ("a new node for a dead one", Gone::Dead),
-                    ("a new node for one that leaves", Gone::Leaving),
-                    ("a new node for one that lost its disk", Gone::Wiped),
+                    ("a new node for a dead one", ReplaceReason::Dead),
+                    ("a new node for one that leaves", ReplaceReason::Leaving),
+                    ("a new node for one that lost its disk", ReplaceReason::Wiped),
                 ]
                 .choose(rng)
-                .unwrap_or(&("", Gone::Dead));
+                .unwrap_or(&("", ReplaceReason::Dead));
                 let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
                 let task = tokio::spawn(async move { cluster.replace(one, why, own).await });
-                fault(name, vec![one], End::Done(task))
+                fault(name, vec![one], Heal::Done(task))
             }
             Kind::Damage => {
                 let damage = *Damage::ALL.choose(rng).unwrap_or(&Damage::Bit);
                 let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
                 let task = tokio::spawn(async move { cluster.damage(one, damage, own).await });
-                fault(damage.name(), vec![one], End::Done(task))
+                fault(damage.name(), vec![one], Heal::Done(task))
             }
             Kind::HandOver => {
                 let Some(leader) = cluster.leader().await else { return Ok(None) };
                 let others: Vec<u64> = nodes.into_iter().filter(|node| *node != leader).collect();
                 let Some(&successor) = others.first() else { return Ok(None) };
                 let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
-                let task =
-                    tokio::spawn(async move { cluster.hand_over(leader, successor, own).await });
-                fault("another leader", vec![leader, successor], End::Done(task))
+                let task = tokio::spawn(async move {
+                    cluster.transfer_leadership(leader, successor, own).await
+                });
+                fault("another leader", vec![leader, successor], Heal::Done(task))
             }
             Kind::Roles => {
                 let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
                 let task = tokio::spawn(async move { cluster.swap_roles(own).await });
-                fault("swap a voter and a replica", nodes, End::Done(task))
+                fault("swap a voter and a replica", nodes, Heal::Done(task))
             }
             Kind::Move => {
                 let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
                 let task = tokio::spawn(async move { cluster.relocate(one, own).await });
-                fault("another address", vec![one], End::Done(task))
+                fault("another address", vec![one], Heal::Done(task))
             }
             Kind::Upgrade => {
                 if !cluster.is_upgrade_pending() {
@@ -207,12 +208,12 @@ impl Fault {
                 }
                 let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
                 let task = tokio::spawn(async move { cluster.upgrade(own).await });
-                fault("upgrade in turn", nodes, End::Done(task))
+                fault("upgrade in turn", nodes, Heal::Done(task))
             }
             Kind::BackUp => {
                 let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
                 let task = tokio::spawn(async move { cluster.back_up(one, own).await });
-                fault("backup", vec![one], End::Done(task))
+                fault("backup", vec![one], Heal::Done(task))
             }
         }))
     }
@@ -228,58 +229,63 @@ impl Fault {
         if rng.random_bool(0.2) {
             let period = Duration::from_millis(rng.random_range(150..1_200));
             let task = tokio::spawn(flap(id, cluster.clone(), cuts, period));
-            let end = End::Flapping(id, task);
+            let end = Heal::Flapping(id, task);
             return Ok(Self { name: format!("partition: {name}, flapping"), nodes, end });
         }
         cut(id, cluster, &cuts).await?;
-        Ok(Self { name: format!("partition: {name}"), nodes, end: End::Join(id) })
+        Ok(Self { name: format!("partition: {name}"), nodes, end: Heal::Reconnect(id) })
     }
 
     /// Whether the fault ends without being healed.
     pub(crate) fn ends_by_itself(&self) -> bool {
-        matches!(self.end, End::Done(_))
+        matches!(self.end, Heal::Done(_))
     }
 
     /// Heals the fault. Nodes that it stopped are restarted, but may not be ready yet.
     pub(crate) async fn end(self, cluster: &Arc<Cluster>) -> anyhow::Result<()> {
         match self.end {
-            End::Start => {
+            Heal::Start => {
                 for node in self.nodes {
                     cluster.release(node)?;
                 }
             }
-            End::Resume => {
+            Heal::Resume => {
                 for node in self.nodes {
                     cluster.resume(node)?;
                 }
             }
-            End::Join(id) => join(id, cluster).await?,
-            End::Flapping(id, task) => {
+            Heal::Reconnect(id) => reconnect(id, cluster).await?,
+            Heal::Flapping(id, task) => {
                 task.abort();
                 // It was stopped on purpose.
                 let _ = task.await;
-                join(id, cluster).await?;
+                reconnect(id, cluster).await?;
             }
-            End::Done(task) => task.await??,
-            End::Direct => {
+            Heal::Done(task) => task.await??,
+            Heal::RestoreRoutes => {
                 cluster.links.set(NetworkConditions::default());
                 for node in self.nodes {
-                    links::detour(node, &cluster.numbers(), cluster.links.are_permanent()).await?;
+                    links::route_through_delay(
+                        node,
+                        &cluster.numbers(),
+                        cluster.links.are_permanent(),
+                    )
+                    .await?;
                 }
             }
-            End::Clock => {
+            Heal::Clock => {
                 for node in self.nodes {
                     cluster.set_clock(node, 0)?;
                 }
             }
-            End::ClearDiskFaults => {
+            Heal::ClearDiskFaults => {
                 for node in self.nodes {
                     cluster.disk(node).clear_faults();
-                    cluster.may_end(node, false);
+                    cluster.may_exit(node, false);
                     cluster.launch(node)?;
                 }
             }
-            End::MustReportDisk => {
+            Heal::MustReportDisk => {
                 for node in self.nodes {
                     let reported =
                         tokio::time::timeout(REPORT_TIMEOUT, await_disk_report(cluster, node))
@@ -291,17 +297,17 @@ impl Fault {
                     );
                 }
             }
-            End::MustHaveEnded { alone } => {
+            Heal::MustHaveExited { alone } => {
                 for node in self.nodes {
                     if alone {
                         await_exit(cluster, node).await;
-                        cluster.must_have_ended(node);
+                        cluster.expect_exited(node);
                     }
                     cluster.hold_down(node).await?;
                     // The disk's state after a failed sync is undefined.
                     cluster.disk(node).lose_power(&mut StdRng::from_os_rng());
                     cluster.disk(node).clear_faults();
-                    cluster.may_end(node, false);
+                    cluster.may_exit(node, false);
                     cluster.release(node)?;
                 }
             }
@@ -403,7 +409,7 @@ async fn cut(id: u64, cluster: &Cluster, cuts: &Cuts) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn join(id: u64, cluster: &Cluster) -> anyhow::Result<()> {
+async fn reconnect(id: u64, cluster: &Cluster) -> anyhow::Result<()> {
     for node in cluster.numbers() {
         cluster.block(id, node, BTreeSet::new()).await?;
     }
@@ -414,12 +420,12 @@ async fn flap(id: u64, cluster: Arc<Cluster>, cuts: Cuts, period: Duration) -> a
     loop {
         cut(id, &cluster, &cuts).await?;
         tokio::time::sleep(period).await;
-        join(id, &cluster).await?;
+        reconnect(id, &cluster).await?;
         tokio::time::sleep(period).await;
     }
 }
 
-async fn restart_in_turn(cluster: Arc<Cluster>, nodes: Vec<u64>) -> anyhow::Result<()> {
+async fn rolling_restart(cluster: Arc<Cluster>, nodes: Vec<u64>) -> anyhow::Result<()> {
     for node in nodes {
         cluster.stop(node).await?;
         cluster.launch(node)?;
@@ -445,12 +451,12 @@ fn conditions(rng: &mut StdRng) -> NetworkConditions {
         delay: Duration::from_millis(rng.random_range(0..150)),
         jitter: Duration::from_millis(rng.random_range(0..100)),
         loss: *[0.0, 0.01, 0.1].choose(rng).unwrap_or(&0.0),
-        doubled: *[0.0, 0.05].choose(rng).unwrap_or(&0.0),
+        duplication: *[0.0, 0.05].choose(rng).unwrap_or(&0.0),
     }
 }
 
 fn describe(conditions: &NetworkConditions) -> &'static str {
-    match (conditions.loss > 0.0, conditions.doubled > 0.0) {
+    match (conditions.loss > 0.0, conditions.duplication > 0.0) {
         (false, false) => "delay, reordering",
         (true, false) => "delay, reordering, loss",
         (false, true) => "delay, reordering, doubling",

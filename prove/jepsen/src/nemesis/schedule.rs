@@ -14,7 +14,7 @@ use super::{Fault, Kind, RECOVERY_BOUND};
 use crate::clients::{Clients, Idle};
 use crate::options::Options;
 use crate::recorder::Ticket;
-use crate::run::say;
+use crate::run::print_line;
 
 /// How long a fault lasts.
 const FAULT_DURATION: std::ops::Range<f64> = 2.0..7.0;
@@ -58,7 +58,7 @@ pub(crate) async fn run(
     clients: &Clients,
     rng: &mut StdRng,
 ) -> anyhow::Result<FaultStats> {
-    let mut figures = FaultStats::default();
+    let mut stats = FaultStats::default();
     let cluster = &clients.shared.cluster;
     let until = Instant::now() + options.time;
     let mut id = 0;
@@ -69,7 +69,7 @@ pub(crate) async fn run(
         let mut running = Vec::new();
         let idle = match kinds.iter().any(|kind| kind.awaits_delivery()) {
             // Older releases do not give this guarantee, and a cluster that has not recovered cannot.
-            true if cluster.is_upgrade_pending() || !figures.too_slow.is_empty() => continue,
+            true if cluster.is_upgrade_pending() || !stats.too_slow.is_empty() => continue,
             true => Some(Idle::connect(&clients.shared, rng).await?),
             false => None,
         };
@@ -83,15 +83,20 @@ pub(crate) async fn run(
             let Some(fault) = fault else { continue };
             // A probe that began after this cannot have been taken by the node that was killed.
             let started = Instant::now();
-            *figures.faults.entry(fault.name.clone()).or_default() += 1;
-            figures.kinds.push(kind);
+            *stats.faults.entry(fault.name.clone()).or_default() += 1;
+            stats.kinds.push(kind);
             let passed = started.saturating_duration_since(until - options.time);
-            say(&format!("{:>4} s  {} (nodes {:?})", passed.as_secs(), fault.name, fault.nodes));
+            print_line(&format!(
+                "{:>4} s  {} (nodes {:?})",
+                passed.as_secs(),
+                fault.name,
+                fault.nodes
+            ));
             let op = Op::Fault { name: fault.name.clone(), nodes: fault.nodes.clone() };
             let ticket = clients.shared.recorder.invoke(0, 0, op);
             if kind == Kind::KillLeader && running.is_empty() && !options.together {
                 let killed = fault.nodes.clone();
-                figures.after_leader_kill.extend(leader_gap(clients, started, &killed).await);
+                stats.after_leader_kill.extend(leader_gap(clients, started, &killed).await);
             }
             running.push(Running { fault, ticket });
             if options.together && idle.is_none() {
@@ -101,8 +106,8 @@ pub(crate) async fn run(
         if let Some((idle, Running { fault, .. })) = idle.zip(running.first()) {
             let (name, node) = (&fault.name, fault.nodes[0]);
             match idle.receive(id, node, options.lasting.delivery_bound()).await {
-                Ok(took) => figures.during_fault.push(took),
-                Err(why) => figures.undelivered.push(format!("{name} (node {node}): {why:#}")),
+                Ok(took) => stats.during_fault.push(took),
+                Err(why) => stats.undelivered.push(format!("{name} (node {node}): {why:#}")),
             }
         } else {
             tokio::time::sleep(seconds(rng, lasts)).await;
@@ -114,8 +119,8 @@ pub(crate) async fn run(
         for one in running {
             let name = one.fault.name.clone();
             if let Err(why) = one.fault.end(cluster).await {
-                figures.too_slow.push(format!("{name} does not come to its end: {why:#}"));
-                return Ok(figures);
+                stats.too_slow.push(format!("{name} does not come to its end: {why:#}"));
+                return Ok(stats);
             }
             clients.shared.recorder.ok(one.ticket, Answer::Ended {});
         }
@@ -123,22 +128,17 @@ pub(crate) async fn run(
         for node in cluster.numbers() {
             cluster.launch(node)?;
         }
-        measure_recovery(
-            clients,
-            &names.join(" + "),
-            options.lasting.recovery_bound(),
-            &mut figures,
-        )
-        .await;
+        measure_recovery(clients, &names.join(" + "), options.lasting.recovery_bound(), &mut stats)
+            .await;
     }
-    Ok(figures)
+    Ok(stats)
 }
 
 fn seconds(rng: &mut StdRng, range: std::ops::Range<f64>) -> Duration {
     Duration::from_secs_f64(rng.random_range(range))
 }
 
-/// The next faults: one after the other in turn, or some at a time.
+/// Picks the next faults: one in round-robin order, or several concurrent ones.
 fn kinds(options: &Options, rng: &mut StdRng, turn: &mut usize) -> Vec<Kind> {
     if options.together {
         let count = rng.random_range(1..=CONCURRENCY);
@@ -171,12 +171,7 @@ async fn leader_gap(clients: &Clients, before: Instant, killed: &[u64]) -> Optio
 }
 
 /// Waits until every node has acknowledged a write that began after the faults' end.
-async fn measure_recovery(
-    clients: &Clients,
-    name: &str,
-    bound: Duration,
-    figures: &mut FaultStats,
-) {
+async fn measure_recovery(clients: &Clients, name: &str, bound: Duration, stats: &mut FaultStats) {
     let ended = Instant::now();
     let nodes = clients.shared.cluster.numbers();
     let deadline = ended + 3 * bound;
@@ -192,9 +187,9 @@ async fn measure_recovery(
         if let Some(last) = resumed.iter().copied().collect::<Option<Vec<_>>>() {
             let took = last.into_iter().max().unwrap_or(ended) - ended;
             if took > bound {
-                figures.too_slow.push(format!("{took:.1?} after {name}; half way: {status}"));
+                stats.too_slow.push(format!("{took:.1?} after {name}; half way: {status}"));
             }
-            figures.after_end.push(took);
+            stats.after_end.push(took);
             return;
         }
         if Instant::now() > deadline {
@@ -204,7 +199,7 @@ async fn measure_recovery(
                 .filter(|(_, at)| at.is_none())
                 .map(|(node, _)| *node)
                 .collect();
-            figures.too_slow.push(format!(
+            stats.too_slow.push(format!(
                 "nodes {without:?} do not write {:?} after {name}; at first: {status}",
                 deadline - ended
             ));

@@ -42,7 +42,7 @@ impl Gate {
         state.waiting -= 1;
     }
 
-    pub(crate) fn wait_until_somebody_waits(&self) {
+    pub(crate) fn wait_for_waiter(&self) {
         let mut state = self.state.lock();
         while state.waiting == 0 {
             let timed_out = self.changed.wait_for(&mut state, Duration::from_secs(60)).timed_out();

@@ -81,26 +81,26 @@ pub(crate) fn entry(term: u64, index: u64, payload: impl Into<Bytes>) -> LogEntr
 pub(crate) const DIR: &str = "log";
 
 pub(crate) fn open(disk: impl Disk, segment_bytes: u64, cache_bytes: usize) -> Result<Log, Fault> {
-    // Without a thread more, so that operations of the disk come in one order.
+    // Disable the preallocation thread, so that disk operations have a deterministic order.
     let options =
         LogOptions { segment_bytes, cache_bytes, zeros_ahead: false, recycled_segments: 2 };
     Log::open(Arc::new(disk), Path::new(DIR), options)
 }
 
-/// A callback, and where its outcome arrives.
-pub(crate) fn done() -> (Done, Receiver<Result<(), Fault>>) {
+/// A completion callback and the receiver of its result.
+pub(crate) fn completion_channel() -> (Done, Receiver<Result<(), Fault>>) {
     let (sender, receiver) = sync_channel(1);
     (Box::new(move |outcome| sender.send(outcome).unwrap_or_default()), receiver)
 }
 
-/// The outcome, which must come soon.
+/// Waits for a call's result, with a timeout.
 pub(crate) fn wait(receiver: &Receiver<Result<(), Fault>>) -> Result<(), Fault> {
     receiver.recv_timeout(Duration::from_secs(60)).expect("every call is told its outcome")
 }
 
-/// Makes a call; `None` for a commit position, which nobody waits for.
+/// Submits an operation. Returns `None` for a commit position, which has no completion callback.
 pub(crate) fn submit(log: &Log, op: &Op) -> Result<Option<Receiver<Result<(), Fault>>>, Fault> {
-    let (done, receiver) = done();
+    let (done, receiver) = completion_channel();
     match op.clone() {
         Op::Append(entries) => log.append(entries, done)?,
         Op::Vote(vote) => log.save_vote(vote, done)?,

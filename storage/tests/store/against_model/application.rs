@@ -8,7 +8,7 @@ use roost_storage::model::{ConversationId, Message, Report, UserId};
 use roost_storage::store::{HistoryPage, HistoryRange, Listing, Prefix, Store, Streaming};
 use roost_storage::version;
 
-use super::compare::{page_size, pages, same};
+use super::compare::{assert_same, page_size, pages};
 use crate::model::Model;
 use crate::support::plain;
 
@@ -26,7 +26,7 @@ pub(super) fn all(
         let members = users.iter().copied().filter(|who| model.is_member(who, id));
         let history = model.history(id, now_ms);
         for reader in members.take(3).map(Some).chain([None]) {
-            let past = reader.map_or(0, |who| model.past(who, id));
+            let past = reader.map_or(0, |who| model.hidden_to(who, id));
             let shown = &history[history.partition_point(|message| message.seq <= past)..];
             threads(store, model, (id, reader), shown, now_ms);
         }
@@ -49,7 +49,7 @@ pub(super) fn all(
         assert_eq!(found, model.last_seen_ms(who), "last seen: {who}");
         let own = model.reports().filter(|report| report.reporter == **who);
         let own: Vec<u64> = own.map(|report| report.id).collect();
-        same(
+        assert_same(
             &format!("reports: by {who}"),
             &store.view(|view| view.reports_by(who)).unwrap(),
             &own,
@@ -67,13 +67,13 @@ pub(super) fn all(
     reports(store, model);
     lists(store, model);
     let links = store.view(|view| view.links("", None, usize::MAX)).unwrap();
-    same("links", &links, &Vec::from_iter(model.links().clone()));
+    assert_same("links", &links, &Vec::from_iter(model.links().clone()));
     let mut awaited = store.view(|view| view.awaited_media(None, usize::MAX)).unwrap();
     awaited.sort();
-    same("awaited media", &awaited, &model.awaited_media());
+    assert_same("awaited media", &awaited, &model.awaited_media());
 }
 
-/// Compares some threads and single messages, for a reader who is `shown` these.
+/// Compares a sample of threads and single messages. `shown` lists the messages visible to the reader.
 fn threads(
     store: &Store,
     model: &Model,
@@ -81,7 +81,7 @@ fn threads(
     shown: &[Message],
     now_ms: u64,
 ) {
-    let (mut roots, tail) = (model.roots(id), model.sent_to(id));
+    let (mut roots, tail) = (model.roots(id), model.message_count(id));
     roots.sort_by_cached_key(|root| std::cmp::Reverse(model.reply_count(id, *root, 0)));
     roots.truncate(SAMPLE);
     for &root in roots.iter().chain([&tail]) {
@@ -95,7 +95,11 @@ fn threads(
     for seq in roots.into_iter().chain([0, 1, tail / 2, tail, tail + 1]) {
         let found = store.view(|view| view.message(id, reader, seq, now_ms)).unwrap().map(plain);
         let expected = shown.iter().find(|message| message.seq == seq);
-        same(&format!("message: {seq} of {id} for {reader:?}"), &[found.as_ref()], &[expected]);
+        assert_same(
+            &format!("message: {seq} of {id} for {reader:?}"),
+            &[found.as_ref()],
+            &[expected],
+        );
         if let Some(mut message) = found {
             store.view(|view| view.count_replies(id, &mut message, now_ms)).unwrap();
             let expected = model.reply_count(id, seq, now_ms);
@@ -113,7 +117,7 @@ fn streaming(store: &Store, model: &Model) {
     }
     let mut all: Vec<_> = all.into_iter().map(|it| (it.conversation, it.seq, it.at_ms)).collect();
     all.sort();
-    same("streaming", &all, &model.streaming());
+    assert_same("streaming", &all, &model.streaming());
 }
 
 fn reports(store: &Store, model: &Model) {
@@ -123,10 +127,10 @@ fn reports(store: &Store, model: &Model) {
     {
         all.extend(page);
     }
-    same("reports", &all, &model.reports().cloned().collect::<Vec<_>>());
+    assert_same("reports", &all, &model.reports().cloned().collect::<Vec<_>>());
     for id in 0..SAMPLE as u64 {
         let found = store.view(|view| view.report(id)).unwrap();
-        same("report", &[found.as_ref()], &[all.iter().find(|report| report.id == id)]);
+        assert_same("report", &[found.as_ref()], &[all.iter().find(|report| report.id == id)]);
     }
 }
 
@@ -165,7 +169,7 @@ fn lists(store: &Store, model: &Model) {
     for prefix in ["", "k", "k1", "K1"] {
         let expected = model.keys().iter().filter(|(key, _)| key.starts_with(prefix));
         let expected: Vec<_> = expected.map(|(_, id)| id.clone()).collect();
-        same(
+        assert_same(
             &format!("keys: from {prefix:?}"),
             &conversations(Prefix::Key(prefix), expected.len()),
             &expected,
@@ -185,7 +189,7 @@ fn by_id_and_name<T: Ord + Clone + Debug + ToString>(
     for prefix in ["", "a", "ab", "zoë", "d", "g-0-1"] {
         let expected: Vec<T> =
             all.keys().filter(|id| id.to_string().starts_with(prefix)).cloned().collect();
-        same(
+        assert_same(
             &format!("{what} by ID: {prefix:?}"),
             &list(Prefix::Id(prefix), expected.len()),
             &expected,
@@ -202,6 +206,6 @@ fn by_id_and_name<T: Ord + Clone + Debug + ToString>(
         assert!(found.is_sorted_by_key(name), "{what} out of order: {found:?}");
         found.sort();
         expected.retain(|id| is_indexed || found.contains(id));
-        same(&format!("{what} by name: {prefix:?}"), &found, &expected);
+        assert_same(&format!("{what} by name: {prefix:?}"), &found, &expected);
     }
 }

@@ -10,7 +10,7 @@ use roost_generator::{Rng, seed_from_env};
 use roost_storage::limits::RELEASE_STEP;
 use roost_storage::store::Thresholds;
 
-use super::compare::brief;
+use super::compare::abbreviate;
 use super::plan::Plan;
 use super::rig::{Harness, Medium, Setup, Step};
 
@@ -18,9 +18,9 @@ pub(super) const CASE: &str = "ROOST_TEST_CASE";
 /// The name of a planted bug to run with.
 #[cfg(feature = "planted")]
 pub(super) const PLANTED: &str = "ROOST_TEST_PLANTED";
-/// Steps and commands that shrinking may replay in all, unless `ROOST_TEST_SHRINK` says otherwise.
+/// The total steps and commands that shrinking may replay. `ROOST_TEST_SHRINK` overrides it.
 const SHRINK_BUDGET: usize = 30_000;
-/// Lines of a run that a report shows, from its end.
+/// The number of trailing steps in a failure report.
 const MAX_SHOWN_LINES: usize = 80;
 
 thread_local!(static IS_SHRINKING: Cell<bool> = const { Cell::new(false) });
@@ -47,17 +47,17 @@ pub(super) fn cases(
         let mut rng = Rng::new(Rng::new(seed).number() ^ ((count as u64) << 32) ^ case as u64);
         let media = media(case);
         let dirty_bytes = match media[0] {
-            // Under this bound no entry waits for the checkpoint that waits for it.
+            // A high limit, so that backpressure cannot deadlock with the paused checkpoint.
             Medium::Pausing => 64 << 20,
             Medium::Memory => rng.pick(&[1, 20_000, 200_000, 64 << 20]),
             Medium::Fjall | Medium::Sled => rng.pick(&[200_000, 2 << 20]),
         };
         // The tests with many cases have few conversations, and small steps make up for that.
         let release_step = if count > 3 { rng.pick(&[2, 5, RELEASE_STEP]) } else { RELEASE_STEP };
-        let asks_often = count > 12 && rng.chance(50);
+        let reads_lists_often = count > 12 && rng.chance(50);
         let thresholds = if rng.chance(25) { Thresholds::SHIPPED } else { Thresholds::SMALL };
         let (setup, mut steps) =
-            (Setup { media, dirty_bytes, release_step, asks_often, thresholds }, Vec::new());
+            (Setup { media, dirty_bytes, release_step, reads_lists_often, thresholds }, Vec::new());
         let failure = failure_of(|| {
             let mut plan = Plan::begin(rng.number(), &setup, &mut steps);
             draw(&mut plan);
@@ -116,7 +116,7 @@ fn shrink(setup: &Setup, mut steps: Vec<Step>, mut failure: String) -> (Vec<Step
     let (mut count, mut spent) = (size(&steps) / 2, 0);
     let budget = number("ROOST_TEST_SHRINK").unwrap_or(SHRINK_BUDGET);
     while count > 0 && spent < budget {
-        // From the end: what comes early has given the later commands their ids.
+        // Shrink from the end, since later commands use IDs that earlier ones created.
         let mut end = size(&steps);
         while end > 0 && spent < budget {
             let first = end.saturating_sub(count);
@@ -143,7 +143,7 @@ fn report(steps: &[Step]) -> String {
     for step in steps {
         if let Step::Apply { later_ms, commands } = step {
             lines.push(format!("{later_ms} ms later:"));
-            lines.extend(commands.iter().map(|command| format!("    {}", brief(command))));
+            lines.extend(commands.iter().map(|command| format!("    {}", abbreviate(command))));
         } else {
             lines.push(format!("{step:?}"));
         }

@@ -1,6 +1,4 @@
 //! Reads a store back, and compares it with the model.
-//!
-//! Terminology: `notes` are metadata records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -10,7 +8,7 @@ use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, ConversationKind, Item, Message, UserId};
 use roost_storage::store::{Activity, HistoryPage, HistoryRange, MetadataKey, Store};
 
-use crate::model::{Causes, Listed, Model};
+use crate::model::{DeletionLimits, Listed, Model};
 use crate::support::*;
 
 /// A sample has this many of the largest users and conversations, and as many others.
@@ -19,14 +17,14 @@ const SAMPLE: usize = 10;
 /// How thoroughly the store is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Depth {
-    /// All of a small state. Of a large one: the longest queues and conversations, and others in turn.
+    /// A small state in full. Otherwise the longest queues and conversations, and a rotating sample of the rest.
     Sample,
-    /// Every queue and every history besides.
+    /// Also every queue and history.
     All,
 }
 
 /// A value for a report, with long runs of text cut.
-pub(super) fn brief(value: &impl Debug) -> String {
+pub(super) fn abbreviate(value: &impl Debug) -> String {
     let cut = |text: &str, max| match text.char_indices().nth(max) {
         Some((end, _)) => format!("{}…({} bytes)", &text[..end], text.len()),
         None => text.to_owned(),
@@ -37,16 +35,16 @@ pub(super) fn brief(value: &impl Debug) -> String {
 
 /// Like `assert_eq!`, but shows only the first difference: lists here have megabytes.
 #[track_caller]
-pub(super) fn same<T: PartialEq + Debug>(what: &str, found: &[T], expected: &[T]) {
+pub(super) fn assert_same<T: PartialEq + Debug>(what: &str, found: &[T], expected: &[T]) {
     if let Some(n) =
         (0..found.len().max(expected.len())).find(|n| found.get(*n) != expected.get(*n))
     {
-        let (found, expected) = (brief(&found.get(n)), brief(&expected.get(n)));
+        let (found, expected) = (abbreviate(&found.get(n)), abbreviate(&expected.get(n)));
         panic!("{what}: element {n} is\n  {found}, not\n  {expected}");
     }
 }
 
-/// A small page for few elements, so that pages end everywhere; a larger one for many.
+/// Small pages exercise every page boundary; long lists get larger ones.
 pub(super) fn page_size(small: usize, elements: usize) -> usize {
     (small + elements / 5).min(MAX_PAGE)
 }
@@ -65,10 +63,10 @@ fn sample<'a, T>(
     all
 }
 
-/// Compares everything that can be asked.
+/// Compares the results of all queries.
 pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
     let users = sample(model.users(), |who| model.tail(who), turn);
-    let ids = sample(model.conversation_ids(), |id| model.sent_to(id), turn);
+    let ids = sample(model.conversation_ids(), |id| model.message_count(id), turn);
     let now_ms = model.now_ms + turn as u64 % 2 * 1_000;
     super::files::all(store, model, &users, now_ms);
     super::application::all(store, model, &users, &ids, now_ms);
@@ -77,20 +75,24 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
         Depth::All => (model.users().collect(), model.conversation_ids().collect()),
     };
     for who in every_user {
-        same(&format!("queue: of {who}"), &items(store, who, 0, now_ms), &model.queue(who, now_ms));
+        assert_same(
+            &format!("queue: of {who}"),
+            &items(store, who, 0, now_ms),
+            &model.queue(who, now_ms),
+        );
         let devices = store.devices(who).unwrap().into_iter();
         let devices: Vec<_> =
             devices.map(|(id, record)| (id, record.kind, record.cursor)).collect();
-        same(&format!("devices: of {who}"), &devices, &model.devices(who));
+        assert_same(&format!("devices: of {who}"), &devices, &model.devices(who));
     }
     for id in every_id {
         let page = |range, limit| store.history(id, range, limit, now_ms).unwrap();
         pages(&format!("history: of {id}"), page, &model.history(id, now_ms));
         let members = store.members(id).unwrap();
         let members: Vec<_> = members.iter().map(|(user, one)| (user.clone(), one.role)).collect();
-        same(&format!("members: of {id}"), &members, &model.members(id));
+        assert_same(&format!("members: of {id}"), &members, &model.members(id));
         super::readers::compare(store, model, id, turn);
-        let (name, card) = model.shown_of(id);
+        let (name, card) = model.description_of(id);
         assert_eq!(store.view(|view| view.card(id)).unwrap(), card, "card of {id}");
         let record = store.conversation(id).unwrap();
         assert_eq!(record.as_ref().map(|record| record.terms), model.terms(id), "terms of {id}");
@@ -104,17 +106,21 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
             assert_eq!(found, model.relation(who, other), "{who} and {other}");
         }
         for id in &ids {
-            own_view(store, model, who, id);
+            member_view(store, model, who, id);
         }
     }
     let unset = users
         .iter()
         .flat_map(|&who| [MetadataKey::User(who.clone()), MetadataKey::Queue(who.clone())]);
-    for key in
-        model.notes().keys().cloned().chain(unset).chain([MetadataKey::Queues, MetadataKey::Oldest])
+    for key in model
+        .metadata()
+        .keys()
+        .cloned()
+        .chain(unset)
+        .chain([MetadataKey::Queues, MetadataKey::Oldest])
     {
         let found = store.view(|view| view.metadata(&key)).unwrap();
-        same(&format!("note: {key:?}"), &[found.as_ref()], &[model.notes().get(&key)]);
+        assert_same(&format!("note: {key:?}"), &[found.as_ref()], &[model.metadata().get(&key)]);
     }
     assert_eq!(store.view(|view| view.eviction()).unwrap(), model.eviction());
     users.iter().for_each(|who| reach(store, model, who));
@@ -180,7 +186,9 @@ fn reach(store: &Store, model: &Model, who: &UserId) {
         let own = (who.clone(), device.clone());
         let found = store.view(|view| view.signed_out_ms(who, &device)).unwrap();
         assert_eq!(found.as_ref(), expected.signed_out.get(&own), "sign-out of {own:?}");
-        if let Some(record) = model.notes().get(&MetadataKey::Device(who.clone(), device.clone())) {
+        if let Some(record) =
+            model.metadata().get(&MetadataKey::Device(who.clone(), device.clone()))
+        {
             let found = store.view(|view| view.is_push_token_taken(who, &device, record)).unwrap();
             assert_eq!(found, expected.push_owners.get(record).is_some_and(|last| *last != own));
         }
@@ -189,7 +197,7 @@ fn reach(store: &Store, model: &Model, who: &UserId) {
         let found = store.view(|view| view.answered(who, &id)).unwrap();
         assert_eq!(found, expected.ranges(who, &id), "what {id} replied to as {who}");
         let found = store.view(|view| view.badges(who, &id)).unwrap();
-        let badges = model.notes().iter().filter_map(|(key, record)| match key {
+        let badges = model.metadata().iter().filter_map(|(key, record)| match key {
             MetadataKey::Badge(user, device, hook) if (user, hook) == (who, &id) => {
                 Some((device.clone(), record.clone()))
             }
@@ -234,7 +242,7 @@ fn items(store: &Store, who: &UserId, after: u64, now_ms: u64) -> Vec<Item> {
     loop {
         let after = found.last().map_or(after, |last| last.seq);
         let page = store.queue_page(who, after, size, now_ms).unwrap();
-        found.extend(page.items.into_iter().map(plain_item));
+        found.extend(page.items.into_iter().map(normalized_item));
         if !page.more {
             return found;
         }
@@ -246,7 +254,7 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
     let status = store.feed();
     let hooks =
         status.webhooks.into_iter().map(|(id, hook)| (id, hook.settings, hook.taken, hook.next));
-    same("webhooks", &hooks.collect::<Vec<_>>(), &model.webhooks());
+    assert_same("webhooks", &hooks.collect::<Vec<_>>(), &model.webhooks());
     let bounds = store.queue_bounds(&UserId::feed()).unwrap();
     let ends = (status.kept, bounds.head, bounds.tail);
     assert_eq!(ends, (model.feed_kept(), model.feed_head(), model.feed_tail()), "the feed");
@@ -256,8 +264,9 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
     for (last, mut expected) in model.feed_after(after, model.now_ms) {
         while let Some(item) = found.next_if(|item| item.seq <= last) {
             let index = expected.iter().position(|content| *content == item.content);
-            let index =
-                index.unwrap_or_else(|| panic!("feed: {} for {}", brief(&item), brief(&expected)));
+            let index = index.unwrap_or_else(|| {
+                panic!("feed: {} for {}", abbreviate(&item), abbreviate(&expected))
+            });
             expected.remove(index);
         }
     }
@@ -265,7 +274,7 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
 }
 
 /// Checks that the store has deleted only what the settings justify, independently of the model's `apply`.
-pub(super) fn losses(store: &Store, causes: &Causes) {
+pub(super) fn check_deletions(store: &Store, causes: &DeletionLimits) {
     for (id, max) in &causes.messages {
         let gone_to = store.conversation(id).unwrap().map_or(0, |record| record.gone_to());
         assert!(gone_to <= *max, "deleted without a cause: message {} of {id}", max + 1);
@@ -303,7 +312,7 @@ pub(super) fn erased(store: &Store, model: &Model) {
 }
 
 /// Compares a member's view of a conversation, and its preferences.
-fn own_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
+fn member_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
     let now_ms = model.now_ms;
     let found = store.view(|view| view.conversation_of(who, id, now_ms)).unwrap();
     assert_eq!(found.is_some(), model.is_member(who, id), "{who} in {id}");
@@ -312,12 +321,12 @@ fn own_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
     let mentions_only = model.reach().mentions_only.contains(&(who.clone(), id.clone()));
     let stored = store.view(|view| view.mentions_only(id, who)).unwrap();
     assert_eq!(stored, mentions_only, "mentions only of {who} in {id}");
-    let past = model.past(who, id);
+    let past = model.hidden_to(who, id);
     let page = store.view(|view| view.history(id, Some(who), HistoryRange::Newest, 100, now_ms));
     let seqs: Vec<u64> = page.unwrap().messages.iter().map(|message| message.seq).collect();
     let expected = model.history(id, now_ms).into_iter().map(|message| message.seq);
     let expected: Vec<u64> = expected.filter(|seq| *seq > past).collect();
-    same(
+    assert_same(
         &format!("own history: of {who} in {id}"),
         &seqs,
         &expected[expected.len().saturating_sub(100)..],
@@ -358,7 +367,7 @@ fn list(store: &Store, model: &Model, who: &UserId, now_ms: u64) {
             expected.unread = found.unread;
         }
     }
-    same(&format!("conversations: of {who}"), &listed, &expected);
+    assert_same(&format!("conversations: of {who}"), &listed, &expected);
     let ids: Vec<_> = expected.into_iter().map(|each| each.id).collect();
     activity(store, model, who, &ids, now_ms);
 }
@@ -403,7 +412,7 @@ fn activity(store: &Store, model: &Model, who: &UserId, expected: &[Conversation
     }
     let mut ids: Vec<_> = listed.into_iter().map(|position| position.id).collect();
     ids.sort();
-    same(&format!("active conversations: of {who}"), &ids, expected);
+    assert_same(&format!("active conversations: of {who}"), &ids, expected);
 }
 
 /// Reads a history or a thread page by page, in both directions.
@@ -418,7 +427,7 @@ pub(super) fn pages(
         page
     };
     let newest = page(HistoryRange::Newest, 5);
-    same(what, &newest.messages, &expected[expected.len().saturating_sub(5)..]);
+    assert_same(what, &newest.messages, &expected[expected.len().saturating_sub(5)..]);
     assert_eq!(newest.more, expected.len() > 5, "{what}");
     let mut up: Vec<Message> = Vec::new();
     loop {
@@ -429,7 +438,7 @@ pub(super) fn pages(
             break;
         }
     }
-    same(what, &up, expected);
+    assert_same(what, &up, expected);
     let mut down: Vec<Message> = Vec::new();
     loop {
         let before = down.last().map_or(u64::MAX, |last| last.seq);
@@ -440,5 +449,5 @@ pub(super) fn pages(
         }
     }
     down.reverse();
-    same(what, &down, expected);
+    assert_same(what, &down, expected);
 }

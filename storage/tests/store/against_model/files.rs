@@ -7,15 +7,15 @@ use roost_storage::files::bucket::Stage;
 use roost_storage::model::{FileRecord, FileUsage, Holder, Keeping, UserId};
 use roost_storage::store::{Store, View};
 
-use super::compare::same;
+use super::compare::assert_same;
 use crate::model::Model;
 
 pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) {
     let expected: Vec<FileRecord> = model.files().map(|(record, _)| record.clone()).collect();
-    same("files", &store.view(|view| view.files(None, usize::MAX)).unwrap(), &expected);
+    assert_same("files", &store.view(|view| view.files(None, usize::MAX)).unwrap(), &expected);
     for (record, parts) in model.files() {
         let id = record.upload.file.id;
-        same(&format!("parts: of {id}"), &store.view(|view| view.parts(id)).unwrap(), parts);
+        assert_same(&format!("parts: of {id}"), &store.view(|view| view.parts(id)).unwrap(), parts);
     }
     let references = model.file_references();
     store.view(|view| bucket(view, model)).unwrap();
@@ -36,7 +36,7 @@ pub(super) fn all(store: &Store, model: &Model, users: &[&UserId], now_ms: u64) 
             store.view(|view| view.readable_file(reader, id, holder, now_ms)).unwrap().is_some()
         };
         for (holder, id) in &references {
-            let expected = model.sees(reader, holder, *id, now_ms);
+            let expected = model.can_read(reader, holder, *id, now_ms);
             assert_eq!(
                 may_read(*id, Some(holder)),
                 expected,
@@ -143,7 +143,7 @@ fn lifecycle(view: &View<'_>, model: &Model, users: &[&UserId], now_ms: u64) -> 
         lists
             .entry(id.clone())
             .or_default()
-            .extend(model.sees(None, &holder, file, now_ms).then_some((seq, file)));
+            .extend(model.can_read(None, &holder, file, now_ms).then_some((seq, file)));
     }
     for (id, mut expected) in lists {
         expected.sort_by_key(|(seq, _)| *seq);

@@ -20,11 +20,11 @@ pub(super) enum Job {
     MessageEviction,
     /// Converts large conversations, clears deleted ones, and removes old events.
     Streams,
-    /// Deletes the files that nothing holds.
+    /// Deletes unreferenced files.
     Files,
     /// Indexes the names from before an upgrade.
     Names,
-    /// Deletes the reports whose time is up.
+    /// Deletes expired reports.
     Reports,
     /// Removes the records that deletions have left for later.
     Garbage,
@@ -73,7 +73,7 @@ impl Jobs {
         Self { release_step, searches: BTreeMap::new(), found: BTreeMap::new() }
     }
 
-    /// Takes the next step of a job's search, or the first of a new one.
+    /// Advances a job's scan by one step, starting a new scan if needed.
     pub(super) fn search(&mut self, job: Job, store: &Store) {
         let now_ms = store.times().settled_ms;
         let search = self.searches.entry(job).or_insert_with(|| match job {

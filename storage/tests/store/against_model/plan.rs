@@ -15,7 +15,7 @@ use super::jobs::Job;
 use super::rig::{Harness, Setup, Step};
 
 const DAY_MS: i64 = DEDUP_WINDOW_MS as i64;
-/// Steps of one search after which it counts as endless.
+/// The step limit that detects a non-terminating scan.
 const MAX_SEARCH_STEPS: usize = 2_000;
 
 pub(super) struct Plan<'a> {
@@ -24,7 +24,7 @@ pub(super) struct Plan<'a> {
     rng: Rng,
     /// Whether the leader's clock jumps by days, and back.
     clock_jumps: bool,
-    /// The steps so far, with the one under way.
+    /// The steps so far, including the current one.
     steps: &'a mut Vec<Step>,
 }
 
@@ -75,7 +75,7 @@ impl<'a> Plan<'a> {
                 (2 * jumps, DAY_MS / 2),
                 (2 * jumps, DAY_MS + 1),
                 (jumps, 40 * DAY_MS),
-                // A clock that was ahead is set right.
+                // A fast clock is corrected.
                 (jumps, -40 * DAY_MS),
                 (jumps, -DAY_MS / 2),
             ]);
@@ -92,7 +92,7 @@ impl<'a> Plan<'a> {
             match self.rng.below(100) {
                 0..62 => self.writes(1),
                 62..70 => self.take(Step::Checkpoint),
-                70..73 => self.take(Step::Cool),
+                70..73 => self.take(Step::FlushHotTier),
                 73..76 => self.take(Step::Reopen),
                 76..79 => self.take(Step::Snapshot { is_empty }),
                 79..81 => self.take(Step::Backup),
@@ -128,7 +128,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// One whole search of some job.
+    /// Runs a full scan of a random job.
     pub(super) fn job(&mut self) {
         let job = self.rng.weighted(&[
             (3, Job::Release),
@@ -171,7 +171,7 @@ impl<'a> Plan<'a> {
         self.apply(1, vec![Command::Evict { version, step }]);
     }
 
-    /// A whole search, with writes between its steps, and between each step and what it proposes.
+    /// Runs a full scan, with writes between its steps and before each of its proposals.
     pub(super) fn run(&mut self, job: Job) {
         if job == Job::Release && self.rng.chance(70) {
             self.burst(Burst::CatchUp, 20);
@@ -232,15 +232,15 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Lets so much time pass, by all clocks.
+    /// Advances all clocks by `ms`.
     pub(super) fn wait(&mut self, ms: u64) {
         self.apply(ms as i64, vec![Command::Clock { shared: true, ran_ms: ms }]);
     }
 
-    /// Gives the jobs reasons to go through all that a burst has made, and runs them.
+    /// Makes all data from a burst eligible for deletion, and runs the jobs.
     pub(super) fn delete_all(&mut self) {
         let ids: Vec<_> = self.rig.model.conversation_ids().cloned().collect();
-        let longest = ids.into_iter().max_by_key(|id| self.rig.model.sent_to(id));
+        let longest = ids.into_iter().max_by_key(|id| self.rig.model.message_count(id));
         let retention = self.rng.pick(&[
             Retention::UntilDelivered { ttl_ms: MAX_TTL_MS },
             Retention::Ttl { ttl_ms: 1 },
@@ -272,7 +272,7 @@ impl<'a> Plan<'a> {
     pub(super) fn through_every_tier(&mut self) {
         for step in [
             Step::Backup,
-            Step::Cool,
+            Step::FlushHotTier,
             Step::Reopen,
             Step::Snapshot { is_empty: true },
             Step::Snapshot { is_empty: false },

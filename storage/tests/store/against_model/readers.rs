@@ -3,7 +3,7 @@
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{ReadersQuery, Store};
 
-use super::compare::{page_size, same};
+use super::compare::{assert_same, page_size};
 use crate::model::Model;
 
 /// Compares both lists of the newest message and of another one, with and without strict blocks.
@@ -30,7 +30,7 @@ pub(super) fn compare(store: &Store, model: &Model, id: &ConversationId, turn: u
                     break;
                 }
             }
-            same(&what, &listed, expected);
+            assert_same(&what, &listed, expected);
         }
     }
 }

@@ -20,7 +20,7 @@ use roost_storage::store::{StoreOptions, Thresholds, check_snapshot_file};
 use roost_storage::version;
 use tempfile::TempDir;
 
-use super::compare::{self, Depth, brief, same};
+use super::compare::{self, Depth, abbreviate, assert_same};
 use super::jobs::{Job, Jobs};
 use crate::model::{Model, kind};
 use crate::pausing::{Pause, PausingEngine};
@@ -33,7 +33,7 @@ const BACKUP: &str = "backup";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Medium {
     Memory,
-    /// Memory, with checkpoints that can be held in their middle.
+    /// In memory, with checkpoints that can be paused halfway.
     Pausing,
     Fjall,
     Sled,
@@ -42,30 +42,30 @@ pub(super) enum Medium {
 /// The store configuration of a run.
 #[derive(Debug, Clone)]
 pub(super) struct Setup {
-    /// Each new store takes the next of these.
+    /// New stores rotate through these engines.
     pub(super) media: &'static [Medium],
     /// It also bounds the cache of records.
     pub(super) dirty_bytes: usize,
-    /// Conversations in one step of the search for messages to release.
+    /// Conversations per step of the message retention scan.
     pub(super) release_step: usize,
     /// Whether some user's lists are read after each entry.
-    pub(super) asks_often: bool,
+    pub(super) reads_lists_often: bool,
     pub(super) thresholds: Thresholds,
 }
 
 /// One step of a run. Any list of steps is a valid run, so a failing one can be shrunk.
 #[derive(Debug, Clone)]
 pub(super) enum Step {
-    /// A log entry, stamped so much later than the last.
+    /// A log entry, timestamped `later_ms` after the previous one.
     Apply {
         later_ms: i64,
         commands: Vec<Command>,
     },
     Checkpoint,
-    /// Starts a checkpoint and holds it half written, until a step needs the cold tier to stand still.
+    /// Starts a checkpoint and pauses it halfway, until a step needs a stable cold tier.
     BeginCheckpoint,
     /// Pushes everything out of the hot tier.
-    Cool,
+    FlushHotTier,
     /// Closes store and engine, opens them again, and replays the log.
     Reopen,
     /// Switches to another store through a snapshot: an empty one, or the one last left behind.
@@ -93,7 +93,7 @@ pub(super) struct Harness {
     /// A paused checkpoint, and the channel that resumes it.
     held: Option<(Sender<()>, JoinHandle<()>)>,
     current: LocatedNode,
-    left_behind: Option<LocatedNode>,
+    previous_node: Option<LocatedNode>,
     shadow: Node,
     pub(super) model: Model,
     pub(super) jobs: Jobs,
@@ -138,7 +138,7 @@ impl Harness {
         Self {
             held: None,
             current: LocatedNode::new(setup, 0, &folder, &pause),
-            left_behind: None,
+            previous_node: None,
             shadow: Node::with_thresholds(setup.thresholds),
             model: Model::new(setup.thresholds),
             jobs: Jobs::new(setup.release_step),
@@ -166,7 +166,7 @@ impl Harness {
             Step::Check => self.check(Depth::Sample),
             Step::BeginCheckpoint => self.begin_checkpoint(),
             Step::Checkpoint => self.checkpoint(),
-            Step::Cool => {
+            Step::FlushHotTier => {
                 // The generation that a checkpoint wrote stays in memory until the next one.
                 self.checkpoint();
                 self.apply(0, &[]);
@@ -195,8 +195,8 @@ impl Harness {
         let (feed_tail_before, rules) = (model.feed_tail(), self.shadow.store.active_version());
         let applied = self.current.node.apply_at(at_ms, commands.to_vec());
         let in_memory = self.shadow.apply_at(at_ms, commands.to_vec());
-        same("outcomes without checkpoints", &applied.outcomes, &in_memory.outcomes);
-        same("effects without checkpoints", &applied.effects, &in_memory.effects);
+        assert_same("outcomes without checkpoints", &applied.outcomes, &in_memory.outcomes);
+        assert_same("effects without checkpoints", &applied.effects, &in_memory.effects);
         model.lifecycle.entry = self.shadow.store.applied_state().applied.unwrap().index;
         let expected = model.apply(Batch { at_ms, commands: commands.to_vec() });
         assert_eq!(applied.outcomes.len(), expected.len());
@@ -204,28 +204,28 @@ impl Harness {
             assert!(
                 kind(found) == expected,
                 "outcome: {found:?}, not {expected:?}, of {}",
-                brief(command)
+                abbreviate(command)
             );
         }
         let store = &self.current.node.store;
         self.has_old_data |= rules < version::FULL_DELETION && model.users().next().is_some();
         compare::feed(store, model, feed_tail_before);
         compare::effects(store, model, &before, &applied.effects, &mut self.streams);
-        if self.setup.asks_often {
+        if self.setup.reads_lists_often {
             compare::summaries(store, model, self.current.node.log.len());
         }
         assert_eq!(store.digest(), self.shadow.store.digest(), "digest without checkpoints");
         commands.iter().cloned().zip(applied.outcomes).collect()
     }
 
-    /// Applies what a job has found, and has the model judge what the store then lacks.
+    /// Applies a job's pending commands, and checks the resulting deletions against the model.
     fn propose(&mut self, job: Job, count: usize) -> Vec<(Command, Outcome)> {
         // The entry's stamp takes effect before its commands do.
         self.apply(1, &[]);
         let commands = self.jobs.found(job, count, &self.current.node.store);
-        let causes = self.model.causes();
+        let causes = self.model.deletion_limits();
         let outcomes = self.apply(0, &commands);
-        compare::losses(&self.node().store, &causes);
+        compare::check_deletions(&self.node().store, &causes);
         outcomes
     }
 
@@ -241,19 +241,19 @@ impl Harness {
         if self.held.is_some() || self.current.medium != Medium::Pausing {
             return;
         }
-        // Without anything to write there would be no middle.
+        // An empty checkpoint would never reach the pause.
         self.apply(0, &[]);
-        let (reached, go_on) = self.pause.arm();
+        let (reached, resume) = self.pause.arm();
         let store = Arc::clone(&self.node().store);
         let checkpoint = thread::spawn(move || drop(store.checkpoint().unwrap()));
         reached.recv().unwrap();
-        self.held = Some((go_on, checkpoint));
+        self.held = Some((resume, checkpoint));
     }
 
     /// Resumes a paused checkpoint. Returns whether there was one.
     fn release_checkpoint(&mut self) -> bool {
-        let Some((go_on, checkpoint)) = self.held.take() else { return false };
-        go_on.send(()).unwrap();
+        let Some((resume, checkpoint)) = self.held.take() else { return false };
+        resume.send(()).unwrap();
         checkpoint.join().unwrap();
         true
     }
@@ -281,17 +281,17 @@ impl Harness {
         LocatedNode::new(&self.setup, self.stores - 1, &self.folder, &self.pause)
     }
 
-    /// Goes on with another store, which has all entries.
+    /// Switches to another, fully caught-up store.
     fn move_to(&mut self, mut other: LocatedNode) {
         other.node.log = std::mem::take(&mut self.current.node.log);
         assert_eq!(other.node.store.digest(), self.node().store.digest(), "digest of the copy");
-        self.left_behind = Some(std::mem::replace(&mut self.current, other));
+        self.previous_node = Some(std::mem::replace(&mut self.current, other));
     }
 
-    /// As a leader sends one: in parts, from where its newest checkpoint lies.
+    /// Transfers a snapshot as a leader does: in chunks, from its newest checkpoint.
     fn snapshot(&mut self, is_empty: bool) {
         self.release_checkpoint();
-        let other = self.left_behind.take().filter(|_| !is_empty);
+        let other = self.previous_node.take().filter(|_| !is_empty);
         let other = other.unwrap_or_else(|| self.empty_store());
         let (from, to) = (&self.node().store, &other.node.store);
         let mut snapshot = from.open_snapshot().unwrap();
@@ -321,7 +321,8 @@ impl Harness {
         self.backup = Some(disk);
     }
 
-    /// As `roost restore` does: the backup, the log since with checkpoints as they are due, and a count of everything.
+    /// Restores like `roost restore`: loads the backup, replays the later log with checkpoints, and verifies all
+    /// records.
     fn restore(&mut self) {
         self.release_checkpoint();
         let Some(backup) = self.backup.clone() else { return };
@@ -336,12 +337,12 @@ impl Harness {
                 store.checkpoint().unwrap();
             }
         }
-        assert_whole(&other.node);
+        assert_integrity(&other.node);
         self.move_to(other);
         self.reopen();
     }
 
-    /// Counts everything again, also in the store that has its first checkpoint only now, and reads it all back.
+    /// Verifies and reads back all records, including those of the shadow store after its first checkpoint.
     pub(super) fn finish(&mut self) {
         self.check(Depth::Sample);
         self.release_checkpoint();

@@ -7,30 +7,30 @@ use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{PAUSED_BY_RESTORE, WebhookSettings};
 use roost_storage::limits::{MAX_BATCHES_IN_FLIGHT, MAX_SKIPPED_IDS};
 
-use super::{Model, bad, not_yet};
+use super::{Model, bad_request, unsupported_version};
 
 #[derive(Debug, Default)]
 pub(super) struct Batches {
     /// Whether version 12 is active.
-    pub(super) is_known: bool,
-    pub(super) knows_pipelining: bool,
-    /// The batches that each origin may repeat, with the outcomes so far.
+    pub(super) is_supported: bool,
+    pub(super) supports_pipelining: bool,
+    /// The outcomes of batches that may still be retried, by origin and batch number.
     kept: BTreeMap<u64, BTreeMap<u64, Vec<Outcome>>>,
 }
 
 impl Batches {
-    pub(super) fn done(&self) -> Outcome {
-        if self.is_known { Ok(Reply::Done) } else { Err(not_yet()) }
+    pub(super) fn ok_if_supported(&self) -> Outcome {
+        if self.is_supported { Ok(Reply::Done) } else { Err(unsupported_version()) }
     }
 }
 
 impl Model {
     pub(super) fn pipelined(
         &mut self,
-        heading: Pipelined,
+        header: Pipelined,
         rest: &mut impl Iterator<Item = Command>,
     ) -> Vec<Outcome> {
-        let Pipelined { run, settled, previous_len, .. } = heading;
+        let Pipelined { run, settled, previous_len, .. } = header;
         let commands: Vec<_> = rest.take(run.count as usize).collect();
         let newest = self.batches.kept.get(&run.origin).and_then(BTreeMap::last_key_value);
         let (reached, previous) =
@@ -59,11 +59,11 @@ impl Model {
         let mut outcomes = Vec::new();
         for (position, command) in (run.first as usize..).zip(commands) {
             outcomes.push(match before.get(position).cloned() {
-                None if is_late || position > before.len() => Err(bad()),
-                Some(Ok(Reply::Refused(all))) => Ok(Reply::Refused(vec![bad(); all.len()])),
-                Some(first) => first.map_err(|_| bad()),
+                None if is_late || position > before.len() => Err(bad_request()),
+                Some(Ok(Reply::Refused(all))) => Ok(Reply::Refused(vec![bad_request(); all.len()])),
+                Some(first) => first.map_err(|_| bad_request()),
                 None => {
-                    before.push(self.settled(command));
+                    before.push(self.execute(command));
                     before[position].clone()
                 }
             });
@@ -75,10 +75,10 @@ impl Model {
     }
 
     pub(super) fn restored(&mut self, skip: u64) -> Outcome {
-        self.batches.done()?;
+        self.batches.ok_if_supported()?;
         self.batches.kept.clear();
         self.lifecycle.holds.clear();
-        self.assigned += skip.min(MAX_SKIPPED_IDS);
+        self.id_counter += skip.min(MAX_SKIPPED_IDS);
         self.reports.made += skip.min(MAX_SKIPPED_IDS);
         self.evict(self.eviction().version, EvictStep::Recovered)
     }
@@ -86,7 +86,7 @@ impl Model {
     /// Whether messages are kept for a webhook as a reader of the feed.
     pub(super) fn awaits_feed(&self, hook: &WebhookSettings) -> bool {
         let is_restored =
-            self.batches.is_known && hook.paused.as_deref() == Some(PAUSED_BY_RESTORE);
+            self.batches.is_supported && hook.paused.as_deref() == Some(PAUSED_BY_RESTORE);
         hook.user.is_none() && (hook.paused.is_none() || is_restored)
     }
 }

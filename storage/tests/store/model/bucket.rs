@@ -8,10 +8,10 @@ use roost_storage::files::{FILES_PER_STEP, FileId, Keeping};
 use roost_storage::model::ConversationId;
 use roost_storage::version;
 
-use super::{Model, bad, not_yet, too_large};
+use super::{Model, bad_request, too_large, unsupported_version};
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Placed {
+pub(crate) struct FilePlacement {
     pub(crate) stage: Stage,
     pub(crate) moves: u32,
     pub(crate) sent_ms: u64,
@@ -20,23 +20,28 @@ pub(crate) struct Placed {
 
 #[derive(Debug, Default)]
 pub(crate) struct Bucket {
-    is_known: bool,
-    knows_relocations: bool,
+    is_supported: bool,
+    supports_relocations: bool,
     /// The passes of the migration that are left. Each takes one step with the few files of these tests.
     passes: u8,
     seen: BTreeSet<(ConversationId, usize)>,
-    /// The version, whether it is on, and the age.
+    /// The setting's version, whether it is enabled, and the age at which files move.
     pub(crate) setting: (u64, bool, u64),
     pub(crate) destination: Option<Destination>,
     pub(crate) relocation: Option<(Destination, Option<ObjectName>)>,
-    pub(crate) placed: BTreeMap<FileId, Placed>,
+    pub(crate) placed: BTreeMap<FileId, FilePlacement>,
     pub(crate) deletions: BTreeSet<(u64, Move)>,
 }
 
 impl Bucket {
     fn add(&mut self, id: FileId, size: u64, sent_ms: u64) {
-        if self.is_known && size > 0 {
-            self.placed.entry(id).or_insert(Placed { stage: Stage::Disk, moves: 0, sent_ms, size });
+        if self.is_supported && size > 0 {
+            self.placed.entry(id).or_insert(FilePlacement {
+                stage: Stage::Disk,
+                moves: 0,
+                sent_ms,
+                size,
+            });
         }
     }
 
@@ -61,17 +66,17 @@ impl Bucket {
 }
 
 impl Model {
-    pub(super) fn raise_for_files(&mut self, to: u32) {
-        self.lifecycle.is_known |= to >= version::FILE_LIFECYCLE;
+    pub(super) fn upgrade_files(&mut self, to: u32) {
+        self.lifecycle.is_supported |= to >= version::FILE_LIFECYCLE;
         let bucket = &mut self.lifecycle.bucket;
-        bucket.knows_relocations |= to >= version::RELOCATIONS;
-        if to >= version::FILE_BUCKETS && !bucket.is_known {
-            (bucket.is_known, bucket.passes) =
+        bucket.supports_relocations |= to >= version::RELOCATIONS;
+        if to >= version::FILE_BUCKETS && !bucket.is_supported {
+            (bucket.is_supported, bucket.passes) =
                 (true, if self.uploads.all.is_empty() { 0 } else { 3 });
         }
     }
 
-    pub(super) fn settle_bucket(&mut self) {
+    pub(super) fn reconcile_bucket(&mut self) {
         let bucket = &mut self.lifecycle.bucket;
         for (id, index) in &self.uploads.messages {
             let files = self.conversations[id].messages[*index].files();
@@ -92,11 +97,11 @@ impl Model {
     pub(super) fn bucket_command(&mut self, command: BucketCommand) -> Outcome {
         let bucket = &mut self.lifecycle.bucket;
         match command {
-            _ if !bucket.is_known => return Err(not_yet()),
+            _ if !bucket.is_supported => return Err(unsupported_version()),
             BucketCommand::Relocate { .. } | BucketCommand::Relocated { .. }
-                if !bucket.knows_relocations =>
+                if !bucket.supports_relocations =>
             {
-                return Err(not_yet());
+                return Err(unsupported_version());
             }
             BucketCommand::Set { to: Some(to), .. }
             | BucketCommand::Relocate { to, .. }
@@ -124,7 +129,7 @@ impl Model {
                     if bucket.placed.values().any(|it| it.stage != Stage::Disk)
                         || !abandons && bucket.deletions.iter().any(|it| it.0 == 0)
                     {
-                        return Err(bad());
+                        return Err(bad_request());
                     }
                     (bucket.destination, bucket.deletions) = (Some(*to), BTreeSet::new());
                     bucket.relocation = None;
@@ -170,8 +175,10 @@ impl Model {
             }
             BucketCommand::Relocate { to, .. } => {
                 let is_free = bucket.relocation.as_ref().is_none_or(|(from, _)| *from == *to);
-                let from =
-                    bucket.destination.take_if(|from| *from != *to && is_free).ok_or_else(bad)?;
+                let from = bucket
+                    .destination
+                    .take_if(|from| *from != *to && is_free)
+                    .ok_or_else(bad_request)?;
                 (bucket.destination, bucket.relocation) = (Some(*to), Some((from, None)));
                 bucket.setting.0 += 1;
                 for (id, it) in

@@ -2,7 +2,7 @@
 //!
 //! It shares no code with the reference model's deletion commands, so it checks those too.
 //!
-//! Terminology: `notes` are metadata records; `goes` means that eviction is enabled.
+//! Terminology: `goes` means that eviction is enabled.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use super::{Model, Reference, User};
 
 /// The position up to which each conversation and queue is deleted, or may be.
 #[derive(Debug, Default)]
-pub(crate) struct Causes {
+pub(crate) struct DeletionLimits {
     pub(crate) messages: BTreeMap<ConversationId, u64>,
     pub(crate) items: BTreeMap<UserId, u64>,
     /// The reports that must stay.
@@ -25,10 +25,10 @@ pub(crate) struct Causes {
 }
 
 impl Model {
-    pub(crate) fn causes(&self) -> Causes {
+    pub(crate) fn deletion_limits(&self) -> DeletionLimits {
         let evicted_before_ms = self.evicted_before_ms();
-        let awaited = self.first_awaited();
-        let mut causes = Causes::default();
+        let awaited = self.first_unacknowledged();
+        let mut causes = DeletionLimits::default();
         for (id, known) in self.conversations.iter().filter(|(_, known)| !known.deleted) {
             let delivered_to = match known.retention {
                 Retention::UntilDelivered { .. } => awaited.get(id).map_or(u64::MAX, |it| *it),
@@ -36,15 +36,15 @@ impl Model {
             };
             let ttl_ms = known.retention.ttl_ms();
             let has_cause = |message: &&Message| {
-                // No body will come for one that has expired.
+                // An expired streaming message will never be completed.
                 let is_streaming = message.progress() == Progress::Streaming
                     && message.expires_at_ms.is_none_or(|ends_ms| self.settled_ms() < ends_ms);
                 message.seq <= delivered_to && !is_streaming
                     || ttl_ms.is_some_and(|ttl_ms| message.at_ms + ttl_ms <= self.settled_ms())
                     || message.at_ms < evicted_before_ms
             };
-            let more = known.messages[known.gone..].iter().take_while(has_cause).count();
-            causes.messages.insert(id.clone(), (known.gone + more) as u64);
+            let more = known.messages[known.removed_to..].iter().take_while(has_cause).count();
+            causes.messages.insert(id.clone(), (known.removed_to + more) as u64);
         }
         for (id, user) in &self.users {
             causes.items.insert(id.clone(), self.trimmable(id, user, evicted_before_ms) as u64);
@@ -52,15 +52,17 @@ impl Model {
         let kept = self.reports().filter(|report| {
             self.settled_ms() < report.at_ms + REPORT_KEPT_MS
                 && self.check_exist([&report.reporter]).is_ok()
-                && (self.threads.knows_stops || self.check_exist([&report.user]).is_ok())
+                && (self.threads.supports_stops || self.check_exist([&report.user]).is_ok())
         });
-        Causes { kept_reports: kept.map(|report| report.id).collect(), ..causes }
+        DeletionLimits { kept_reports: kept.map(|report| report.id).collect(), ..causes }
     }
 
     /// Eviction needs to be switched on, a running round, and the minimum age.
     fn evicted_before_ms(&self) -> u64 {
-        let is_on =
-            self.notes().get(&MetadataKey::Oldest).is_some_and(|record| Oldest::read(record).goes);
+        let is_on = self
+            .metadata()
+            .get(&MetadataKey::Oldest)
+            .is_some_and(|record| Oldest::read(record).goes);
         let Eviction { cutoff_ms, min_age_ms, .. } = self.eviction();
         match (is_on, min_age_ms) {
             (false, _) => 0,
@@ -70,28 +72,29 @@ impl Model {
     }
 
     /// For each conversation, the number of messages before the first unacknowledged one.
-    fn first_awaited(&self) -> BTreeMap<&ConversationId, u64> {
+    fn first_unacknowledged(&self) -> BTreeMap<&ConversationId, u64> {
         let hooks = || self.feed.webhooks.values();
-        let mut untaken: Vec<(Option<&UserId>, &Reference)> = Vec::new();
+        let mut unacknowledged: Vec<(Option<&UserId>, &Reference)> = Vec::new();
         for (id, user) in &self.users {
             let bots = hooks().filter(|hook| hook.settings.user.as_ref() == Some(id));
             let cursors = user.devices.iter().map(|(id, (_, cursor))| (id.as_str(), *cursor));
             let cursors = cursors.filter(|device| *device != ("cli-send", 0)).map(|(_, it)| it);
             let taken = cursors.chain(bots.map(|hook| hook.taken)).min().unwrap_or(0) as usize;
-            untaken.extend(user.queue[taken.max(user.trimmed)..].iter().map(|it| (Some(id), it)));
+            unacknowledged
+                .extend(user.queue[taken.max(user.trimmed)..].iter().map(|it| (Some(id), it)));
         }
         let active = hooks().filter(|it| self.awaits_feed(&it.settings));
         if let Some(taken) = active.map(|hook| hook.taken as usize).min() {
             let events = self.feed.events[taken.max(self.feed.trimmed)..].iter();
-            untaken.extend(events.filter_map(Event::reference).map(|it| (None, it)));
+            unacknowledged.extend(events.filter_map(Event::reference).map(|it| (None, it)));
         }
         let mut first = BTreeMap::new();
-        for (reader, reference) in untaken {
+        for (reader, reference) in unacknowledged {
             if let Reference::Message(id, index)
             | Reference::Revision(id, index)
             | Reference::Reaction(id, index, ..) = reference
                 && reader.is_none_or(|user| self.is_member(user, id))
-                && *index >= self.conversations[id].gone
+                && *index >= self.conversations[id].removed_to
             {
                 let known = first.entry(id).or_insert(u64::MAX);
                 *known = (*index as u64).min(*known);
@@ -100,15 +103,15 @@ impl Model {
         first
     }
 
-    /// How many items of a queue may be gone.
+    /// How many items of a queue may be trimmed.
     fn trimmable(&self, id: &UserId, user: &User, evicted_before_ms: u64) -> usize {
         if self.check_exist([id]).is_err() {
             return usize::MAX;
         }
         let record = self
-            .notes()
+            .metadata()
             .get(&MetadataKey::Queue(id.clone()))
-            .or(self.notes().get(&MetadataKey::Queues));
+            .or(self.metadata().get(&MetadataKey::Queues));
         let Kept { items, ms } = record.map(|record| Kept::read(record)).unwrap_or_default();
         let by_count = items.map_or(0, |items| user.queue.len().saturating_sub(items as usize));
         let is_old = |at_ms: &u64| {

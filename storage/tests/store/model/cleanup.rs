@@ -1,8 +1,7 @@
 //! Reference model: eviction, and the commands that delete old messages (`ReleaseDue`) and queue items (`TrimDue`) only
 //! as far as retention or eviction allows.
 //!
-//! Terminology: `note()` encodes a setting as a metadata record; `notes` are metadata records; `goes` means that
-//! eviction is enabled.
+//! Terminology: `note()` encodes a setting as a metadata record; `goes` means that eviction is enabled.
 
 use std::collections::BTreeMap;
 
@@ -15,14 +14,14 @@ use roost_storage::model::{ConversationId, Message, Retention, UserId};
 use roost_storage::note::{Kept, Oldest};
 use roost_storage::store::MetadataKey;
 
-use super::{Model, Reference, bad, no_conversation, not_yet};
+use super::{Model, Reference, bad_request, no_conversation, unsupported_version};
 
 #[derive(Debug, Default)]
 pub(super) struct CleanupState {
     /// Whether version 6 is active.
-    pub(super) is_known: bool,
+    pub(super) is_supported: bool,
     eviction: Eviction,
-    /// For each conversation: the times by which its released messages, up to an index, were sent.
+    /// Per conversation, upper bounds on the send times of purged messages, as (index, time).
     marks: BTreeMap<ConversationId, Vec<(usize, u64)>>,
 }
 
@@ -32,11 +31,11 @@ impl Model {
     }
 
     fn require_eviction_version(&self) -> Result<(), Rejection> {
-        if self.cleanup.is_known { Ok(()) } else { Err(not_yet()) }
+        if self.cleanup.is_supported { Ok(()) } else { Err(unsupported_version()) }
     }
 
     pub(super) fn oldest(&self) -> Oldest {
-        self.notes()
+        self.metadata()
             .get(&MetadataKey::Oldest)
             .map(|record| Oldest::read(record))
             .unwrap_or_default()
@@ -49,7 +48,7 @@ impl Model {
     ) -> Outcome {
         self.require_eviction_version()?;
         if min_age_ms > Some(MAX_TTL_MS) {
-            return Err(bad());
+            return Err(bad_request());
         }
         let before = self.oldest();
         let (goes, eviction) = (enabled.unwrap_or(before.goes), &mut self.cleanup.eviction);
@@ -58,23 +57,28 @@ impl Model {
             (eviction.min_age_ms, eviction.cutoff_ms, eviction.waiting) = (min_age_ms, 0, None);
         }
         eviction.version += 1;
-        self.note(MetadataKey::Oldest, Some(Oldest { goes, ..before }.note()))
+        self.set_metadata(MetadataKey::Oldest, Some(Oldest { goes, ..before }.note()))
     }
 
     pub(super) fn evict(&mut self, version: u64, step: EvictStep) -> Outcome {
         self.require_eviction_version()?;
         let (oldest, mut eviction) = (self.oldest(), self.cleanup.eviction);
         if version != eviction.version {
-            return Err(bad());
+            return Err(bad_request());
         }
         match step {
-            EvictStep::Begin { .. } if !oldest.goes || eviction.cutoff_ms > 0 => return Err(bad()),
+            EvictStep::Begin { .. } if !oldest.goes || eviction.cutoff_ms > 0 => {
+                return Err(bad_request());
+            }
             EvictStep::Begin { before_ms, node, held } => {
                 eviction.cutoff_ms = before_ms.min(self.now_ms);
                 eviction.rounds += 1;
                 eviction.waiting = Some(Shortage { node, held });
                 let before_ms = oldest.before_ms.max(eviction.cutoff_ms);
-                self.note(MetadataKey::Oldest, Some(Oldest { before_ms, ..oldest }.note()))?;
+                self.set_metadata(
+                    MetadataKey::Oldest,
+                    Some(Oldest { before_ms, ..oldest }.note()),
+                )?;
             }
             EvictStep::Finish => eviction.cutoff_ms = 0,
             EvictStep::Recovered => (eviction.cutoff_ms, eviction.waiting) = (0, None),
@@ -83,7 +87,7 @@ impl Model {
         Ok(Reply::Done)
     }
 
-    /// Whether the running round covers what was sent then.
+    /// Whether the current eviction round covers a message sent at `at_ms`.
     pub(super) fn is_evicted(&self, at_ms: u64) -> bool {
         let Eviction { cutoff_ms, min_age_ms, .. } = self.cleanup.eviction;
         let is_old_enough = min_age_ms == 0 || at_ms + min_age_ms <= self.settled_ms();
@@ -93,15 +97,15 @@ impl Model {
     pub(super) fn release_due(&mut self, id: &ConversationId, to: u64) -> Outcome {
         self.require_eviction_version()?;
         let known = self.conversations.get(id).ok_or_else(no_conversation)?;
-        let max = known.messages.len().min(known.released + RELEASED_PER_COMMAND as usize);
+        let max = known.messages.len().min(known.purged_to + RELEASED_PER_COMMAND as usize);
         let last = max.min(to as usize);
-        let is_over = |message: &Message| {
+        let is_expired = |message: &Message| {
             let ends_ms = known.retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
             ends_ms.is_some_and(|ends_ms| ends_ms + EXPIRED_KEPT_MS <= self.settled_ms())
                 || self.is_evicted(message.at_ms)
         };
-        let mut to = known.gone.min(last);
-        to += known.messages[to..last].iter().take_while(|message| is_over(message)).count();
+        let mut to = known.removed_to.min(last);
+        to += known.messages[to..last].iter().take_while(|message| is_expired(message)).count();
         if matches!(known.retention, Retention::UntilDelivered { .. }) {
             let share = (MAX_FAN_OUT / known.members.len().max(1)).min(TRIM_STEP as usize);
             let streaming = self.streaming().into_iter().filter(|(of, ..)| of == id);
@@ -118,7 +122,7 @@ impl Model {
             }
             to = self.delivered(id, to..delivered, &self.feed_backlog(), TRIM_STEP as usize);
         }
-        let unplaced = known.released..to.min(known.messages.len().saturating_sub(1));
+        let unplaced = known.purged_to..to.min(known.messages.len().saturating_sub(1));
         let sent: Vec<_> = unplaced.map(|index| (index, known.messages[index].at_ms)).collect();
         mark(self.cleanup.marks.entry(id.clone()).or_default(), sent);
         self.release(id, to as u64)
@@ -158,7 +162,7 @@ impl Model {
             Reference::Message(of, index) => Some((&self.conversations[of], *index)),
             _ => None,
         });
-        let newest = messages.next_back().filter(|(of, index)| *index >= of.released);
+        let newest = messages.next_back().filter(|(of, index)| *index >= of.purged_to);
         let newest_ms = newest.map(|(of, index)| of.messages[index].at_ms);
         let from_ms = newest_ms.filter(|at_ms| self.peak_ms() < *at_ms).unwrap_or(0);
         let known = &self.conversations[id];
@@ -177,9 +181,9 @@ impl Model {
         self.require_eviction_version()?;
         let known = self.users.get(user).ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
         let record = self
-            .notes()
+            .metadata()
             .get(&MetadataKey::Queue(user.clone()))
-            .or(self.notes().get(&MetadataKey::Queues));
+            .or(self.metadata().get(&MetadataKey::Queues));
         let Kept { items, ms } = record.map(|record| Kept::read(record)).unwrap_or_default();
         let requested = (head as usize).saturating_sub(1).min(known.queue.len());
         let is_old = match known.queue[..requested].last() {
@@ -197,18 +201,18 @@ impl Model {
         Ok(Reply::Done)
     }
 
-    /// When a message was sent at the latest, as far as that is still known.
+    /// The best known upper bound on a message's send time.
     fn sent_by_ms(&self, id: &ConversationId, index: usize) -> u64 {
         let known = &self.conversations[id];
         let mark = self.cleanup.marks.get(id).into_iter().flatten().find(|(to, _)| index <= *to);
         let at_ms =
-            mark.map_or(known.messages[index.max(known.released)].at_ms, |(_, at_ms)| *at_ms);
-        let restarted_ms = self.imports.restarted_ms.get(id).filter(|_| index < known.released);
+            mark.map_or(known.messages[index.max(known.purged_to)].at_ms, |(_, at_ms)| *at_ms);
+        let restarted_ms = self.imports.restarted_ms.get(id).filter(|_| index < known.purged_to);
         at_ms.max(restarted_ms.copied().unwrap_or(0))
     }
 }
 
-/// Adds the times of released messages, and forgets those that are within a second or an eighth of their age.
+/// Records the send times of purged messages, merging those within a second or an eighth of their age.
 fn mark(marks: &mut Vec<(usize, u64)>, sent: Vec<(usize, u64)>) {
     if sent.is_empty() {
         return;

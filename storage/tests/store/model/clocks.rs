@@ -3,7 +3,7 @@
 
 use roost_storage::command::{Outcome, Reply};
 
-use super::{Model, not_yet};
+use super::{Model, unsupported_version};
 
 const MINUTE: u64 = 60_000;
 const DAY: u64 = 24 * 60 * MINUTE;
@@ -11,13 +11,13 @@ const DAY: u64 = 24 * 60 * MINUTE;
 #[derive(Debug, Default)]
 pub(super) struct Clocks {
     /// Whether version 2 is active.
-    second: bool,
+    is_v2: bool,
     settled_ms: u64,
     waited_ms: u64,
-    /// The running batch's own time, and the model's before its first command.
+    /// The current batch's timestamp, and the model's time before its first command.
     at_ms: u64,
     before_ms: u64,
-    /// The last stamps before they jumped ahead.
+    /// The timestamp before each forward jump.
     jumps: Vec<u64>,
     /// The highest timestamp before a rollback.
     peak_ms: u64,
@@ -29,18 +29,18 @@ impl Clocks {
         self.before_ms = now_ms;
     }
 
-    pub(super) fn done(&self) -> Outcome {
-        if self.second { Ok(Reply::Done) } else { Err(not_yet()) }
+    pub(super) fn ok_if_supported(&self) -> Outcome {
+        if self.is_v2 { Ok(Reply::Done) } else { Err(unsupported_version()) }
     }
 }
 
 impl Model {
     pub(super) fn stamp(&mut self, at_ms: u64) {
         (self.clocks.at_ms, self.clocks.before_ms) = (at_ms, self.now_ms);
-        if self.clocks.second && at_ms >= self.clocks.settled_ms && self.now_ms > at_ms + MINUTE {
+        if self.clocks.is_v2 && at_ms >= self.clocks.settled_ms && self.now_ms > at_ms + MINUTE {
             return self.roll_back(at_ms);
         }
-        if self.clocks.second && at_ms > self.now_ms + MINUTE {
+        if self.clocks.is_v2 && at_ms > self.now_ms + MINUTE {
             self.clocks.jumps.push(self.now_ms);
         }
         self.now_ms = self.now_ms.max(at_ms);
@@ -53,29 +53,29 @@ impl Model {
         self.clocks.peak_ms = self.clocks.peak_ms.max(self.now_ms);
         self.now_ms = at_ms;
         self.clocks.waited_ms = 0;
-        for known in self.remembered.values_mut() {
-            known.made_ms = known.made_ms.min(at_ms);
+        for known in self.dedup.values_mut() {
+            known.created_ms = known.created_ms.min(at_ms);
         }
     }
 
     pub(super) fn activate_version_2(&mut self) -> Outcome {
-        if !self.clocks.second {
+        if !self.clocks.is_v2 {
             let before_ms = self.clocks.before_ms;
             self.clocks.settled_ms = if before_ms == 0 { self.now_ms } else { before_ms };
-            self.clocks.second = true;
+            self.clocks.is_v2 = true;
         }
         Ok(Reply::Done)
     }
 
     pub(super) fn apply_clock_report(&mut self, shared: bool, ran_ms: u64) -> Outcome {
-        self.clocks.done()?;
+        self.clocks.ok_if_supported()?;
         let at_ms = self.clocks.at_ms;
         let passed_ms = self.clocks.settled_ms.saturating_add(ran_ms).min(self.now_ms);
         self.clocks.settled_ms = self.clocks.settled_ms.max(passed_ms);
-        let away_ms = at_ms.abs_diff(self.clocks.settled_ms);
-        if !shared && away_ms > MINUTE {
+        let skew_ms = at_ms.abs_diff(self.clocks.settled_ms);
+        if !shared && skew_ms > MINUTE {
             self.clocks.waited_ms = self.clocks.waited_ms.saturating_add(ran_ms);
-            if self.clocks.waited_ms < DAY.min(away_ms / 4) {
+            if self.clocks.waited_ms < DAY.min(skew_ms / 4) {
                 return Ok(Reply::Done);
             }
         }
@@ -88,7 +88,7 @@ impl Model {
     }
 
     pub(crate) fn settled_ms(&self) -> u64 {
-        if self.clocks.second { self.clocks.settled_ms } else { self.now_ms }
+        if self.clocks.is_v2 { self.clocks.settled_ms } else { self.now_ms }
     }
 
     pub(super) fn peak_ms(&self) -> u64 {

@@ -1,12 +1,10 @@
 //! Reference model: the preconditions of compare-and-set commands. `Note` compares a metadata record, and `Grounds`
 //! rechecks the facts on which a policy allowed a command.
-//!
-//! Terminology: `notes` are metadata records.
 
 use roost_storage::command::{Command, Condition, Ground, Outcome, Rejection};
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 
-use super::{Model, not_yet, too_large};
+use super::{Model, too_large, unsupported_version};
 
 impl Model {
     pub(super) fn only_if(&mut self, condition: Condition, command: Command) -> Outcome {
@@ -14,7 +12,7 @@ impl Model {
             return Err(Rejection::Changed);
         }
         match command {
-            Command::If { .. } if !self.threads.knows_expiry_index => Err(not_yet()),
+            Command::If { .. } if !self.threads.supports_expiry_index => Err(unsupported_version()),
             Command::If { condition, then } => match self.meets(condition)? {
                 true => self.command(then.into_command()),
                 false => Err(Rejection::Forbidden(String::new())),
@@ -24,20 +22,22 @@ impl Model {
     }
 
     fn meets(&self, condition: Condition) -> Result<bool, Rejection> {
-        let version = self.notes.settings_version.ok_or_else(not_yet)?;
+        let version = self.metadata.settings_version.ok_or_else(unsupported_version)?;
         let holds = match condition {
             Condition::Settings(expected) => expected == version,
-            Condition::Note { about, value } => self.notes().get(&about) == value.as_ref(),
+            Condition::Note { about, value } => self.metadata().get(&about) == value.as_ref(),
             Condition::Webhook { id, settings } => {
                 self.feed.webhooks.get(&id).map(|hook| &hook.settings) == settings.as_deref()
             }
             Condition::Feed(kept) => kept == self.feed.kept,
-            Condition::Grounds { .. } if !self.checks_all_rights => return Err(not_yet()),
+            Condition::Grounds { .. } if !self.has_v7_permissions => {
+                return Err(unsupported_version());
+            }
             Condition::Grounds { grounds, .. }
                 if !self.corrections.checks_removals
                     && grounds.iter().any(|it| matches!(it, Ground::Registered(..))) =>
             {
-                return Err(not_yet());
+                return Err(unsupported_version());
             }
             Condition::Grounds { grounds, .. } if grounds.len() > MAX_MEMBERS_PER_COMMAND => {
                 return Err(too_large());

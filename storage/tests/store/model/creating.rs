@@ -14,10 +14,10 @@ use roost_storage::model::{
 
 use super::describe::check_data;
 use super::retries::Request;
-use super::{Conversation, Model, bad, too_large};
+use super::{Conversation, Model, bad_request, too_large};
 
 /// The fields shared by both conversation creation commands.
-pub(super) struct New {
+pub(super) struct NewConversation {
     pub(super) owner: UserId,
     pub(super) kind: ConversationKind,
     pub(super) members: Vec<UserId>,
@@ -25,8 +25,8 @@ pub(super) struct New {
     pub(super) retention: Retention,
 }
 
-impl New {
-    /// Checks what needs no state; returns all members, and the request.
+impl NewConversation {
+    /// Stateless validation. Returns all members and the request's dedup identity.
     fn checked(&self) -> Result<(BTreeSet<UserId>, Request), Rejection> {
         let Self { owner, kind, members, name, retention } = self;
         if members.len() > MAX_MEMBERS_PER_COMMAND
@@ -35,12 +35,12 @@ impl New {
             return Err(too_large());
         }
         if retention.ttl_ms().is_some_and(|ttl_ms| ttl_ms == 0 || ttl_ms > MAX_TTL_MS) {
-            return Err(bad());
+            return Err(bad_request());
         }
         let all: BTreeSet<UserId> = members.iter().chain([owner]).cloned().collect();
         let is_pair = all.len() == 2 || all.len() == 1 && members.contains(owner);
         if *kind == ConversationKind::Direct && !is_pair {
-            return Err(bad());
+            return Err(bad_request());
         }
         Ok((all.clone(), Request::Create(*kind, all, name.clone(), *retention)))
     }
@@ -55,16 +55,16 @@ impl Conversation {
         Self {
             kind,
             retention,
-            former: None,
+            former_retention: None,
             members,
             messages: Vec::new(),
             deleted: false,
-            gone: 0,
-            emptied: BTreeSet::new(),
-            released: 0,
+            removed_to: 0,
+            erased_content: BTreeSet::new(),
+            purged_to: 0,
             changes: BTreeMap::new(),
             departures: BTreeMap::new(),
-            unrecorded: BTreeSet::new(),
+            untracked_expiries: BTreeSet::new(),
             reacted: BTreeSet::new(),
             name: None,
             card: Card::default(),
@@ -84,22 +84,27 @@ impl Conversation {
 }
 
 impl Model {
-    pub(super) fn create(&mut self, new: New, client_id: ClientId, attempt: Attempt) -> Outcome {
+    pub(super) fn create(
+        &mut self,
+        new: NewConversation,
+        client_id: ClientId,
+        attempt: Attempt,
+    ) -> Outcome {
         let (all, request) = new.checked()?;
         let owner = new.owner.clone();
-        if let Some(outcome) = self.recall(&owner, &client_id, &request, attempt) {
+        if let Some(outcome) = self.deduplicate(&owner, &client_id, &request, attempt) {
             return outcome;
         }
         let mut duplicate = false;
         let id = if new.kind == ConversationKind::Direct {
             let id = self.direct(all.first().unwrap(), all.last().unwrap());
             let peer = all.iter().find(|user| **user != owner).unwrap_or(&owner);
-            if self.is_free(&id) || self.was_left(&id, &owner, peer) {
+            if self.is_free(&id) || self.has_deleted_party(&id, &owner, peer) {
                 self.check_exist(&all)?;
-                self.check_welcome(&owner, &all)?;
+                self.check_not_blocked(&owner, &all)?;
                 self.check_not_held(&id)?;
                 drop(self.delete_conversation(&id));
-                self.make(&id, new.kind, new.retention, &all, None);
+                self.insert_conversation(&id, new.kind, new.retention, &all, None);
                 self.live(&id)?.name = new.name;
             } else {
                 self.live(&id)?;
@@ -109,11 +114,11 @@ impl Model {
             id
         } else {
             self.check_exist(&all)?;
-            self.check_welcome(&owner, &all)?;
+            self.check_not_blocked(&owner, &all)?;
             self.make_group(new, &all)
         };
         let reply = Reply::Created { conversation: id, duplicate };
-        self.remember(owner, client_id, request, attempt, reply)
+        self.record_request(owner, client_id, request, attempt, reply)
     }
 
     pub(super) fn create_detailed(&mut self, creation: Creation) -> Outcome {
@@ -128,7 +133,7 @@ impl Model {
             by_back_end: by_backend,
             details,
         } = creation;
-        let new = New { owner: owner.clone(), kind, members, name, retention };
+        let new = NewConversation { owner: owner.clone(), kind, members, name, retention };
         let (all, request) = new.checked()?;
         let request = Request::Detailed(Box::new((request, details.clone())));
         let Details { key, picture, data, terms } = details;
@@ -139,18 +144,18 @@ impl Model {
         }
         check_data(&data)?;
         if kind == ConversationKind::Direct || key.as_deref() == Some("") {
-            return Err(bad());
+            return Err(bad_request());
         }
-        if let Some(outcome) = self.recall(&owner, &client_id, &request, attempt) {
+        if let Some(outcome) = self.deduplicate(&owner, &client_id, &request, attempt) {
             return outcome;
         }
         if let Some(id) = key.as_ref().and_then(|key| self.keys().get(key)) {
             self.check_not_held(id)?;
             let reply = Reply::Created { conversation: id.clone(), duplicate: true };
-            return self.remember(owner, client_id, request, attempt, reply);
+            return self.record_request(owner, client_id, request, attempt, reply);
         }
         self.check_exist(&all)?;
-        self.check_welcome(&owner, &all)?;
+        self.check_not_blocked(&owner, &all)?;
         let file = picture.as_deref().and_then(FileId::of_picture);
         if let Some(id) = file {
             self.usable(Some(&owner).filter(|_| !by_backend), &FileRef { id, from: None })?;
@@ -162,19 +167,19 @@ impl Model {
         (known.card.data, known.terms) = (data, terms);
         known.card.picture = picture.filter(|picture| !picture.is_empty());
         let reply = Reply::Created { conversation: id, duplicate: false };
-        self.remember(owner, client_id, request, attempt, reply)
+        self.record_request(owner, client_id, request, attempt, reply)
     }
 
     /// Whether a direct conversation can be created or recreated.
     pub(super) fn is_free(&self, id: &ConversationId) -> bool {
-        let second = self.clocks.done().is_ok();
+        let second = self.clocks.ok_if_supported().is_ok();
         self.conversations.get(id).is_none_or(|known| known.deleted && second)
     }
 
-    fn make_group(&mut self, new: New, all: &BTreeSet<UserId>) -> ConversationId {
-        self.assigned += 1;
-        let id = ConversationId::assigned(new.kind, ShardId(0), self.assigned);
-        self.make(&id, new.kind, new.retention, all, Some(&new.owner));
+    fn make_group(&mut self, new: NewConversation, all: &BTreeSet<UserId>) -> ConversationId {
+        self.id_counter += 1;
+        let id = ConversationId::assigned(new.kind, ShardId(0), self.id_counter);
+        self.insert_conversation(&id, new.kind, new.retention, all, Some(&new.owner));
         for member in all {
             self.notify_member(member, &id, member, MemberChange::Joined);
         }

@@ -10,20 +10,20 @@ use roost_storage::limits::MEMBERS_PER_STEP;
 use roost_storage::model::{ConversationChange, ConversationId, MemberChange, UserId};
 
 use super::feed::Event;
-use super::{Model, not_yet};
+use super::{Model, unsupported_version};
 
 #[derive(Debug, Default)]
-pub(super) struct Large {
+pub(super) struct LargeDeletions {
     /// Whether version 8 is active.
-    pub(super) is_known: bool,
+    pub(super) is_supported: bool,
     /// The members of deleted conversations whose removal is not yet in the feed.
     unreported: BTreeMap<ConversationId, VecDeque<UserId>>,
 }
 
-impl Large {
+impl LargeDeletions {
     /// The outcome of a version 8 command that has no visible effect.
-    pub(super) fn done(&self) -> Outcome {
-        if self.is_known { Ok(Reply::Done) } else { Err(not_yet()) }
+    pub(super) fn ok_if_supported(&self) -> Outcome {
+        if self.is_supported { Ok(Reply::Done) } else { Err(unsupported_version()) }
     }
 }
 
@@ -33,15 +33,15 @@ impl Model {
         self.uploads.pictures.remove(id);
         self.imports.all.remove(id);
         self.directory.keys.retain(|_, known| known != id);
-        let gone = self.live(id)?;
-        (gone.deleted, gone.gone) = (true, gone.messages.len());
-        gone.deleted_to = gone.gone;
-        (gone.card, gone.banned, gone.cleared) = Default::default();
-        (gone.muted, gone.preferences, gone.joined) = Default::default();
+        let conversation = self.live(id)?;
+        (conversation.deleted, conversation.removed_to) = (true, conversation.messages.len());
+        conversation.deleted_to = conversation.removed_to;
+        (conversation.card, conversation.banned, conversation.cleared) = Default::default();
+        (conversation.muted, conversation.preferences, conversation.joined) = Default::default();
         for member in members.keys() {
             self.notify_member(member, id, member, MemberChange::Removed);
         }
-        let is_large = self.large.is_known && members.len() > self.thresholds.stream_members;
+        let is_large = self.large.is_supported && members.len() > self.thresholds.stream_members;
         self.large.unreported.insert(id.clone(), members.into_keys().collect());
         if !is_large {
             self.report_removed(id, usize::MAX);
@@ -51,7 +51,7 @@ impl Model {
 
     pub(super) fn clear_deleted(&mut self, id: &ConversationId, members: u32) -> Outcome {
         self.report_removed(id, members.clamp(1, MEMBERS_PER_STEP) as usize);
-        self.large.done()
+        self.large.ok_if_supported()
     }
 
     fn report_removed(&mut self, id: &ConversationId, count: usize) {
@@ -59,7 +59,7 @@ impl Model {
         let removed: Vec<UserId> = left.drain(..count.min(left.len())).collect();
         self.report_members(id, &removed, MemberChange::Removed);
         if left.is_empty() {
-            self.report(Event::Conversation(id.clone(), ConversationChange::Deleted));
+            self.emit_event(Event::Conversation(id.clone(), ConversationChange::Deleted));
         } else {
             self.large.unreported.insert(id.clone(), left);
         }

@@ -10,7 +10,7 @@ use roost_storage::conversations::ConversationUpdate;
 use roost_storage::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 use roost_storage::model::{Card, ConversationId, FileId, FileRef, Role, Terms, UserId};
 
-use super::people::lets;
+use super::people::is_permitted;
 use super::{Model, Reference, forbidden, too_large};
 
 pub(super) fn check_data(data: &BTreeMap<CompactString, CompactString>) -> Result<(), Rejection> {
@@ -32,14 +32,14 @@ impl Model {
             return Err(too_large());
         }
         data.as_ref().map_or(Ok(()), check_data)?;
-        let role = self.change_rights(actor, id)?;
+        let role = self.role_for_change(actor, id)?;
         let conversation = self.live(id)?;
-        if !lets(conversation, role, |terms| terms.change)
+        if !is_permitted(conversation, role, |terms| terms.change)
             || terms != Terms::default() && !role.runs()
         {
             return Err(forbidden());
         }
-        let file = picture.as_deref().filter(|_| self.uploads.is_known).map(FileId::of_picture);
+        let file = picture.as_deref().filter(|_| self.uploads.is_supported).map(FileId::of_picture);
         if let Some(file) =
             file.flatten().filter(|file| self.uploads.pictures.get(id) != Some(file))
         {
@@ -89,7 +89,7 @@ impl Model {
         user: &UserId,
         role: Role,
     ) -> Outcome {
-        if self.change_rights(actor, id)? != Role::Owner {
+        if self.role_for_change(actor, id)? != Role::Owner {
             return Err(forbidden());
         }
         let members = &mut self.live(id)?.members;
@@ -115,7 +115,7 @@ impl Model {
     }
 
     /// A conversation's displayed details.
-    pub(crate) fn shown_of(&self, id: &ConversationId) -> (Option<&String>, Card) {
+    pub(crate) fn description_of(&self, id: &ConversationId) -> (Option<&String>, Card) {
         let known = self.conversations.get(id).filter(|known| !known.deleted);
         known.map_or((None, Card::default()), |known| (known.name.as_ref(), known.card.clone()))
     }

@@ -5,7 +5,7 @@ use roost_storage::limits::{DEVICE_USE_MS, MAX_DEVICES_PER_USER};
 use roost_storage::model::{DeviceId, DeviceKind, UserChange, UserId};
 
 use super::feed::Event;
-use super::{Model, bad, too_large};
+use super::{Model, bad_request, too_large};
 
 fn no_device() -> Rejection {
     Rejection::NotFound("device".to_owned())
@@ -24,7 +24,7 @@ impl Model {
         if !known.devices.contains_key(device) {
             if known.devices.len() == MAX_DEVICES_PER_USER {
                 // Since version 2, the least recently used device is evicted.
-                self.clocks.done().map_err(|_| too_large())?;
+                self.clocks.ok_if_supported().map_err(|_| too_large())?;
                 let unused = known.devices.keys().min_by_key(|device| known.used_ms[*device]);
                 let unused = unused.unwrap().clone();
                 self.remove_device(user, &unused)?;
@@ -32,7 +32,7 @@ impl Model {
             let known = self.users.get_mut(user).unwrap();
             known.used_ms.insert(device.clone(), now_ms);
             known.registered_ms.insert(device.clone(), now_ms);
-            self.report(Event::User(user.clone(), UserChange::Devices));
+            self.emit_event(Event::User(user.clone(), UserChange::Devices));
         }
         let devices = &mut self.users.get_mut(user).unwrap().devices;
         let (known_kind, cursor) = devices.entry(device.clone()).or_insert((kind, 0));
@@ -46,7 +46,7 @@ impl Model {
         let known = self.users.get_mut(user).ok_or_else(no_device)?;
         let (_, cursor) = known.devices.get_mut(device).ok_or_else(no_device)?;
         if seq > known.queue.len() as u64 {
-            return Err(bad());
+            return Err(bad_request());
         }
         if seq <= *cursor {
             return Ok(Reply::Cursor { cursor: *cursor });
@@ -60,13 +60,13 @@ impl Model {
         let known = self.users.get_mut(user).and_then(|user| user.devices.remove(device));
         known.ok_or_else(no_device)?;
         self.links.device_removed(user, device);
-        self.report(Event::User(user.clone(), UserChange::Devices));
+        self.emit_event(Event::User(user.clone(), UserChange::Devices));
         Ok(Reply::Deleted)
     }
 
     fn record_use(&mut self, user: &UserId, device: &DeviceId) {
         let used_ms = self.users.get_mut(user).unwrap().used_ms.get_mut(device).unwrap();
-        if self.clocks.done().is_ok() && *used_ms + DEVICE_USE_MS <= self.now_ms {
+        if self.clocks.ok_if_supported().is_ok() && *used_ms + DEVICE_USE_MS <= self.now_ms {
             *used_ms = self.now_ms;
         }
     }

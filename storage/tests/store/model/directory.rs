@@ -1,6 +1,4 @@
 //! Reference model: user and conversation lists, computed by full scans.
-//!
-//! Terminology: `notes` are metadata records.
 
 use std::collections::BTreeMap;
 
@@ -54,9 +52,9 @@ impl Model {
 
     /// The users that are not deleted, each with its name if it has one.
     pub(crate) fn listed_users(&self) -> BTreeMap<UserId, Option<String>> {
-        let name = |user: &UserId| name_in(self.notes().get(&MetadataKey::User(user.clone()))?);
-        let there = self.users.keys().filter(|user| self.check_exist([*user]).is_ok());
-        there.map(|user| (user.clone(), name(user))).collect()
+        let name = |user: &UserId| name_in(self.metadata().get(&MetadataKey::User(user.clone()))?);
+        let existing = self.users.keys().filter(|user| self.check_exist([*user]).is_ok());
+        existing.map(|user| (user.clone(), name(user))).collect()
     }
 
     /// The conversations that are not deleted, each with its name if it is listed by one.

@@ -16,23 +16,23 @@ use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
 use super::feed::Event;
-use super::releasing::seen;
-use super::{Model, Reference, bad, not_yet, shown, too_large};
+use super::releasing::with_retention;
+use super::{Model, Reference, bad_request, is_visible, too_large, unsupported_version};
 
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
     /// Whether version 6 is active, in which a reused name inherits nothing.
-    pub(super) are_thorough: bool,
+    pub(super) is_full_deletion: bool,
     /// For each deleted user: whether its messages are kept, and their placeholder sender.
     pub(super) all: BTreeMap<UserId, (bool, UserId)>,
     in_progress: BTreeMap<UserId, Erasing>,
-    /// The successor of each reused name's last owner, and the event at which the name was given again.
+    /// For each reused name: its previous owner's placeholder, and the event position of the reuse.
     reused: BTreeMap<UserId, (UserId, u64)>,
     /// When each name was last deleted.
     pub(super) at_ms: BTreeMap<UserId, u64>,
     /// When the last owner of each reused name was deleted.
     pub(super) earlier_ms: BTreeMap<UserId, u64>,
-    /// The bans and remarks that a deletion finds.
+    /// The bans and remarks that reference each user, indexed for deletion.
     traces: BTreeSet<(UserId, Trace)>,
     is_unindexed: bool,
 }
@@ -41,7 +41,7 @@ fn no_user() -> Rejection {
     Rejection::NotFound("user".to_owned())
 }
 
-fn nothing() -> RelationUpdate {
+fn cleared_relation() -> RelationUpdate {
     RelationUpdate {
         contact: Some(false),
         text: None,
@@ -55,8 +55,8 @@ impl Model {
         &self,
         users: impl IntoIterator<Item = &'a UserId>,
     ) -> Result<(), Rejection> {
-        let gone = users.into_iter().any(|user| self.deletions.all.contains_key(user));
-        if gone { Err(no_user()) } else { Ok(()) }
+        let any_deleted = users.into_iter().any(|user| self.deletions.all.contains_key(user));
+        if any_deleted { Err(no_user()) } else { Ok(()) }
     }
 
     /// Checks that the users exist, where versions before 6 did not.
@@ -64,10 +64,10 @@ impl Model {
         &self,
         users: impl IntoIterator<Item = &'a UserId>,
     ) -> Result<(), Rejection> {
-        if self.deletions.are_thorough { self.check_exist(users) } else { Ok(()) }
+        if self.deletions.is_full_deletion { self.check_exist(users) } else { Ok(()) }
     }
 
-    /// Refuses a member's send if it, or the other one in a direct conversation, was deleted.
+    /// Rejects a send if the sender, or the peer in a direct conversation, was deleted.
     pub(super) fn check_sender(
         &self,
         sender: &UserId,
@@ -82,14 +82,14 @@ impl Model {
         }
     }
 
-    pub(super) fn raise_for_deletions(&mut self, version: u32) {
-        if version >= version::FULL_DELETION && !self.deletions.are_thorough {
-            self.deletions.are_thorough = true;
+    pub(super) fn upgrade_deletions(&mut self, version: u32) {
+        if version >= version::FULL_DELETION && !self.deletions.is_full_deletion {
+            self.deletions.is_full_deletion = true;
             self.deletions.is_unindexed = !self.users.is_empty();
         }
     }
 
-    /// The users whose deletion has ended, and whose name was not given again.
+    /// The fully deleted users whose names have not been reused.
     pub(crate) fn erased(&self) -> impl Iterator<Item = &UserId> {
         let Deletions { all, in_progress, .. } = &self.deletions;
         let deleted = all.iter().filter(|(user, (_, successor))| *user != successor);
@@ -97,7 +97,7 @@ impl Model {
     }
 
     /// Whether both are in this conversation.
-    pub(super) fn are_in(&self, id: &ConversationId, users: [&UserId; 2]) -> bool {
+    pub(super) fn are_members(&self, id: &ConversationId, users: [&UserId; 2]) -> bool {
         let known = self.conversations.get(id);
         known.is_some_and(|known| users.into_iter().all(|user| known.members.contains_key(user)))
     }
@@ -105,9 +105,9 @@ impl Model {
     /// The direct conversation that two users have, or would get.
     pub(super) fn direct(&self, user: &UserId, other: &UserId) -> ConversationId {
         let first = ConversationId::direct(user, other);
-        let known = self.conversations.get(&first).filter(|_| self.deletions.are_thorough);
+        let known = self.conversations.get(&first).filter(|_| self.deletions.is_full_deletion);
         let known = known.filter(|_| self.check_not_held(&first).is_ok());
-        let Some(known) = known.filter(|_| !self.are_in(&first, [user, other])) else {
+        let Some(known) = known.filter(|_| !self.are_members(&first, [user, other])) else {
             return first;
         };
         let successor = |user| self.deletions.reused.get(user).map(|(successor, _)| successor);
@@ -115,7 +115,7 @@ impl Model {
         if known.deleted && !self.conversations.contains_key(&next) { first } else { next }
     }
 
-    /// Whether the one who has this name now has left a conversation, and no deletion has removed its stay since.
+    /// Whether the name's current owner has left a conversation, and no deletion has since removed that record.
     pub(super) fn has_left(&self, user: &UserId, id: &ConversationId) -> bool {
         let Some(known) = self.conversations.get(id) else { return false };
         let reused = self.deletions.reused.get(user);
@@ -126,7 +126,7 @@ impl Model {
 
     /// Records that a ban or a remark begins or ends.
     pub(super) fn trace(&mut self, user: &UserId, trace: Trace, exists: bool) {
-        if exists && self.deletions.are_thorough {
+        if exists && self.deletions.is_full_deletion {
             self.deletions.traces.insert((user.clone(), trace));
         } else {
             self.deletions.traces.remove(&(user.clone(), trace));
@@ -134,8 +134,8 @@ impl Model {
     }
 
     pub(super) fn index_users(&mut self, found: Vec<(UserId, Trace)>, done: bool) -> Outcome {
-        if !self.deletions.are_thorough {
-            return Err(not_yet());
+        if !self.deletions.is_full_deletion {
+            return Err(unsupported_version());
         }
         if found.len() > MAX_TRACES {
             return Err(too_large());
@@ -144,7 +144,7 @@ impl Model {
             let successor = self.deletions.all.get(&user).map(|(_, successor)| successor.clone());
             if !self.deletions.is_unindexed
                 || successor.as_ref() == Some(&user)
-                || !self.is_true(&user, &trace)
+                || !self.is_trace_current(&user, &trace)
             {
                 continue;
             }
@@ -160,7 +160,7 @@ impl Model {
         Ok(Reply::Done)
     }
 
-    fn is_true(&self, user: &UserId, trace: &Trace) -> bool {
+    fn is_trace_current(&self, user: &UserId, trace: &Trace) -> bool {
         match trace {
             Trace::Wrote(id) => self.conversations.get(id).is_some_and(|known| {
                 !known.deleted
@@ -177,25 +177,25 @@ impl Model {
     }
 
     pub(super) fn delete_user(&mut self, user: UserId, keeps_messages: bool) -> Outcome {
-        if !self.releases_messages {
-            return Err(not_yet());
+        if !self.supports_purging {
+            return Err(unsupported_version());
         }
         if self.deletions.all.contains_key(&user) {
             return Ok(Reply::Done);
         }
         let devices = self.users.get(&user).ok_or_else(no_user)?.devices.len();
-        self.assigned += 1;
-        let successor: UserId = format!("deleted-{:x}", self.assigned).parse().unwrap();
+        self.id_counter += 1;
+        let successor: UserId = format!("deleted-{:x}", self.id_counter).parse().unwrap();
         for _ in 0..devices {
-            self.report(Event::User(user.clone(), UserChange::Devices));
+            self.emit_event(Event::User(user.clone(), UserChange::Devices));
         }
         self.users.get_mut(&user).unwrap().devices.clear();
         self.links.user_deleted(&user);
         self.feed.webhooks.retain(|_, hook| hook.settings.user.as_ref() != Some(&user));
         self.uploads.profiles.remove(&user);
         self.reach.answered.retain(|(bot, _), _| *bot != user);
-        for gone in [&user, &successor] {
-            self.deletions.all.insert(gone.clone(), (keeps_messages, successor.clone()));
+        for deleted in [&user, &successor] {
+            self.deletions.all.insert(deleted.clone(), (keeps_messages, successor.clone()));
         }
         self.deletions.at_ms.insert(user.clone(), self.now_ms);
         self.deletions.in_progress.insert(user, Erasing::Conversations);
@@ -203,23 +203,23 @@ impl Model {
     }
 
     pub(super) fn restore_user(&mut self, user: &UserId) -> Outcome {
-        if !self.releases_messages {
-            return Err(not_yet());
+        if !self.supports_purging {
+            return Err(unsupported_version());
         }
-        let Deletions { are_thorough, all, in_progress, is_unindexed, .. } = &self.deletions;
+        let Deletions { is_full_deletion, all, in_progress, is_unindexed, .. } = &self.deletions;
         let successor =
-            all.get(user).filter(|_| *are_thorough).map(|(_, successor)| successor.clone());
+            all.get(user).filter(|_| *is_full_deletion).map(|(_, successor)| successor.clone());
         if in_progress.contains_key(user)
             || successor.as_ref().is_some_and(|one| one == user || *is_unindexed)
         {
-            return Err(bad());
+            return Err(bad_request());
         }
         if let Some(successor) = successor {
             self.deletions.reused.insert(user.clone(), (successor, self.events));
             self.deletions.earlier_ms.insert(user.clone(), self.deletions.at_ms[user]);
-            self.disown_requests(user);
-            if self.checks_all_rights {
-                self.count_setting();
+            self.mark_requests_inherited(user);
+            if self.has_v7_permissions {
+                self.bump_settings_version();
             }
         }
         self.deletions.all.remove(user);
@@ -227,12 +227,16 @@ impl Model {
     }
 
     pub(super) fn erase_steps(&mut self, user: &UserId, work: u32) -> Outcome {
-        if self.deletions.are_thorough { self.erase(user, work) } else { Err(not_yet()) }
+        if self.deletions.is_full_deletion {
+            self.erase(user, work)
+        } else {
+            Err(unsupported_version())
+        }
     }
 
     pub(super) fn erase(&mut self, user: &UserId, work: u32) -> Outcome {
-        if !self.releases_messages {
-            return Err(not_yet());
+        if !self.supports_purging {
+            return Err(unsupported_version());
         }
         let known = self.deletions.all.get(user);
         let (keeps, successor) =
@@ -241,9 +245,11 @@ impl Model {
         while let Some(step) = self.deletions.in_progress.remove(user) {
             let (next, cost) = match step {
                 Erasing::Conversations | Erasing::Leaving(_) => self.leave_next(user, &successor),
-                Erasing::Messages(id, seq) => self.disown(user, &successor, keeps, id, seq),
+                Erasing::Messages(id, seq) => {
+                    self.anonymize_messages(user, &successor, keeps, id, seq)
+                }
                 Erasing::Relations => self.end_relations(user),
-                Erasing::Queue => self.forget_user(user, &successor, keeps),
+                Erasing::Queue => self.erase_user_records(user, &successor, keeps),
             };
             let Some(next) = next else { break };
             self.deletions.in_progress.insert(user.clone(), next);
@@ -255,16 +261,16 @@ impl Model {
         Ok(Reply::Deleted)
     }
 
-    fn forget_user(
+    fn erase_user_records(
         &mut self,
         user: &UserId,
         successor: &UserId,
         keeps: bool,
     ) -> (Option<Erasing>, usize) {
-        if let changed @ 1.. = self.forget_files(user, keeps) {
+        if let changed @ 1.. = self.erase_user_files(user, keeps) {
             return (Some(Erasing::Queue), changed * ERASE_STEP_WORK);
         }
-        if let removed @ 1.. = self.forget_reports(user, successor, keeps) {
+        if let removed @ 1.. = self.erase_user_reports(user, successor, keeps) {
             return (Some(Erasing::Queue), removed * ERASE_STEP_WORK);
         }
         let known = self.users.get_mut(user).unwrap();
@@ -285,15 +291,15 @@ impl Model {
     fn leave_next(&mut self, user: &UserId, successor: &UserId) -> (Option<Erasing>, usize) {
         let next = self.conversations.iter().find(|(_, known)| known.members.contains_key(user));
         let Some((id, kind)) = next.map(|(id, known)| (id.clone(), known.kind)) else {
-            return (Some(self.next_left(user, None)), 0);
+            return (Some(self.next_former_conversation(user, None)), 0);
         };
         let others = self.conversations[&id].members.len() - 1;
-        let gone = BTreeSet::from([user.clone()]);
+        let departed = BTreeSet::from([user.clone()]);
         if kind != ConversationKind::Direct {
-            self.part(&id, &gone, MemberChange::Left).unwrap();
+            self.remove_members(&id, &departed, MemberChange::Left).unwrap();
             return (Some(Erasing::Conversations), others);
         }
-        let (event, is_v7) = (self.event(), self.checks_all_rights);
+        let (event, is_v7) = (self.event(), self.has_v7_permissions);
         let conversation = self.conversations.get_mut(&id).unwrap();
         let tail = conversation.messages.len() as u64;
         conversation.departures.extend(event.map(|event| (user.clone(), event)));
@@ -315,15 +321,15 @@ impl Model {
         (Some(Erasing::Conversations), others)
     }
 
-    fn next_left(&self, user: &UserId, after: Option<&ConversationId>) -> Erasing {
+    fn next_former_conversation(&self, user: &UserId, after: Option<&ConversationId>) -> Erasing {
         let mut known = self.conversations.iter();
         let next =
             known.find(|(id, known)| Some(*id) > after && known.departures.contains_key(user));
         next.map_or(Erasing::Relations, |(id, _)| Erasing::Messages(id.clone(), 1))
     }
 
-    /// Goes through a conversation's next messages.
-    fn disown(
+    /// Removes the user from the next batch of a conversation's messages.
+    fn anonymize_messages(
         &mut self,
         user: &UserId,
         successor: &UserId,
@@ -332,16 +338,16 @@ impl Model {
         seq: u64,
     ) -> (Option<Erasing>, usize) {
         let known = &self.conversations[&id];
-        let (tail, first) = (known.messages.len(), known.released.max(seq as usize - 1));
+        let (tail, first) = (known.messages.len(), known.purged_to.max(seq as usize - 1));
         let (mut index, mut work) = (first, 0);
         while index < tail.min(first + ERASED_PER_COMMAND as usize) && work < ERASE_WORK as usize {
             work += 1;
             let old = self.conversations[&id].messages[index].clone();
-            let is_notified = self.disown_one(user, successor, keeps, &id, index);
+            let is_notified = self.anonymize_message(user, successor, keeps, &id, index);
             let known = &self.conversations[&id];
-            if self.links.is_known
+            if self.links.is_supported
                 && known.messages[index] != old
-                && !known.emptied.contains(&index)
+                && !known.erased_content.contains(&index)
             {
                 let data = old.more.iter().flat_map(|more| &more.extras.data);
                 let data: usize = data.map(|(key, value)| key.len() + value.len()).sum();
@@ -353,7 +359,7 @@ impl Model {
             }
             index += 1;
         }
-        if index < tail || work > 0 && !self.deletions.are_thorough {
+        if index < tail || work > 0 && !self.deletions.is_full_deletion {
             return (Some(Erasing::Messages(id, index as u64 + 1)), work);
         }
         let known = self.conversations.get_mut(&id).unwrap();
@@ -363,11 +369,11 @@ impl Model {
         known.muted.remove(user);
         known.cleared.remove(user);
         known.introduced.retain(|(_, by), _| by != user);
-        (Some(self.next_left(user, Some(&id))), work)
+        (Some(self.next_former_conversation(user, Some(&id))), work)
     }
 
     /// Removes a user from a message. Returns whether members are notified of a recall.
-    fn disown_one(
+    fn anonymize_message(
         &mut self,
         user: &UserId,
         successor: &UserId,
@@ -379,7 +385,8 @@ impl Model {
         let conversation = self.conversations.get_mut(id).unwrap();
         let lifetimes = conversation.lifetimes();
         let message = &mut conversation.messages[index];
-        let was_shown = index >= conversation.gone && shown(&seen(message, lifetimes), shown_ms);
+        let was_shown = index >= conversation.removed_to
+            && is_visible(&with_retention(message, lifetimes), shown_ms);
         let is_removed = message.sender == *user && !keeps;
         if is_removed {
             let Message { body, content_type, expires_at_ms, more, .. } = message;
@@ -398,7 +405,7 @@ impl Model {
                 reaction.count -= u32::from(own);
             }
         }
-        is_removed && was_shown && self.deletions.are_thorough
+        is_removed && was_shown && self.deletions.is_full_deletion
     }
 
     fn end_relations(&mut self, user: &UserId) -> (Option<Erasing>, usize) {
@@ -410,11 +417,11 @@ impl Model {
         let barred: Vec<UserId> =
             barred.map(|((by, _), _)| by.clone()).take(ERASED_RELATIONS).collect();
         for other in &own {
-            self.relate(user, other, nothing()).unwrap();
-            self.relate(other, user, nothing()).unwrap();
+            self.relate(user, other, cleared_relation()).unwrap();
+            self.relate(other, user, cleared_relation()).unwrap();
         }
         for by in &barred {
-            self.relate(by, user, nothing()).unwrap();
+            self.relate(by, user, cleared_relation()).unwrap();
         }
         let ended = match own.len() + barred.len() {
             0 => self.remove_traces(user),
@@ -435,7 +442,7 @@ impl Model {
                 Trace::Banned(id) => {
                     self.conversations.get_mut(id).unwrap().banned.remove(user);
                 }
-                Trace::Remarked(by) => drop(self.relate(by, user, nothing()).unwrap()),
+                Trace::Remarked(by) => drop(self.relate(by, user, cleared_relation()).unwrap()),
                 Trace::Wrote(_) => unreachable!("it is kept as a departure"),
             }
             self.trace(user, trace.clone(), false);
@@ -443,10 +450,15 @@ impl Model {
         traces.len()
     }
 
-    /// Whether one of the two was deleted since they talked.
-    pub(super) fn was_left(&self, id: &ConversationId, sender: &UserId, peer: &UserId) -> bool {
+    /// Whether either user of a direct conversation was deleted since it was created.
+    pub(super) fn has_deleted_party(
+        &self,
+        id: &ConversationId,
+        sender: &UserId,
+        peer: &UserId,
+    ) -> bool {
         let known =
-            self.conversations.get(id).filter(|known| !known.deleted && self.releases_messages);
+            self.conversations.get(id).filter(|known| !known.deleted && self.supports_purging);
         known.is_some_and(|known| {
             let role = known.members.get(sender).map(|(role, _)| *role);
             role.is_none() || role == Some(Role::Muted) && !known.members.contains_key(peer)

@@ -1,6 +1,4 @@
 //! Reference model: event feed. It specifies a command's events, but not their order.
-//!
-//! Terminology: `notes` are metadata records.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +9,7 @@ use roost_storage::model::{
     ConversationChange, ConversationId, ItemContent, MemberChange, UserChange, UserId, WebhookId,
 };
 
-use super::{Model, Reference, bad, not_yet};
+use super::{Model, Reference, bad_request, unsupported_version};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Event {
@@ -39,7 +37,7 @@ pub(super) struct Feed {
     /// The feed's retention, if there is a feed.
     pub(super) kept: Option<FeedKept>,
     /// Whether the active version has a feed.
-    pub(super) is_known: bool,
+    pub(super) is_supported: bool,
     has_begun: bool,
     pub(super) events: Vec<Event>,
     /// How many of them were trimmed.
@@ -54,18 +52,18 @@ pub(super) struct Feed {
 }
 
 impl Model {
-    pub(super) fn keep_feed(&mut self, kept: Option<FeedKept>) -> Outcome {
-        if !self.feed.is_known {
-            return Err(not_yet());
+    pub(super) fn set_feed_retention(&mut self, kept: Option<FeedKept>) -> Outcome {
+        if !self.feed.is_supported {
+            return Err(unsupported_version());
         }
         let is_read = self.feed.webhooks.values().any(|hook| hook.settings.user.is_none());
         if kept.map_or(is_read, |kept| kept.ms == 0 || kept.events == 0) {
-            return Err(bad());
+            return Err(bad_request());
         }
         let (now_ms, feed) = (self.settled_ms(), &mut self.feed);
         if kept.is_some() && feed.kept.is_none() {
             feed.has_begun = true;
-            if feed.marks.is_empty() && self.notes.settings_version.is_some() {
+            if feed.marks.is_empty() && self.metadata.settings_version.is_some() {
                 feed.marks.push((feed.events.len(), now_ms));
             }
         }
@@ -78,7 +76,7 @@ impl Model {
         self.feed.has_begun && self.feed.kept.is_none() && self.feed.marks.is_empty()
     }
 
-    pub(super) fn report(&mut self, event: Event) {
+    pub(super) fn emit_event(&mut self, event: Event) {
         if self.feed.kept.is_some() {
             self.feed.events.push(event);
         }
@@ -91,11 +89,11 @@ impl Model {
         change: MemberChange,
     ) {
         for user in users {
-            self.report(Event::Queued(Reference::Member(id.clone(), user.clone(), change)));
+            self.emit_event(Event::Queued(Reference::Member(id.clone(), user.clone(), change)));
         }
     }
 
-    /// Ends the events of a command. Users who were first named by it appear before the rest.
+    /// Finishes a command's events. Those for newly created users come first.
     pub(super) fn end_events(&mut self) {
         let Self { feed, users, .. } = self;
         let first = feed.ends.last().copied().unwrap_or(0);
@@ -118,7 +116,7 @@ impl Model {
         let Feed { kept, events, trimmed, marks, .. } = &mut self.feed;
         let step = *trimmed + TRIM_STEP as usize;
         let Some(kept) = kept else {
-            if *trimmed == events.len() && self.notes.settings_version.is_none() {
+            if *trimmed == events.len() && self.metadata.settings_version.is_none() {
                 marks.clear();
             } else if !marks.is_empty() {
                 *trimmed = step.min(events.len());
@@ -148,7 +146,8 @@ impl Model {
         self.feed.events.len() as u64
     }
 
-    /// For each command whose events are not all trimmed or among the first `after`: its last event, and what they say.
+    /// The last sequence and the contents of each command's events, skipping commands that are entirely trimmed or
+    /// within the first `after` events.
     pub(crate) fn feed_after(&self, after: u64, now_ms: u64) -> Vec<(u64, Vec<ItemContent>)> {
         let Feed { events, ends, trimmed, .. } = &self.feed;
         let content = |event: &Event| match event.clone() {

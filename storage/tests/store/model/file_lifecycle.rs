@@ -11,7 +11,7 @@ use roost_storage::model::{ConversationId, UserId};
 
 use super::bucket::Bucket;
 use super::files::no_file;
-use super::{Model, forbidden, not_yet, too_large};
+use super::{Model, forbidden, too_large, unsupported_version};
 
 #[derive(Debug)]
 pub(crate) struct Hold {
@@ -30,14 +30,14 @@ pub(crate) struct Kept {
 
 #[derive(Debug, Default)]
 pub(crate) struct Lifecycle {
-    pub(super) is_known: bool,
+    pub(super) is_supported: bool,
     /// The index of the entry that is applied.
     pub(crate) entry: u64,
     pub(crate) attempts: BTreeMap<FileId, Vec<u64>>,
     pub(crate) completed: BTreeMap<FileId, u64>,
     pub(crate) metadata: BTreeMap<FileId, String>,
     pub(crate) quotas: BTreeMap<UserId, u64>,
-    /// Removed files that something still names.
+    /// Removed files that are still referenced.
     pub(super) removed: BTreeSet<FileId>,
     pub(crate) holds: BTreeMap<u64, Hold>,
     pub(crate) kept: BTreeMap<FileId, Kept>,
@@ -84,7 +84,7 @@ impl Model {
 
     pub(super) fn file_command(&mut self, command: FileCommand) -> Outcome {
         match command {
-            _ if !self.lifecycle.is_known => return Err(not_yet()),
+            _ if !self.lifecycle.is_supported => return Err(unsupported_version()),
             FileCommand::Begin { metadata, .. } if metadata.len() > MAX_UPLOAD_METADATA_BYTES => {
                 return Err(too_large());
             }
@@ -201,10 +201,10 @@ impl Model {
                 Kept { parts, hold: 0, completed, deleted: self.lifecycle.entry },
             );
         }
-        self.settle_files();
+        self.recount_file_references();
         if let Some((small, _)) =
             record.upload.file.thumbnail.and_then(|id| self.uploads.all.get_mut(&id))
-            && self.lifecycle.is_known
+            && self.lifecycle.is_supported
             && !record.is_complete()
             && !record.upload.is_resumable
             && small.keeping == Keeping::Over
@@ -215,7 +215,7 @@ impl Model {
         count
     }
 
-    /// Whether this recall, by a member or a backend, has ended a delivered message's files.
+    /// Returns whether this recall, by a member or a backend, detached a delivered message's files.
     pub(super) fn recall_delivered(
         &mut self,
         member: Option<&UserId>,
@@ -227,7 +227,7 @@ impl Model {
             .uploads
             .delivered
             .get(&own)
-            .filter(|_| self.lifecycle.is_known && own.1 >= known.deleted_to);
+            .filter(|_| self.lifecycle.is_supported && own.1 >= known.deleted_to);
         let Some(delivered) = found else { return Ok(false) };
         if member.is_some_and(|user| {
             delivered.sender.as_ref() != member && !known.members[user].0.runs()

@@ -17,8 +17,8 @@ use roost_storage::model::{
 };
 use roost_storage::store::MetadataKey;
 
-use super::releasing::seen;
-use super::{Model, bad, forbidden, not_yet, shown, too_large};
+use super::releasing::with_retention;
+use super::{Model, bad_request, forbidden, is_visible, too_large, unsupported_version};
 
 /// The files of a message that all devices have.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub(super) struct Delivered {
 #[derive(Debug, Default)]
 pub(super) struct Uploads {
     /// Whether version 9 is active.
-    pub(super) is_known: bool,
+    pub(super) is_supported: bool,
     pub(super) all: BTreeMap<FileId, (FileRecord, Vec<Part>)>,
     /// The messages whose content with files is still stored, by index.
     pub(super) messages: BTreeSet<(ConversationId, usize)>,
@@ -41,8 +41,8 @@ pub(super) struct Uploads {
 }
 
 impl Uploads {
-    fn known(&self) -> Result<(), Rejection> {
-        if self.is_known { Ok(()) } else { Err(not_yet()) }
+    fn require_supported(&self) -> Result<(), Rejection> {
+        if self.is_supported { Ok(()) } else { Err(unsupported_version()) }
     }
 
     pub(super) fn live(&self, id: FileId) -> Result<&FileRecord, Rejection> {
@@ -56,14 +56,14 @@ pub(super) fn no_file() -> Rejection {
 }
 
 /// Stateless validation.
-pub(super) fn check_asked(files: &Files) -> Result<(), Rejection> {
+pub(super) fn check_file_refs(files: &Files) -> Result<(), Rejection> {
     let Files::Asked(asked) = files else {
-        return if *files == Files::None { Ok(()) } else { Err(bad()) };
+        return if *files == Files::None { Ok(()) } else { Err(bad_request()) };
     };
     let different: BTreeSet<FileId> = asked.iter().map(|file| file.id).collect();
     match asked.len() {
         count if count > MAX_FILES_PER_MESSAGE => Err(too_large()),
-        count if count == 0 || count > different.len() => Err(bad()),
+        count if count == 0 || count > different.len() => Err(bad_request()),
         _ => Ok(()),
     }
 }
@@ -96,7 +96,7 @@ impl Model {
     }
 
     /// Whether a user or a backend can read a file through this reference.
-    pub(crate) fn sees(
+    pub(crate) fn can_read(
         &self,
         user: Option<&UserId>,
         holder: &Holder,
@@ -122,12 +122,12 @@ impl Model {
                     return false;
                 };
                 let own = (id.clone(), index);
-                let is_shown = index >= known.gone
+                let is_shown = index >= known.removed_to
                     && self.uploads.messages.contains(&own)
-                    && shown(&seen(message, known.lifetimes()), now_ms);
+                    && is_visible(&with_retention(message, known.lifetimes()), now_ms);
                 let is_kept =
                     self.uploads.delivered.get(&own).is_some_and(|it| now_ms < it.until_ms);
-                user.is_none_or(|user| *seq > self.past(user, id))
+                user.is_none_or(|user| *seq > self.hidden_to(user, id))
                     && message.files().iter().any(|it| it.id == file)
                     && (is_shown || is_kept)
             }
@@ -141,11 +141,12 @@ impl Model {
     ) -> Result<Attachment, Rejection> {
         let record = self.uploads.live(*id)?;
         let is_own = user.is_none() || record.owner.as_ref() == user;
-        if !from.as_ref().map_or(is_own, |holder| self.sees(user, holder, *id, self.shown_ms())) {
+        if !from.as_ref().map_or(is_own, |holder| self.can_read(user, holder, *id, self.shown_ms()))
+        {
             return Err(no_file());
         }
         if record.received < record.upload.file.size {
-            Err(bad())
+            Err(bad_request())
         } else {
             Ok(record.upload.file.clone())
         }
@@ -157,14 +158,14 @@ impl Model {
         files: &Files,
     ) -> Result<Files, Rejection> {
         let Files::Asked(asked) = files else { return Ok(Files::None) };
-        self.uploads.known()?;
+        self.uploads.require_supported()?;
         Ok(Files::Attached(
             asked.iter().map(|file| self.usable(sender.into(), file)).collect::<Result<_, _>>()?,
         ))
     }
 
-    /// Finds what holds each file now.
-    pub(super) fn settle_files(&mut self) {
+    /// Recomputes each file's references.
+    pub(super) fn recount_file_references(&mut self) {
         let Self { uploads, conversations, .. } = self;
         uploads.messages.retain(|(id, index)| !conversations[id].messages[*index].is_recalled());
         let sent = uploads
@@ -210,14 +211,14 @@ impl Model {
     }
 
     pub(super) fn begin_file(&mut self, owner: UserId, upload: Upload, quota: u64) -> Outcome {
-        self.uploads.known()?;
+        self.uploads.require_supported()?;
         let file = &upload.file;
         if file.name.len() > MAX_FILE_NAME_BYTES || file.content_type.len() > MAX_CONTENT_TYPE_BYTES
         {
             return Err(too_large());
         }
         if upload.part_bytes == 0 || upload.part_bytes > MAX_PART_BYTES {
-            return Err(bad());
+            return Err(bad_request());
         }
         if file.size.div_ceil(upload.part_bytes.into()) > MAX_PARTS.into() {
             return Err(too_large());
@@ -252,7 +253,7 @@ impl Model {
         if let Some(id) = file.thumbnail
             && self.usable(Some(&owner), &FileRef { id, from: None })?.thumbnail.is_some()
         {
-            return Err(bad());
+            return Err(bad_request());
         }
         self.users.entry(owner.clone()).or_default();
         let (id, keeping) = (file.id, self.unsent(&upload, 0));
@@ -269,7 +270,7 @@ impl Model {
         (offset, first): (u64, u32),
         new: &[Part],
     ) -> Outcome {
-        self.uploads.known()?;
+        self.uploads.require_supported()?;
         if new.len() > MAX_PARTS_PER_COMMAND {
             return Err(too_large());
         }
@@ -283,7 +284,7 @@ impl Model {
         let is_in_place =
             offset / full == u64::from(first) && offset < end && end <= upload.file.size;
         if new.is_empty() || !is_in_place || !new.iter().enumerate().all(fits) {
-            return Err(bad());
+            return Err(bad_request());
         }
         let keeping = self.unsent(&upload, end);
         let (record, parts) = self.uploads.all.get_mut(&id).unwrap();
@@ -294,7 +295,7 @@ impl Model {
         if new.iter().any(|part| !self.lifecycle.admits(id, part.attempt)) {
             return Err(Rejection::Changed);
         }
-        if end == upload.file.size && self.lifecycle.is_known {
+        if end == upload.file.size && self.lifecycle.is_supported {
             self.lifecycle.attempts.remove(&id);
             self.lifecycle.completed.insert(id, self.lifecycle.entry);
         }
@@ -304,7 +305,7 @@ impl Model {
     }
 
     pub(super) fn cancel_file(&mut self, owner: &UserId, id: FileId) -> Outcome {
-        self.uploads.known()?;
+        self.uploads.require_supported()?;
         let known =
             self.uploads.all.get_mut(&id).filter(|(it, _)| it.owner.as_ref() == Some(owner));
         let (record, _) = known.ok_or_else(no_file)?;
@@ -316,7 +317,7 @@ impl Model {
     }
 
     pub(super) fn drop_files(&mut self, files: &[FileId]) -> Outcome {
-        self.uploads.known()?;
+        self.uploads.require_supported()?;
         if files.len() > FILES_PER_STEP {
             return Err(too_large());
         }
@@ -334,11 +335,11 @@ impl Model {
     }
 
     pub(super) fn set_profile(&mut self, user: UserId, profile: Bytes, picture: FileId) -> Outcome {
-        self.uploads.known()?;
+        self.uploads.require_supported()?;
         if self.uploads.profiles.get(&user) != Some(&picture) {
             self.usable(Some(&user), &FileRef { id: picture, from: None })?;
         }
-        self.note(MetadataKey::User(user.clone()), Some(profile))?;
+        self.set_metadata(MetadataKey::User(user.clone()), Some(profile))?;
         self.uploads.profiles.insert(user, picture);
         Ok(Reply::Done)
     }
@@ -350,17 +351,17 @@ impl Model {
             || *index < known.deleted_to
     }
 
-    /// The content of a conversation's messages is about to go, up to this one.
+    /// Drops the file references of messages up to `to`, before they are purged.
     pub(super) fn release_files(&mut self, id: &ConversationId, to: usize) {
         let going: Vec<_> =
             self.uploads.messages.extract_if(.., |(of, index)| of == id && *index < to).collect();
         for own in going {
             let known = &self.conversations[id];
-            let message = seen(&known.messages[own.1], known.lifetimes());
+            let message = with_retention(&known.messages[own.1], known.lifetimes());
             let until_ms =
                 message.expires_at_ms.unwrap_or(u64::MAX).min(self.now_ms + DELIVERED_FILE_MS);
-            let waited =
-                matches!(known.retention, Retention::UntilDelivered { .. }) && own.1 >= known.gone;
+            let waited = matches!(known.retention, Retention::UntilDelivered { .. })
+                && own.1 >= known.removed_to;
             if waited && !self.has_ended(&own, until_ms) {
                 let files = message.files().iter().map(|file| file.id).collect();
                 self.uploads
@@ -371,7 +372,7 @@ impl Model {
     }
 
     pub(super) fn end_delivered(&mut self, messages: Vec<(ConversationId, u64)>) -> Outcome {
-        self.uploads.known()?;
+        self.uploads.require_supported()?;
         if messages.len() > FILES_PER_STEP {
             return Err(too_large());
         }
@@ -385,9 +386,9 @@ impl Model {
     }
 
     /// One step of a user's deletion; returns how many delivered messages or files it changed.
-    pub(super) fn forget_files(&mut self, user: &UserId, keeps_messages: bool) -> usize {
+    pub(super) fn erase_user_files(&mut self, user: &UserId, keeps_messages: bool) -> usize {
         self.lifecycle.quotas.remove(user);
-        self.settle_files();
+        self.recount_file_references();
         let sent = self.uploads.delivered.iter().filter(|(_, it)| it.sender.as_ref() == Some(user));
         let mut sent: Vec<_> = sent.map(|(own, _)| own.clone()).collect();
         sent.sort_by_key(|(id, index)| (id.as_str().len(), id.clone(), *index));

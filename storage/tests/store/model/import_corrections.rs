@@ -12,11 +12,11 @@ use roost_storage::model::{ConversationId, FileId, Retention, Terms, UserId};
 use roost_storage::store::MetadataKey;
 
 use super::imports::valid;
-use super::{Model, not_yet};
+use super::{Model, unsupported_version};
 
 #[derive(Debug, Default)]
 pub(super) struct Corrections {
-    pub(super) are_known: bool,
+    pub(super) are_supported: bool,
     pub(super) checks_removals: bool,
     pub(super) checks_discards: bool,
     /// The opened imports that no other command has changed.
@@ -52,12 +52,14 @@ pub(super) fn used_by(command: &Command) -> Option<ConversationId> {
 impl Model {
     pub(super) fn correct_import(&mut self, import: Import) -> Outcome {
         match import {
-            _ if !self.corrections.are_known => Err(not_yet()),
+            _ if !self.corrections.are_supported => Err(unsupported_version()),
             Import::ContinueWith { source, at, step, details } => {
                 self.continue_import(&source, at, step, Some(&details))
             }
-            Import::DiscardIf { .. } if !self.corrections.checks_discards => Err(not_yet()),
-            Import::DiscardIf { id_counter, .. } if id_counter != self.assigned => {
+            Import::DiscardIf { .. } if !self.corrections.checks_discards => {
+                Err(unsupported_version())
+            }
+            Import::DiscardIf { id_counter, .. } if id_counter != self.id_counter => {
                 Err(Rejection::Changed)
             }
             Import::Discard(id) | Import::DiscardIf { id, .. } => {
@@ -67,7 +69,9 @@ impl Model {
                 self.delete_conversation(&id)
             }
             Import::Adopt(source) => self.adopt(&source, None),
-            Import::AdoptUnchanged { .. } if !self.corrections.checks_removals => Err(not_yet()),
+            Import::AdoptUnchanged { .. } if !self.corrections.checks_removals => {
+                Err(unsupported_version())
+            }
             Import::AdoptUnchanged { source, restrictions } => {
                 self.adopt(&source, Some(restrictions))
             }
@@ -81,7 +85,7 @@ impl Model {
                     (Some(profile), Some(picture)) => {
                         self.set_profile(user.clone(), profile, picture)?
                     }
-                    (profile, _) => self.note(MetadataKey::User(user.clone()), profile)?,
+                    (profile, _) => self.set_metadata(MetadataKey::User(user.clone()), profile)?,
                 };
                 self.corrections.profiles.insert(user);
                 Ok(Reply::Done)

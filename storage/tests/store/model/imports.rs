@@ -16,13 +16,13 @@ use roost_storage::relations::RelationUpdate;
 use roost_storage::store::MetadataKey;
 
 use super::describe::check_data;
-use super::files::check_asked;
+use super::files::check_file_refs;
 use super::threads::check_new;
-use super::{Model, Reference, bad, forbidden, not_yet, too_large};
+use super::{Model, Reference, bad_request, forbidden, too_large, unsupported_version};
 
 #[derive(Debug, Default)]
 pub(crate) struct Imports {
-    pub(super) is_known: bool,
+    pub(super) is_supported: bool,
     pub(crate) all: BTreeMap<ConversationId, ImportRecord>,
     pub(super) restarted_ms: BTreeMap<ConversationId, u64>,
     profiles: BTreeSet<UserId>,
@@ -32,7 +32,7 @@ pub(crate) struct Imports {
 }
 
 pub(super) fn valid(holds: bool) -> Result<(), Rejection> {
-    holds.then_some(()).ok_or_else(bad)
+    holds.then_some(()).ok_or_else(bad_request)
 }
 
 fn fits(size: usize, max: usize) -> Result<(), Rejection> {
@@ -41,8 +41,8 @@ fn fits(size: usize, max: usize) -> Result<(), Rejection> {
 
 impl Model {
     pub(super) fn import(&mut self, import: Import) -> Outcome {
-        if !self.imports.is_known {
-            return Err(not_yet());
+        if !self.imports.is_supported {
+            return Err(unsupported_version());
         }
         let feed = self.feed.kept.take();
         let outcome = self.import_step(import);
@@ -61,7 +61,7 @@ impl Model {
         self.imports
             .all
             .get(id)
-            .is_some_and(|it| it.base + it.position.messages == self.sent_to(id))
+            .is_some_and(|it| it.base + it.position.messages == self.message_count(id))
     }
 
     /// The activity time that an imported member's list must show, while its join item is still in the queue.
@@ -85,15 +85,15 @@ impl Model {
                 self.check_exist([&user])?;
                 let key = MetadataKey::User(user.clone());
                 let is_new =
-                    !self.notes().contains_key(&key) && !self.imports.profiles.contains(&user);
+                    !self.metadata().contains_key(&key) && !self.imports.profiles.contains(&user);
                 match (profile.clone().filter(|_| is_new), picture) {
                     (Some(profile), Some(picture)) => {
                         self.set_profile(user.clone(), profile, picture)?
                     }
-                    (Some(profile), None) => self.note(key, Some(profile))?,
+                    (Some(profile), None) => self.set_metadata(key, Some(profile))?,
                     (None, _) => Reply::Done,
                 };
-                if is_new && profile.is_some() && self.corrections.are_known {
+                if is_new && profile.is_some() && self.corrections.are_supported {
                     self.corrections.profiles.insert(user.clone());
                 }
                 self.imports.profiles.extend(profile.map(|_| user.clone()));
@@ -186,8 +186,8 @@ impl Model {
             self.check_importable([a, b], u64::MAX)?;
             self.direct(a, b)
         } else {
-            self.assigned += 1;
-            ConversationId::assigned(source.kind(), ShardId(0), self.assigned)
+            self.id_counter += 1;
+            ConversationId::assigned(source.kind(), ShardId(0), self.id_counter)
         };
         if self.conversations.contains_key(&id) {
             self.imports.restarted_ms.insert(id.clone(), self.now_ms);
@@ -199,10 +199,10 @@ impl Model {
         if let Source::Group(key) | Source::Channel(key) = source {
             self.directory.keys.insert(key.clone(), id.clone());
         }
-        self.make(&id, source.kind(), Retention::Forever, &BTreeSet::new(), None);
+        self.insert_conversation(&id, source.kind(), Retention::Forever, &BTreeSet::new(), None);
         let mut record = ImportRecord::default();
         (record.base, record.began_ms, record.changed_ms) =
-            (self.sent_to(&id), self.now_ms, self.now_ms);
+            (self.message_count(&id), self.now_ms, self.now_ms);
         self.imports.all.insert(id.clone(), record);
         Reply::Created { conversation: id, duplicate: false }
     }
@@ -262,7 +262,9 @@ impl Model {
                     valid(it.data.is_empty() && it.banned.is_empty())?;
                 }
                 self.open_import(&id, &record, it, &members)?;
-                self.corrections.unchanged.extend(self.corrections.are_known.then(|| id.clone()));
+                self.corrections
+                    .unchanged
+                    .extend(self.corrections.are_supported.then(|| id.clone()));
                 self.import_members(&id, &record, &members, &more.unread);
                 record.stage = if is_last { Stage::Done } else { Stage::Opening };
             }
@@ -297,7 +299,7 @@ impl Model {
             }
             fits(it.body.len(), MAX_BODY_BYTES)?;
             fits(it.content_type.as_deref().map_or(0, str::len), MAX_CONTENT_TYPE_BYTES)?;
-            check_asked(&it.extras.files).and(check_new(&it.extras))?;
+            check_file_refs(&it.extras.files).and(check_new(&it.extras))?;
             fits(it.extras.mentions.len(), MAX_MENTIONS).and(check_data(&it.extras.data))?;
             valid(it.ttl_ms.is_none_or(|ms| (1..=MAX_TTL_MS).contains(&ms)))?;
             fits(it.reactions.len(), MAX_REACTIONS)?;
@@ -329,7 +331,7 @@ impl Model {
     }
 
     fn import_message(&mut self, id: &ConversationId, base: u64, it: ImportedMessage) {
-        let (index, mut extras) = (self.sent_to(id) as usize, it.extras);
+        let (index, mut extras) = (self.message_count(id) as usize, it.extras);
         let is_root =
             |seq: &u64| self.visible(None, id, *seq).is_ok_and(|it| it.thread().is_none());
         extras.reply_to = extras.reply_to.map(|number| base + number);
@@ -390,7 +392,7 @@ impl Model {
         (known.card.picture, known.card.data) = (it.picture.filter(|it| !it.is_empty()), it.data);
         known.card.pinned = it.pinned.iter().map(|pin| record.base + pin).collect();
         if let Retention::Ttl { ttl_ms } = it.retention {
-            known.former.get_or_insert((record.base, ttl_ms));
+            known.former_retention.get_or_insert((record.base, ttl_ms));
         }
         Ok(())
     }
@@ -424,12 +426,13 @@ impl Model {
         let (base, is_held, now_ms) = (record.base, record.stage == Stage::Held, self.now_ms);
         for (index, it) in members.iter().enumerate() {
             let (user, own) = (&it.user, (it.user.clone(), id.clone()));
-            let is_blocked = self.check_welcome(user, members.iter().map(|it| &it.user)).is_err()
-                || self.corrections.are_known
-                    && it.muted_until_ms == u64::MAX
-                    && members
-                        .iter()
-                        .any(|it| it.user != *user && it.user.as_str().starts_with("deleted-"));
+            let is_blocked =
+                self.check_not_blocked(user, members.iter().map(|it| &it.user)).is_err()
+                    || self.corrections.are_supported
+                        && it.muted_until_ms == u64::MAX
+                        && members
+                            .iter()
+                            .any(|it| it.user != *user && it.user.as_str().starts_with("deleted-"));
             let known = self.live(id).unwrap();
             let has_left = !is_held && known.former_members.contains(user);
             if known.members.contains_key(user) || known.banned.contains(user) || has_left {

@@ -7,15 +7,15 @@ use roost_storage::limits::MAX_LINK_BYTES;
 use roost_storage::model::{ConversationId, DeviceId, DeviceKind, FileId, FileRef, Files, UserId};
 
 use super::messages::Outgoing;
-use super::{Model, not_yet, too_large};
+use super::{Model, too_large, unsupported_version};
 
 #[derive(Debug, Default)]
 pub(super) struct Links {
     /// Whether version 11 is active.
-    pub(super) is_known: bool,
+    pub(super) is_supported: bool,
     all: BTreeMap<DeviceId, Link>,
     /// Whether version 13 is active.
-    pub(super) knows_media: bool,
+    pub(super) supports_media: bool,
     awaited: BTreeMap<(ConversationId, u64), String>,
 }
 
@@ -34,8 +34,8 @@ impl Links {
 impl Model {
     pub(super) fn link(&mut self, linking: Linking) -> Outcome {
         let Linking { device, expected, link, cursor, message } = linking;
-        if !self.links.is_known {
-            return Err(not_yet());
+        if !self.links.is_supported {
+            return Err(unsupported_version());
         }
         if link.iter().any(|link| link.state.len() > MAX_LINK_BYTES) {
             return Err(too_large());
@@ -70,8 +70,8 @@ impl Model {
     }
 
     pub(super) fn link_with_media(&mut self, linking: Linking, source: String) -> Outcome {
-        if !self.links.knows_media {
-            return Err(not_yet());
+        if !self.links.supports_media {
+            return Err(unsupported_version());
         }
         if source.len() > MAX_LINK_BYTES {
             return Err(too_large());
@@ -84,8 +84,8 @@ impl Model {
     }
 
     pub(super) fn attach(&mut self, id: ConversationId, seq: u64, file: Option<FileId>) -> Outcome {
-        if !self.links.knows_media {
-            return Err(not_yet());
+        if !self.links.supports_media {
+            return Err(unsupported_version());
         }
         self.links.awaited.get(&(id.clone(), seq)).ok_or(Rejection::Changed)?;
         if let Some(file) = file {

@@ -1,6 +1,6 @@
 //! Reference model: memberships: joins, departures, removals and their notifications.
 //!
-//! Terminology: `notes` are metadata records; `Role::runs` is true for the owner and admins.
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use roost_storage::model::{
 };
 use roost_storage::notifications::Preferences;
 
-use super::people::lets;
+use super::people::is_permitted;
 use super::{Model, Reference, forbidden, too_large};
 
 impl Model {
@@ -27,16 +27,16 @@ impl Model {
         if members.len() > MAX_MEMBERS_PER_COMMAND {
             return Err(too_large());
         }
-        let role = self.change_rights(actor, id)?;
+        let role = self.role_for_change(actor, id)?;
         let conversation = self.live(id)?;
-        if !lets(conversation, role, |terms| terms.add) {
+        if !is_permitted(conversation, role, |terms| terms.add) {
             return Err(forbidden());
         }
         let new: BTreeSet<UserId> =
             members.into_iter().filter(|user| !conversation.members.contains_key(user)).collect();
         self.check_exist(&new)?;
         if let Actor::User(actor) = actor {
-            self.check_welcome(actor, &new)?;
+            self.check_not_blocked(actor, &new)?;
         }
         self.admit(id, &new, true)
     }
@@ -54,11 +54,11 @@ impl Model {
         self.admit(id, &BTreeSet::from([user]), false)
     }
 
-    /// Makes these members; the first one owns a conversation that had none, if it `may_own`.
+    /// Adds members. With `may_own`, the first becomes the owner of an empty conversation.
     fn admit(&mut self, id: &ConversationId, new: &BTreeSet<UserId>, may_own: bool) -> Outcome {
         let old: Vec<UserId> = self.live(id)?.members.keys().cloned().collect();
-        let max = if self.large.is_known { MAX_MEMBERS } else { MAX_MEMBERS_WITHOUT_STREAMS };
-        let (now_ms, is_recorded) = (self.now_ms, self.notes.known().is_ok());
+        let max = if self.large.is_supported { MAX_MEMBERS } else { MAX_MEMBERS_WITHOUT_STREAMS };
+        let (now_ms, is_recorded) = (self.now_ms, self.metadata.require_supported().is_ok());
         let conversation = self.live(id)?;
         if !conversation.banned.is_disjoint(new) {
             return Err(forbidden());
@@ -68,7 +68,7 @@ impl Model {
         if count > if is_recorded && !waits { max } else { MAX_MEMBERS_TOLD_OF_CHANGES } {
             return Err(too_large());
         }
-        self.check_notices(old.len(), new.len())?;
+        self.check_notification_limit(old.len(), new.len())?;
         let conversation = self.live(id)?;
         let tail = conversation.messages.len() as u64;
         for user in new {
@@ -102,32 +102,32 @@ impl Model {
         if members.len() > MAX_MEMBERS_PER_COMMAND {
             return Err(too_large());
         }
-        let mut gone: BTreeSet<UserId> = members.into_iter().collect();
+        let mut departed: BTreeSet<UserId> = members.into_iter().collect();
         if let Actor::User(user) = actor
-            && gone == BTreeSet::from([user.clone()])
+            && departed == BTreeSet::from([user.clone()])
         {
             return self.leave(user, id);
         }
-        let role = self.change_rights(actor, id)?;
+        let role = self.role_for_change(actor, id)?;
         if matches!(actor, Actor::User(_)) && !role.runs() {
             return Err(forbidden());
         }
-        let spares_admins = self.checks_all_rights && role == Role::Admin;
+        let spares_admins = self.has_v7_permissions && role == Role::Admin;
         let conversation = self.live(id)?;
-        gone.retain(|user| conversation.members.contains_key(user));
-        let owned = gone.iter().any(|user| conversation.members[user].0 == Role::Owner);
+        departed.retain(|user| conversation.members.contains_key(user));
+        let owned = departed.iter().any(|user| conversation.members[user].0 == Role::Owner);
         if owned && *actor != Actor::Admin {
             return Err(forbidden());
         }
         let is_other_admin = |user: &UserId| {
             conversation.members[user].0 == Role::Admin && *actor != Actor::User(user.clone())
         };
-        if spares_admins && gone.iter().any(is_other_admin) {
+        if spares_admins && departed.iter().any(is_other_admin) {
             return Err(forbidden());
         }
-        let stay = conversation.members.len() - gone.len();
-        self.check_notices(stay, gone.len())?;
-        self.part(id, &gone, MemberChange::Removed)
+        let stay = conversation.members.len() - departed.len();
+        self.check_notification_limit(stay, departed.len())?;
+        self.remove_members(id, &departed, MemberChange::Removed)
     }
 
     pub(super) fn leave(&mut self, user: &UserId, id: &ConversationId) -> Outcome {
@@ -137,21 +137,21 @@ impl Model {
         if has_left && known.kind != ConversationKind::Direct {
             return Ok(Reply::Members { count: known.members.len() as u32 });
         }
-        self.change_rights(&Actor::User(user.clone()), id)?;
-        self.part(id, &BTreeSet::from([user.clone()]), MemberChange::Left)
+        self.role_for_change(&Actor::User(user.clone()), id)?;
+        self.remove_members(id, &BTreeSet::from([user.clone()]), MemberChange::Left)
     }
 
-    pub(super) fn part(
+    pub(super) fn remove_members(
         &mut self,
         id: &ConversationId,
-        gone: &BTreeSet<UserId>,
+        departed: &BTreeSet<UserId>,
         change: MemberChange,
     ) -> Outcome {
-        let (event, now_ms, is_v7) = (self.event(), self.now_ms, self.checks_all_rights);
-        let tail = self.notes.known().is_ok().then(|| self.sent_to(id));
+        let (event, now_ms, is_v7) = (self.event(), self.now_ms, self.has_v7_permissions);
+        let tail = self.metadata.require_supported().is_ok().then(|| self.message_count(id));
         let conversation = self.live(id)?;
         let mut owned = false;
-        for user in gone {
+        for user in departed {
             conversation.departures.extend(event.map(|event| (user.clone(), event)));
             conversation.former_members.insert(user.clone());
             conversation.left_after.extend(tail.map(|tail| (user.clone(), tail)));
@@ -173,13 +173,13 @@ impl Model {
             }
         }
         let left: Vec<UserId> = conversation.members.keys().cloned().collect();
-        self.notify_of_changes(id, &left, gone, change);
+        self.notify_of_changes(id, &left, departed, change);
         Ok(Reply::Members { count: left.len() as u32 })
     }
 
     /// Version 1 rejects a change if it cannot notify every member.
-    fn check_notices(&self, others: usize, changed: usize) -> Result<(), Rejection> {
-        let fits = self.clocks.done().is_ok() || (others + 1) * changed <= MAX_FAN_OUT;
+    fn check_notification_limit(&self, others: usize, changed: usize) -> Result<(), Rejection> {
+        let fits = self.clocks.ok_if_supported().is_ok() || (others + 1) * changed <= MAX_FAN_OUT;
         if fits { Ok(()) } else { Err(too_large()) }
     }
 
@@ -196,7 +196,7 @@ impl Model {
         for recipient in others.iter().filter(|_| others.len() <= MAX_MEMBERS_TOLD_OF_CHANGES) {
             if (others.len() + 1) * changed.len() <= MAX_FAN_OUT {
                 changed.iter().for_each(|user| self.notify_member(recipient, id, user, change));
-            } else if self.notes.known().is_ok() {
+            } else if self.metadata.require_supported().is_ok() {
                 self.notify(recipient, Reference::Changed(id.clone()));
             }
         }
@@ -205,7 +205,7 @@ impl Model {
         }
     }
 
-    pub(super) fn change_rights(
+    pub(super) fn role_for_change(
         &mut self,
         actor: &Actor,
         id: &ConversationId,

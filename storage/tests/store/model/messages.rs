@@ -1,6 +1,6 @@
 //! Reference model: messages and reactions.
 //!
-//! Terminology: `notes` are metadata records; `Role::runs` is true for the owner and admins.
+//! Terminology: `Role::runs` is true for the owner and admins.
 
 use std::collections::BTreeSet;
 
@@ -17,12 +17,12 @@ use roost_storage::model::{
 
 use super::describe::check_data;
 use super::feed::Event;
-use super::files::check_asked;
-use super::people::lets;
-use super::releasing::seen;
+use super::files::check_file_refs;
+use super::people::is_permitted;
+use super::releasing::with_retention;
 use super::retries::Request;
 use super::threads::{check_new, edit, no_root};
-use super::{Model, Reference, bad, forbidden, not_yet, shown, too_large};
+use super::{Model, Reference, bad_request, forbidden, is_visible, too_large, unsupported_version};
 
 /// The content of a send.
 pub(super) struct Outgoing {
@@ -49,14 +49,14 @@ impl Model {
         {
             return Err(too_large());
         }
-        check_asked(files)?;
+        check_file_refs(files)?;
         check_new(&extras)?;
         if mentions.len() > MAX_MENTIONS {
             return Err(too_large());
         }
         check_data(data)?;
         if ttl_ms.is_some_and(|ttl_ms| ttl_ms == 0 || ttl_ms > MAX_TTL_MS) {
-            return Err(bad());
+            return Err(bad_request());
         }
         let id = match &target {
             Target::Conversation(id) | Target::Announcement(id) => id.clone(),
@@ -65,7 +65,7 @@ impl Model {
         let text = content_type.as_ref().map(ToString::to_string);
         let request = Request::Send(id.clone(), body.to_vec(), text, ttl_ms, extras.clone());
         let request = asked.map_or(request, Request::Asked);
-        if let Some(outcome) = self.recall(&sender, &client_id, &request, attempt) {
+        if let Some(outcome) = self.deduplicate(&sender, &client_id, &request, attempt) {
             return outcome;
         }
         let id = match &target {
@@ -75,20 +75,21 @@ impl Model {
         self.check_sender(&sender, &id)?;
         extras.files = self.attached(&sender, &extras.files)?;
         if let Target::User(peer) = &target
-            && (self.is_free(&id) || self.was_left(&id, &sender, peer))
+            && (self.is_free(&id) || self.has_deleted_party(&id, &sender, peer))
         {
             // A reply to a missing message creates no conversation.
             extras.thread.map_or(Ok(()), |_| Err(no_root()))?;
-            check_answered(&extras, 0, 0)?;
+            check_reply_target(&extras, 0, 0)?;
             let members = BTreeSet::from([sender.clone(), peer.clone()]);
             self.check_exist(&members)?;
-            self.check_welcome(&sender, &members)?;
+            self.check_not_blocked(&sender, &members)?;
             self.check_not_held(&id)?;
             drop(self.delete_conversation(&id));
-            self.make(&id, ConversationKind::Direct, Retention::Forever, &members, None);
+            let kind = ConversationKind::Direct;
+            self.insert_conversation(&id, kind, Retention::Forever, &members, None);
         }
-        let (now_ms, is_v6) = (self.now_ms, self.cleanup.is_known);
-        let (is_recorded, releases) = (self.clocks.done().is_ok(), self.releases_messages);
+        let (now_ms, is_v6) = (self.now_ms, self.cleanup.is_supported);
+        let (is_recorded, purges) = (self.clocks.ok_if_supported().is_ok(), self.supports_purging);
         let is_member = self.live(&id)?.members.contains_key(&sender);
         if !is_member && matches!(target, Target::Announcement(_)) {
             self.check_not_held(&id)?;
@@ -97,17 +98,17 @@ impl Model {
             let role = self.live(&id)?.members.get(&sender).ok_or(Rejection::NotAMember)?.0;
             self.check_muted(&sender, &id)?;
             let role = if role == Role::Muted { Role::Member } else { role };
-            if !lets(&self.conversations[&id], role, |terms| terms.write) {
+            if !is_permitted(&self.conversations[&id], role, |terms| terms.write) {
                 return Err(forbidden());
             }
         }
         extras.thread.map_or(Ok(()), |root| self.check_root(&sender, &id, root))?;
-        let unseen_to = match self.checks_all_rights {
-            true => self.conversations[&id].deleted_to.max(self.past(&sender, &id) as usize),
-            false => self.conversations[&id].gone,
+        let unseen_to = match self.has_v7_permissions {
+            true => self.conversations[&id].deleted_to.max(self.hidden_to(&sender, &id) as usize),
+            false => self.conversations[&id].removed_to,
         };
-        let seq = self.sent_to(&id) + 1;
-        check_answered(&extras, unseen_to, seq as usize - 1)?;
+        let seq = self.message_count(&id) + 1;
+        check_reply_target(&extras, unseen_to, seq as usize - 1)?;
         self.users.entry(sender.clone()).or_default();
         self.threads.sent(&id, seq, &extras);
         let conversation = self.live(&id)?;
@@ -118,9 +119,9 @@ impl Model {
         }
         // Before version 5, the source of the shorter lifetime was not recorded.
         let kept_ms = conversation.retention.ttl_ms().unwrap_or(u64::MAX);
-        let lifetime_ms = ttl_ms.unwrap_or(u64::MAX).min(if releases { u64::MAX } else { kept_ms });
+        let lifetime_ms = ttl_ms.unwrap_or(u64::MAX).min(if purges { u64::MAX } else { kept_ms });
         if is_v6 && ttl_ms == Some(kept_ms) {
-            conversation.former.get_or_insert((seq - 1, kept_ms));
+            conversation.former_retention.get_or_insert((seq - 1, kept_ms));
         }
         let has_files = !extras.files.attached().is_empty();
         let more = MessageDetails { extras, ..MessageDetails::default() };
@@ -136,12 +137,12 @@ impl Model {
             more: (more != MessageDetails::default()).then(|| Box::new(more)),
         });
         if lifetime_ms < kept_ms && !is_recorded {
-            conversation.unrecorded.insert(seq as usize - 1);
+            conversation.untracked_expiries.insert(seq as usize - 1);
         }
         self.uploads.messages.extend(has_files.then(|| (id.clone(), seq as usize - 1)));
         self.notify_members(&id, &Reference::Message(id.clone(), seq as usize - 1));
         let reply = Reply::Sent { conversation: id, seq, at_ms: now_ms, duplicate: false };
-        self.remember(sender, client_id, request, attempt, reply)
+        self.record_request(sender, client_id, request, attempt, reply)
     }
 
     pub(super) fn revise(
@@ -157,18 +158,18 @@ impl Model {
             return Err(too_large());
         }
         let by_backend = revision == Revision::TakeDown;
-        if by_backend && !self.checks_all_rights {
-            return Err(not_yet());
+        if by_backend && !self.has_v7_permissions {
+            return Err(unsupported_version());
         }
         let revision = if by_backend { Revision::Recall } else { revision };
         let is_recall = revision == Revision::Recall;
         let request = Request::Revise(id.clone(), seq, revision.clone());
         let request = asked.map_or(request, Request::Asked);
-        if let Some(outcome) = self.recall(&user, &client_id, &request, attempt) {
+        if let Some(outcome) = self.deduplicate(&user, &client_id, &request, attempt) {
             return outcome;
         }
         let (at_ms, shown_ms) = (self.now_ms, self.shown_ms());
-        let is_recorded = self.notes.known().is_ok();
+        let is_recorded = self.metadata.require_supported().is_ok();
         let event = self.event();
         if !self.live(id)?.members.contains_key(&user) {
             return Err(Rejection::NotAMember);
@@ -181,18 +182,18 @@ impl Model {
         }
         if is_recall && self.recall_delivered((!by_backend).then_some(&user), id, seq)? {
             let reply = Reply::Revised { seq: self.tail(&user), at_ms };
-            return self.remember(user, client_id, request, attempt, reply);
+            return self.record_request(user, client_id, request, attempt, reply);
         }
         let (is_stopped, compares) =
-            (self.threads.stopped.contains(&(id.clone(), seq)), self.threads.knows_stops);
+            (self.threads.stopped.contains(&(id.clone(), seq)), self.threads.supports_stops);
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let (role, _) = &conversation.members[&user];
         let message = (1..)
             .zip(&mut conversation.messages)
-            .find(|(known, _)| *known == seq && seq as usize > conversation.gone);
+            .find(|(known, _)| *known == seq && seq as usize > conversation.removed_to);
         let (_, message) = message
-            .filter(|(_, message)| shown(&seen(message, lifetimes), shown_ms))
+            .filter(|(_, message)| is_visible(&with_retention(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
         let mut ends = false;
         match revision {
@@ -215,12 +216,12 @@ impl Model {
         }
         match event {
             Some(event) => drop(conversation.changes.insert(seq as usize - 1, event)),
-            None if is_recall => drop(conversation.unrecorded.insert(seq as usize - 1)),
+            None if is_recall => drop(conversation.untracked_expiries.insert(seq as usize - 1)),
             None => {}
         }
         self.notify_of_revision(id, seq as usize - 1, ends);
         let reply = Reply::Revised { seq: self.tail(&user), at_ms };
-        self.remember(user, client_id, request, attempt, reply)
+        self.record_request(user, client_id, request, attempt, reply)
     }
 
     pub(super) fn react(
@@ -235,7 +236,7 @@ impl Model {
             return Err(too_large());
         }
         if text.is_empty() {
-            return Err(bad());
+            return Err(bad_request());
         }
         let shown_ms = self.shown_ms();
         if !self.live(id)?.members.contains_key(user) {
@@ -243,13 +244,14 @@ impl Model {
         }
         self.check_muted(user, id)?;
         self.check_visible(user, id, seq)?;
-        let is_v7 = self.checks_all_rights;
+        let is_v7 = self.has_v7_permissions;
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let index = (seq as usize).wrapping_sub(1);
-        let there = conversation.messages.get_mut(index).filter(|_| index >= conversation.gone);
+        let there =
+            conversation.messages.get_mut(index).filter(|_| index >= conversation.removed_to);
         let message = there
-            .filter(|message| shown(&seen(message, lifetimes), shown_ms))
+            .filter(|message| is_visible(&with_retention(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
         let known = message.more.iter().flat_map(|more| &more.reactions);
         let which = match known.clone().position(|known| known.text == text) {
@@ -291,23 +293,23 @@ impl Model {
                 self.notify(&recipient, reference.clone());
             }
         }
-        self.report(Event::Queued(reference));
+        self.emit_event(Event::Queued(reference));
         Ok(Reply::Done)
     }
 
-    /// Tells all members of a conversation, and the feed.
+    /// Notifies all members of a conversation, and the feed.
     pub(super) fn notify_members(&mut self, id: &ConversationId, reference: &Reference) {
         let members: Vec<UserId> = self.conversations[id].members.keys().cloned().collect();
         for member in members {
             self.notify(&member, reference.clone());
         }
-        self.report(Event::Queued(reference.clone()));
+        self.emit_event(Event::Queued(reference.clone()));
     }
 }
 
-fn check_answered(extras: &Extras, gone: usize, tail: usize) -> Result<(), Rejection> {
+fn check_reply_target(extras: &Extras, removed_to: usize, tail: usize) -> Result<(), Rejection> {
     let missing = || Rejection::NotFound("the message that this one answers".to_owned());
-    let there = gone as u64 + 1..=tail as u64;
-    let exists = extras.reply_to.is_none_or(|answered| there.contains(&answered));
+    let existing = removed_to as u64 + 1..=tail as u64;
+    let exists = extras.reply_to.is_none_or(|answered| existing.contains(&answered));
     exists.then_some(()).ok_or_else(missing)
 }

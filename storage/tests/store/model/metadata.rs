@@ -10,12 +10,12 @@ use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
 use super::feed::Event;
-use super::{Model, not_yet, too_large};
+use super::{Model, too_large, unsupported_version};
 
 #[derive(Debug, Default)]
 pub(super) struct Metadata {
     /// Whether the active version has metadata records.
-    pub(super) are_known: bool,
+    pub(super) are_supported: bool,
     all: BTreeMap<MetadataKey, Bytes>,
     /// When each was last set, since version 13.
     times: BTreeMap<MetadataKey, u64>,
@@ -25,47 +25,47 @@ pub(super) struct Metadata {
 
 impl Metadata {
     pub(super) fn raise_version(&mut self, version: u32) {
-        self.are_known |= version >= version::METADATA;
+        self.are_supported |= version >= version::METADATA;
         self.settings_version =
             self.settings_version.or((version >= version::CONDITIONS).then_some(0));
     }
 
     /// Rejects the command if the active version has no metadata records.
-    pub(super) fn known(&self) -> Result<(), Rejection> {
-        if self.are_known { Ok(()) } else { Err(not_yet()) }
+    pub(super) fn require_supported(&self) -> Result<(), Rejection> {
+        if self.are_supported { Ok(()) } else { Err(unsupported_version()) }
     }
 }
 
 impl Model {
-    pub(super) fn note(&mut self, key: MetadataKey, value: Option<Bytes>) -> Outcome {
-        self.notes.known()?;
+    pub(super) fn set_metadata(&mut self, key: MetadataKey, value: Option<Bytes>) -> Outcome {
+        self.metadata.require_supported()?;
         if value.as_ref().is_some_and(|value| value.len() > MAX_NOTE_BYTES) {
             return Err(too_large());
         }
         let is_setting = |key: &&MetadataKey| matches!(key, MetadataKey::Setting(_));
-        let is_new = is_setting(&&key) && value.is_some() && !self.notes.all.contains_key(&key);
-        if is_new && self.notes.all.keys().filter(is_setting).count() == MAX_SETTINGS {
+        let is_new = is_setting(&&key) && value.is_some() && !self.metadata.all.contains_key(&key);
+        if is_new && self.metadata.all.keys().filter(is_setting).count() == MAX_SETTINGS {
             return Err(too_large());
         }
-        if key == MetadataKey::Oldest && !self.releases_messages {
-            return Err(not_yet());
+        if key == MetadataKey::Oldest && !self.supports_purging {
+            return Err(unsupported_version());
         }
         if matches!(key, MetadataKey::WebhookBacklog(_)) {
-            self.large.done()?;
+            self.large.ok_if_supported()?;
         }
         let is_of_webhook = matches!(
             key,
             MetadataKey::Webhook(_) | MetadataKey::WebhookDrops(_) | MetadataKey::WebhookBacklog(_)
         );
         if is_of_webhook || matches!(key, MetadataKey::Badge(..)) {
-            self.reach.known()?;
+            self.reach.require_supported()?;
         }
-        if !self.is_there(&key) {
+        if !self.subject_exists(&key) {
             let what = if is_of_webhook { "webhook" } else { "device" };
             return Err(Rejection::NotFound(what.to_owned()));
         }
         if let (MetadataKey::Device(user, device), Some(token)) = (&key, &value)
-            && self.reach.is_known
+            && self.reach.is_supported
         {
             self.reach.push_owners.insert(token.clone(), (user.clone(), device.clone()));
         }
@@ -73,43 +73,46 @@ impl Model {
             self.check_exist([user])?;
             self.users.entry(user.clone()).or_default();
         }
-        if matches!(key, MetadataKey::Setting(_)) && self.notes.all.get(&key) != value.as_ref() {
-            self.notes.settings_version = self.notes.settings_version.map(|version| version + 1);
+        if matches!(key, MetadataKey::Setting(_)) && self.metadata.all.get(&key) != value.as_ref() {
+            self.metadata.settings_version =
+                self.metadata.settings_version.map(|version| version + 1);
         }
         if let MetadataKey::User(user) = &key {
             self.uploads.profiles.remove(user);
             self.report_profile(user, value.as_ref());
         }
-        if self.links.knows_media {
-            self.notes.times.insert(key.clone(), self.now_ms);
+        if self.links.supports_media {
+            self.metadata.times.insert(key.clone(), self.now_ms);
         }
         match value {
-            Some(value) => drop(self.notes.all.insert(key, value)),
-            None => drop(self.notes.all.remove(&key)),
+            Some(value) => drop(self.metadata.all.insert(key, value)),
+            None => drop(self.metadata.all.remove(&key)),
         }
         Ok(Reply::Done)
     }
 
     pub(super) fn expire_token(&mut self, user: UserId, device: DeviceId, at_ms: u64) -> Outcome {
-        if !self.links.knows_media {
-            return Err(not_yet());
+        if !self.links.supports_media {
+            return Err(unsupported_version());
         }
         let key = MetadataKey::Device(user, device);
-        if self.notes.all.contains_key(&key) && self.notes.times.get(&key) > Some(&at_ms) {
+        if self.metadata.all.contains_key(&key) && self.metadata.times.get(&key) > Some(&at_ms) {
             return Err(Rejection::Changed);
         }
-        self.note(key, None)
+        self.set_metadata(key, None)
     }
 
-    /// Tells the feed if a user's profile is about to change.
+    /// Emits a feed event if a user's profile is about to change.
     pub(super) fn report_profile(&mut self, user: &UserId, new: Option<&Bytes>) {
-        if self.threads.is_known && self.notes.all.get(&MetadataKey::User(user.clone())) != new {
+        if self.threads.is_supported
+            && self.metadata.all.get(&MetadataKey::User(user.clone())) != new
+        {
             self.corrections.profiles.remove(user);
-            self.report(Event::User(user.clone(), UserChange::Profile));
+            self.emit_event(Event::User(user.clone(), UserChange::Profile));
         }
     }
 
-    fn is_there(&self, key: &MetadataKey) -> bool {
+    fn subject_exists(&self, key: &MetadataKey) -> bool {
         match key {
             MetadataKey::Setting(_)
             | MetadataKey::User(_)
@@ -127,16 +130,16 @@ impl Model {
 
     /// Removes records whose subject no longer exists.
     pub(super) fn prune_metadata(&mut self) {
-        let mut records = std::mem::take(&mut self.notes.all);
-        records.retain(|key, _| self.is_there(key));
-        self.notes.all = records;
+        let mut records = std::mem::take(&mut self.metadata.all);
+        records.retain(|key, _| self.subject_exists(key));
+        self.metadata.all = records;
     }
 
     pub(super) fn remove_metadata(&mut self, all: &[MetadataKey]) {
-        self.notes.all.retain(|key, _| !all.contains(key));
+        self.metadata.all.retain(|key, _| !all.contains(key));
     }
 
-    pub(crate) fn notes(&self) -> &BTreeMap<MetadataKey, Bytes> {
-        &self.notes.all
+    pub(crate) fn metadata(&self) -> &BTreeMap<MetadataKey, Bytes> {
+        &self.metadata.all
     }
 }

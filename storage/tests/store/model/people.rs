@@ -17,17 +17,17 @@ use roost_storage::notifications::{Preferences, PreferencesUpdate};
 use roost_storage::relations::RelationUpdate;
 
 use super::feed::Event;
-use super::releasing::seen;
-use super::{Conversation, Model, Reference, bad, forbidden, shown, too_large};
+use super::releasing::with_retention;
+use super::{Conversation, Model, Reference, bad_request, forbidden, is_visible, too_large};
 
 /// Whether the conversation's terms grant this permission to a role.
-pub(super) fn lets(
+pub(super) fn is_permitted(
     conversation: &Conversation,
     role: Role,
-    say: fn(&Terms) -> Option<Who>,
+    permission: fn(&Terms) -> Option<Who>,
 ) -> bool {
     let is_channel = conversation.kind == ConversationKind::Channel;
-    let all = say(&conversation.terms).map_or(!is_channel, |who| who == Who::Members);
+    let all = permission(&conversation.terms).map_or(!is_channel, |who| who == Who::Members);
     matches!(role, Role::Owner | Role::Admin) || role == Role::Member && all
 }
 
@@ -37,14 +37,14 @@ impl Model {
         self.relations.get(&(user.clone(), other.clone())).cloned().unwrap_or_default()
     }
 
-    pub(super) fn check_welcome<'a>(
+    pub(super) fn check_not_blocked<'a>(
         &self,
         user: &UserId,
         others: impl IntoIterator<Item = &'a UserId>,
     ) -> Result<(), Rejection> {
         let mut others = others.into_iter();
-        let barred = others.find(|other| self.relation(other, user).blocks);
-        barred.map_or(Ok(()), |other| Err(Rejection::Blocked(other.clone())))
+        let blocker = others.find(|other| self.relation(other, user).blocks);
+        blocker.map_or(Ok(()), |other| Err(Rejection::Blocked(other.clone())))
     }
 
     pub(super) fn relate(
@@ -70,7 +70,7 @@ impl Model {
             return Err(too_large());
         }
         if user == other {
-            return Err(bad());
+            return Err(bad_request());
         }
         let old = (self.relation(user, other), self.relation(other, user));
         let (mut own, mut theirs) = old.clone();
@@ -95,7 +95,7 @@ impl Model {
             self.trace(other, Trace::Remarked(user.clone()), own.remark.is_some());
         }
         let id = self.direct(user, other);
-        let is_theirs = !self.deletions.are_thorough || self.are_in(&id, [user, other]);
+        let is_theirs = !self.deletions.is_full_deletion || self.are_members(&id, [user, other]);
         if own.blocks != old.0.blocks && is_theirs {
             let role = if own.blocks { Role::Muted } else { Role::Member };
             let there = self.conversations.get_mut(&id).filter(|known| !known.deleted);
@@ -113,11 +113,11 @@ impl Model {
                 self.users.entry(whose.clone()).or_default();
             }
         }
-        self.report(Event::Queued(Reference::Relation(user.clone(), other.clone())));
+        self.emit_event(Event::Queued(Reference::Relation(user.clone(), other.clone())));
         Ok(Reply::Done)
     }
 
-    /// Why a member may not write now, whatever the terms say.
+    /// Rejects a muted or blocked member, regardless of the conversation's permissions.
     pub(super) fn check_muted(&self, user: &UserId, id: &ConversationId) -> Result<(), Rejection> {
         let conversation = &self.conversations[id];
         if conversation.members[user].0 != Role::Muted {
@@ -140,7 +140,7 @@ impl Model {
         user: &UserId,
         request: MuteOrBan,
     ) -> Outcome {
-        if !self.change_rights(actor, id)?.runs() {
+        if !self.role_for_change(actor, id)?.runs() {
             return Err(forbidden());
         }
         let now_ms = self.now_ms;
@@ -179,11 +179,15 @@ impl Model {
                 }
                 self.trace(user, Trace::Banned(id.clone()), on);
                 if role.is_some() {
-                    self.part(id, &BTreeSet::from([user.clone()]), MemberChange::Removed)?;
+                    self.remove_members(
+                        id,
+                        &BTreeSet::from([user.clone()]),
+                        MemberChange::Removed,
+                    )?;
                 }
             }
         }
-        self.report(Event::Queued(Reference::Changed(id.clone())));
+        self.emit_event(Event::Queued(Reference::Changed(id.clone())));
         Ok(Reply::Done)
     }
 
@@ -197,7 +201,7 @@ impl Model {
         let shown_ms = self.shown_ms();
         self.live(id)?;
         if let Actor::User(user) = actor {
-            if !lets(&self.conversations[id], self.role(user, id)?, |terms| terms.change) {
+            if !is_permitted(&self.conversations[id], self.role(user, id)?, |terms| terms.change) {
                 return Err(forbidden());
             }
             self.check_visible(user, id, seq)?;
@@ -207,8 +211,9 @@ impl Model {
         let lifetimes = conversation.lifetimes();
         let exists = |seq: u64| {
             let index = (seq as usize).wrapping_sub(1);
-            let message = conversation.messages.get(index).filter(|_| index >= conversation.gone);
-            message.is_some_and(|message| shown(&seen(message, lifetimes), shown_ms))
+            let message =
+                conversation.messages.get(index).filter(|_| index >= conversation.removed_to);
+            message.is_some_and(|message| is_visible(&with_retention(message, lifetimes), shown_ms))
         };
         if on && !exists(seq) {
             return Err(Rejection::NotFound("message".to_owned()));
@@ -244,7 +249,7 @@ impl Model {
         }
         let PreferencesUpdate { notifications, pinned, hidden, unread, cleared_to } = update;
         if let Some(seq) = cleared_to {
-            self.read(user, id, seq, self.checks_all_rights)?;
+            self.read(user, id, seq, self.has_v7_permissions)?;
         }
         let conversation = self.live(id)?;
         let read = conversation.members[user].1;
@@ -275,7 +280,7 @@ impl Model {
         }
     }
 
-    /// A member has read up to here.
+    /// Advances a member's read position.
     pub(super) fn read(
         &mut self,
         user: &UserId,
@@ -287,7 +292,7 @@ impl Model {
         let tail = conversation.messages.len() as u64;
         let (_, read) = conversation.members.get_mut(user).ok_or(Rejection::NotAMember)?;
         if seq > tail {
-            return Err(bad());
+            return Err(bad_request());
         }
         if seq <= *read {
             let read = *read;
@@ -304,7 +309,7 @@ impl Model {
                 self.notify(&member, Reference::Read(id.clone(), user.clone(), seq));
             }
         }
-        self.report(Event::Queued(Reference::Read(id.clone(), user.clone(), seq)));
+        self.emit_event(Event::Queued(Reference::Read(id.clone(), user.clone(), seq)));
         Ok(Reply::Read { seq })
     }
 
@@ -315,7 +320,7 @@ impl Model {
     }
 
     /// The newest message that a member may not see.
-    pub(crate) fn past(&self, user: &UserId, id: &ConversationId) -> u64 {
+    pub(crate) fn hidden_to(&self, user: &UserId, id: &ConversationId) -> u64 {
         self.joined_after(user, id).max(self.preferences_for(user, id).cleared_to)
     }
 

@@ -7,8 +7,8 @@ use roost_storage::model::{
     Message, Replies, Role, UserId,
 };
 
-use super::releasing::seen;
-use super::{Conversation, Listed, Model, Reference, shown};
+use super::releasing::with_retention;
+use super::{Conversation, Listed, Model, Reference, is_visible};
 
 impl Model {
     pub(crate) fn users(&self) -> impl Iterator<Item = &UserId> {
@@ -62,7 +62,8 @@ impl Model {
             | Reference::Revision(id, index)
             | Reference::Reaction(id, index, ..) => {
                 let conversation = &self.conversations[&id];
-                let mut message = seen(&conversation.messages[index], conversation.lifetimes());
+                let mut message =
+                    with_retention(&conversation.messages[index], conversation.lifetimes());
                 let changed = conversation.changes.get(&index);
                 // If history is hidden from new members, they get no events about earlier messages.
                 let is_new = matches!(reference, Reference::Message(..));
@@ -86,10 +87,10 @@ impl Model {
                     more.reactions.clear();
                     more.extras.replies = Replies::default();
                 }
-                if index < conversation.gone || hidden || is_past || is_cleared {
+                if index < conversation.removed_to || hidden || is_past || is_cleared {
                     ItemContent::Expired
                 } else if let Reference::Reaction(_, _, user, which, on) = reference.clone() {
-                    let message = Some(message).filter(|message| shown(message, now_ms));
+                    let message = Some(message).filter(|message| is_visible(message, now_ms));
                     let reactions = message.into_iter().flat_map(|message| message.more);
                     let reaction = reactions.flat_map(|more| more.reactions).nth(which);
                     reaction.map_or(ItemContent::Expired, |reaction| ItemContent::Reaction {
@@ -101,7 +102,7 @@ impl Model {
                     })
                 } else if message.expires_at_ms == Some(0) {
                     ItemContent::Recalled { conversation: id, message }
-                } else if !shown(&message, now_ms) {
+                } else if !is_visible(&message, now_ms) {
                     ItemContent::Expired
                 } else if matches!(reference, Reference::Revision(..)) {
                     ItemContent::Edited { conversation: id, message }
@@ -122,10 +123,10 @@ impl Model {
     pub(crate) fn history(&self, id: &ConversationId, now_ms: u64) -> Vec<Message> {
         let live = self.conversations.get(id).filter(|conversation| !conversation.deleted);
         let messages = live.into_iter().flat_map(|known| {
-            let there = known.messages.iter().skip(known.gone);
-            there.map(|message| seen(message, known.lifetimes()))
+            let there = known.messages.iter().skip(known.removed_to);
+            there.map(|message| with_retention(message, known.lifetimes()))
         });
-        messages.filter(|message| shown(message, now_ms)).collect()
+        messages.filter(|message| is_visible(message, now_ms)).collect()
     }
 
     pub(crate) fn members(&self, id: &ConversationId) -> Vec<(UserId, Role)> {
@@ -164,7 +165,7 @@ impl Model {
                     .filter(|message| message.seq > read && message.counts())
                     .filter(|message| !self.is_own_unread(user, id, message.seq))
                     .count() as u64,
-                last: there.last().filter(|last| last.seq > self.past(user, id)).cloned(),
+                last: there.last().filter(|last| last.seq > self.hidden_to(user, id)).cloned(),
             })
         };
         self.conversations.iter().filter_map(listed).collect()
@@ -188,7 +189,7 @@ impl Model {
     }
 
     /// How many messages were ever sent to a conversation.
-    pub(crate) fn sent_to(&self, id: &ConversationId) -> u64 {
+    pub(crate) fn message_count(&self, id: &ConversationId) -> u64 {
         self.conversations.get(id).map_or(0, |known| known.messages.len() as u64)
     }
 
@@ -200,14 +201,14 @@ impl Model {
         self.conversations.get(id).map(|known| known.banned.clone()).unwrap_or_default()
     }
 
-    /// Messages of a conversation that may count as unread though they have ended.
+    /// The number of expired messages that may still count as unread.
     pub(crate) fn unrecorded_ends(&self, id: &ConversationId) -> u64 {
-        self.conversations.get(id).map_or(0, |known| known.unrecorded.len() as u64)
+        self.conversations.get(id).map_or(0, |known| known.untracked_expiries.len() as u64)
     }
 
     pub(crate) fn counts(&self) -> (u64, u64, u64, u64) {
         let live = self.conversations.values().filter(|conversation| !conversation.deleted).count();
-        let indexes = |known: &Conversation| known.messages.len() - known.released;
+        let indexes = |known: &Conversation| known.messages.len() - known.purged_to;
         let messages: usize = self.conversations.values().map(indexes).sum();
         let references: usize =
             self.users.values().map(|user| user.queue.len() - user.trimmed).sum();

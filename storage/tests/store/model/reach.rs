@@ -1,7 +1,5 @@
 //! Reference model: the state that decides who can connect and who is notified. It covers sign-outs, suspensions, push
 //! token ownership, mentions-only members, and the events that bots have replied to.
-//!
-//! Terminology: `notes` are metadata records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +12,12 @@ use roost_storage::notifications::Preferences;
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
-use super::{Model, Reference, not_yet};
+use super::{Model, Reference, unsupported_version};
 
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
     /// Whether version 7 is active.
-    pub(super) is_known: bool,
+    pub(super) is_supported: bool,
     pub(crate) access: BTreeMap<UserId, Access>,
     pub(crate) signed_out: BTreeMap<(UserId, DeviceId), u64>,
     pub(crate) push_owners: BTreeMap<Bytes, (UserId, DeviceId)>,
@@ -29,8 +27,8 @@ pub(crate) struct Reach {
 }
 
 impl Reach {
-    pub(super) fn known(&self) -> Result<(), Rejection> {
-        if self.is_known { Ok(()) } else { Err(not_yet()) }
+    pub(super) fn require_supported(&self) -> Result<(), Rejection> {
+        if self.is_supported { Ok(()) } else { Err(unsupported_version()) }
     }
 
     pub(super) fn is_suspended(&self, user: &UserId) -> bool {
@@ -64,8 +62,8 @@ impl Model {
         &self.reach
     }
 
-    pub(super) fn raise_for_reach(&mut self, version: u32) {
-        if version >= version::SIGN_OUT && !std::mem::replace(&mut self.reach.is_known, true) {
+    pub(super) fn upgrade_access(&mut self, version: u32) {
+        if version >= version::SIGN_OUT && !std::mem::replace(&mut self.reach.is_supported, true) {
             for (id, hook) in &self.feed.webhooks {
                 if let Some(user) = &hook.settings.user {
                     self.reach.record_answered(user, id, 0, hook.taken);
@@ -74,8 +72,8 @@ impl Model {
         }
     }
 
-    /// Forgets what was about former members and deleted users.
-    pub(super) fn forget_reach(&mut self) {
+    /// Removes the state of former members and deleted users.
+    pub(super) fn prune_access(&mut self) {
         let mut reach = std::mem::take(&mut self.reach);
         reach.mentions_only.retain(|(user, id)| self.is_member(user, id));
         for user in reach.access.clone().keys().filter(|user| self.check_exist([*user]).is_err()) {
@@ -84,8 +82,8 @@ impl Model {
         self.reach = reach;
     }
 
-    pub(super) fn count_setting(&mut self) {
-        self.notes.settings_version = self.notes.settings_version.map(|version| version + 1);
+    pub(super) fn bump_settings_version(&mut self) {
+        self.metadata.settings_version = self.metadata.settings_version.map(|version| version + 1);
     }
 
     pub(super) fn sign_out(
@@ -94,9 +92,9 @@ impl Model {
         device: Option<DeviceId>,
         at_ms: u64,
     ) -> Outcome {
-        self.reach.known()?;
+        self.reach.require_supported()?;
         self.check_exist([user])?;
-        self.count_setting();
+        self.bump_settings_version();
         let Some(device) = device else {
             self.reach.revoke_everywhere(user, Some(at_ms));
             let devices = self.devices(user).into_iter();
@@ -114,10 +112,10 @@ impl Model {
     }
 
     pub(super) fn suspend(&mut self, user: &UserId, on: bool) -> Outcome {
-        self.reach.known()?;
+        self.reach.require_supported()?;
         if on && !self.reach.is_suspended(user) {
             self.check_exist([user])?;
-            self.count_setting();
+            self.bump_settings_version();
         }
         let since = &mut self.reach.access.entry(user.clone()).or_default().suspended_at_ms;
         *since = on.then_some(since.unwrap_or(self.now_ms));
@@ -125,7 +123,7 @@ impl Model {
     }
 
     pub(super) fn notify_of_mentions(&mut self, user: &UserId, id: &ConversationId) -> Outcome {
-        self.reach.known()?;
+        self.reach.require_supported()?;
         if !self.live(id)?.members.contains_key(user) {
             return Err(Rejection::NotAMember);
         }

@@ -9,10 +9,10 @@ pub(super) fn no_conversation() -> Rejection {
 /// Rejections are compared by kind; the texts are for people.
 pub(crate) fn kind(outcome: &Outcome) -> Outcome {
     let plain = |rejection| match rejection {
-        Rejection::BadRequest(_) => bad(),
+        Rejection::BadRequest(_) => bad_request(),
         Rejection::Forbidden(_) => forbidden(),
         Rejection::TooLarge(_) => too_large(),
-        Rejection::NotYet(_) => not_yet(),
+        Rejection::NotYet(_) => unsupported_version(),
         other => other,
     };
     match outcome.clone() {
@@ -21,7 +21,7 @@ pub(crate) fn kind(outcome: &Outcome) -> Outcome {
     }
 }
 
-pub(super) fn bad() -> Rejection {
+pub(super) fn bad_request() -> Rejection {
     Rejection::BadRequest(String::new())
 }
 
@@ -29,7 +29,7 @@ pub(super) fn forbidden() -> Rejection {
     Rejection::Forbidden(String::new())
 }
 
-pub(super) fn not_yet() -> Rejection {
+pub(super) fn unsupported_version() -> Rejection {
     Rejection::NotYet(0)
 }
 

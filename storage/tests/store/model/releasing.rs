@@ -9,30 +9,37 @@ use roost_storage::limits::{
 };
 use roost_storage::model::{ConversationId, ConversationKind, Message, Retention};
 
-use super::{Conversation, Model, Reference, bad, forbidden, no_conversation, not_yet, too_large};
+use super::{
+    Conversation, Model, Reference, bad_request, forbidden, no_conversation, too_large,
+    unsupported_version,
+};
 
 /// A conversation's retention, and the last sequence and duration of an earlier retention that messages may still carry.
 pub(super) type Lifetimes = (Retention, Option<(u64, u64)>);
 
 /// Whether a message's expiry is attributed to its conversation's earlier retention. Before version 5 that was copied
 /// into each message, where it cannot be distinguished from a sender's lifetime.
-fn is_former(message: &Message, former: Option<(u64, u64)>) -> bool {
-    former.is_some_and(|(to, ttl_ms)| {
+fn has_former_retention(message: &Message, former_retention: Option<(u64, u64)>) -> bool {
+    former_retention.is_some_and(|(to, ttl_ms)| {
         message.seq <= to && message.expires_at_ms == Some(message.at_ms + ttl_ms)
     })
 }
 
 /// A message with its conversation's retention applied to its expiry time.
-pub(super) fn seen(message: &Message, (retention, former): Lifetimes) -> Message {
+pub(super) fn with_retention(
+    message: &Message,
+    (retention, former_retention): Lifetimes,
+) -> Message {
     let kept = retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
-    let own =
-        message.expires_at_ms.filter(|_| !is_former(message, former) || !message.has_content());
+    let own = message
+        .expires_at_ms
+        .filter(|_| !has_former_retention(message, former_retention) || !message.has_content());
     Message { expires_at_ms: [own, kept].into_iter().flatten().min(), ..message.clone() }
 }
 
 impl Conversation {
     pub(super) fn lifetimes(&self) -> Lifetimes {
-        (self.retention, self.former)
+        (self.retention, self.former_retention)
     }
 }
 
@@ -43,11 +50,11 @@ impl Model {
         id: &ConversationId,
         retention: Retention,
     ) -> Outcome {
-        if !self.releases_messages {
-            return Err(not_yet());
+        if !self.supports_purging {
+            return Err(unsupported_version());
         }
         if retention.ttl_ms().is_some_and(|ttl_ms| ttl_ms == 0 || ttl_ms > MAX_TTL_MS) {
-            return Err(bad());
+            return Err(bad_request());
         }
         let kind = self.live(id)?.kind;
         if let Actor::User(user) = actor {
@@ -62,7 +69,7 @@ impl Model {
         if waits && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
             return Err(too_large());
         }
-        let (shown_ms, is_v6) = (self.shown_ms(), self.cleanup.is_known);
+        let (shown_ms, is_v6) = (self.shown_ms(), self.cleanup.is_supported);
         let old = self.live(id)?.retention;
         if old == retention {
             return Ok(Reply::Done);
@@ -72,16 +79,18 @@ impl Model {
             self.corrections.checks_removals && matches!(old, Retention::UntilDelivered { .. });
         let conversation = self.live(id)?;
         if let Some(ttl_ms) = ordered {
-            let later = conversation.messages.iter().skip(conversation.gone);
+            let later = conversation.messages.iter().skip(conversation.removed_to);
             let expired = later.take_while(|message| message.at_ms + ttl_ms <= shown_ms).count();
-            conversation.gone += expired;
+            conversation.removed_to += expired;
         }
         if was_delivering {
-            conversation.delivered_to = conversation.gone;
+            conversation.delivered_to = conversation.removed_to;
         }
         conversation.retention = retention;
-        let former = old.ttl_ms().map(|ttl_ms| (conversation.messages.len() as u64, ttl_ms));
-        conversation.former = conversation.former.or(former).or(is_v6.then_some((0, 0)));
+        let former_retention =
+            old.ttl_ms().map(|ttl_ms| (conversation.messages.len() as u64, ttl_ms));
+        conversation.former_retention =
+            conversation.former_retention.or(former_retention).or(is_v6.then_some((0, 0)));
         self.notify_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Done)
     }
@@ -93,52 +102,58 @@ impl Model {
 
     /// Has no immediate effect, since the messages were already hidden. But a longer retention no longer revives them.
     pub(super) fn expire(&mut self, id: &ConversationId, first: u64, last: u64) -> Outcome {
-        let (now_ms, releases) = (self.settled_ms(), self.releases_messages);
+        let (now_ms, releases) = (self.settled_ms(), self.supports_purging);
         let known = self.conversations.get_mut(id).ok_or_else(no_conversation)?;
-        let there = (1..=last).contains(&first) && last <= known.messages.len() as u64;
-        if !there || last - first >= MAX_EXPIRED_PER_COMMAND {
-            return Err(bad());
+        let existing = (1..=last).contains(&first) && last <= known.messages.len() as u64;
+        if !existing || last - first >= MAX_EXPIRED_PER_COMMAND {
+            return Err(bad_request());
         }
-        let (gone, lifetimes) = (known.gone as u64, known.lifetimes());
+        let (removed_to, lifetimes) = (known.removed_to as u64, known.lifetimes());
         for message in &mut known.messages[first as usize - 1..last as usize] {
-            let is_over = |ends_ms| ends_ms + EXPIRED_KEPT_MS <= now_ms;
-            // Only an end of its own counts, since the conversation's retention may become longer.
+            let is_expired = |ends_ms| ends_ms + EXPIRED_KEPT_MS <= now_ms;
+            // Only the message's own TTL counts, since the conversation's retention may be extended.
             let kept_ms = lifetimes.0.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
-            let own_ms =
-                seen(message, lifetimes).expires_at_ms.filter(|ends_ms| Some(*ends_ms) != kept_ms);
-            if message.seq <= gone || own_ms.is_some_and(is_over) {
+            let own_ms = with_retention(message, lifetimes)
+                .expires_at_ms
+                .filter(|ends_ms| Some(*ends_ms) != kept_ms);
+            if message.seq <= removed_to || own_ms.is_some_and(is_expired) {
                 let own = (id.clone(), message.seq as usize - 1);
-                known.emptied.insert(own.1);
+                known.erased_content.insert(own.1);
                 self.uploads.messages.remove(&own);
                 self.threads.stored.remove(&own);
             }
-            if !releases && message.expires_at_ms.is_some_and(is_over) {
+            if !releases && message.expires_at_ms.is_some_and(is_expired) {
                 *message = message.emptied();
             }
         }
         Ok(Reply::Deleted)
     }
 
-    /// Messages of a conversation that may be counted wrongly as unread, since their end was taken for an earlier retention's.
+    /// The number of messages that may wrongly count as unread, because their TTL was attributed to an earlier
+    /// retention.
     pub(crate) fn revived(&self, id: &ConversationId) -> u64 {
         let known = &self.conversations[id];
-        known.messages.iter().filter(|message| is_former(message, known.former)).count() as u64
+        known
+            .messages
+            .iter()
+            .filter(|message| has_former_retention(message, known.former_retention))
+            .count() as u64
     }
 
     pub(super) fn release(&mut self, id: &ConversationId, to: u64) -> Outcome {
-        if !self.releases_messages {
-            return Err(not_yet());
+        if !self.supports_purging {
+            return Err(unsupported_version());
         }
         let known = self.conversations.get(id).ok_or_else(no_conversation)?;
-        let to = to.min(known.released as u64 + RELEASED_PER_COMMAND);
+        let to = to.min(known.purged_to as u64 + RELEASED_PER_COMMAND);
         self.release_files(id, to as usize);
         self.threads.stored.retain(|(of, index)| of != id || *index as u64 >= to);
         let known = self.conversations.get_mut(id).unwrap();
         let (to, tail) = (to as usize, known.messages.len());
-        known.gone = known.gone.max(to.min(tail));
+        known.removed_to = known.removed_to.max(to.min(tail));
         // The newest message keeps its slot.
-        known.emptied.extend(tail.checked_sub(1).filter(|_| to >= tail));
-        known.released = known.released.max(to.min(tail.saturating_sub(1)));
+        known.erased_content.extend(tail.checked_sub(1).filter(|_| to >= tail));
+        known.purged_to = known.purged_to.max(to.min(tail.saturating_sub(1)));
         Ok(Reply::Done)
     }
 }

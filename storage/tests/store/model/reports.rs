@@ -14,7 +14,7 @@ use roost_storage::model::{
 use roost_storage::reports::{MessageReport, REPORTER_TEXT};
 
 use super::feed::Event;
-use super::{Model, bad, too_large};
+use super::{Model, bad_request, too_large};
 
 #[derive(Debug, Default)]
 pub(super) struct Reports {
@@ -137,14 +137,14 @@ impl Model {
             known.cleared.get(reporter).copied().unwrap_or(0),
             known.deleted_to as u64,
         ];
-        if hidden_to.iter().any(|to| seq <= to) || *seq > self.sent_to(id) {
+        if hidden_to.iter().any(|to| seq <= to) || *seq > self.message_count(id) {
             return Err(missing);
         }
         let index = *seq as usize - 1;
         let message = &known.messages[index];
-        if index < known.gone {
+        if index < known.removed_to {
             let mut bare = message.recalled();
-            if index < known.released {
+            if index < known.purged_to {
                 let peer = known.members.keys().find(|it| *it != reporter);
                 let named =
                     if known.kind == ConversationKind::Direct { peer } else { sender.as_ref() };
@@ -182,7 +182,7 @@ impl Model {
         message: Option<(ConversationId, Message)>,
     ) -> Outcome {
         if user == reporter {
-            return Err(bad());
+            return Err(bad_request());
         }
         if self.reports().filter(|it| it.reporter == reporter).count() == MAX_OPEN_REPORTS {
             return Err(too_large());
@@ -191,7 +191,7 @@ impl Model {
         self.reports.made += 1;
         let (id, at_ms) = (self.reports.made, self.now_ms);
         self.reports.open.insert(id, Report { id, at_ms, reporter, user, reason, message });
-        self.report(Event::Report(id));
+        self.emit_event(Event::Report(id));
         Ok(Reply::Done)
     }
 
@@ -210,21 +210,21 @@ impl Model {
     }
 
     /// One step of a user's deletion: of its own reports, or else of those about it. Returns how many it changed.
-    pub(super) fn forget_reports(
+    pub(super) fn erase_user_reports(
         &mut self,
         user: &UserId,
         successor: &UserId,
         keeps: bool,
     ) -> usize {
         let has_own = self.reports().any(|it| it.reporter == *user);
-        if !has_own && self.threads.knows_stops && user == successor {
+        if !has_own && self.threads.supports_stops && user == successor {
             return 0;
         }
         let is_expired =
             |it: &&Report| if has_own { it.reporter == *user } else { it.user == *user };
         let going: Vec<u64> =
             self.reports().filter(is_expired).take(REPORTS_PER_STEP).map(|it| it.id).collect();
-        if has_own || !self.threads.knows_stops {
+        if has_own || !self.threads.supports_stops {
             self.reports.open.retain(|id, _| !going.contains(id));
             return going.len();
         }

@@ -24,9 +24,9 @@ pub(super) enum Request {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Remembered {
-    /// When it was made, at the latest.
-    pub(super) made_ms: u64,
+pub(super) struct DedupRecord {
+    /// An upper bound on the request's time.
+    pub(super) created_ms: u64,
     attempt: Attempt,
     request: Request,
     reply: Reply,
@@ -35,15 +35,15 @@ pub(super) struct Remembered {
 }
 
 impl Model {
-    pub(super) fn recall(
+    pub(super) fn deduplicate(
         &self,
         sender: &UserId,
         client_id: &ClientId,
         request: &Request,
         attempt: Attempt,
     ) -> Option<Outcome> {
-        let known = self.remembered.get(&(sender.clone(), client_id.clone()))?;
-        if self.settled_ms().saturating_sub(known.made_ms) >= DEDUP_WINDOW_MS {
+        let known = self.dedup.get(&(sender.clone(), client_id.clone()))?;
+        if self.settled_ms().saturating_sub(known.created_ms) >= DEDUP_WINDOW_MS {
             return None;
         }
         if known.is_inherited && (&known.request, known.attempt) != (request, attempt) {
@@ -63,12 +63,12 @@ impl Model {
     }
 
     /// Called when the name is reused.
-    pub(super) fn disown_requests(&mut self, user: &UserId) {
-        let own = self.remembered.iter_mut().filter(|((sender, _), _)| sender == user);
+    pub(super) fn mark_requests_inherited(&mut self, user: &UserId) {
+        let own = self.dedup.iter_mut().filter(|((sender, _), _)| sender == user);
         own.for_each(|(_, known)| known.is_inherited = true);
     }
 
-    pub(super) fn remember(
+    pub(super) fn record_request(
         &mut self,
         sender: UserId,
         client_id: ClientId,
@@ -76,14 +76,14 @@ impl Model {
         attempt: Attempt,
         reply: Reply,
     ) -> Outcome {
-        let remembered = Remembered {
-            made_ms: self.now_ms,
+        let dedup = DedupRecord {
+            created_ms: self.now_ms,
             attempt,
             request,
             reply: reply.clone(),
             is_inherited: false,
         };
-        self.remembered.insert((sender, client_id), remembered);
+        self.dedup.insert((sender, client_id), dedup);
         Ok(reply)
     }
 }

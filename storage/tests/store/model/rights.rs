@@ -3,7 +3,7 @@
 use roost_storage::command::{Ground, Rejection};
 use roost_storage::model::{Contact, ConversationId, ConversationKind, Role, UserId};
 
-use super::people::lets;
+use super::people::is_permitted;
 use super::{Conversation, Model};
 
 impl Conversation {
@@ -29,7 +29,7 @@ impl Model {
     pub(super) fn role(&self, user: &UserId, id: &ConversationId) -> Result<Role, Rejection> {
         let known = &self.conversations[id];
         let stored = known.members.get(user).ok_or(Rejection::NotAMember)?.0;
-        Ok(if self.checks_all_rights { known.role_at(user, self.now_ms) } else { stored })
+        Ok(if self.has_v7_permissions { known.role_at(user, self.now_ms) } else { stored })
     }
 
     /// Refuses to act on a hidden message.
@@ -39,7 +39,7 @@ impl Model {
         id: &ConversationId,
         seq: u64,
     ) -> Result<(), Rejection> {
-        let is_hidden = self.checks_all_rights && seq > 0 && seq <= self.past(user, id);
+        let is_hidden = self.has_v7_permissions && seq > 0 && seq <= self.hidden_to(user, id);
         if is_hidden { Err(Rejection::NotFound("message".to_owned())) } else { Ok(()) }
     }
 
@@ -54,7 +54,7 @@ impl Model {
             Ground::Writer(id) => {
                 self.is_member(user, id) && {
                     let known = &self.conversations[id];
-                    lets(known, known.role_at(user, self.now_ms), |terms| terms.write)
+                    is_permitted(known, known.role_at(user, self.now_ms), |terms| terms.write)
                 }
             }
         }

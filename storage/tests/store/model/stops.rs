@@ -9,26 +9,27 @@ use roost_storage::model::{ConversationId, ConversationKind, Message, Tone, User
 use super::Model;
 
 impl Model {
+    /// Whether `user` may interrupt `message`. A message's `more` holds its optional fields.
     pub(super) fn may_stop(&self, user: &UserId, id: &ConversationId, message: &Message) -> bool {
         let (conversation, extras) =
             (&self.conversations[id], message.more.clone().unwrap_or_default().extras);
-        let mut before = extras
+        let mut earlier_seqs = extras
             .thread
             .map_or_else(|| (1..message.seq).collect(), |root| self.stored_replies(id, root));
-        before.retain(|seq| *seq < message.seq);
-        before.drain(..before.len().saturating_sub(REPLY_LOOKBACK));
-        before.extend(extras.thread);
-        let candidates = extras.reply_to.map_or(before, |quoted| vec![quoted]);
-        let question = conversation.messages[conversation.gone..]
+        earlier_seqs.retain(|seq| *seq < message.seq);
+        earlier_seqs.drain(..earlier_seqs.len().saturating_sub(REPLY_LOOKBACK));
+        earlier_seqs.extend(extras.thread);
+        let candidates = extras.reply_to.map_or(earlier_seqs, |quoted| vec![quoted]);
+        let question = conversation.messages[conversation.removed_to..]
             .iter()
             .filter(|it| {
-                let other = it.more.clone().unwrap_or_default().extras;
+                let candidate = it.more.clone().unwrap_or_default().extras;
                 // A message whose content was erased no longer records its thread, or whether it was a system message
                 // (`tone`).
                 extras.reply_to.is_some()
-                    || conversation.emptied.contains(&(it.seq as usize - 1))
-                    || [None, extras.thread].contains(&other.thread)
-                        && [Tone::Normal, Tone::Silent].contains(&other.tone)
+                    || conversation.erased_content.contains(&(it.seq as usize - 1))
+                    || [None, extras.thread].contains(&candidate.thread)
+                        && [Tone::Normal, Tone::Silent].contains(&candidate.tone)
             })
             .rfind(|it| it.sender != message.sender && candidates.contains(&it.seq));
         conversation.kind == ConversationKind::Direct

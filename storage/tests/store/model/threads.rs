@@ -15,18 +15,18 @@ use roost_storage::version;
 
 use super::describe::check_data;
 use super::feed::Event;
-use super::releasing::seen;
+use super::releasing::with_retention;
 use super::retries::Request;
-use super::{Model, Reference, bad, forbidden, not_yet, shown, too_large};
+use super::{Model, Reference, bad_request, forbidden, is_visible, too_large, unsupported_version};
 
 #[derive(Debug, Default)]
 pub(super) struct Threads {
     /// Whether version 10 is active.
-    pub(super) is_known: bool,
+    pub(super) is_supported: bool,
     /// Whether version 14 is active.
-    pub(super) knows_stops: bool,
-    /// Whether version 16 is.
-    pub(super) knows_expiry_index: bool,
+    pub(super) supports_stops: bool,
+    /// Whether version 16 is active.
+    pub(super) supports_expiry_index: bool,
     pub(super) stopped: BTreeSet<(ConversationId, u64)>,
     /// What members sent without moving their read positions.
     pub(super) own_unread: BTreeMap<(UserId, ConversationId), Vec<u64>>,
@@ -38,13 +38,13 @@ pub(super) struct Threads {
 
 impl Threads {
     pub(super) fn raise(&mut self, to: u32) {
-        self.is_known |= to >= version::THREADS;
-        self.knows_stops |= to >= version::STOPS;
-        self.knows_expiry_index |= to >= version::EXPIRY_INDEX;
+        self.is_supported |= to >= version::THREADS;
+        self.supports_stops |= to >= version::STOPS;
+        self.supports_expiry_index |= to >= version::EXPIRY_INDEX;
     }
 
     /// Refuses the commands and values of version 10 under older ones.
-    pub(super) fn check_known(&self, command: &Command) -> Result<(), Rejection> {
+    pub(super) fn check_supported(&self, command: &Command) -> Result<(), Rejection> {
         let is_new = |target: &Target, extras: &Extras| {
             matches!(target, Target::Announcement(_))
                 || extras.tone == Tone::Notice
@@ -65,11 +65,13 @@ impl Threads {
             Command::EndStreaming(_)
             | Command::ReportMessage(_)
             | Command::PostKeepingUnread { .. }
-                if !self.knows_stops =>
+                if !self.supports_stops =>
             {
-                return Err(not_yet());
+                return Err(unsupported_version());
             }
-            Command::IndexExpiry if !self.knows_expiry_index => return Err(not_yet()),
+            Command::IndexExpiry if !self.supports_expiry_index => {
+                return Err(unsupported_version());
+            }
             Command::Create(_)
             | Command::Amend(_)
             | Command::Join { .. }
@@ -80,7 +82,7 @@ impl Threads {
             | Command::IndexNames => true,
             _ => false,
         };
-        if needs_them && !self.is_known { Err(not_yet()) } else { Ok(()) }
+        if needs_them && !self.is_supported { Err(unsupported_version()) } else { Ok(()) }
     }
 
     pub(super) fn sent(&mut self, id: &ConversationId, seq: u64, extras: &Extras) {
@@ -95,14 +97,14 @@ impl Threads {
 pub(super) fn check_new(extras: &Extras) -> Result<(), Rejection> {
     let has_ended =
         matches!(extras.progress, Progress::Finished { .. } | Progress::Interrupted { .. });
-    if has_ended || extras.replies != Replies::default() { Err(bad()) } else { Ok(()) }
+    if has_ended || extras.replies != Replies::default() { Err(bad_request()) } else { Ok(()) }
 }
 
 pub(super) fn no_root() -> Rejection {
     Rejection::NotFound("the message that starts this thread".to_owned())
 }
 
-/// Gives a message a new body, or interrupts it, or both; says whether it stops streaming with that.
+/// Replaces a message's body, interrupts it, or both. Returns whether that ends its streaming.
 pub(super) fn edit(
     message: &mut Message,
     body: Option<Bytes>,
@@ -138,10 +140,12 @@ impl Model {
         seq: u64,
     ) -> Result<&Message, Rejection> {
         let known = &self.conversations[id];
-        let message = known.messages[known.gone..].iter().find(|message| message.seq == seq);
+        let message = known.messages[known.removed_to..].iter().find(|message| message.seq == seq);
         message
-            .filter(|message| shown(&seen(message, known.lifetimes()), self.shown_ms()))
-            .filter(|_| user.is_none_or(|user| seq > self.past(user, id)))
+            .filter(|message| {
+                is_visible(&with_retention(message, known.lifetimes()), self.shown_ms())
+            })
+            .filter(|_| user.is_none_or(|user| seq > self.hidden_to(user, id)))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))
     }
 
@@ -152,23 +156,24 @@ impl Model {
         root: u64,
     ) -> Result<(), Rejection> {
         let known = &self.conversations[id];
-        // Messages released after delivery still exist on the devices.
-        let on_devices = self.past(sender, id).max(known.deleted_to as u64) + 1..=known.gone as u64;
+        // Messages purged after delivery still exist on the devices.
+        let on_devices =
+            self.hidden_to(sender, id).max(known.deleted_to as u64) + 1..=known.removed_to as u64;
         if matches!(known.retention, Retention::UntilDelivered { .. }) && on_devices.contains(&root)
         {
             return Ok(());
         }
         if let Ok(message) = self.visible(Some(sender), id, root) {
-            return if message.thread().is_some() { Err(bad()) } else { Ok(()) };
+            return if message.thread().is_some() { Err(bad_request()) } else { Ok(()) };
         }
         let mut replies = self.stored_replies(id, root);
-        replies.retain(|seq| *seq > self.past(sender, id).max(known.gone as u64));
+        replies.retain(|seq| *seq > self.hidden_to(sender, id).max(known.removed_to as u64));
         let may_have_one = matches!(known.retention, Retention::UntilDelivered { .. })
             && !on_devices.is_empty()
-            && (known.deleted_to as u64 + 1..=known.gone as u64).contains(&root);
+            && (known.deleted_to as u64 + 1..=known.removed_to as u64).contains(&root);
         let sees_one = replies.iter().any(|seq| self.visible(Some(sender), id, *seq).is_ok());
         let is_allowed = sees_one || may_have_one || replies.len() >= REPLY_LOOKBACK;
-        if is_allowed && self.threads.knows_stops { Ok(()) } else { Err(no_root()) }
+        if is_allowed && self.threads.supports_stops { Ok(()) } else { Err(no_root()) }
     }
 
     pub(super) fn stored_replies(&self, id: &ConversationId, root: u64) -> Vec<u64> {
@@ -177,7 +182,7 @@ impl Model {
         messages.filter(|it| it.thread() == Some(root)).map(|it| it.seq).collect()
     }
 
-    /// Posts, and puts the sender's read position back if it has passed anything else.
+    /// Posts, then restores the sender's read position if it skipped unread messages.
     pub(super) fn keeping_unread(&mut self, post: Command) -> Outcome {
         let Command::Post { user, .. } = post.clone() else { unreachable!("a post") };
         let read_in = |(id, known): (&ConversationId, &super::Conversation)| {
@@ -219,13 +224,13 @@ impl Model {
         }
         data.as_ref().map_or(Ok(()), check_data)?;
         if body.is_none() && data.is_none() && !interrupts {
-            return Err(bad());
+            return Err(bad_request());
         }
         let user = if let Actor::User(user) = &actor { Some(user) } else { None };
         let requester = user.cloned().unwrap_or_else(UserId::feed);
         let request = Request::Amend(id.clone(), seq, body.clone(), data.clone(), interrupts);
         let request = asked.map_or(request, Request::Asked);
-        if let Some(outcome) = self.recall(&requester, &client_id, &request, attempt) {
+        if let Some(outcome) = self.deduplicate(&requester, &client_id, &request, attempt) {
             return outcome;
         }
         self.live(&id)?;
@@ -247,19 +252,19 @@ impl Model {
             _ if !interrupts => body,
             Progress::Streaming => body.or(so_far),
             Progress::Interrupted { .. } if is_final => body,
-            _ => return Err(bad()),
+            _ => return Err(bad_request()),
         };
         let differs = body.as_ref().is_some_and(|body| !body.starts_with(&message.body));
         let is_stopped = self.threads.stopped.contains(&(id.clone(), seq));
         if is_stopped && only_stops {
             let reply =
                 Reply::Revised { seq: user.map_or(0, |user| self.tail(user)), at_ms: self.now_ms };
-            return self.remember(requester, client_id, request, attempt, reply);
+            return self.record_request(requester, client_id, request, attempt, reply);
         }
         if is_stopped && body.is_some() && !(user.is_none() && (differs || is_final)) {
             return Err(forbidden());
         }
-        let replaces = self.threads.knows_stops && (replaces_shown || differs);
+        let replaces = self.threads.supports_stops && (replaces_shown || differs);
         let (at_ms, event, index) = (self.now_ms, self.event(), seq as usize - 1);
         let known = self.live(&id)?;
         known.changes.extend(event.map(|event| (index, event)));
@@ -273,20 +278,20 @@ impl Model {
         }
         self.notify_of_revision(&id, index, ends);
         let reply = Reply::Revised { seq: user.map_or(0, |user| self.tail(user)), at_ms };
-        self.remember(requester, client_id, request, attempt, reply)
+        self.record_request(requester, client_id, request, attempt, reply)
     }
 
-    /// Tells all members of a change, and the feed also whether it `ends` a streaming message.
+    /// Notifies members and the feed of a revision. `ends` marks the end of a streaming message.
     pub(super) fn notify_of_revision(&mut self, id: &ConversationId, index: usize, ends: bool) {
         let reference = Reference::Revision(id.clone(), index);
         for (member, _) in self.members(id) {
             self.notify(&member, reference.clone());
         }
-        self.report(if ends { Event::Finished(reference) } else { Event::Queued(reference) });
+        self.emit_event(if ends { Event::Finished(reference) } else { Event::Queued(reference) });
     }
 
     /// Counts the stored replies of each thread.
-    pub(super) fn settle_threads(&mut self) {
+    pub(super) fn recount_replies(&mut self) {
         let Self { threads: Threads { stored, last, .. }, conversations, .. } = self;
         stored.retain(|(id, index)| !conversations[id].messages[*index].is_recalled());
         for ((id, root), last) in last {
@@ -310,7 +315,7 @@ impl Model {
     /// the first message before them.
     pub(crate) fn reply_count(&self, id: &ConversationId, root: u64, now_ms: u64) -> u64 {
         let messages = self.conversations[id].messages.iter();
-        messages.filter(|it| it.thread() == Some(root) && shown(it, now_ms)).count() as u64
+        messages.filter(|it| it.thread() == Some(root) && is_visible(it, now_ms)).count() as u64
     }
 
     /// The stored messages that are streaming, with their sequences and times.
@@ -331,7 +336,7 @@ impl Model {
     ) -> BTreeMap<(&ConversationId, u64), bool> {
         let known = &self.users[user];
         let taken = known.trimmed.max(known.devices[device].1 as usize);
-        // A long backlog is not looked through.
+        // A long backlog is not scanned.
         let is_long = known.queue.len() - taken > 1_000;
         let changes =
             known.queue.iter().enumerate().filter_map(|(item, reference)| match reference {

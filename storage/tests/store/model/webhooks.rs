@@ -9,15 +9,15 @@ use roost_storage::model::{UserId, WebhookId};
 
 use super::feed::Event;
 use super::messages::Outgoing;
-use super::{Model, Reference, bad, forbidden, not_yet, too_large};
+use super::{Model, Reference, bad_request, forbidden, too_large, unsupported_version};
 
 fn no_webhook() -> Rejection {
     Rejection::NotFound("webhook".to_owned())
 }
 
 impl Model {
-    fn knows_webhooks(&self) -> Result<(), Rejection> {
-        if self.feed.is_known { Ok(()) } else { Err(not_yet()) }
+    fn require_webhooks(&self) -> Result<(), Rejection> {
+        if self.feed.is_supported { Ok(()) } else { Err(unsupported_version()) }
     }
 
     fn end_of(&self, settings: &WebhookSettings) -> u64 {
@@ -30,7 +30,7 @@ impl Model {
         settings: WebhookSettings,
         after: Option<u64>,
     ) -> Outcome {
-        self.knows_webhooks()?;
+        self.require_webhooks()?;
         let WebhookSettings { user, url, secrets, kinds, paused } = &settings;
         let known = self.feed.webhooks.get(&id);
         if url.len() > MAX_URL_BYTES
@@ -46,20 +46,20 @@ impl Model {
         }
         let tail = self.end_of(&settings);
         let (taken, next) = match (after, known) {
-            (Some(after), _) if after > tail => return Err(bad()),
+            (Some(after), _) if after > tail => return Err(bad_request()),
             (Some(after), _) => (after, after),
             (None, Some(known)) if known.settings.user == *user => (known.taken, known.next),
             (None, _) => (tail, tail),
         };
         if user.is_none() && self.feed.kept.is_none() {
-            self.keep_feed(Some(FeedKept::default()))?;
+            self.set_feed_retention(Some(FeedKept::default()))?;
         }
         self.feed.webhooks.insert(id, Webhook { settings, created_at_ms: 0, taken, next, life: 0 });
         Ok(Reply::Done)
     }
 
     pub(super) fn remove_webhook(&mut self, id: &WebhookId) -> Outcome {
-        self.knows_webhooks()?;
+        self.require_webhooks()?;
         self.feed.webhooks.remove(id).map(|_| Reply::Deleted).ok_or_else(no_webhook)
     }
 
@@ -72,11 +72,11 @@ impl Model {
         if answers.len() > MAX_ANSWERS {
             return Err(too_large());
         }
-        self.knows_webhooks()?;
+        self.require_webhooks()?;
         let known = self.feed.webhooks.get(id).ok_or_else(no_webhook)?.clone();
         let follows = taken == known.next || (taken, next) == (known.taken, known.next);
         if !follows || !(taken..=self.end_of(&known.settings)).contains(&next) {
-            return Err(bad());
+            return Err(bad_request());
         }
         self.feed.webhooks.insert(id.clone(), Webhook { taken, next, ..known.clone() });
         // Replies are applied once, with their call.
@@ -98,23 +98,23 @@ impl Model {
             refused.extend(self.send(user.clone(), client_id, Attempt(0), message, None).err());
             self.end_events();
         }
-        if self.reach.is_known && refused.len() < count {
+        if self.reach.is_supported && refused.len() < count {
             self.reach.record_answered(&user, id, known.taken, taken);
         }
         Ok(if refused.is_empty() { Reply::Done } else { Reply::Refused(refused) })
     }
 
     pub(super) fn shorten_call(&mut self, id: &WebhookId, next: u64, to: u64) -> Outcome {
-        self.reach.known()?;
+        self.reach.require_supported()?;
         let hook = self.feed.webhooks.get_mut(id).ok_or_else(no_webhook)?;
         if hook.next != next || !(hook.taken + 1..next).contains(&to) {
-            return Err(bad());
+            return Err(bad_request());
         }
         hook.next = to;
         Ok(Reply::Done)
     }
 
-    /// How far the webhooks have come that read a user's queue.
+    /// The cursors of the webhooks that read a user's queue.
     pub(super) fn bot_cursors(&self, user: &UserId) -> Vec<u64> {
         let all = self.feed.webhooks.values();
         all.filter(|hook| hook.settings.user.as_ref() == Some(user))
@@ -127,11 +127,11 @@ impl Model {
         let all = self.feed.webhooks.values();
         let active = all.filter(|hook| self.awaits_feed(&hook.settings));
         let taken = active.map(|hook| hook.taken).min().unwrap_or(self.feed_tail());
-        let untaken = self.feed.events[self.feed.trimmed.max(taken as usize)..].iter();
-        untaken.map(Event::reference).collect()
+        let unacknowledged = self.feed.events[self.feed.trimmed.max(taken as usize)..].iter();
+        unacknowledged.map(Event::reference).collect()
     }
 
-    /// Each webhook with the last event that it took, and the last one of its next call.
+    /// Each webhook with its acknowledged cursor and the last event of its next call.
     pub(crate) fn webhooks(&self) -> Vec<(WebhookId, WebhookSettings, u64, u64)> {
         let all = self.feed.webhooks.iter();
         all.map(|(id, hook)| (id.clone(), hook.settings.clone(), hook.taken, hook.next)).collect()

@@ -51,7 +51,7 @@ pub(super) fn batches() -> Vec<Vec<u8>> {
 }
 
 /// A store with those batches applied.
-pub(super) fn filled(disk: &SimDisk) -> Result<Store, roost_storage::Fault> {
+pub(super) fn populated_store(disk: &SimDisk) -> Result<Store, roost_storage::Fault> {
     let store = open(disk, Arc::new(MemoryEngine::new()))?;
     for (index, batch) in (0..).zip(batches()) {
         store.apply(LogPosition { term: 1, index }, Payload::Batch(&batch))?;

@@ -27,22 +27,22 @@ impl Target for Frames {
     }
 
     fn run(&self, input: &[u8]) -> String {
-        // The first byte says how large the pieces are in which the stream comes.
+        // The first byte selects the chunk size.
         let Some((&size, stream)) = input.split_first() else { return "empty".to_owned() };
-        let whole = cut(stream, usize::MAX);
-        let pieces = cut(stream, usize::from(size) + 1);
-        assert_eq!(whole, pieces, "frames depend on how the bytes come");
+        let whole = decode_frames(stream, usize::MAX);
+        let chunked = decode_frames(stream, usize::from(size) + 1);
+        assert_eq!(whole, chunked, "frames depend on how the bytes come");
         whole.1
     }
 }
 
-/// The lengths of all frames, and how it ended.
-fn cut(stream: &[u8], piece: usize) -> (Vec<usize>, String) {
+/// Decodes a stream in chunks. Returns the frame lengths and the outcome.
+fn decode_frames(stream: &[u8], chunk: usize) -> (Vec<usize>, String) {
     let mut buffer = BytesMut::new();
     let mut frames = Vec::new();
     let mut outcome = String::new();
-    for piece in stream.chunks(piece) {
-        buffer.extend_from_slice(piece);
+    for chunk in stream.chunks(chunk) {
+        buffer.extend_from_slice(chunk);
         loop {
             match FrameDecoder.next(&mut buffer) {
                 Ok(Some(frame)) => {

@@ -24,7 +24,7 @@ impl Target for Journal {
         // The process dies at each operation of the checkpoint in turn, until the journal is there.
         let journal = (1..200).find_map(|operation| {
             let disk = SimDisk::new();
-            let store = disk::filled(&disk).ok()?;
+            let store = disk::populated_store(&disk).ok()?;
             disk.stop_at(disk.operations() + operation);
             store.checkpoint().err()?;
             disk::read(&disk.crash(CrashPolicy::KeepAll), &path())

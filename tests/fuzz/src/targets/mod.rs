@@ -22,7 +22,7 @@ pub fn all() -> Vec<Box<dyn Target>> {
     ]
 }
 
-/// An error's kind, without what is particular to the input.
+/// An error's kind, without input-specific details.
 pub(crate) fn outcome<T, E: std::fmt::Display>(result: Result<T, E>) -> String {
     match result {
         Ok(_) => "ok".to_owned(),

@@ -55,9 +55,9 @@ impl Target for PeerCalls {
         if let Ok(request) = &request {
             let encoded = codec::encode(request);
             let plain = if is_pipelined(input) { &encoded } else { input };
-            let by_its_type: wire::Request =
+            let via_serde: wire::Request =
                 codec::decode("request", plain, MAX_MESSAGE_BYTES).expect("a request by its type");
-            assert_eq!(codec::encode(&by_its_type), encoded, "a request of two readings");
+            assert_eq!(codec::encode(&via_serde), encoded, "a request of two readings");
             assert_eq!(wire::encode_request(request).concat(), encoded);
         }
         let reply: Result<wire::Reply, _> = codec::decode("reply", input, MAX_MESSAGE_BYTES);

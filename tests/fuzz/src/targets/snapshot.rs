@@ -14,7 +14,7 @@ impl Target for Snapshot {
 
     fn corpus(&self) -> Vec<Vec<u8>> {
         let disk = SimDisk::new();
-        let store = disk::filled(&disk).expect("a disk without faults");
+        let store = disk::populated_store(&disk).expect("a disk without faults");
         let snapshot = store.export_snapshot().expect("a disk without faults");
         vec![disk::read(&disk, &snapshot.path).expect("an exported file")]
     }

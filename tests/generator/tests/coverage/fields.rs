@@ -17,10 +17,9 @@ use roost_storage::store::NEWEST_VERSION;
 
 const CONTENT: [&str; 3] = ["body", "content_type", "ttl_ms"];
 
-/// A field's required and observed values.
 #[derive(Debug, Default)]
 struct Field {
-    due: BTreeSet<&'static str>,
+    required: BTreeSet<&'static str>,
     seen: BTreeSet<&'static str>,
 }
 
@@ -53,7 +52,8 @@ mod settings;
 impl Seen {
     pub(crate) fn missing(&self) -> Vec<String> {
         let missing = self.fields.iter().flat_map(|((kind, name), field)| {
-            field.due.difference(&field.seen).map(move |value| format!("{kind:?}.{name}: {value}"))
+            let unseen = field.required.difference(&field.seen);
+            unseen.map(move |value| format!("{kind:?}.{name}: {value}"))
         });
         missing.collect()
     }
@@ -61,7 +61,7 @@ impl Seen {
     fn value(&mut self, name: &'static str, value: &'static str, all: &[&'static str]) {
         let (kind, _) = self.current.expect("a command is looked at");
         let field = self.fields.entry((kind, name)).or_default();
-        field.due.extend(all);
+        field.required.extend(all);
         field.seen.insert(value);
     }
 
@@ -176,7 +176,7 @@ impl Seen {
                 self.maybe_number("reply_to", *reply_to);
                 self.size("mentions", mentions.len(), MAX_MENTIONS);
                 self.data(data);
-                self.manner(*tone, *thread, *replies, *progress);
+                self.options(*tone, *thread, *replies, *progress);
             },
             Wanted::Edit { conversation, seq, body } => {
                 self.conversation(conversation);
@@ -328,7 +328,7 @@ impl Seen {
             Command::DeliverFull { id, taken, next, answers } => {
                 self.full_delivery(id, (*taken, *next), answers);
             }
-            Command::ShortenCall { id, next, to } => self.shortening(id, *next, *to),
+            Command::ShortenCall { id, next, to } => self.shorten_call(id, *next, *to),
             Command::SignOut { user, device, at_ms } => {
                 self.sign_out(user, device.as_ref(), *at_ms);
             }

@@ -17,7 +17,7 @@ impl Client {
         let results = connection.calls(sends.clone()).await;
         // The sends of one connection take effect in the order in which they were sent.
         let mut newest: BTreeMap<String, u64> = BTreeMap::new();
-        let mut well = true;
+        let mut succeeded = true;
         for ((send, call), result) in sends.into_iter().zip(calls).zip(results) {
             if let Ok(OkBody::Sent(sent)) = &result {
                 let before = newest.insert(sent.conversation.to_string(), sent.seq);
@@ -26,8 +26,8 @@ impl Client {
                     self.all.record.violate("order of sends", what);
                 }
             }
-            well &= self.sent(who, call, send, result);
+            succeeded &= self.sent(who, call, send, result);
         }
-        well
+        succeeded
     }
 }

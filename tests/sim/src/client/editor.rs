@@ -26,7 +26,7 @@ pub(crate) struct Editor {
     messages: BTreeMap<u64, Option<String>>,
     /// Messages that it reacts to.
     reacted: BTreeSet<u64>,
-    /// Its name for a friend.
+    /// Its remark (private nickname) for a contact.
     remark: Option<CompactString>,
     changes: u64,
 }
@@ -40,7 +40,7 @@ impl Editor {
     }
 
     /// Runs until clients are stopped.
-    pub(crate) async fn live(mut self) {
+    pub(crate) async fn run(mut self) {
         while !self.client.stopping() {
             let known: Vec<u64> = self.shown().collect();
             match self.client.random.within(0, 12) {
@@ -75,7 +75,9 @@ impl Editor {
             content_type: None,
             ttl_ms: None,
         };
-        if let Some((Ok(OkBody::Sent(sent)), _)) = self.settle(Operation::Send(request)).await {
+        if let Some((Ok(OkBody::Sent(sent)), _)) =
+            self.retry_until_known(Operation::Send(request)).await
+        {
             self.client.applied = self.client.applied.max(sent.applied);
             self.conversation = sent.conversation;
             self.messages.insert(sent.seq, Some(name));
@@ -90,7 +92,7 @@ impl Editor {
             client_id: CompactString::new(&name),
             body: name.clone().into_bytes().into(),
         };
-        let settled = self.settle(Operation::Edit(request)).await;
+        let settled = self.retry_until_known(Operation::Edit(request)).await;
         self.changed(seq, Some(name), settled);
     }
 
@@ -98,7 +100,7 @@ impl Editor {
         let (seq, name) = (*self.client.random.pick(&known), self.next_name());
         let client_id = CompactString::new(&name);
         let request = Recall { conversation: self.conversation.clone(), seq, client_id };
-        let settled = self.settle(Operation::Recall(request)).await;
+        let settled = self.retry_until_known(Operation::Recall(request)).await;
         self.changed(seq, None, settled);
     }
 
@@ -132,7 +134,7 @@ impl Editor {
 
     /// Commits a metadata change; `false` if the run ends before the outcome is known.
     async fn commit_metadata(&mut self, operation: Operation) -> bool {
-        match self.settle(operation).await {
+        match self.retry_until_known(operation).await {
             Some((Ok(OkBody::Noted(noted)), _)) => {
                 self.client.applied = self.client.applied.max(noted.applied);
                 true
@@ -145,7 +147,7 @@ impl Editor {
         }
     }
 
-    /// Takes note of a change. A repetition of a recall whose first attempt is forgotten finds nothing.
+    /// Records a change. A recall that is retried after the dedup window finds no message.
     fn changed(&mut self, seq: u64, body: Option<String>, settled: Option<Settled>) {
         match settled {
             Some((Ok(OkBody::Changed(changed)), _)) => {
@@ -164,11 +166,11 @@ impl Editor {
         self.messages.insert(seq, body);
     }
 
-    async fn settle(&mut self, operation: Operation) -> Option<Settled> {
-        self.client.settle(operation, Until::Stopped).await
+    async fn retry_until_known(&mut self, operation: Operation) -> Option<Settled> {
+        self.client.retry_until_known(operation, Until::Stopped).await
     }
 
-    /// Reads history and queue at one node, which must show what was answered.
+    /// Checks that one node's history and queue reflect all acknowledged changes.
     async fn read(&mut self) {
         let Ok(mut connection) = self.client.connect_anywhere().await else { return };
         let history = History {

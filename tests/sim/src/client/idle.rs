@@ -30,7 +30,7 @@ pub(crate) type Messages = BTreeMap<(String, u64), String>;
 
 /// A device's persistent state.
 #[derive(Debug, Default)]
-pub(crate) struct Memory {
+pub(crate) struct DeviceState {
     /// The messages that it shows.
     pub(crate) messages: Messages,
     /// The nodes that admitted it, in order.
@@ -50,24 +50,24 @@ pub(crate) struct IdleDevice {
     /// Its ID.
     pub(crate) name: String,
     /// Whether it passes its resume token, as the SDKs do.
-    pub(crate) passes_mark: bool,
-    pub(crate) memory: Arc<Mutex<Memory>>,
+    pub(crate) sends_resume_token: bool,
+    pub(crate) memory: Arc<Mutex<DeviceState>>,
 }
 
 impl IdleDevice {
     /// A device that has never connected.
     pub(crate) fn new(world: &World, user: &str, name: String) -> anyhow::Result<Self> {
         let (user, token) = tokens(&world.environment.keys, [user.to_owned()])?.remove(0);
-        Ok(Self { user, token, name, passes_mark: true, memory: Arc::default() })
+        Ok(Self { user, token, name, sends_resume_token: true, memory: Arc::default() })
     }
 
     /// Keeps it online until the task is aborted. It tries these nodes in turn.
     pub(crate) fn go_online(&self, world: &World, nodes: Vec<Host>) -> JoinHandle<()> {
         let timeout = world.plan.slowness.timing.scale(TIMEOUT);
-        world.client_runtime.spawn(self.clone().live(world.clients.clone(), nodes, timeout))
+        world.client_runtime.spawn(self.clone().run(world.clients.clone(), nodes, timeout))
     }
 
-    async fn live(self, all: Clients, nodes: Vec<Host>, timeout: Duration) {
+    async fn run(self, all: Clients, nodes: Vec<Host>, timeout: Duration) {
         for node in nodes.into_iter().cycle() {
             let (net, record, who) =
                 (all.net.clone(), all.record.clone(), Caller { process: 0, node });
@@ -120,7 +120,7 @@ impl IdleDevice {
             after: Some(memory.after),
             window: None,
             applied: Some(memory.applied),
-            mark: memory.mark.clone().filter(|_| self.passes_mark),
+            mark: memory.mark.clone().filter(|_| self.sends_resume_token),
         })
     }
 

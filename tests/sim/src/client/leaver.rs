@@ -31,7 +31,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The deletion's seeded parameters.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Leaving {
+pub(crate) struct DeletionPlan {
     /// The time of the request.
     pub(crate) at_ms: u64,
     /// Whether the guest's messages stay.
@@ -39,7 +39,7 @@ pub(crate) struct Leaving {
 }
 
 /// The guest and host clients, and their acknowledged operations.
-pub(crate) struct Leaver {
+pub(crate) struct DeletionScenario {
     guest: Client,
     host: Client,
     /// The bodies of acknowledged messages, by conversation and sequence. Each starts with its sender's name.
@@ -62,21 +62,21 @@ fn send_request(target: Target, client_id: &str, body: &str) -> Operation {
     })
 }
 
-fn is_of(message: &Message, name: &str) -> bool {
+fn is_sent_by(message: &Message, name: &str) -> bool {
     message.body.text().is_some_and(|body| body.starts_with(name))
 }
 
-impl Leaver {
+impl DeletionScenario {
     /// The two act through these clients.
     pub(crate) fn new(guest: Client, host: Client, may_evict: bool) -> Self {
         Self { guest, host, sent: BTreeMap::new(), may_evict }
     }
 
     /// Runs the whole scenario, even past the end of the faults.
-    pub(crate) async fn live(mut self, backend: Backend, keys: TokenKeys, leaving: Leaving) {
+    pub(crate) async fn run(mut self, backend: Backend, keys: TokenKeys, leaving: DeletionPlan) {
         let record = self.host.all.record.clone();
         let group = self.create().await;
-        let Leaving { at_ms, keeps_messages } = leaving;
+        let DeletionPlan { at_ms, keeps_messages } = leaving;
         let delete = async {
             backend.sleep_until(at_ms).await;
             let op = Op::DeleteUser { user: GUEST.to_owned(), keeps_messages };
@@ -100,7 +100,7 @@ impl Leaver {
         let deleted_ms = first.as_ref().map_or(0, |deletion| deletion.at_ms);
         let checked = async {
             self.check_deleted(&backend, keeps_messages).await?;
-            while backend.settle(Command::RestoreUser { user: guest() }).await.is_err() {
+            while backend.retry_until_known(Command::RestoreUser { user: guest() }).await.is_err() {
                 sleep(POLL_INTERVAL).await;
             }
             self.check_deleted(&backend, keeps_messages).await?;
@@ -126,7 +126,11 @@ impl Leaver {
             retention: None,
             client_id: "group".into(),
         };
-        match self.host.settle(Operation::CreateConversation(request), Until::Answered).await {
+        match self
+            .host
+            .retry_until_known(Operation::CreateConversation(request), Until::Answered)
+            .await
+        {
             Some((Ok(OkBody::Created(created)), _)) => created.conversation,
             other => panic!("the host's group was not created: {other:?}"),
         }
@@ -143,7 +147,10 @@ impl Leaver {
                 false => Target::Conversation(group.clone()),
             };
             let body = format!("{}-{n}", client.user);
-            match client.settle(send_request(target, &body, &body), Until::Answered).await {
+            match client
+                .retry_until_known(send_request(target, &body, &body), Until::Answered)
+                .await
+            {
                 Some((Ok(OkBody::Sent(sent)), _)) => {
                     self.sent.insert((sent.conversation, sent.seq), body);
                 }
@@ -158,7 +165,8 @@ impl Leaver {
     async fn check_deleted(&mut self, backend: &Backend, keeps: bool) -> Result<(), String> {
         let applied = backend.store.applied_state().applied.map_or(0, |position| position.index);
         (self.guest.applied, self.host.applied) = (applied, applied);
-        match self.guest.settle(Operation::Pull(Pull::default()), Until::Answered).await {
+        match self.guest.retry_until_known(Operation::Pull(Pull::default()), Until::Answered).await
+        {
             Some((Err(ErrorCode::Unauthorized), _)) => self.check_history(keeps).await,
             other => Err(format!("a token from before the deletion got {other:?}")),
         }
@@ -169,7 +177,7 @@ impl Leaver {
         let conversations: BTreeSet<_> = self.sent.keys().map(|(id, _)| id.clone()).collect();
         for conversation in conversations {
             let shown = history(&mut self.host, &conversation).await?;
-            let mut of_guest = shown.iter().filter(|message| is_of(message, GUEST));
+            let mut of_guest = shown.iter().filter(|message| is_sent_by(message, GUEST));
             if let Some(message) = of_guest.find(|message| !keeps || message.sender == GUEST) {
                 return Err(format!("the host still sees {message:?}"));
             }
@@ -188,18 +196,19 @@ impl Leaver {
     async fn check_newcomer(&mut self) -> Result<(), String> {
         // The old guest may have used this client id.
         let first = send_request(Target::User(HOST.into()), &format!("{GUEST}-1"), "new");
-        let sent = match self.guest.settle(first, Until::Answered).await {
+        let sent = match self.guest.retry_until_known(first, Until::Answered).await {
             Some((Ok(OkBody::Sent(sent)), _)) => sent,
             other => return Err(format!("the new guest's message got {other:?}")),
         };
         (self.guest.applied, self.host.applied) = (sent.applied, sent.applied);
         let shown = history(&mut self.host, &sent.conversation).await?;
-        if !self.may_evict && !shown.iter().any(|it| it.sender == GUEST && is_of(it, "new")) {
+        if !self.may_evict && !shown.iter().any(|it| it.sender == GUEST && is_sent_by(it, "new")) {
             return Err("the new guest's message did not reach the host".to_owned());
         }
         let mut seen = history(&mut self.guest, &sent.conversation).await?;
         let pull = Pull { applied: Some(sent.applied), ..Pull::default() };
-        let page = match self.guest.settle(Operation::Pull(pull), Until::Answered).await {
+        let page = match self.guest.retry_until_known(Operation::Pull(pull), Until::Answered).await
+        {
             Some((Ok(OkBody::Page(page)), _)) => page,
             other => return Err(format!("the new guest's queue: {other:?}")),
         };
@@ -207,7 +216,7 @@ impl Leaver {
             ItemContent::Message { message, .. } => Some(message),
             _ => None,
         }));
-        match seen.iter().find(|message| is_of(message, GUEST) || is_of(message, HOST)) {
+        match seen.iter().find(|message| is_sent_by(message, GUEST) || is_sent_by(message, HOST)) {
             Some(message) => Err(format!("the new guest sees {message:?}")),
             None => Ok(()),
         }
@@ -225,10 +234,11 @@ async fn history(client: &mut Client, id: &CompactString) -> Result<Vec<Message>
             limit: None,
             applied: Some(client.applied),
         };
-        let page = match client.settle(Operation::History(request), Until::Answered).await {
-            Some((Ok(OkBody::History(page)), _)) => page,
-            other => return Err(format!("{}'s history of {id}: {other:?}", client.user)),
-        };
+        let page =
+            match client.retry_until_known(Operation::History(request), Until::Answered).await {
+                Some((Ok(OkBody::History(page)), _)) => page,
+                other => return Err(format!("{}'s history of {id}: {other:?}", client.user)),
+            };
         all.extend(page.messages);
         if !page.more {
             return Ok(all);

@@ -28,7 +28,11 @@ pub(super) enum Until {
 
 impl Client {
     /// Retries on any node until the outcome is known or the token is rejected; `None` if the run ends.
-    pub(super) async fn settle(&mut self, operation: Operation, until: Until) -> Option<Settled> {
+    pub(super) async fn retry_until_known(
+        &mut self,
+        operation: Operation,
+        until: Until,
+    ) -> Option<Settled> {
         let mut unknown = false;
         while until == Until::Answered || !self.stopping() {
             match self.connect_anywhere().await {

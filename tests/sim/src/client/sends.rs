@@ -18,9 +18,9 @@ use crate::record::Caller;
 pub(super) type PendingSend = Operation;
 
 impl Client {
-    fn letter(&mut self) -> PendingSend {
+    fn next_send(&mut self) -> PendingSend {
         if self.random.percent(70)
-            && let Some(send) = self.unsettled.pop()
+            && let Some(send) = self.unconfirmed.pop()
         {
             return send;
         }
@@ -45,15 +45,15 @@ impl Client {
         let client_id = self.client_id();
         let long = *self.random.pick(&[0, 0, 0, 40, 400, 3_000]);
         let mut body = format!("{client_id} {}", "x".repeat(long));
-        // Some end within the run, some when a clock jumps, some never.
+        // Some expire within the run, some when a clock jumps, some never.
         let lifetimes = [300, 5_000, 60_000, 2 * 3_600_000, 10 * 24 * 3_600_000];
         let ttl_ms = self.random.percent(20).then(|| *self.random.pick(&lifetimes));
-        let says_more = !self.only_new && self.random.percent(self.all.variety);
-        let extras = if says_more { self.extras(&target) } else { Extras::default() };
-        if says_more && self.random.within(0, 199) == 0 {
+        let has_extras = !self.only_new && self.random.percent(self.all.other_ops_percent);
+        let extras = if has_extras { self.extras(&target) } else { Extras::default() };
+        if has_extras && self.random.within(0, 199) == 0 {
             body += &"y".repeat(MAX_BODY_BYTES - body.len());
         }
-        let content_type = says_more.then(|| self.text(MAX_CONTENT_TYPE_BYTES));
+        let content_type = has_extras.then(|| self.text(MAX_CONTENT_TYPE_BYTES));
         let content_type = content_type.filter(|text| !text.is_empty());
         let message =
             SendMessage { target, client_id, body: body.into_bytes().into(), content_type, ttl_ms };
@@ -118,15 +118,15 @@ impl Client {
         own.map(|(id, _)| CompactString::new(id)).collect()
     }
 
-    /// Sends something new, or something old again.
+    /// Sends a new message or retries an earlier one.
     pub(crate) async fn send(&mut self, connection: &mut Connection, who: Caller) -> bool {
-        let send = self.letter();
+        let send = self.next_send();
         let call = self.begin(who, &send);
         let result = connection.call(send.clone()).await;
         self.sent(who, call, send, result)
     }
 
-    /// Records that a call begins; its number.
+    /// Records an invocation and returns its call ID.
     pub(super) fn begin(&self, who: Caller, operation: &Operation) -> u64 {
         self.all.record.begin(who, Op::of(&self.user, &self.device, operation))
     }
@@ -149,7 +149,7 @@ impl Client {
                 true
             }
             result => {
-                self.unsettled.push(send);
+                self.unconfirmed.push(send);
                 self.failed(who, call, result)
             }
         }

@@ -1,6 +1,6 @@
 //! A client that streams messages into an open group, at any node, and a listener who joins that group and follows them.
 //!
-//! Each message's whole text follows from its sequence. Every piece that the listener receives must match that text at
+//! Each message's whole text follows from its sequence. Every chunk that the listener receives must match that text at
 //! its offset. In the end a message has all of it, or is marked as interrupted and has its start.
 
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub(crate) struct Streamer {
 
 impl Streamer {
     /// Creates the group, and runs both clients until they are stopped.
-    pub(crate) async fn live(sender: Client, listener: Client, backend: Backend) {
+    pub(crate) async fn run(sender: Client, listener: Client, backend: Backend) {
         let terms = Terms { is_open: Some(true), ..Terms::default() };
         let creation = Creation {
             owner: STREAMER.parse().expect("a short name"),
@@ -60,7 +60,7 @@ impl Streamer {
             by_back_end: true,
             details: Details { key: Some(STREAMER.into()), terms, ..Details::default() },
         };
-        let created = backend.settle(Command::Create(Box::new(creation))).await;
+        let created = backend.retry_until_known(Command::Create(Box::new(creation))).await;
         let created = created.expect("the creation is valid");
         let Reply::Created { conversation, .. } = created.reply else { unreachable!("a creation") };
         let newest = Arc::default();
@@ -81,11 +81,14 @@ impl Streamer {
                 content_type: None,
                 ttl_ms: None,
             };
-            let sent = match self.client.settle(Operation::Send(send), Until::Stopped).await {
-                Some((Ok(OkBody::Sent(sent)), _)) => sent,
-                Some((result, _)) => return self.violate(format!("no message began: {result:?}")),
-                None => return,
-            };
+            let sent =
+                match self.client.retry_until_known(Operation::Send(send), Until::Stopped).await {
+                    Some((Ok(OkBody::Sent(sent)), _)) => sent,
+                    Some((result, _)) => {
+                        return self.violate(format!("no message began: {result:?}"));
+                    }
+                    None => return,
+                };
             self.client.applied = self.client.applied.max(sent.applied);
             self.newest.store(sent.seq, Ordering::Relaxed);
             // Some are abandoned, as by a sender that dies.
@@ -118,10 +121,10 @@ impl Streamer {
             for _ in 0..self.client.random.within(1, 20) {
                 let end = self.boundary(text, offset, 20);
                 sent_to = sent_to.max(end);
-                let mut piece = Append::default();
-                (piece.conversation, piece.seq) = (self.conversation.clone(), seq);
-                (piece.offset, piece.body) = (offset as u64, text[offset..end].to_owned());
-                match connection.call_added(piece).await {
+                let mut chunk = Append::default();
+                (chunk.conversation, chunk.seq) = (self.conversation.clone(), seq);
+                (chunk.offset, chunk.body) = (offset as u64, text[offset..end].to_owned());
+                match connection.call_added(chunk).await {
                     Ok(AnyAnswer::Added(AddedAnswer::Appended(has))) => {
                         offset = usize::try_from(has.offset).unwrap_or(usize::MAX);
                     }
@@ -144,11 +147,11 @@ impl Streamer {
         }
     }
 
-    /// Gives a message its whole text, which any node must show from then on.
+    /// Completes a message with its full text, which every node must then show.
     async fn finish(&mut self, seq: u64, whole: String) {
         let (conversation, client_id) = (self.conversation.clone(), format!("end-{seq}").into());
         let edit = Edit { conversation, seq, client_id, body: whole.clone().into_bytes().into() };
-        match self.client.settle(Operation::Edit(edit), Until::Stopped).await {
+        match self.client.retry_until_known(Operation::Edit(edit), Until::Stopped).await {
             Some((Ok(OkBody::Changed(changed)), _)) => {
                 self.client.applied = self.client.applied.max(changed.applied);
             }
@@ -183,16 +186,16 @@ impl Streamer {
         }
     }
 
-    /// Receives pieces for a while, then issues a request.
+    /// Receives chunks for a while, then issues a request.
     async fn follow(&mut self, connection: &mut Connection) {
         connection
             .listen(Instant::now() + Duration::from_millis(self.client.random.within(1, 300)))
             .await;
-        for piece in std::mem::take(&mut connection.pieces) {
+        for chunk in std::mem::take(&mut connection.chunks) {
             let (whole, offset) =
-                (text_of(piece.seq), usize::try_from(piece.offset).unwrap_or(usize::MAX));
-            if !whole.get(offset..).is_some_and(|rest| rest.starts_with(&piece.body)) {
-                self.violate(format!("{piece:?} was pushed, of {whole:?}"));
+                (text_of(chunk.seq), usize::try_from(chunk.offset).unwrap_or(usize::MAX));
+            if !whole.get(offset..).is_some_and(|rest| rest.starts_with(&chunk.body)) {
+                self.violate(format!("{chunk:?} was pushed, of {whole:?}"));
             }
         }
         match self.client.random.within(0, 19) {
@@ -253,10 +256,10 @@ impl Streamer {
         None
     }
 
-    /// A connection to any node; none once clients shall stop.
+    /// Connects to any node; `None` once clients are stopped.
     async fn connect(&mut self) -> Option<Connection> {
         while !self.client.stopping() {
-            // Without a window, no pieces are pushed either.
+            // Without a window, no chunks are pushed either.
             match self.client.connect_with_window(256).await {
                 Ok(connection) => return Some(connection),
                 Err(_) => sleep(RETRY).await,
@@ -265,7 +268,7 @@ impl Streamer {
         None
     }
 
-    /// Whether a valid request was carried out. It may fail for a while, but must not be refused for good.
+    /// Whether a valid request succeeded. Transient errors are allowed, but permanent ones are violations.
     fn check<T>(&self, what: &str, result: &Result<T, CallError>) -> bool {
         if let Err(CallError::Answered(error)) = result
             && !error.retry
@@ -291,7 +294,7 @@ pub(crate) fn any_is_streaming(view: &View<'_>) -> Result<bool, Fault> {
 }
 
 /// A streamed message that ended with another text than it should, if there is one.
-pub(crate) fn wrongly_ended(view: &View<'_>) -> Result<Option<String>, Fault> {
+pub(crate) fn find_corrupt_stream(view: &View<'_>) -> Result<Option<String>, Fault> {
     let Some(id) = view.keyed(STREAMER)? else { return Ok(None) };
     for seq in 1..=view.conversation(&id)?.map_or(0, |record| record.tail) {
         let (message, whole) = (view.message(&id, None, seq, 0)?, text_of(seq));

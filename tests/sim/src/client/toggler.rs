@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use super::Client;
 use crate::backend::Backend;
 use crate::connection::Connection;
-use crate::late::Late;
+use crate::late::ResponseFault;
 use crate::record::Caller;
 
 /// The pause between rounds, and between a round's two requests.
@@ -51,10 +51,10 @@ pub(crate) async fn toggle_member([mut first, mut second]: [Client; 2], backend:
             changes.reverse();
         }
         let ([change, undo], (delay_ms, is_lost)) = (changes, *first.random.pick(&DELAYS));
-        let (naming, delay) = (conversation.to_string(), Duration::from_millis(delay_ms));
-        net.late.set((!first.stopping()).then_some(Late {
+        let (pattern, delay) = (conversation.to_string(), Duration::from_millis(delay_ms));
+        net.late.set((!first.stopping()).then_some(ResponseFault {
             from: here.1.node,
-            naming,
+            pattern,
             delay,
             is_lost,
         }));

@@ -30,7 +30,7 @@ impl Uploader {
         let (id, size, first) = (upload.file.id, upload.file.size, upload.clone());
         let (to, (ends, ended)) = (self.random.within(0, size), oneshot::channel::<()>());
         let tries_to_finish = self.random.percent(30) && !self.backend.stopping();
-        let hung = self.backend.at_a_node(move |cluster| async move {
+        let hung = self.backend.run_on_any_node(move |cluster| async move {
             let writer = attempt(cluster, first, to).await?;
             tokio::spawn(async move {
                 if ended.await.is_ok() && tries_to_finish {
@@ -40,7 +40,7 @@ impl Uploader {
             Some(())
         });
         hung.await??;
-        let retry = self.backend.at_a_node(move |cluster| async move {
+        let retry = self.backend.run_on_any_node(move |cluster| async move {
             attempt(cluster, upload, size).await?.finish().await.ok()
         });
         retry.await??;
@@ -51,14 +51,16 @@ impl Uploader {
         Some(id)
     }
 
-    /// Several attempts of an upload break off.
+    /// Abandons several attempts of an upload.
     pub(super) async fn abandon(&mut self) {
         let is_resumable = self.random.percent(50);
         let upload = self.new_upload(is_resumable);
         for _ in 0..self.random.within(1, 3) {
             let (upload, to) = (upload.clone(), self.random.within(0, upload.file.size));
             self.backend
-                .at_a_node(move |cluster| async move { drop(attempt(cluster, upload, to).await) })
+                .run_on_any_node(
+                    move |cluster| async move { drop(attempt(cluster, upload, to).await) },
+                )
                 .await;
         }
     }

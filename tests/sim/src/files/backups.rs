@@ -43,7 +43,10 @@ pub(super) fn kept_parts(store: &Store) -> Result<Vec<(PartName, Part)>, Fault> 
 
 impl Uploader {
     pub(super) async fn begin_backups(&self) {
-        self.backend.settle(hold(LOG_HOLD, 0, u64::MAX)).await.expect("the command is valid");
+        self.backend
+            .retry_until_known(hold(LOG_HOLD, 0, u64::MAX))
+            .await
+            .expect("the command is valid");
     }
 
     /// The next backup must have this file, whatever becomes of it.
@@ -62,7 +65,7 @@ impl Uploader {
     /// A backup may fail for the moment, but never skips a part or finds it erased.
     pub(super) async fn back_up(&mut self) {
         let (after, unsaved) = (Some(self.backups.saved), self.backups.unsaved.clone());
-        let saved = self.backend.at_a_node(move |cluster| async move {
+        let saved = self.backend.run_on_any_node(move |cluster| async move {
             for (name, part) in unsaved {
                 if !part.matches(&cluster.part_to_save(name, part, after).await?) {
                     return Err(FileError::Erased(name));
@@ -90,7 +93,7 @@ impl World {
             (self.backend.clone(), self.reference.store.view(|view| view.backup_holds()));
         self.start(async move {
             for id in holds.expect("the reference store meets no fault").into_keys() {
-                backend.settle(hold(id, 0, 0)).await.expect("the command is valid");
+                backend.retry_until_known(hold(id, 0, 0)).await.expect("the command is valid");
             }
         });
     }

@@ -10,14 +10,14 @@ use roost_storage::store::Store;
 use super::{message_without_its_file, users};
 
 #[derive(Default)]
-pub(crate) struct FileCauses {
+pub(crate) struct FileDeletionChecker {
     /// The files whose removal was asked for.
     pub(super) removed: BTreeSet<FileId>,
     /// The complete files before the entry.
     before: Vec<(FileId, Keeping)>,
 }
 
-impl FileCauses {
+impl FileDeletionChecker {
     /// Records the complete files before an entry with file commands. Other entries can only detach a file from a
     /// message, which the final checks cover.
     pub(crate) fn before(&mut self, store: &Store, batch: &Batch) -> Result<(), Fault> {
@@ -42,16 +42,16 @@ impl FileCauses {
         })
     }
 
-    /// Names a file that the entry has ended without a cause.
+    /// Describes a file that the entry deleted without a cause, if any.
     pub(crate) fn after(&mut self, store: &Store, batch: &Batch) -> Result<Option<String>, Fault> {
-        let mut given_up = BTreeSet::new();
+        let mut abandoned = BTreeSet::new();
         for command in &batch.commands {
             match command {
                 Command::File(FileCommand::Remove { id, .. }) => self.removed.extend([id]),
                 Command::File(FileCommand::EvictUnsent { files }) => {
-                    given_up.extend(files.iter().copied());
+                    abandoned.extend(files.iter().copied());
                 }
-                Command::CancelFile { id, .. } => given_up.extend([*id]),
+                Command::CancelFile { id, .. } => abandoned.extend([*id]),
                 _ => {}
             }
         }
@@ -63,7 +63,7 @@ impl FileCauses {
             }
             let has_cause = match keeping {
                 Keeping::Unsent(until_ms) => {
-                    given_up.contains(&id) || until_ms <= store.times().settled_ms
+                    abandoned.contains(&id) || until_ms <= store.times().settled_ms
                 }
                 _ => message_without_its_file(store, &self.removed)?.is_none(),
             };

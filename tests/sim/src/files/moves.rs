@@ -46,7 +46,7 @@ pub(crate) async fn operate(backend: Backend, bucket: SimBucket, mut random: Ran
         }
         bucket.0.lock().is_down = random.percent(15);
         sleep(Duration::from_millis(random.within(200, 1_500))).await;
-        if let Some(Ok(Some(what))) = backend.at_a_node(find_loss).await {
+        if let Some(Ok(Some(what))) = backend.run_on_any_node(find_loss).await {
             trace.violate("files", what);
         }
     }
@@ -85,7 +85,7 @@ impl World {
         let mut voters = self.members();
         voters.retain(|id| !self.roster.replicas.contains(id));
         // Otherwise copies were destroyed, or it is unclear who votes.
-        let is_steady = self.roster.is_done() && self.able_nodes() == self.members();
+        let is_steady = self.roster.is_done() && self.intact_nodes() == self.members();
         for placement in store.view(|view| view.placements(None, usize::MAX))? {
             for (object, part) in
                 placement.objects().zip(store.view(|view| view.parts(placement.file))?)
@@ -121,7 +121,7 @@ impl World {
         Ok(())
     }
 
-    /// The first way in which the bucket is not as it must be in the end.
+    /// Checks the bucket's final state.
     pub(super) fn check_bucket(&self) -> anyhow::Result<()> {
         self.check_copies()?;
         let (store, contents) = (&self.reference.store, self.environment.bucket.0.lock());

@@ -58,7 +58,7 @@ fn import(store: &Store, disk: &SimDisk, state: &[u8]) -> anyhow::Result<()> {
 impl Backup {
     /// A full backup of a node.
     pub(super) fn take(world: &mut World, node: Host) -> anyhow::Result<Self> {
-        // A copy, since opening removes drafts.
+        // Use a copy, since opening removes temporary files.
         let disk = Parts::open(Arc::new(world.node(node).disk.crash(CrashPolicy::KeepAll)))?;
         let running = world.running(node).context("the node is down")?;
         let last = running.store.applied_state().applied.context("the node has no state")?;
@@ -97,7 +97,7 @@ impl Backup {
 
     /// Replaces the world's cluster by a restored one: node 1, on a machine with the clock of any old node. Node 2 may join.
     pub(super) fn restore(&self, world: &mut World) -> anyhow::Result<()> {
-        let members = world.able_nodes();
+        let members = world.intact_nodes();
         let machine = *world.random.pick(&members);
         let clock = world.node(machine).clock;
         let plan = Plan {
@@ -115,9 +115,9 @@ impl Backup {
         new.now_ms = world.now_ms;
         new.elections.record_cause(world.now_ms);
         new.environment.keys = world.environment.keys.clone();
-        new.environment.receiver.succeed(&world.environment.receiver);
+        new.environment.receiver.inherit_from(&world.environment.receiver);
         for node in &mut new.nodes {
-            // A real process draws it.
+            // A real process picks a random incarnation.
             (node.clock, node.incarnation) = (clock, world.random.next() / 2);
         }
 
@@ -149,7 +149,7 @@ impl Backup {
             "it uses the old cluster's objects: {bucket:?}"
         );
         import(&new.reference.store, &new.reference.disk, &export(&store)?)?;
-        new.reference.succeed(&mut world.reference);
+        new.reference.inherit_from(&mut world.reference);
         drop((log, store));
         // Anything that the restore did not sync is lost.
         new.kill(1, true, 0);

@@ -28,11 +28,11 @@ pub(super) fn request<
     let (token, end_ms) = (backend_token(&world.environment.keys)?, world.now_ms + STEP_MS);
     loop {
         world.until(STEP_MS, "nodes did not agree", World::nodes_agree)?;
-        let nodes = world.able_nodes();
+        let nodes = world.intact_nodes();
         let node = *world.random.pick(&nodes);
         let edge = world.running(node).context("the node is down")?.edge.clone();
         match world.complete(Some(node), ask(edge, token.clone()))? {
-            Err(error) if error.retry && world.now_ms < end_ms => world.pass(PAUSE_MS),
+            Err(error) if error.retry && world.now_ms < end_ms => world.advance(PAUSE_MS),
             result => return Ok(result),
         }
     }
@@ -59,14 +59,14 @@ pub(super) fn create_group(
 
 /// The IDs that the cluster assigned to one user's things.
 #[derive(Debug)]
-pub(super) struct Customer {
+pub(super) struct AssignedIds {
     owner: UserId,
     group: ConversationId,
     file: FileId,
     report: u64,
 }
 
-impl Customer {
+impl AssignedIds {
     /// Has a new user create a group, an upload and a report.
     pub(super) fn create(world: &mut World, name: &str) -> anyhow::Result<Self> {
         let owner = user(name);

@@ -13,8 +13,12 @@ use crate::plan::{HUNG, NetworkConditions, Plan};
 use crate::trace::Trace;
 use crate::workload::Workload;
 
-const FAULT_FREE: NetworkConditions =
-    NetworkConditions { delay_ms: (1, 1), late_permille: 0, lost_permille: 0, doubled_permille: 0 };
+const FAULT_FREE: NetworkConditions = NetworkConditions {
+    delay_ms: (1, 1),
+    late_permille: 0,
+    lost_permille: 0,
+    duplicated_permille: 0,
+};
 
 /// Three nodes without faults, after 15 s.
 fn world(slowness: Slowness, clients: u64) -> World {
@@ -35,7 +39,7 @@ fn world_in(conditions: NetworkConditions, slowness: Slowness, clients: u64) -> 
         ..Plan::new(1, false)
     };
     let mut world = World::new(1, plan, Trace::new(false), Arc::default()).unwrap();
-    world.pass(15_000);
+    world.advance(15_000);
     world
 }
 
@@ -68,10 +72,10 @@ fn kill(world: &mut World, node: Host) -> u64 {
 
 fn restart(world: &mut World, node: Host) {
     world.node(node).start_at = Some(0);
-    world.pass(8_000);
+    world.advance(8_000);
 }
 
-fn assert_well(world: &World) {
+fn assert_passed(world: &World) {
     assert!(world.trace.violation().is_none(), "{:?}", world.trace.violation());
 }
 
@@ -85,7 +89,7 @@ fn a_failover_keeps_to_its_limit() {
             assert!(took_ms <= limit_ms, "{took_ms} ms with {:?}", world.plan.slowness);
             restart(&mut world, old);
         }
-        assert_well(&world);
+        assert_passed(&world);
     }
 }
 
@@ -93,8 +97,8 @@ fn a_failover_keeps_to_its_limit() {
 fn matching_timers_keep_the_leader_and_give_no_warning() {
     for (round_trip_ms, sync_ms, clients) in [(50, 0, 0), (50, 0, 2), (600, 0, 0), (0, 200, 2)] {
         let mut world = world(Slowness::matched(round_trip_ms, sync_ms), clients);
-        world.pass(15_000);
-        assert_well(&world);
+        world.advance(15_000);
+        assert_passed(&world);
         assert_eq!((leader(&world), world.elections.term), (Some(1), 1), "{round_trip_ms} ms");
         assert_eq!(cluster(&world, 2).latency().advice, None);
     }
@@ -103,7 +107,7 @@ fn matching_timers_keep_the_leader_and_give_no_warning() {
 #[test]
 fn timers_that_are_too_short_break_the_rule() {
     let mut world = world(Slowness { round_trip_ms: 180, ..Slowness::default() }, 0);
-    world.pass(30_000);
+    world.advance(30_000);
     assert_eq!(world.trace.violation().unwrap().rule, "election without a cause");
 }
 
@@ -111,7 +115,7 @@ fn timers_that_are_too_short_break_the_rule() {
 fn a_cluster_that_cannot_elect_names_the_value_to_use() {
     for (round_trip_ms, value_ms) in [(300, 350), (1_000, 1_150)] {
         let mut world = world(Slowness { round_trip_ms, ..Slowness::default() }, 0);
-        world.pass(10_000);
+        world.advance(10_000);
         assert_eq!(leader(&world), None);
         for node in 1..=3 {
             let advice = cluster(&world, node).latency().advice.unwrap();
@@ -127,7 +131,7 @@ fn a_node_that_avoids_leading_is_passed_over_while_another_can_lead() {
         let slowness = Slowness { avoids_leading: Some(1), ..Slowness::matched(round_trip_ms, 0) };
         let mut world = world(slowness, 0);
         let asked = world.node(2).change_nodes(NodeChange::Lead { node: 1 }, 5_000).unwrap();
-        world.pass(1_000);
+        world.advance(1_000);
         assert!(matches!(*asked.lock(), Some(Err(NodeChangeError::Refused(_)))));
         for _ in 0..4 {
             let (old, term) = (leader(&world).unwrap(), world.elections.term);
@@ -135,7 +139,7 @@ fn a_node_that_avoids_leading_is_passed_over_while_another_can_lead() {
             restart(&mut world, old);
             assert_eq!((leader(&world), world.elections.term), (Some(5 - old), term + 1));
         }
-        assert_well(&world);
+        assert_passed(&world);
     }
 }
 
@@ -154,7 +158,7 @@ fn a_node_that_avoids_leading_leads_when_only_it_has_the_log_and_hands_back() {
     }
     leaders.dedup();
     assert_eq!(leaders, [3, 2]);
-    assert_well(&world);
+    assert_passed(&world);
 }
 
 #[test]
@@ -163,16 +167,16 @@ fn a_leader_with_a_hung_disk_resigns_within_seconds_and_recovers_with_it() {
     world.elections.has_lasting_fault = true;
     let old = leader(&world).unwrap();
     world.node(old).set_sync_ms(HUNG);
-    world.pass(8_000);
+    world.advance(8_000);
     assert_eq!(cluster(&world, old).unfit(), Some(Unfit::DiskHung));
     assert!(!cluster(&world, old).is_leader() && !cluster(&world, old).is_ready());
     assert!((1..=3).any(|id| cluster(&world, id).is_leader()));
     assert!((1..=3).all(|id| id == old || cluster(&world, id).unfit().is_none()));
-    world.pass(30_000);
+    world.advance(30_000);
     world.node(old).set_sync_ms(0);
-    world.pass(5_000);
+    world.advance(5_000);
     assert!(leader(&world).is_some() && cluster(&world, old).unfit().is_none());
-    assert_well(&world);
+    assert_passed(&world);
 }
 
 #[test]
@@ -182,15 +186,15 @@ fn a_stall_of_all_disks_makes_no_peer_unreachable() {
         world.elections.has_lasting_fault = true;
         world.nodes.iter().for_each(|node| node.set_sync_ms(HUNG));
         for _ in 0..stall_ms / 100 {
-            world.pass(100);
+            world.advance(100);
             for id in 1..=3 {
                 let peers = cluster(&world, id).status().peers;
                 assert!(peers.values().all(|peer| peer.reached), "{peers:?}");
             }
         }
         world.nodes.iter().for_each(|node| node.set_sync_ms(0));
-        world.pass(5_000);
+        world.advance(5_000);
         assert!((1..=3).all(|id| cluster(&world, id).is_ready()));
-        assert_well(&world);
+        assert_passed(&world);
     }
 }

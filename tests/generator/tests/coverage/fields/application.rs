@@ -107,7 +107,7 @@ impl Seen {
     }
 
     /// Those fields of a message's extras that have no limit.
-    pub(super) fn manner(
+    pub(super) fn options(
         &mut self,
         tone: Tone,
         thread: Option<u64>,

@@ -77,11 +77,11 @@ impl Seen {
             self.size("answer.mentions", mentions.len(), MAX_MENTIONS);
             let bytes = data.iter().map(|(name, text)| name.len() + text.len()).sum();
             self.size("answer.data", bytes, MAX_DATA_BYTES);
-            self.manner(*tone, *thread, *replies, *progress);
+            self.options(*tone, *thread, *replies, *progress);
         }
     }
 
-    pub(super) fn shortening(&mut self, id: &WebhookId, next: u64, to: u64) {
+    pub(super) fn shorten_call(&mut self, id: &WebhookId, next: u64, to: u64) {
         self.id("id", id.as_str());
         self.number("next", next);
         self.number("to", to);

@@ -87,7 +87,7 @@ impl Seen {
             self.maybe_number("reply_to", it.extras.reply_to);
             self.size("mentions", it.extras.mentions.len(), MAX_MENTIONS);
             self.data(&it.extras.data);
-            self.manner(it.extras.tone, it.extras.thread, it.extras.replies, it.extras.progress);
+            self.options(it.extras.tone, it.extras.thread, it.extras.replies, it.extras.progress);
             self.maybe_number("edited_at_ms", it.edited_at_ms);
             self.size("reactions", it.reactions.len(), MAX_REACTIONS);
             self.text("reaction", it.reactions.first().map(|(text, _)| text), MAX_REACTION_BYTES);

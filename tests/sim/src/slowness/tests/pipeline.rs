@@ -44,21 +44,21 @@ fn results<T>(world: &mut World, tasks: Vec<JoinHandle<T>>) -> Vec<T> {
 }
 
 #[test]
-fn a_send_beside_others_takes_about_as_long_as_a_lone_one() {
+fn a_send_concurrent_with_others_takes_about_as_long_as_a_lone_one() {
     let mut world = world(Slowness::matched(200, 20), 0);
     for node in [1, 2] {
         let lone = send(&world, node, 0);
         let (_, alone) = results(&mut world, vec![lone])[0];
         let sends = (1..=200)
             .map(|number| {
-                world.pass(15);
+                world.advance(15);
                 send(&world, node, number)
             })
             .collect();
         let slowest = results(&mut world, sends).into_iter().map(|(_, took)| took).max().unwrap();
         assert!(slowest < alone.mul_f64(1.3), "node {node}: {slowest:?}, alone {alone:?}");
     }
-    assert_well(&world);
+    assert_passed(&world);
 }
 
 #[test]
@@ -70,14 +70,14 @@ fn batches_keep_their_order_when_they_are_lost_repeated_and_reordered_across_ele
         delay_ms: (1, 30),
         late_permille: 10,
         lost_permille: 10,
-        doubled_permille: 100,
+        duplicated_permille: 100,
     };
     let mut world = world_in(conditions, Slowness::matched(100, 5), 0);
     world.net.set_fault_free(false);
     let mut sends = Vec::new();
     for number in 1..=1_500 {
         sends.extend((1..=3).map(|node| send(&world, node, number)));
-        world.pass(20);
+        world.advance(20);
         if number % 200 == 0 {
             let (node, at) = (1 + number / 200 % 3, cluster(&world, 1).clone());
             let lead = async move {
