@@ -14,9 +14,9 @@ use super::table::{Figures, Row};
 /// Members of the channel that the large one is compared with.
 pub(crate) const SMALL: usize = 10;
 /// Sends whose CPU time is measured together on a warm node.
-const BLOCK: usize = 20;
+const BATCH_SIZE: usize = 20;
 /// How long the node may take to become idle.
-const IDLE_LIMIT: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Measures a send to [`SMALL`] and to `members` offline members, `rounds` times warm and then after as many restarts.
 ///
@@ -35,9 +35,9 @@ pub(crate) async fn offline(
         channels.push((owner, id, size));
     }
     // This channel absorbs the process's warm-up costs.
-    let (spare_owner, spare, _) = channels.remove(0);
+    let (warmup_owner, warmup_channel, _) = channels.remove(0);
     let mut results = Vec::new();
-    for (restarted, sends) in [(false, BLOCK), (true, 1)] {
+    for (restarted, sends) in [(false, BATCH_SIZE), (true, 1)] {
         for _ in 0..rounds {
             if restarted {
                 cluster.restart()?;
@@ -45,8 +45,8 @@ pub(crate) async fn offline(
             }
             let node = Processes::of([cluster.pid()])?;
             for (owner, id, size) in &channels {
-                node.wait_until_idle(IDLE_LIMIT).await?;
-                send(&backend, spare_owner, &spare, 3).await?;
+                node.wait_until_idle(IDLE_TIMEOUT).await?;
+                send(&backend, warmup_owner, &warmup_channel, 3).await?;
                 let seconds = node.cpu_during(send(&backend, *owner, id, sends)).await?;
                 let cpu_us = Some(seconds * 1e6 / sends as f64);
                 let row = Row::Offline { restarted, members: *size };
@@ -85,7 +85,7 @@ pub(crate) async fn readers(
         (group, backend.create("group", 0, 1..group.users).await?, group.users),
         (channel, backend.create("channel", 0, joining).await?, members),
     ];
-    node.wait_until_idle(IDLE_LIMIT).await?;
+    node.wait_until_idle(IDLE_TIMEOUT).await?;
     let mut results = Vec::new();
     for _ in 0..rounds {
         for (plan, id, members) in &conversations {

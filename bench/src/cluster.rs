@@ -63,7 +63,7 @@ impl Roost {
 
     /// Starts `nodes` nodes with empty data.
     pub(crate) fn start(&self, nodes: usize) -> anyhow::Result<Cluster> {
-        let program = self.roost.clone().map_or_else(beside_this_program, Ok)?;
+        let program = self.roost.clone().map_or_else(sibling_roost_binary, Ok)?;
         let folder = self.folder()?;
         let mut launcher = Launcher::dev(Command::new(&program), nodes.try_into()?, self.port);
         let command = launcher.command.arg("--data").arg(folder.path());
@@ -84,8 +84,8 @@ impl Roost {
     }
 }
 
-/// The program that was built with this one.
-pub(crate) fn beside_this_program() -> anyhow::Result<PathBuf> {
+/// The `roost` binary in this executable's directory.
+pub(crate) fn sibling_roost_binary() -> anyhow::Result<PathBuf> {
     let own = std::env::current_exe()?;
     let target = own.parent().context("this program has no folder")?;
     Ok(target.join("roost"))
@@ -118,7 +118,7 @@ impl Cluster {
     pub(crate) fn bench(&self, arguments: &[String]) -> anyhow::Result<Value> {
         let mut command = Command::new(&self.program);
         command.arg("bench").arg("--json").arg("--data").arg(self.folder.path()).args(arguments);
-        line_of(command)
+        run_for_json(command)
     }
 
     fn address(&self, node: u16) -> SocketAddr {
@@ -146,7 +146,7 @@ impl Cluster {
     }
 
     /// Kills a node and removes its store. The supervisor restarts the node a second later.
-    pub(crate) fn lose_store(&self, node: u16) -> anyhow::Result<()> {
+    pub(crate) fn kill_and_delete_store(&self, node: u16) -> anyhow::Result<()> {
         let (parent, named) = (self.supervisor.id().to_string(), format!("node-id {node}"));
         let child = Command::new("pgrep").args(["-P", &parent, "-f", &named]).output()?.stdout;
         let child = str::from_utf8(&child)?.trim().parse();
@@ -183,7 +183,7 @@ pub(crate) fn until(
 }
 
 /// Runs a command that prints one line of JSON last.
-fn line_of(mut command: Command) -> anyhow::Result<Value> {
+fn run_for_json(mut command: Command) -> anyhow::Result<Value> {
     let output =
         command.output().with_context(|| format!("cannot run {:?}", command.get_program()))?;
     let printed = String::from_utf8_lossy(&output.stderr);

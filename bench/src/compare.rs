@@ -1,8 +1,8 @@
 //! Benchmarks Roost and other systems in turn, with the same workload and machine.
 //!
 //! A configuration is `roost-N` with N nodes, or one Redis: `redis-always` or `redis-everysec`, by its `appendfsync`.
-//! Each starts on empty data, is driven, and stops. Each round runs every configuration once with every group, so that a
-//! slow minute of the machine does not fall on one.
+//! Each run starts with empty data. Each round runs every configuration once with every group size, so that a temporary
+//! slowdown of the machine does not bias one configuration.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -61,7 +61,7 @@ impl Compare {
         for round in 1..=self.rounds {
             for group in &self.groups {
                 for configuration in &self.configurations {
-                    match self.one(configuration, group) {
+                    match self.run_one(configuration, group) {
                         Ok(mut line) => {
                             eprintln!(
                                 "{round} {group:>4} {configuration}: {}/s",
@@ -79,7 +79,7 @@ impl Compare {
         Ok(())
     }
 
-    fn one(&self, configuration: &str, group: &str) -> anyhow::Result<Value> {
+    fn run_one(&self, configuration: &str, group: &str) -> anyhow::Result<Value> {
         match configuration.split_once('-') {
             Some(("roost", nodes)) => {
                 let nodes = nodes.parse().context("roost-N: not a number")?;

@@ -25,12 +25,12 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
-use super::cluster::{POLL_INTERVAL, beside_this_program};
+use super::cluster::{POLL_INTERVAL, sibling_roost_binary};
 
 /// Clients for each source address. The system slows down when it runs short of ports.
-const PER_ADDRESS: usize = 8_000;
+const CLIENTS_PER_ADDRESS: usize = 8_000;
 /// Clients that make their first connection at the same time. After the restart there is no such limit.
-const FIRST_AT_A_TIME: usize = 256;
+const CONCURRENT_CONNECTS: usize = 256;
 /// How long one attempt may take.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long all clients may take to connect.
@@ -71,23 +71,23 @@ struct Shared {
     node: SocketAddr,
     first: Semaphore,
     /// Total connections opened, and total closed.
-    made: AtomicUsize,
-    ended: AtomicUsize,
+    opened: AtomicUsize,
+    closed: AtomicUsize,
 }
 
 impl Shared {
-    /// Waits until `open` connections are open, after `ended` have closed.
-    async fn reaches(&self, open: usize, ended: usize) -> anyhow::Result<()> {
+    /// Waits until `open` connections are open, after `closed` have closed.
+    async fn wait_for_counts(&self, open: usize, closed: usize) -> anyhow::Result<()> {
         let started = Instant::now();
         loop {
-            let (made, gone) =
-                (self.made.load(Ordering::SeqCst), self.ended.load(Ordering::SeqCst));
-            if gone >= ended && made.saturating_sub(gone) >= open {
+            let (opened, closed_now) =
+                (self.opened.load(Ordering::SeqCst), self.closed.load(Ordering::SeqCst));
+            if closed_now >= closed && opened.saturating_sub(closed_now) >= open {
                 return Ok(());
             }
             ensure!(
                 started.elapsed() < CONNECT_ALL_TIMEOUT,
-                "{made} connections were made, and {gone} ended"
+                "{opened} connections were made, and {closed_now} ended"
             );
             sleep(POLL_INTERVAL / 10).await;
         }
@@ -112,28 +112,28 @@ impl Connections {
         let empty = node.resident()?;
         let shared = Arc::new(Shared {
             node: (Ipv4Addr::LOCALHOST, self.port).into(),
-            first: Semaphore::new(FIRST_AT_A_TIME),
-            made: AtomicUsize::new(0),
-            ended: AtomicUsize::new(0),
+            first: Semaphore::new(CONCURRENT_CONNECTS),
+            opened: AtomicUsize::new(0),
+            closed: AtomicUsize::new(0),
         });
-        let hellos = (0..count).map(|client| hello(&key, client));
-        let hellos = hellos.collect::<anyhow::Result<Vec<_>>>()?;
+        let connect_requests = (0..count).map(|client| connect_request(&key, client));
+        let connect_requests = connect_requests.collect::<anyhow::Result<Vec<_>>>()?;
         let started = Instant::now();
-        for (client, hello) in hellos.into_iter().enumerate() {
-            let source = Ipv4Addr::from(0x7f00_0101 + u32::try_from(client / PER_ADDRESS)?);
-            tokio::spawn(run_client(shared.clone(), source, hello));
+        for (client, connect_request) in connect_requests.into_iter().enumerate() {
+            let source = Ipv4Addr::from(0x7f00_0101 + u32::try_from(client / CLIENTS_PER_ADDRESS)?);
+            tokio::spawn(run_client(shared.clone(), source, connect_request));
         }
-        shared.reaches(count, 0).await?;
+        shared.wait_for_counts(count, 0).await?;
         let connect_s = started.elapsed().as_secs_f64();
         sleep(Duration::from_secs(self.idle_seconds)).await;
-        let (idle, lost) = (node.resident()?, shared.ended.load(Ordering::SeqCst));
+        let (idle, lost) = (node.resident()?, shared.closed.load(Ordering::SeqCst));
         ensure!(lost == 0, "{lost} idle connections ended");
 
         let killed = Instant::now();
         drop(node);
         let node = self.start(data.path(), count)?;
         let (ready_s, recovered) = (killed.elapsed().as_secs_f64(), node.resident()?);
-        shared.reaches(count, count).await?;
+        shared.wait_for_counts(count, count).await?;
         let reconnect_s = killed.elapsed().as_secs_f64();
         sleep(Duration::from_secs(self.idle_seconds)).await;
         let each = |bytes: u64, before: u64| bytes.saturating_sub(before) / count as u64;
@@ -151,7 +151,7 @@ impl Connections {
 
     /// Starts the node, and waits until it is ready. The clients run on other threads meanwhile.
     fn start(&self, data: &Path, count: usize) -> anyhow::Result<Node> {
-        let program = self.roost.clone().map_or_else(beside_this_program, Ok)?;
+        let program = self.roost.clone().map_or_else(sibling_roost_binary, Ok)?;
         let mut launcher =
             Launcher::serve(Command::new(program), loopback(self.port), loopback(self.port + 1));
         launcher
@@ -163,7 +163,7 @@ impl Connections {
 }
 
 /// A client's `connect` request.
-fn hello(key: &SigningKey, client: usize) -> anyhow::Result<Message> {
+fn connect_request(key: &SigningKey, client: usize) -> anyhow::Result<Message> {
     let user = format!("user-{client}").parse()?;
     let token = key.mint(&Grant { user, device: None, rights: Rights::User, ttl_s: 86_400 })?;
     let connect = json!({ "token": token, "device": { "id": "phone", "kind": "app" } });
@@ -171,18 +171,20 @@ fn hello(key: &SigningKey, client: usize) -> anyhow::Result<Message> {
 }
 
 /// One client: it stays connected for ever.
-async fn run_client(shared: Arc<Shared>, source: Ipv4Addr, hello: Message) {
-    let (mut turn, mut tries) = (shared.first.acquire().await.ok(), 0);
+async fn run_client(shared: Arc<Shared>, source: Ipv4Addr, connect_request: Message) {
+    let (mut permit, mut tries) = (shared.first.acquire().await.ok(), 0);
     loop {
-        let attempt =
-            timeout(ATTEMPT_TIMEOUT, Box::pin(connect(source, shared.node, hello.clone())));
+        let attempt = timeout(
+            ATTEMPT_TIMEOUT,
+            Box::pin(connect(source, shared.node, connect_request.clone())),
+        );
         if let Ok(Ok(mut socket)) = attempt.await {
-            drop(turn.take());
+            drop(permit.take());
             tries = 0;
-            shared.made.fetch_add(1, Ordering::SeqCst);
+            shared.opened.fetch_add(1, Ordering::SeqCst);
             // Reading answers the pings.
             while let Some(Ok(_)) = socket.next().await {}
-            shared.ended.fetch_add(1, Ordering::SeqCst);
+            shared.closed.fetch_add(1, Ordering::SeqCst);
         }
         let longest = Duration::from_millis(100 << tries.min(8)).min(Duration::from_secs(15));
         sleep(longest.mul_f64(rand::random_range(0.5..1.0))).await;
@@ -193,7 +195,7 @@ async fn run_client(shared: Arc<Shared>, source: Ipv4Addr, hello: Message) {
 async fn connect(
     source: Ipv4Addr,
     node: SocketAddr,
-    hello: Message,
+    connect_request: Message,
 ) -> anyhow::Result<WebSocketStream<TcpStream>> {
     let socket = TcpSocket::new_v4()?;
     socket.bind((source, 0).into())?;
@@ -201,7 +203,7 @@ async fn connect(
     let small = WebSocketConfig::default().read_buffer_size(1024).write_buffer_size(0);
     let url = format!("ws://{node}/v1/ws");
     let (mut socket, _) = client_async_with_config(url, stream, Some(small)).await?;
-    socket.send(hello).await?;
+    socket.send(connect_request).await?;
     let reply = socket.next().await.context("the connection ended")??;
     let reply: Value = serde_json::from_str(reply.to_text()?)?;
     ensure!(reply["ok"].is_object(), "refused: {reply}");

@@ -7,13 +7,13 @@ use roost_protocol::CompactString;
 use roost_tools::bench::delivery::{self, Device, Plan};
 
 use super::cluster::Roost;
-use super::lines::figure;
+use super::lines::number_at;
 use super::process::Processes;
 use super::roost_device::Backend;
 use super::table::Figures;
 
 /// How long servers may take to finish the work that the logins caused.
-const IDLE_LIMIT: Duration = Duration::from_secs(3);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs the plan. Returns its figures, and the number of messages that the servers must have stored.
 pub(crate) async fn drive(
@@ -21,7 +21,7 @@ pub(crate) async fn drive(
     devices: Vec<impl Device>,
     servers: &Processes,
 ) -> anyhow::Result<(Figures, u64)> {
-    servers.wait_until_idle(IDLE_LIMIT).await?;
+    servers.wait_until_idle(IDLE_TIMEOUT).await?;
     let results = delivery::run(plan, devices, async || servers.cpu()).await?;
     ensure!(results.deliveries > 0, "nothing was delivered in the measured time");
     if results.figures["overloaded"] != 0 {
@@ -34,9 +34,9 @@ pub(crate) async fn drive(
     let figures = Figures {
         per_s: Some(results.deliveries as f64 / results.seconds),
         cpu_us: Some((last.servers - first.servers) * 1e6 / results.deliveries as f64),
-        p50_us: figure(&results.figures, "/send_to_arrival/p50_us"),
-        p99_us: figure(&results.figures, "/send_to_arrival/p99_us"),
-        items_per_frame: figure(&results.figures, "/items_per_frame"),
+        p50_us: number_at(&results.figures, "/send_to_arrival/p50_us"),
+        p99_us: number_at(&results.figures, "/send_to_arrival/p99_us"),
+        items_per_frame: number_at(&results.figures, "/items_per_frame"),
         memory_mib: Some(servers.memory_mib()),
         driver_percent: Some((last.driver - first.driver) * 100.0 / results.seconds),
     };

@@ -13,7 +13,7 @@ use super::cluster::{Cluster, Roost};
 use super::lines::median;
 use super::process::{Processes, block_on};
 use super::roost_device::{Backend, client_id};
-use crate::lines::print_heading;
+use crate::lines::print_table_header;
 
 const IN_FLIGHT: usize = 32;
 const ROUNDS: usize = 9;
@@ -31,7 +31,7 @@ pub(crate) struct FileDeletion {
 
 impl FileDeletion {
     pub(crate) fn run(&self) -> anyhow::Result<()> {
-        print_heading(
+        print_table_header(
             "| Files | Deletion in s | Idle CPU in % | The same, all kept for a backup |",
         );
         for &count in &self.files {
@@ -93,9 +93,9 @@ async fn measure(cluster: &Cluster, count: usize, saved: Value) -> anyhow::Resul
 }
 
 /// The seconds until the condition holds.
-async fn until(is_so: impl AsyncFn() -> anyhow::Result<bool>) -> anyhow::Result<f64> {
+async fn until(condition: impl AsyncFn() -> anyhow::Result<bool>) -> anyhow::Result<f64> {
     let started = Instant::now();
-    while !is_so().await? {
+    while !condition().await? {
         ensure!(started.elapsed().as_secs() < 900, "the node does not get there");
         sleep(Duration::from_millis(50)).await;
     }

@@ -17,10 +17,10 @@ use serde_json::Value;
 use tokio::time::{interval, sleep};
 
 use super::cluster::{Cluster, PORTS, Roost};
-use super::lines::{figure, median};
+use super::lines::{median, number_at};
 use super::process::{Processes, Server, block_on};
 use super::roost_device::Backend;
-use crate::lines::print_heading;
+use crate::lines::print_table_header;
 
 const MIB: usize = 1 << 20;
 /// The sizes of the standard test file and of a tus request, in MiB.
@@ -59,14 +59,14 @@ impl Files {
                 block_on(transfers.speeds(&cluster, folder.path(), roost.port + PORTS - 1))?;
             let p99 = |uploads| transfers.send_p99_ms(&cluster, uploads);
             // A disk may stay slow after saturating uploads.
-            let (usual, paced, saturating) = (p99(None)?, p99(Some(1))?, p99(Some(SIZE))?);
+            let (baseline, paced, saturating) = (p99(None)?, p99(Some(1))?, p99(Some(SIZE))?);
             round.push((
                 "Send p99 at 1,000/s in ms: with 10 MiB/s of uploads, and without",
-                [paced, usual],
+                [paced, baseline],
             ));
             round.push((
                 "Send p99 at 1,000/s in ms: with saturating uploads, and without",
-                [saturating, usual],
+                [saturating, baseline],
             ));
             for (name, pair) in round {
                 figures.entry(name).or_default().push(pair);
@@ -84,7 +84,7 @@ impl Files {
             "Peak memory of all nodes in MiB: a file of 1 GiB, and one of 100 MiB",
             vec![[peak(1_024)?, peak(SIZE)?]],
         );
-        print_heading("| Measurement | First | Second | Ratio |");
+        print_table_header("| Measurement | First | Second | Ratio |");
         for (name, pairs) in figures {
             let [first, second] =
                 [0, 1].map(|n| median(pairs.iter().map(|pair| pair[n]).collect()));
@@ -219,7 +219,7 @@ impl Transfers {
             })?;
             bench.join().ok().context("the benchmark panicked")?
         })?;
-        Ok(figure(&line, "/lat/p99_us").context("the benchmark has no p99")? / 1_000.0)
+        Ok(number_at(&line, "/lat/p99_us").context("the benchmark has no p99")? / 1_000.0)
     }
 
     /// The nodes' peak memory while a file of `size` MiB is uploaded and downloaded.

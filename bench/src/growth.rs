@@ -21,7 +21,7 @@ use super::cluster::{Cluster, PORTS, Roost};
 use super::lines::median;
 use super::process::{Processes, block_on};
 use super::roost_device::{Backend, ask, client_id, user_id};
-use crate::lines::print_heading;
+use crate::lines::print_table_header;
 
 const SHOP: &str = "shop";
 const READER: &str = "reader";
@@ -30,7 +30,7 @@ const PAGE: usize = 50;
 /// Expired messages for each of the shop's conversations.
 const EXPIRED_PER_CONVERSATION: usize = 20;
 /// Requests, or notifications, whose CPU time is measured together.
-const BLOCK: usize = 100;
+const BATCH_SIZE: usize = 100;
 /// How long a node may take to become idle, or to send its notifications.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -48,7 +48,7 @@ pub(crate) struct Growth {
 }
 
 /// One node with its data.
-struct Sample {
+struct Fixture {
     cluster: Cluster,
     backend: Backend,
     conversations: usize,
@@ -67,7 +67,7 @@ impl Growth {
             second.port = second.port.checked_add(PORTS).context("--port is too high")?;
             let size = self.conversations as usize;
             let mut samples =
-                [Sample::fill(&self.roost, size).await?, Sample::fill(&second, 10 * size).await?];
+                [Fixture::fill(&self.roost, size).await?, Fixture::fill(&second, 10 * size).await?];
             for _ in 0..self.rounds {
                 for sample in &mut samples {
                     sample.measure().await?;
@@ -75,7 +75,7 @@ impl Growth {
             }
             Ok(samples.map(|sample| sample.costs))
         })?;
-        print_heading("| Request | CPU time, µs | At ten times the data | Ratio |");
+        print_table_header("| Request | CPU time, µs | At ten times the data | Ratio |");
         for ((name, few), many) in few.into_iter().zip(many.into_values()) {
             let (few, many) = median(few).zip(median(many)).context("no round was measured")?;
             println!("| {name} | {few:.0} | {many:.0} | {:.2} |", many / few);
@@ -84,7 +84,7 @@ impl Growth {
     }
 }
 
-impl Sample {
+impl Fixture {
     async fn fill(roost: &Roost, conversations: usize) -> anyhow::Result<Self> {
         let cluster = roost.start(1)?;
         let backend = Backend::open(&cluster).await?;
@@ -92,11 +92,11 @@ impl Sample {
             let send = json!({ "to": to, "client_id": client_id(), "body": "x", "ttl_ms": ttl_ms });
             backend.request(sender, json!({ "send": send })).await
         };
-        many_times(conversations, async |n| send(&user_id(n), SHOP, None).await).await?;
-        many_times(PAGE - 1, async |_| send("writer", READER, None).await).await?;
+        run_concurrently(conversations, async |n| send(&user_id(n), SHOP, None).await).await?;
+        run_concurrently(PAGE - 1, async |_| send("writer", READER, None).await).await?;
         let expired = send("writer", READER, None).await?["conversation"].take();
         let count = conversations * EXPIRED_PER_CONVERSATION;
-        many_times(count, async |_| send("writer", READER, Some(1_000)).await).await?;
+        run_concurrently(count, async |_| send("writer", READER, Some(1_000)).await).await?;
         sleep(Duration::from_secs(2)).await;
         let push = SetPush { token: Some(SHOP.into()), service: Some("apns".into()) };
         ask(&mut backend.device(SHOP).await?, &Operation::SetPush(push), 1).await?;
@@ -127,18 +127,18 @@ impl Sample {
         ];
         for (name, user, request) in requests {
             self.repeat(1, user, &request).await?;
-            let seconds = node.cpu_during(self.repeat(BLOCK, user, &request)).await?;
-            costs.push((name, seconds / BLOCK as f64));
+            let seconds = node.cpu_during(self.repeat(BATCH_SIZE, user, &request)).await?;
+            costs.push((name, seconds / BATCH_SIZE as f64));
         }
         let mut shop = self.backend.device(SHOP).await?;
         let users = (0..PAGE).map(|n| user_id(n).into()).collect();
         let presence = Operation::Presence(QueryPresence { users });
-        let seconds = node.cpu_during(ask(&mut shop, &presence, BLOCK)).await?;
-        costs.push(("Presence under a `shared` policy", seconds / BLOCK as f64));
+        let seconds = node.cpu_during(ask(&mut shop, &presence, BATCH_SIZE)).await?;
+        costs.push(("Presence under a `shared` policy", seconds / BATCH_SIZE as f64));
         drop(shop);
         costs.push(("The whole list by activity", node.cpu_during(self.read_list()).await?));
         let seconds = node.cpu_during(self.notify()).await?;
-        costs.push(("A send with its push notification", seconds / BLOCK as f64));
+        costs.push(("A send with its push notification", seconds / BATCH_SIZE as f64));
         for (name, seconds) in costs {
             self.costs.entry(name).or_default().push(seconds * 1e6);
         }
@@ -169,8 +169,8 @@ impl Sample {
     /// Sends to the shop from several customers, and waits for all their notifications.
     async fn notify(&self) -> anyhow::Result<()> {
         let mut notified = self.notified.clone();
-        let expected = *notified.borrow() + BLOCK;
-        for customer in 0..BLOCK {
+        let expected = *notified.borrow() + BATCH_SIZE;
+        for customer in 0..BATCH_SIZE {
             let send = json!({ "to": SHOP, "client_id": client_id(), "body": "x" });
             self.backend.request(&user_id(customer), json!({ "send": send })).await?;
         }
@@ -182,7 +182,7 @@ impl Sample {
 }
 
 /// Runs a request repeatedly, 64 at a time.
-pub(crate) async fn many_times(
+pub(crate) async fn run_concurrently(
     count: usize,
     request: impl AsyncFn(usize) -> anyhow::Result<Value>,
 ) -> anyhow::Result<()> {

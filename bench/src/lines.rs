@@ -28,7 +28,7 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Value>> {
 }
 
 /// A number in a line, by its path: `/lat/p50_us`. A list of numbers counts as their sum.
-pub(crate) fn figure(line: &Value, path: &str) -> Option<f64> {
+pub(crate) fn number_at(line: &Value, path: &str) -> Option<f64> {
     match line.pointer(path)? {
         Value::Array(parts) => parts.iter().map(Value::as_f64).sum(),
         value => value.as_f64(),
@@ -47,6 +47,6 @@ pub(crate) fn median(mut values: Vec<f64>) -> Option<f64> {
 }
 
 /// Prints the heading row of a Markdown table, and the rule below it.
-pub(crate) fn print_heading(row: &str) {
+pub(crate) fn print_table_header(row: &str) {
     println!("{row}\n|{}", " --- |".repeat(row.matches(" |").count()));
 }

@@ -15,7 +15,7 @@ use tokio::time::timeout;
 /// Free space in the input buffer before each read.
 const READ_BYTES: usize = 16 * 1024;
 /// Users that log in at once.
-const LOGINS: usize = 128;
+const CONCURRENT_LOGINS: usize = 128;
 /// How long a response may take outside the measured load.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -126,7 +126,7 @@ pub(crate) async fn log_in_all<T>(
     users: usize,
     log_in: impl AsyncFn(usize) -> anyhow::Result<T>,
 ) -> anyhow::Result<Vec<T>> {
-    stream::iter(0..users).map(|user| log_in(user)).buffered(LOGINS).try_collect().await
+    stream::iter(0..users).map(|user| log_in(user)).buffered(CONCURRENT_LOGINS).try_collect().await
 }
 
 /// The position of the first `pattern`, which is not empty.

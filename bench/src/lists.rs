@@ -15,18 +15,18 @@ use roost_protocol::{Body, Operation, Target};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, PORTS, Roost};
-use super::growth::many_times;
+use super::growth::run_concurrently;
 use super::lines::median;
 use super::process::{Processes, block_on};
 use super::roost_device::{Backend, client_id, pipeline};
-use crate::lines::print_heading;
+use crate::lines::print_table_header;
 
 /// Entries on a page.
 const PAGE: usize = 100;
 /// One user in this many has a name, and a conversation with a key.
 const NAMED_EVERY: usize = 20;
 /// Requests whose CPU time is measured together.
-const BLOCK: usize = 50;
+const BATCH_SIZE: usize = 50;
 /// The thread's author.
 const WRITER: &str = "writer";
 /// How long a node may take to become idle.
@@ -69,7 +69,7 @@ const PAGES: [(Page, &str); 6] = [
 ];
 
 /// One node with its data.
-struct Sample {
+struct Fixture {
     cluster: Cluster,
     backend: Backend,
     size: usize,
@@ -88,7 +88,7 @@ impl Lists {
     pub(crate) fn run(&self) -> anyhow::Result<()> {
         let rows = block_on(self.measure())?;
         let Self { small, large, .. } = self;
-        print_heading(&format!(
+        print_table_header(&format!(
             "| A page of {PAGE} | Latency at {small}, ms | At {large} | Ratio | CPU time at {small}, ms | At {large} | Ratio |"
         ));
         for ((_, name), [few, many]) in PAGES.into_iter().zip(rows) {
@@ -102,8 +102,8 @@ impl Lists {
         let mut second = self.roost.clone();
         second.port = second.port.checked_add(PORTS).context("--port is too high")?;
         let samples = [
-            Sample::fill(&self.roost, self.small as usize).await?,
-            Sample::fill(&second, self.large as usize).await?,
+            Fixture::fill(&self.roost, self.small as usize).await?,
+            Fixture::fill(&second, self.large as usize).await?,
         ];
         let nodes = Processes::of(samples.iter().map(|sample| sample.cluster.pid()))?;
         nodes.wait_until_idle(IDLE_TIMEOUT).await?;
@@ -130,7 +130,7 @@ fn user(number: usize) -> String {
     format!("u{number:010}")
 }
 
-impl Sample {
+impl Fixture {
     async fn fill(roost: &Roost, size: usize) -> anyhow::Result<Self> {
         let (mut cluster, began) = (roost.start(1)?, Instant::now());
         let done = |what: &str| eprintln!("size {size}: {what} after {:.0?}", began.elapsed());
@@ -141,7 +141,7 @@ impl Sample {
             create(json!({ "kind": "group", "members": members })).await?;
         }
         done("users");
-        many_times(size / NAMED_EVERY, async |n| {
+        run_concurrently(size / NAMED_EVERY, async |n| {
             // Names and keys are not in the order of the IDs that they lead to.
             let (owner, label) = (user(n * NAMED_EVERY), rand::random::<u64>());
             let profile = json!({ "set_profile": { "name": format!("Name {label}") } });
@@ -202,7 +202,7 @@ impl Sample {
     /// One round of one kind of page.
     async fn measure(&self, page: Page, costs: &mut Costs) -> anyhow::Result<()> {
         let mut requests = Vec::new();
-        for _ in 0..BLOCK {
+        for _ in 0..BATCH_SIZE {
             requests.push(self.request(page).await?);
         }
         let read_all = async {
@@ -218,7 +218,7 @@ impl Sample {
             Ok(())
         };
         let seconds = Processes::of([self.cluster.pid()])?.cpu_during(read_all).await?;
-        costs.cpu.push(seconds / BLOCK as f64);
+        costs.cpu.push(seconds / BATCH_SIZE as f64);
         Ok(())
     }
 }

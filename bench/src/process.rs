@@ -14,11 +14,11 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
 /// How long a server may take to start.
-const START: Duration = Duration::from_secs(120);
+const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// Poll interval.
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Clock ticks per second in `/proc`.
-const TICKS: f64 = 100.0;
+const TICKS_PER_SECOND: f64 = 100.0;
 
 /// The error after SIGINT or SIGTERM.
 #[derive(Debug)]
@@ -86,7 +86,7 @@ impl Server {
     }
 
     /// Waits until the server's output has a line with `text`, and returns the rest of that line.
-    pub(crate) async fn printed(&mut self, text: &str) -> anyhow::Result<String> {
+    pub(crate) async fn wait_for_output(&mut self, text: &str) -> anyhow::Result<String> {
         let started = Instant::now();
         loop {
             let ended = self.child.try_wait()?.is_some();
@@ -96,7 +96,7 @@ impl Server {
             {
                 return Ok(line.to_owned());
             }
-            if ended || started.elapsed() > START {
+            if ended || started.elapsed() > START_TIMEOUT {
                 let last = self.last_output();
                 bail!("the server did not print {text:?}; its output ends with:\n{last}");
             }
@@ -148,7 +148,7 @@ impl Processes {
         let started = Instant::now();
         loop {
             std::thread::sleep(INTERVAL / 2);
-            if !self.0.iter().any(has_threads) || started.elapsed() > START {
+            if !self.0.iter().any(has_threads) || started.elapsed() > START_TIMEOUT {
                 return;
             }
         }
@@ -157,7 +157,7 @@ impl Processes {
     /// Their CPU time, including that of ended threads and children, and this program's.
     pub(crate) fn cpu(&self) -> Cpu {
         let ticks = |pid: &u32| Some(stat(*pid)?.get(11..15)?.iter().sum::<f64>());
-        let servers = self.0.iter().filter_map(ticks).sum::<f64>() / TICKS;
+        let servers = self.0.iter().filter_map(ticks).sum::<f64>() / TICKS_PER_SECOND;
         Cpu { servers, driver: roost::config::cpu_seconds() }
     }
 

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use super::lines::{figure, median, read};
-use crate::lines::print_heading;
+use super::lines::{median, number_at, read};
+use crate::lines::print_table_header;
 
 /// Runs of one group, by configuration, in order of first appearance.
 type Runs = Vec<(String, Vec<Value>)>;
@@ -25,11 +25,11 @@ pub(crate) fn print(file: &Path) -> anyhow::Result<()> {
     }
     for ((_, group), runs) in groups {
         println!("\n### Group {group}\n");
-        print_heading(&format!(
+        print_table_header(&format!(
             "| configuration | sends/s (least, most) | references/s | p50 ms | p99 ms | servers' CPU a send, µs | driver's CPU, % | pulls/s | errors | runs | {}: times |",
             runs[0].0
         ));
-        let first = middle(&runs[0].1, "/sends_per_s");
+        let first = median_at(&runs[0].1, "/sends_per_s");
         for (configuration, lines) in &runs {
             println!("{}", row(configuration, lines, first));
         }
@@ -38,41 +38,41 @@ pub(crate) fn print(file: &Path) -> anyhow::Result<()> {
 }
 
 fn row(configuration: &str, lines: &[Value], first: Option<f64>) -> String {
-    let rates: Vec<f64> = lines.iter().filter_map(|line| figure(line, "/sends_per_s")).collect();
+    let rates: Vec<f64> = lines.iter().filter_map(|line| number_at(line, "/sends_per_s")).collect();
     let min = rates.iter().copied().reduce(f64::min);
     let max = rates.iter().copied().reduce(f64::max);
-    let rate = middle(lines, "/sends_per_s");
-    let ms = |path| middle(lines, path).map(|us| us / 1_000.0);
+    let rate = median_at(lines, "/sends_per_s");
+    let ms = |path| median_at(lines, path).map(|us| us / 1_000.0);
     // Converts CPU percent and sends per second to microseconds per send.
     let cpu = lines.iter().filter_map(|line| {
-        Some(figure(line, "/cpu_servers_pct")? * 10_000.0 / figure(line, "/sends_per_s")?)
+        Some(number_at(line, "/cpu_servers_pct")? * 10_000.0 / number_at(line, "/sends_per_s")?)
     });
-    let errors: f64 = lines.iter().filter_map(|line| figure(line, "/errors")).sum();
-    let times = first.zip(rate).map(|(first, rate)| first / rate);
+    let errors: f64 = lines.iter().filter_map(|line| number_at(line, "/errors")).sum();
+    let ratio = first.zip(rate).map(|(first, rate)| first / rate);
     format!(
         "| {configuration} | {} ({}, {}) | {} | {} | {} | {} | {} | {} | {errors} | {} | {} |",
-        whole(rate),
-        whole(min),
-        whole(max),
-        whole(middle(lines, "/refs_per_s")),
-        fraction(ms("/lat/p50_us")),
-        fraction(ms("/lat/p99_us")),
-        fraction(median(cpu.collect())),
-        fraction(middle(lines, "/cpu_driver_pct")),
-        whole(middle(lines, "/pull/pulls_per_s")),
+        format_integer(rate),
+        format_integer(min),
+        format_integer(max),
+        format_integer(median_at(lines, "/refs_per_s")),
+        format_decimal(ms("/lat/p50_us")),
+        format_decimal(ms("/lat/p99_us")),
+        format_decimal(median(cpu.collect())),
+        format_decimal(median_at(lines, "/cpu_driver_pct")),
+        format_integer(median_at(lines, "/pull/pulls_per_s")),
         lines.len(),
-        fraction(times),
+        format_decimal(ratio),
     )
 }
 
-fn middle(lines: &[Value], path: &str) -> Option<f64> {
-    median(lines.iter().filter_map(|line| figure(line, path)).collect())
+fn median_at(lines: &[Value], path: &str) -> Option<f64> {
+    median(lines.iter().filter_map(|line| number_at(line, path)).collect())
 }
 
-fn whole(value: Option<f64>) -> String {
+fn format_integer(value: Option<f64>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| format!("{value:.0}"))
 }
 
-fn fraction(value: Option<f64>) -> String {
+fn format_decimal(value: Option<f64>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| format!("{value:.2}"))
 }

@@ -8,7 +8,7 @@ use plotters::coord::Shift;
 use plotters::prelude::*;
 use serde_json::Value;
 
-use super::lines::{figure, median, read};
+use super::lines::{median, number_at, read};
 
 /// A panel's width and height, in pixels.
 const PANEL: (u32, u32) = (340, 200);
@@ -17,7 +17,7 @@ const PANEL: (u32, u32) = (340, 200);
 struct Panel(&'static str, &'static str, f64);
 
 /// A plot's series, x label and panels.
-struct Drawing(&'static str, &'static str, &'static [Panel]);
+struct Plot(&'static str, &'static str, &'static [Panel]);
 
 const RATE: Panel = Panel("sends/s", "/sends_per_s", 1.0);
 const REFERENCES: Panel = Panel("references/s", "/refs_per_s", 1.0);
@@ -26,12 +26,12 @@ const CPU: Panel = Panel("CPU of all nodes a send, µs", "/server_cpu_us_per_sen
 const MEMORY: Panel = Panel("memory of all nodes, MiB", "/rss_mb", 1.0);
 const PULLS: Panel = Panel("pulls of 50 a second", "/pull/pulls_per_s", 1.0);
 
-const DRAWINGS: [Drawing; 7] = [
-    Drawing("users", "users", &[RATE, CPU, MEMORY]),
-    Drawing("group", "members of each conversation", &[RATE, REFERENCES, CPU]),
-    Drawing("body", "bytes of a message's body", &[RATE, P50, CPU]),
-    Drawing("connections", "connections that send", &[RATE, P50, CPU]),
-    Drawing(
+const PLOTS: [Plot; 7] = [
+    Plot("users", "users", &[RATE, CPU, MEMORY]),
+    Plot("group", "members of each conversation", &[RATE, REFERENCES, CPU]),
+    Plot("body", "bytes of a message's body", &[RATE, P50, CPU]),
+    Plot("connections", "connections that send", &[RATE, P50, CPU]),
+    Plot(
         "idle",
         "idle connections",
         &[
@@ -40,15 +40,15 @@ const DRAWINGS: [Drawing; 7] = [
             Panel("push after ack beside them, p50, ms", "/push/ack_to_push/p50_us", 1_000.0),
         ],
     ),
-    Drawing("queue", "items of each queue", &[RATE, PULLS, MEMORY]),
-    Drawing("stored", "messages stored", &[RATE, PULLS, MEMORY]),
+    Plot("queue", "items of each queue", &[RATE, PULLS, MEMORY]),
+    Plot("stored", "messages stored", &[RATE, PULLS, MEMORY]),
 ];
 
 /// Draws each series that the file has.
 pub(crate) fn plot(file: &Path, folder: &Path) -> anyhow::Result<()> {
     let lines = read(file)?;
     fs::create_dir_all(folder)?;
-    for Drawing(series, x_name, panels) in &DRAWINGS {
+    for Plot(series, x_name, panels) in &PLOTS {
         let of_series: Vec<&Value> =
             lines.iter().filter(|line| line["series"].as_str() == Some(series)).collect();
         if of_series.is_empty() {
@@ -77,7 +77,9 @@ impl Panel {
     fn points(&self, lines: &[&Value]) -> Vec<(f64, f64)> {
         let mut found: Vec<(f64, Vec<f64>)> = Vec::new();
         for line in lines {
-            let (Some(x), Some(y)) = (figure(line, "/x"), figure(line, self.1)) else { continue };
+            let (Some(x), Some(y)) = (number_at(line, "/x"), number_at(line, self.1)) else {
+                continue;
+            };
             match found.iter_mut().find(|(known, _)| *known == x) {
                 Some((_, values)) => values.push(y / self.2),
                 None => found.push((x, vec![y / self.2])),
@@ -103,7 +105,7 @@ impl Panel {
             .x_label_area_size(32)
             .y_label_area_size(44)
             .build_cartesian_2d((first.0..last.0.max(2.0 * first.0)).log_scale(), 0.0..top)?;
-        let label = |value: &f64| short(*value);
+        let label = |value: &f64| abbreviate(*value);
         let mut mesh = chart.configure_mesh();
         mesh.x_desc(x_name).x_labels(5).y_labels(4).max_light_lines(0);
         mesh.x_label_formatter(&label).y_label_formatter(&label).draw()?;
@@ -113,7 +115,7 @@ impl Panel {
 }
 
 /// A number in a few characters.
-fn short(value: f64) -> String {
+fn abbreviate(value: f64) -> String {
     match value {
         value if value >= 1e6 => format!("{}M", trimmed(value / 1e6)),
         value if value >= 1e3 => format!("{}k", trimmed(value / 1e3)),

@@ -9,7 +9,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, Roost};
-use super::lines::{append, figure};
+use super::lines::{append, number_at};
 
 /// What to run.
 #[derive(Debug, Args)]
@@ -44,7 +44,7 @@ struct Series {
     /// The arguments of a run at `x`.
     arguments: fn(usize) -> Vec<String>,
     /// Extracts x from a run's result, if successive runs share the same nodes.
-    grows: Option<fn(&Value) -> Option<f64>>,
+    measured_x: Option<fn(&Value) -> Option<f64>>,
 }
 
 const SERIES: [Series; 7] = [
@@ -59,19 +59,19 @@ const SERIES: [Series; 7] = [
                 format!("--conversations={}", users / 10),
             ]
         },
-        grows: None,
+        measured_x: None,
     },
     Series {
         name: "group",
         at: &[2, 5, 10, 20, 50, 100, 200, 500, 1_000],
         arguments: |size| vec![format!("--group={size}")],
-        grows: None,
+        measured_x: None,
     },
     Series {
         name: "body",
         at: &[100, 400, 1_000, 4_000, 16_000, 65_000],
         arguments: |bytes| vec!["--group=10".into(), format!("--body={bytes}")],
-        grows: None,
+        measured_x: None,
     },
     Series {
         name: "connections",
@@ -83,7 +83,7 @@ const SERIES: [Series; 7] = [
                 format!("--concurrency={}", connections.max(256)),
             ]
         },
-        grows: None,
+        measured_x: None,
     },
     Series {
         name: "idle",
@@ -96,22 +96,22 @@ const SERIES: [Series; 7] = [
                 "--users=30000".into(),
             ]
         },
-        grows: None,
+        measured_x: None,
     },
     Series {
         name: "queue",
         at: &[8],
         // With only 200 users, queues grow quickly.
         arguments: |_| vec!["--group=10".into(), "--users=200".into(), "--phase=send,pull".into()],
-        grows: Some(|line| {
-            Some(figure(line, "/stored/references")? / figure(line, "/stored/users")?)
+        measured_x: Some(|line| {
+            Some(number_at(line, "/stored/references")? / number_at(line, "/stored/users")?)
         }),
     },
     Series {
         name: "stored",
         at: &[8],
         arguments: |_| vec!["--group=10".into(), "--phase=send,pull".into()],
-        grows: Some(|line| figure(line, "/stored/messages")),
+        measured_x: Some(|line| number_at(line, "/stored/messages")),
     },
 ];
 
@@ -123,7 +123,7 @@ impl Sweep {
                 continue;
             }
             let at = if self.at.is_empty() { series.at } else { &self.at };
-            match series.grows {
+            match series.measured_x {
                 None => {
                     for x in at {
                         let cluster = self.roost.start(self.nodes)?;
@@ -153,7 +153,7 @@ impl Sweep {
         arguments.push(format!("--warmup={}", self.warmup));
         match cluster.bench(&arguments) {
             Ok(mut line) => {
-                let x = x.or_else(|| series.grows.and_then(|grows| grows(&line)));
+                let x = x.or_else(|| series.measured_x.and_then(|measured_x| measured_x(&line)));
                 line["series"] = json!(series.name);
                 line["x"] = json!(x);
                 line["nodes"] = json!(self.nodes);

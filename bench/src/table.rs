@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::channels::SMALL;
 use super::lines::median;
 use super::targets::System;
-use crate::lines::print_heading;
+use crate::lines::print_table_header;
 
 /// A measured workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +32,7 @@ pub(crate) enum Row {
 
 impl fmt::Display for Row {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let count = |count: usize| shown(Some(count as f64), 0);
+        let count = |count: usize| format_number(Some(count as f64), 0);
         match *self {
             Self::Deliveries { ack_at_once, group } => {
                 match group {
@@ -89,18 +89,18 @@ impl Table {
     }
 
     pub(crate) fn print(&self) {
-        print_heading(
+        print_table_header(
             "| Workload | System | Per second (range) | Server CPU for each, µs | p50, ms | p99, ms | Items per frame \
              | Memory, MiB | Generator CPU, % | Runs |",
         );
         for (&key @ (row, system), runs) in &self.0 {
             let rates = || runs.iter().filter_map(|run| run.per_s);
             let rate = match self.median(key, |run| run.per_s) {
-                rate if rates().count() < 2 => shown(rate, 0),
+                rate if rates().count() < 2 => format_number(rate, 0),
                 rate => {
                     let [rate, min, max] =
                         [rate, rates().reduce(f64::min), rates().reduce(f64::max)]
-                            .map(|rate| shown(rate, 0));
+                            .map(|rate| format_number(rate, 0));
                     format!("{rate} ({min} to {max})")
                 }
             };
@@ -112,10 +112,11 @@ impl Table {
                 (|run| run.memory_mib, 0),
                 (|run| run.driver_percent, 0),
             ];
-            let cells = columns.map(|(column, decimals)| shown(self.median(key, column), decimals));
+            let cells =
+                columns.map(|(column, decimals)| format_number(self.median(key, column), decimals));
             println!("| {row} | {system} | {rate} | {} | {} |", cells.join(" | "), runs.len());
         }
-        print_heading(
+        print_table_header(
             "\n| Workload | Ratio | Per second | Server CPU for each | p50 | p99 | Memory |",
         );
         for &key in self.0.keys() {
@@ -129,7 +130,7 @@ impl Table {
                     |run| run.memory_mib,
                 ];
                 let ratio = |column| Some(self.median(key, column)? / self.median(other, column)?);
-                let cells = columns.map(|column| shown(ratio(column), 2));
+                let cells = columns.map(|column| format_number(ratio(column), 2));
                 println!("| {} | {name} | {} |", key.0, cells.join(" | "));
             }
         }
@@ -164,7 +165,7 @@ fn comparison((row, system): Key, (other_row, other): Key) -> Option<String> {
 }
 
 /// A number with thousands separators; empty if there is none.
-fn shown(value: Option<f64>, decimals: usize) -> String {
+fn format_number(value: Option<f64>, decimals: usize) -> String {
     let Some(value) = value.filter(|value| value.is_finite()) else { return String::new() };
     let mut text = format!("{value:.decimals$}");
     let digits = text.find('.').unwrap_or(text.len());

@@ -1,4 +1,4 @@
-//! Roost, an earlier build and other systems in turn, in one sitting: deliveries, sends and large channels.
+//! Compares Roost, an earlier build and other systems on deliveries, sends and large channels.
 //!
 //! Each round runs every workload once on every system that it applies to, each time on a new server.
 //! `docs/benchmarks.md` describes the method.
@@ -15,8 +15,8 @@ use roost::open_files;
 use roost_tools::bench::delivery::Plan;
 use serde_json::{Value, json};
 
-use super::cluster::{Roost, beside_this_program};
-use super::lines::{append, figure};
+use super::cluster::{Roost, sibling_roost_binary};
+use super::lines::{append, number_at};
 use super::peers::ejabberd::{self, Archive};
 use super::peers::{Peers, jetstream, redis};
 use super::process::{Interrupted, block_on};
@@ -301,7 +301,7 @@ impl Targets {
     /// A system's version; an error if it is not installed.
     fn version(&self, system: System) -> anyhow::Result<String> {
         if system.nodes().is_some() {
-            let program = self.roost(system).roost.map_or_else(beside_this_program, Ok)?;
+            let program = self.roost(system).roost.map_or_else(sibling_roost_binary, Ok)?;
             let output = Command::new(&program).arg("--version").output();
             let output = output.with_context(|| format!("cannot run {}", program.display()))?;
             let role = if system.is_baseline() { "baseline " } else { "" };
@@ -400,13 +400,13 @@ impl Targets {
         };
         ensure!(line["errors"] == 0, "{} sends failed: {}", line["errors"], line["first_error"]);
         Ok(Figures {
-            per_s: figure(&line, "/sends_per_s"),
-            cpu_us: figure(&line, "/server_cpu_us_per_send"),
-            p50_us: figure(&line, "/lat/p50_us"),
-            p99_us: figure(&line, "/lat/p99_us"),
+            per_s: number_at(&line, "/sends_per_s"),
+            cpu_us: number_at(&line, "/server_cpu_us_per_send"),
+            p50_us: number_at(&line, "/lat/p50_us"),
+            p99_us: number_at(&line, "/lat/p99_us"),
             items_per_frame: None,
-            memory_mib: figure(&line, "/rss_mb"),
-            driver_percent: figure(&line, "/cpu_driver_pct"),
+            memory_mib: number_at(&line, "/rss_mb"),
+            driver_percent: number_at(&line, "/cpu_driver_pct"),
         })
     }
 }

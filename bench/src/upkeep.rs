@@ -14,7 +14,7 @@ use super::cluster::{Cluster, POLL_INTERVAL, Roost, until};
 
 const MESSAGES: &str = r#"roost_stored{kind="messages"}"#;
 /// How long sends are counted before the work: several checkpoints.
-const BEFORE: Duration = Duration::from_secs(15);
+const BASELINE_TIME: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// What to run.
@@ -53,18 +53,21 @@ impl Upkeep {
             let bench = scope.spawn(|| cluster.bench(&load));
             let enough = f64::from(self.messages);
             until(TIMEOUT, || Ok(bench.is_finished() || cluster.metric(1, MESSAGES)? >= enough))?;
-            let before = counted(&cluster, || {
-                sleep(BEFORE);
+            let before = measure_sends(&cluster, || {
+                sleep(BASELINE_TIME);
                 Ok(())
             })?;
-            let during = counted(&cluster, work)?;
-            let has_lasted = !bench.is_finished();
+            let during = measure_sends(&cluster, work)?;
+            let load_still_running = !bench.is_finished();
             let sent = bench.join().map_err(|_| anyhow!("the bench broke off"))??;
-            ensure!(has_lasted, "the sends ended before the work ({during}): give more --seconds");
+            ensure!(
+                load_still_running,
+                "the sends ended before the work ({during}): give more --seconds"
+            );
             Ok(json!({
                 "before": before,
                 "during": during,
-                "at_rest": counted(&cluster, work)?,
+                "at_rest": measure_sends(&cluster, work)?,
                 "errors": sent["errors"],
                 "lat": sent["lat"],
                 "rss_peak_mb": sent["rss_peak_mb"],
@@ -77,7 +80,7 @@ impl Upkeep {
 
 /// Destroys a node's store, and waits until it has installed a peer's state and caught up.
 fn rebuild_node(cluster: &Cluster, node: u16) -> anyhow::Result<()> {
-    cluster.lose_store(node)?;
+    cluster.kill_and_delete_store(node)?;
     until(TIMEOUT, || {
         let all = cluster.metric(1, MESSAGES)?;
         sleep(POLL_INTERVAL);
@@ -86,7 +89,10 @@ fn rebuild_node(cluster: &Cluster, node: u16) -> anyhow::Result<()> {
 }
 
 /// Returns the work's duration, the message count at its start, and the sends during it.
-fn counted(cluster: &Cluster, work: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<Value> {
+fn measure_sends(
+    cluster: &Cluster,
+    work: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<Value> {
     let (messages, began) = (cluster.metric(1, MESSAGES)?, Instant::now());
     work()?;
     let (sent, seconds) = (cluster.metric(1, MESSAGES)? - messages, began.elapsed().as_secs_f64());

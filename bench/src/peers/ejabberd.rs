@@ -94,13 +94,12 @@ pub(crate) async fn measure(
             "<presence to='{room}/u{user}'><x xmlns='http://jabber.org/protocol/muc'/></presence>"
         );
         call(client, &join, "<subject").await?;
-        // `room` is the disk space: `used` bytes of a limit of `most`.
         client.protocol.room = room;
     }
     let pids = database.iter().chain([&server]).map(|server| server.child.id());
     let (figures, messages) = drive(plan, clients, &Processes::of(pids)?).await?;
     server.child.stdin.as_ref().context("no input")?.write_all(b"\n")?;
-    let archived: u64 = server.printed("archived: ").await?.trim().parse()?;
+    let archived: u64 = server.wait_for_output("archived: ").await?.trim().parse()?;
     // Both users of a direct chat have their own copy.
     let expected = messages * if plan.group.is_some() { 1 } else { 2 };
     ensure!(archived == expected, "the archive has {archived} messages instead of {expected}");
@@ -178,7 +177,7 @@ async fn start(
     command.args(["-mnesia", "dir", "\"mnesia\"", "dump_log_write_threshold", "50000"]);
     command.args(["-s", "ejabberd", "-eval", &script]);
     let mut server = Server::start(&mut command, &folder.join("output"), Signal::KILL)?;
-    server.printed("users registered").await?;
+    server.wait_for_output("users registered").await?;
     Ok(server)
 }
 
@@ -206,7 +205,7 @@ async fn start_postgres(peers: &Peers, folder: &Path, port: u16) -> anyhow::Resu
     postgres.args(["-h", "127.0.0.1", "-k", "", "-p", &port.to_string()]);
     postgres.args(["--synchronous_commit=off", "--shared_buffers=512MB", "--max_wal_size=4GB"]);
     let mut server = Server::start(&mut postgres, &folder.join("postgres.log"), Signal::QUIT)?;
-    server.printed("ready to accept connections").await?;
+    server.wait_for_output("ready to accept connections").await?;
     Ok(server)
 }
 

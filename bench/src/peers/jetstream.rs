@@ -24,7 +24,7 @@ use crate::table::Figures;
 
 const SERVERS: u16 = 3;
 /// A new cluster occasionally finds "no suitable peers" for a stream and does not recover, so it is restarted.
-const STARTS: usize = 3;
+const MAX_STARTS: usize = 3;
 /// How long a new cluster may take to create its streams.
 const FORMATION_TIMEOUT: Duration = Duration::from_secs(12);
 /// How long another API request is retried, for example while a leader is elected.
@@ -69,7 +69,7 @@ pub(crate) async fn measure(
         starts += 1;
         match start_cluster(peers, folder.path(), port, settings.sync, streams).await {
             Ok(servers) => break (folder, servers),
-            Err(error) if starts < STARTS => eprintln!("starting JetStream again: {error:#}"),
+            Err(error) if starts < MAX_STARTS => eprintln!("starting JetStream again: {error:#}"),
             Err(error) => return Err(error),
         }
     };
@@ -102,7 +102,7 @@ async fn start_cluster(
     let servers = (0..SERVERS).map(|index| start(peers, folder, port, index, sync));
     let mut servers = servers.collect::<anyhow::Result<Vec<_>>>()?;
     for server in &mut servers {
-        server.printed("Server is ready").await?;
+        server.wait_for_output("Server is ready").await?;
     }
     let create = async |stream| {
         let (name, subjects) = (format!("S{stream}"), [format!("m.{stream}.*")]);

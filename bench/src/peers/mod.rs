@@ -1,6 +1,6 @@
-//! The systems that Roost is compared with, and where their programs are.
+//! The systems that Roost is compared with, and the lookup of their binaries.
 //!
-//! Each module starts its system on empty data on loopback, as a child process, and speaks its protocol.
+//! Each module starts its system as a child process on loopback with empty data, and implements a client for it.
 //! `docs/benchmarks.md` explains the settings, and what each system guarantees.
 
 use std::path::PathBuf;

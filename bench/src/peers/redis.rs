@@ -51,7 +51,7 @@ pub(crate) struct Load {
     pub(crate) senders: usize,
     /// Connections, over which the senders are pipelined.
     pub(crate) connections: usize,
-    /// With any, a send waits until the primary and one of them have synced it.
+    /// If nonzero, a send waits until the primary and one replica have synced it.
     pub(crate) replicas: u16,
     pub(crate) warmup: Duration,
     pub(crate) measured: Duration,
@@ -95,7 +95,7 @@ pub(crate) async fn measure(
             "Background AOF rewrite finished successfully"
         };
         let mut server = Server::start(&mut command, &data.join("log"), Signal::KILL)?;
-        server.printed(ready).await?;
+        server.wait_for_output(ready).await?;
         servers.push(server);
     }
     let processes = Processes::of(servers.iter().map(|server| server.child.id()))?;

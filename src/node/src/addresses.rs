@@ -17,7 +17,7 @@ struct Addresses {
     nodes: BTreeMap<String, String>,
 }
 
-/// Reads a file; without it, there are none.
+/// Reads an address file. A missing file counts as empty.
 pub(crate) fn read(data: &Path, name: &str) -> anyhow::Result<BTreeMap<u64, String>> {
     let path = data.join(name);
     let text = match roost_config::read_text(&path) {

@@ -58,16 +58,16 @@ pub(crate) fn recorded(config: &NodeConfig) -> BTreeMap<u64, String> {
     records.flat_map(|record| record.peers).collect()
 }
 
-fn is_alone(config: &NodeConfig) -> bool {
+fn has_no_peers(config: &NodeConfig) -> bool {
     config.peers.keys().all(|node| *node == config.node_id)
 }
 
 /// The files in the key folder that show an earlier membership.
-fn evidence(config: &NodeConfig) -> Vec<PathBuf> {
+fn membership_evidence(config: &NodeConfig) -> Vec<PathBuf> {
     let folder = config.keys_folder();
     let mut found = files(&folder, EXTENSION);
-    // Earlier releases kept no record. With `peers`, founding asks the others first.
-    if is_alone(config) {
+    // Earlier releases kept no record. With `peers`, bootstrapping checks with the other nodes first.
+    if has_no_peers(config) {
         let has_joined = config.node_id != 1 && !folder.join("ca.key").exists();
         let certificate = has_joined.then(|| folder.join(format!("node-{}.crt", config.node_id)));
         let signs = [Some(folder.join(keys::INVITATIONS_FILE)), certificate];
@@ -78,7 +78,7 @@ fn evidence(config: &NodeConfig) -> Vec<PathBuf> {
 
 /// Whether a node without Raft state may bootstrap a cluster.
 pub(crate) fn allowed(config: &NodeConfig) -> Founding {
-    if !config.found_cluster || !evidence(config).is_empty() {
+    if !config.found_cluster || !membership_evidence(config).is_empty() {
         return Founding::Never;
     }
     let folder = config.keys_folder();
@@ -86,23 +86,24 @@ pub(crate) fn allowed(config: &NodeConfig) -> Founding {
     // These keys cannot hold a record, or have certificates of other nodes besides ca.crt and this one's.
     let may_have_peers =
         keys.is_ok_and(|keys| keys.is_read_only()) || files(&folder, "crt").len() > 2;
-    if may_have_peers && is_alone(config) { Founding::IfNobodyCalls } else { Founding::Allowed }
+    if may_have_peers && has_no_peers(config) { Founding::IfNobodyCalls } else { Founding::Allowed }
 }
 
 /// Refuses to start a former member on an empty data folder, if it has nobody to wait for, and to bootstrap too large a
 /// cluster. Writes nothing.
 pub fn check(config: &NodeConfig) -> anyhow::Result<()> {
-    let would_found = config.peers.keys().next() == Some(&config.node_id)
+    let would_bootstrap = config.peers.keys().next() == Some(&config.node_id)
         && !config.data.join(IDENTITY_FILE).exists()
         && !config.rejoin;
-    if would_found && config.peers.len() > MAX_NODES {
+    if would_bootstrap && config.peers.len() > MAX_NODES {
         bail!("peers: a cluster has at most {MAX_NODES} nodes, not {}", config.peers.len());
     }
     let can_rejoin = config.rejoin && !recorded(config).is_empty();
-    if config.data.join(IDENTITY_FILE).exists() || !is_alone(config) || can_rejoin {
+    if config.data.join(IDENTITY_FILE).exists() || !has_no_peers(config) || can_rejoin {
         return Ok(());
     }
-    let files: Vec<_> = evidence(config).iter().map(|path| path.display().to_string()).collect();
+    let files: Vec<_> =
+        membership_evidence(config).iter().map(|path| path.display().to_string()).collect();
     if !files.is_empty() {
         bail!(
             "the data directory {} is empty, but the keys show that this node belonged to a cluster, so it will \

@@ -23,7 +23,11 @@ const FAULT_FILE: &str = "fault.txt";
 const MAX_COPIES: usize = 3;
 
 /// Moves these folders of the shard into quarantine, or deletes those that cannot be moved. May be repeated after a crash.
-pub(crate) fn set_aside(data: &Path, parts: &[&str], incident: &Incident) -> anyhow::Result<()> {
+pub(crate) fn move_to_quarantine(
+    data: &Path,
+    parts: &[&str],
+    incident: &Incident,
+) -> anyhow::Result<()> {
     let found =
         humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(incident.found_ms));
     let copy = data.join(FOLDER).join(found.to_string().replace(':', ""));
@@ -114,7 +118,7 @@ mod tests {
 
     fn repair(data: &Path, found_ms: u64) {
         let incident = Incident { found_ms, fault: "a flipped bit".to_owned(), verified: false };
-        set_aside(data, &["engine", "state"], &incident).unwrap();
+        move_to_quarantine(data, &["engine", "state"], &incident).unwrap();
         assert!(!data.join("shards/0/engine").exists());
     }
 

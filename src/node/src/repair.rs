@@ -31,7 +31,7 @@ use super::replacement::{self, Replacement};
 use super::{addresses, bootstrap, open_storage, replace, shard_folder, successor};
 
 /// Marks the store as corrupt, with the fault.
-const NOTE_FILE: &str = "damaged";
+const DAMAGE_MARKER: &str = "damaged";
 /// Says why peers refuse the folder as an older copy.
 const OUTDATED_FILE: &str = "outdated";
 /// Peer addresses, for when the store does not open. Written only once the log has a vote.
@@ -39,7 +39,7 @@ const PEERS_FILE: &str = "neighbours.toml";
 /// Where an earlier release downloaded a peer's state.
 const STATE_FILE: &str = "shards/0/neighbour.snap";
 /// The fault of a log without files.
-const LOG_GONE: &str = "the files of the log are gone";
+const LOG_MISSING: &str = "the files of the log are gone";
 /// Poll interval for membership changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long to retry peers, which may be starting too.
@@ -64,7 +64,7 @@ pub(crate) async fn check_stopped(
             tracing::error!(%error, "cannot write {OUTDATED_FILE}");
         }
     } else if !cluster.peers().is_empty() && !is_full_disk(&anyhow!(reason.to_owned())) {
-        record_any(cluster.store().clone(), data.to_owned(), disk.clone()).await;
+        mark_if_corrupt(cluster.store().clone(), data.to_owned(), disk.clone()).await;
     }
 }
 
@@ -76,8 +76,8 @@ pub(crate) async fn check_failed_start(
     failure: anyhow::Error,
 ) -> anyhow::Error {
     let may_repair =
-        !helpers(config, known_peers(&config.data)).is_empty() && !is_full_disk(&failure);
-    if may_repair && record_any(store, config.data.clone(), disk).await {
+        !repair_sources(config, known_peers(&config.data)).is_empty() && !is_full_disk(&failure);
+    if may_repair && mark_if_corrupt(store, config.data.clone(), disk).await {
         failure.context(MetDamage)
     } else {
         failure
@@ -85,7 +85,7 @@ pub(crate) async fn check_failed_start(
 }
 
 /// Writes the marker if the store stopped on corruption; returns whether it did.
-async fn record_any(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bool {
+async fn mark_if_corrupt(store: Arc<Store>, data: PathBuf, disk: Arc<dyn Disk>) -> bool {
     let result = host::run_blocking(move || {
         store.damage().map(|damage| write_marker(&data, disk.as_ref(), &Incident::now(&damage)))
     });
@@ -98,29 +98,29 @@ fn write_marker(data: &Path, disk: &dyn Disk, incident: &Incident) -> anyhow::Re
     let mut repairs = Repairs::read(data);
     repairs.pending = Some(incident.clone());
     repairs.write(disk)?;
-    replace(disk, NOTE_FILE, &incident.fault)
-        .with_context(|| format!("{NOTE_FILE} can't be written"))
+    replace(disk, DAMAGE_MARKER, &incident.fault)
+        .with_context(|| format!("{DAMAGE_MARKER} can't be written"))
 }
 
 /// Whether a repair is pending.
 pub fn is_due(data: &Path) -> bool {
-    [NOTE_FILE, OUTDATED_FILE, replacement::MARKER].iter().any(|name| data.join(name).exists())
+    [DAMAGE_MARKER, OUTDATED_FILE, replacement::MARKER].iter().any(|name| data.join(name).exists())
 }
 
-/// Removes the marker, and what a repair had fetched.
-pub(crate) fn forget(disk: &dyn Disk) -> anyhow::Result<()> {
+/// Removes the repair markers and any downloaded state.
+pub(crate) fn clear_markers(disk: &dyn Disk) -> anyhow::Result<()> {
     remove(disk, STATE_FILE)?;
     for name in disk.list(replacement::FOLDER.as_ref()).unwrap_or_default() {
         disk.remove(&Path::new(replacement::FOLDER).join(name))?;
     }
     remove(disk, replacement::MARKER)?;
     remove(disk, OUTDATED_FILE)?;
-    remove(disk, NOTE_FILE)
+    remove(disk, DAMAGE_MARKER)
 }
 
 /// Forgets that the folder ever had a log.
-pub(crate) fn forget_log(disk: &dyn Disk) -> anyhow::Result<()> {
-    forget(disk)?;
+pub(crate) fn clear_log_markers(disk: &dyn Disk) -> anyhow::Result<()> {
+    clear_markers(disk)?;
     remove(disk, PEERS_FILE)
 }
 
@@ -141,11 +141,11 @@ fn known_peers(data: &Path) -> BTreeMap<u64, String> {
 }
 
 /// The peers that a stopped node can ask: `peers` and the configured ones.
-fn helpers(config: &NodeConfig, peers: BTreeMap<u64, String>) -> BTreeMap<u64, String> {
-    let mut helpers = config.peers.clone();
-    helpers.extend(peers);
-    helpers.remove(&config.node_id);
-    helpers
+fn repair_sources(config: &NodeConfig, peers: BTreeMap<u64, String>) -> BTreeMap<u64, String> {
+    let mut repair_sources = config.peers.clone();
+    repair_sources.extend(peers);
+    repair_sources.remove(&config.node_id);
+    repair_sources
 }
 
 pub(crate) fn peers_job() -> Job {
@@ -180,12 +180,13 @@ pub(crate) async fn open(
 ) -> anyhow::Result<(Arc<Log>, Arc<Store>)> {
     let known = known_peers(&config.data);
     let had_log = !known.is_empty();
-    let peers = helpers(config, known);
+    let peers = repair_sources(config, known);
     if let Ok(why) = roost_config::read_start(&config.data.join(OUTDATED_FILE)) {
         return Err(abandon_copy(config, disk.as_ref(), options, peers, &why).await?.into());
     }
-    let marker =
-        roost_config::read_start(&config.data.join(NOTE_FILE)).ok().filter(|_| !peers.is_empty());
+    let marker = roost_config::read_start(&config.data.join(DAMAGE_MARKER))
+        .ok()
+        .filter(|_| !peers.is_empty());
     let mut repairs = Repairs::read(&config.data);
     let pending = repairs.pending.clone().filter(|it| marker.as_ref() == Some(&it.fault));
     let replacement = Replacement { config, disk, options, peers: &peers, incident: None };
@@ -197,13 +198,13 @@ pub(crate) async fn open(
             remove(disk.as_ref(), replacement::MARKER)?;
         } else if let Ok(log) = open_log(disk).await {
             replacement.run(log).await?;
-            forget(disk.as_ref())?;
+            clear_markers(disk.as_ref())?;
             return open_storage(config, disk).await;
         }
     }
     let incident = match pending {
         Some(incident) => incident,
-        None if replacement::abandoned_engine(&config.data).is_some() => Incident::now(LOG_GONE),
+        None if replacement::abandoned_engine(&config.data).is_some() => Incident::now(LOG_MISSING),
         None => {
             // Another build's corruption marker is only a suspicion. If that build misjudged the store, it did so on
             // every node, and they would all wait for each other's state.
@@ -212,10 +213,10 @@ pub(crate) async fn open(
                 Err(failure) if is_damage(&failure) && !peers.is_empty() => {
                     Incident::now(&format!("{failure:#}"))
                 }
-                Ok((log, _)) if had_log && log.state().vote.is_none() => Incident::now(LOG_GONE),
+                Ok((log, _)) if had_log && log.state().vote.is_none() => Incident::now(LOG_MISSING),
                 opened => {
                     if let (Ok(_), Some(fault)) = (&opened, marker) {
-                        forget(disk.as_ref())?;
+                        clear_markers(disk.as_ref())?;
                         tracing::info!(
                             "the store was marked as corrupt, but passed verification: {fault}"
                         );
@@ -249,7 +250,7 @@ pub(crate) async fn open(
         Ok(()) => {
             repairs.finish(incident);
             repairs.write(disk.as_ref())?;
-            forget(disk.as_ref())?;
+            clear_markers(disk.as_ref())?;
             let opened = open_storage(config, disk).await?;
             tracing::info!("this node's store has been repaired");
             return Ok(opened);
@@ -265,7 +266,7 @@ pub(crate) async fn open(
     // The corruption may be in rarely read data.
     let opened = open_storage(config, disk).await;
     let opened = opened.with_context(|| format!("no peer has an intact state: {why:#}"))?;
-    forget(disk.as_ref())?;
+    clear_markers(disk.as_ref())?;
     tracing::warn!(
         "this node continues with its corrupt store, because no peer has an intact one: {why:#}"
     );
@@ -280,7 +281,7 @@ async fn abandon_copy(
     mut peers: BTreeMap<u64, String>,
     why: &str,
 ) -> anyhow::Result<successor::Renumbered> {
-    // The copy may be from before there were others.
+    // The copy may predate the other members.
     peers.extend(bootstrap::recorded(config));
     peers.remove(&config.node_id);
     let advice = "Put its newest data directory back, or replace it (roost node replace); if the other nodes are \
@@ -299,18 +300,18 @@ fn is_damage(failure: &anyhow::Error) -> bool {
     failure.downcast_ref::<Fault>().is_some_and(Fault::is_damage)
 }
 
-/// Opens the log alone, which must be there.
+/// Opens only the log, which must exist.
 async fn open_log(disk: &Arc<dyn Disk>) -> anyhow::Result<Arc<Log>> {
     let (disk, folder) = (disk.clone(), shard_folder().join("log"));
     let opening = host::run_blocking(move || Log::open(disk, &folder, LogOptions::default()));
     let log = opening.await??;
     if log.state().vote.is_none() {
-        return Err(Fault::corrupt(LOG_GONE).into());
+        return Err(Fault::corrupt(LOG_MISSING).into());
     }
     Ok(Arc::new(log))
 }
 
-/// Asks the peers again and again, until they help or [`RETRY_TIMEOUT`] is over.
+/// Retries a request to the peers until it succeeds or [`RETRY_TIMEOUT`] expires.
 pub(crate) async fn with_retries<'a, T>(
     ask: impl Fn() -> BoxFuture<'a, Result<T, String>>,
 ) -> anyhow::Result<T> {

@@ -1,7 +1,8 @@
-//! Replaces the store by a peer's state while the replica does not run: for a repair, or since a snapshot does not fit beside it.
+//! Replaces the store with a peer's state while Raft is stopped: for a repair, or because the disk cannot hold both the
+//! store and an incoming snapshot.
 //!
-//! The log and the vote always stay. The old store stays until the new state is verified, unless its space is needed and the
-//! leader confirms that a majority has the state without this node. The download resumes after a restart.
+//! The log and the vote are always kept. The old store is kept until the new state is verified, unless its space is
+//! needed and the leader confirms that a majority has the state without this node. The download resumes after a restart.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -25,7 +26,8 @@ use tokio::time::{Instant, sleep};
 use super::repair_history::Incident;
 use super::{SHARD, quarantine, replace, shard_folder};
 
-/// Asks the next start to replace the store. Once the store is given up, it has [`ABANDONED`] and the engine's name.
+/// A marker file that makes the next start replace the store. Once the old store is discarded, it contains [`ABANDONED`]
+/// and the engine's name.
 pub(crate) const MARKER: &str = "replacing";
 const ABANDONED: &str = "without a store: ";
 /// The download folder ("spool"), which becomes the store's directory.
@@ -33,7 +35,7 @@ pub(crate) const FOLDER: &str = "shards/0/transfer";
 pub(crate) const REASON: &str = "the leader's snapshot does not fit beside this node's store";
 /// How long to retry peers while the node still has a store to fall back on.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// With less free space, the disk counts as full.
 const MIN_FREE: u64 = 2 * 1024 * 1024;
@@ -42,14 +44,14 @@ fn folder(config: &NodeConfig, name: &str) -> PathBuf {
     config.data.join(shard_folder()).join(name)
 }
 
-/// Whether the offered state would fill the disk beside the store, and fits in its place. Some of it may have been spooled.
+/// Whether the offered state fits on the disk only if the store is deleted first. Part of it may be downloaded already.
 fn needs_space(config: &NodeConfig, offer: Offer, files_bytes: u64) -> bool {
     let [own, state, spool] =
         ["engine", "state", "transfer"].map(|name| allocated_bytes(&folder(config, name)));
     let limits = DiskLimits::from(config);
     // `room` is the disk space: `used` bytes of a limit of `most`.
     let (space, disk) = (limits.room(), DiskLimits { max_disk: None, ..limits }.room());
-    // `max_disk` counts the files, which the measurement takes for another program's.
+    // Uploaded files count towards `max_disk`, but the measurement attributes them to other programs.
     let limit = config
         .max_disk
         .map_or(disk.most, |max| (max - max / 10).saturating_sub(files_bytes).min(disk.most));
@@ -60,7 +62,7 @@ fn needs_space(config: &NodeConfig, offer: Offer, files_bytes: u64) -> bool {
 /// Asks for a restart when a snapshot begins to arrive that needs the store's space.
 pub(crate) fn start(cluster: &Cluster, config: &NodeConfig, disk: &Arc<dyn Disk>) -> Arc<Notify> {
     let restart = Arc::new(Notify::new());
-    let job = Job::every("snapshot_space", PAUSE).and_on(cluster.incoming().1);
+    let job = Job::every("snapshot_space", POLL_INTERVAL).and_on(cluster.incoming().1);
     let context = (cluster.clone(), Arc::new(config.clone()), disk.clone(), restart.clone());
     cluster.jobs().spawn(job, context, |(cluster, config, disk, restart)| {
         async {
@@ -98,13 +100,13 @@ pub(crate) struct Replacement<'a> {
     pub(crate) incident: Option<&'a Incident>,
 }
 
-/// The engine of the store that a data directory has given up, if it has.
+/// The engine of the discarded store, if a replacement has discarded it.
 pub(crate) fn abandoned_engine(data: &Path) -> Option<engine::EngineKind> {
     roost_config::read_start(&data.join(MARKER)).ok()?.strip_prefix(ABANDONED)?.trim().parse().ok()
 }
 
 impl Replacement<'_> {
-    /// Leaves a store that installs the peer's state when it is opened.
+    /// Downloads a peer's state, which the store installs when it is next opened.
     pub(crate) async fn run(&self, log: Arc<Log>) -> anyhow::Result<()> {
         let (config, disk) = (self.config, self.disk.clone());
         self.discard_spool_if_full()?;
@@ -112,11 +114,11 @@ impl Replacement<'_> {
         if abandoned_engine(&config.data).is_some() {
             self.abandon_store()?;
         }
-        let (mut until, mut reported, mut lacked_bytes) = (None, String::new(), 0);
+        let (mut until, mut reported, mut required_bytes) = (None, String::new(), 0);
         let spool = loop {
             let (began, min) =
                 (Instant::now(), log.state().purged.map_or(0, |purged| purged.index));
-            let why = match self.download(min, &mut lacked_bytes).await {
+            let why = match self.download(min, &mut required_bytes).await {
                 Ok(elected) => match self.verify(&log, elected).await? {
                     Ok(spool) => break spool,
                     Err(why) => why,
@@ -130,7 +132,7 @@ impl Replacement<'_> {
             if std::mem::replace(&mut reported, format!("{why:#}")) != reported {
                 tracing::info!("no neighbour helps yet: {reported}");
             }
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL).await;
         };
         self.abandon_store()?;
         spool.commit(SHARD)?;
@@ -143,24 +145,24 @@ impl Replacement<'_> {
         Ok(Spool::open(self.disk.clone(), FOLDER.as_ref())?)
     }
 
-    /// After a download that filled the disk, the next one waits until `lacked_bytes` are free.
+    /// After a download that filled the disk, the next one waits until `required_bytes` are free.
     async fn download(
         &self,
         min: u64,
-        lacked_bytes: &mut u64,
+        required_bytes: &mut u64,
     ) -> anyhow::Result<Option<(u64, u64)>> {
         if abandoned_engine(&self.config.data).is_none() {
             // Measured first, so that the leader's confirmation immediately precedes the deletion.
             let files = allocated_bytes(&self.config.data.join(parts::FOLDER));
             self.make_space(files).await?;
         }
-        if self.free_bytes() >= *lacked_bytes {
+        if self.free_bytes() >= *required_bytes {
             let spooled = spool_state(self.options, self.peers, min, self.open_spool()?).await;
             if !self.discard_spool_if_full()? {
-                *lacked_bytes = 0;
+                *required_bytes = 0;
                 return spooled.map_err(|why| anyhow!(why));
             }
-            *lacked_bytes = self.free_bytes() + MIN_FREE;
+            *required_bytes = self.free_bytes() + MIN_FREE;
         }
         Err(anyhow!("not enough disk space for a peer's state"))
     }
@@ -170,7 +172,7 @@ impl Replacement<'_> {
         space.most.saturating_sub(space.used)
     }
 
-    /// Giving up the store needs some space too.
+    /// Even discarding the store needs some free space.
     fn discard_spool_if_full(&self) -> anyhow::Result<bool> {
         let is_full = self.free_bytes() < MIN_FREE;
         if is_full {
@@ -179,7 +181,7 @@ impl Replacement<'_> {
         Ok(is_full)
     }
 
-    /// Gives up the store if that is needed and safe; returns whether it has.
+    /// Discards the store if that is necessary and safe. Returns whether it did.
     pub(crate) async fn make_space(&self, files_bytes: u64) -> anyhow::Result<bool> {
         let offer = leaders_offer(self.options, self.peers).await.map(|(_, offer)| offer);
         if !offer.is_some_and(|it| it.is_dispensable && needs_space(self.config, it, files_bytes)) {
@@ -227,7 +229,7 @@ impl Replacement<'_> {
             .unwrap_or_default();
         replace(&**self.disk, MARKER, &format!("{ABANDONED}{kind}"))?;
         if let Some(incident) = self.incident.filter(|_| known.is_none()) {
-            quarantine::set_aside(data, &["engine", "state"], incident)?;
+            quarantine::move_to_quarantine(data, &["engine", "state"], incident)?;
         }
         remove_folder(&engine).and_then(|()| remove_folder(&folder(self.config, "state")))?;
         roost_search::remove(&data.join(roost_search::FOLDER))?;

@@ -129,10 +129,10 @@ pub fn restore_with_files(
     restore_in_batches(config, saved, &|parts| parts.iter().map(|it| part(it.0, it.1)).collect())
 }
 
-/// [`restore_with_files`], which asks for several parts at a time.
+/// Like [`restore_with_files`], but fetches several parts at a time.
 ///
 /// # Errors
-/// Those of [`restore_with_files`].
+/// See [`restore_with_files`].
 pub fn restore_in_batches(
     config: &NodeConfig,
     saved: &Saved,
@@ -141,7 +141,7 @@ pub fn restore_in_batches(
     restore_to_bucket(config, saved, part, None)
 }
 
-/// [`restore_in_batches`], which gives the files that had moved to `bucket`, with its address.
+/// Like [`restore_in_batches`], but files that were stored in a bucket are written to `bucket`.
 ///
 /// # Errors
 /// Those of [`restore_in_batches`] and of `bucket`.
@@ -186,7 +186,7 @@ fn restore_with(
     check_empty(data)?;
     let disk = open_disk(data)?;
     let _lock = lock(data)?;
-    // Again, now that nobody else can write there: a failure removes the shard.
+    // Check again under the lock, since a failure removes the shard.
     check_empty(data)?;
     let had_files = data.join(parts::FOLDER).exists();
     build(config, &disk, (saved, pass), &parts).inspect_err(|_| {
@@ -211,16 +211,16 @@ fn build(
 ) -> anyhow::Result<(Restored, Option<Destination>)> {
     let unusable = || format!("{} can't be restored", saved.file.address);
     let store = open_store(config, disk, config.engine.unwrap_or_default())?;
-    let (mut spool, mut file, mut piece) = (store.open_spool()?, saved.file.reader()?, Vec::new());
-    while file.by_ref().take(1 << 20).read_to_end(&mut piece)? > 0 {
+    let (mut spool, mut file, mut chunk) = (store.open_spool()?, saved.file.reader()?, Vec::new());
+    while file.by_ref().take(1 << 20).read_to_end(&mut chunk)? > 0 {
         spool
-            .append(0, &std::mem::take(&mut piece))
+            .append(0, &std::mem::take(&mut chunk))
             .with_context(|| format!("the backup can't be copied to {}", config.data.display()))?;
     }
     store.check_spool(&spool).and_then(|_| store.install_spool(spool)).with_context(unusable)?;
     for (file, (ends, lineage)) in saved.log.iter().zip(parts) {
         let name = &file.address;
-        if !is_one_history(&store.lineage(), file, *ends, lineage.as_ref())? {
+        if !is_same_history(&store.lineage(), file, *ends, lineage.as_ref())? {
             bail!(
                 "{name} belongs to another history than the files before it: two clusters saved to this \
                  destination, such as an original and one restored from it. Name one with --cluster, move the \
@@ -242,7 +242,7 @@ fn build(
     }
     let RestoredFiles { count: mut files, missing: mut missing_files, destination } =
         restore_files(&store, &Parts::open(disk.clone())?, source)?;
-    // Backups need not have all of an upload that was under way. Its client starts it again.
+    // A backup may lack parts of an upload that was in progress. The client restarts it.
     let mut cancelled = Vec::new();
     for id in missing_files.clone() {
         let unfinished = store.view(|view| view.file(id))?.filter(|it| !it.is_complete());
@@ -275,10 +275,10 @@ fn build(
     ))
 }
 
-/// Makes a store that was filled from a backup, and an empty log, a new cluster of one node.
+/// Turns a restored store and an empty log into a new single-node cluster.
 ///
 /// # Errors
-/// What cannot be read or written.
+/// A read or write fails.
 pub fn begin_restored_history(
     node_id: NodeId,
     own: MemberNode,
@@ -306,7 +306,7 @@ fn begin_history_with(
     ];
     first.push(Command::Bucket(BucketCommand::Restore(destination.map(Box::new))));
     first.extend(commands);
-    first.extend(silence(store)?);
+    first.extend(pause_outbound(store)?);
     first.extend(new_backup_identity(store)?);
     // The key folder says which authority is trusted: it may be from another time than the backup.
     // And the old cluster's signed URLs are not valid here.
@@ -322,7 +322,7 @@ fn begin_history_with(
 
 /// Whether a full backup and the adjoining incremental one can belong to the same history. Without the latter's lineage,
 /// only Raft terms are compared.
-fn is_one_history(
+fn is_same_history(
     state: &Lineage,
     file: &Source,
     ends: PartEnds,
@@ -359,7 +359,7 @@ fn new_backup_identity(store: &Store) -> anyhow::Result<Vec<Command>> {
 
 /// Commands that pause all active webhooks, push senders, bridges and scheduled backups, so that two clusters do not
 /// call the same receivers.
-fn silence(store: &Store) -> anyhow::Result<Vec<Command>> {
+fn pause_outbound(store: &Store) -> anyhow::Result<Vec<Command>> {
     let hooks = store.feed().webhooks.into_iter();
     let active = hooks.filter(|(_, hook)| hook.settings.paused.is_none());
     let mut commands: Vec<_> = active

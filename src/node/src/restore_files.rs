@@ -34,7 +34,7 @@ pub type PutObject<'a> =
 #[derive(Clone, Copy)]
 pub(crate) struct Pass<'a> {
     pub(crate) saved: SavedParts<'a>,
-    /// The address for the files that had moved, unless they go to the disk too.
+    /// The destination for files that were stored in a bucket; `None` restores them to disk.
     pub(crate) bucket: Option<(&'a str, PutObject<'a>)>,
     pub(crate) scope: Scope<'a>,
 }
@@ -59,7 +59,8 @@ pub(crate) struct RestoredFiles {
     pub(crate) destination: Option<Destination>,
 }
 
-/// Refuses to put moved files on a disk that they would make short of space: the new cluster might evict messages for them.
+/// Fails if restoring the bucket's files to disk would leave it low on space, since the new cluster might then evict
+/// messages.
 pub(crate) fn check_space(store: &Store, mut space: DiskSpace) -> anyhow::Result<()> {
     let (moved, all) = store.view(|view| {
         Ok((view.bucket()?.total(&[Stage::Moved]).bytes, view.file_usage(None)?.charged()))
@@ -100,7 +101,7 @@ pub(crate) fn restore_files(
         let page = store.view(|view| view.files(after, PAGE))?;
         let Some(last) = page.last() else { break };
         after = Some(last.upload.file.id);
-        let mut lacking = Vec::new();
+        let mut missing_parts = Vec::new();
         for record in page.iter().filter(|it| it.keeping != Keeping::Over) {
             let id = record.upload.file.id;
             restored.count += 1;
@@ -114,11 +115,11 @@ pub(crate) fn restore_files(
                 match to.read(name, &part) {
                     Found::Intact(bytes) if bucket.is_some() => write(name, bytes.into())?,
                     Found::Intact(_) => {}
-                    _ => lacking.push((name, part)),
+                    _ => missing_parts.push((name, part)),
                 }
             }
         }
-        for batch in lacking.chunks(CONCURRENCY) {
+        for batch in missing_parts.chunks(CONCURRENCY) {
             let mut found = (source.saved)(batch)?.into_iter();
             std::thread::scope(|scope| {
                 let mut writes = Vec::new();

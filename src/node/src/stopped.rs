@@ -75,7 +75,7 @@ impl StoppedNode {
         lost.extend(survey.others.iter().map(|(id, node)| (*id, node.peer_addr.clone())));
         addresses::write(self.disk.as_ref(), LOST_FILE, &lost)?;
         // No peer is left to repair from.
-        repair::forget(self.disk.as_ref())?;
+        repair::clear_markers(self.disk.as_ref())?;
         Ok(recovery::stand_alone(&self.log, survey)?)
     }
 }

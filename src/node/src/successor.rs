@@ -63,10 +63,10 @@ pub(crate) fn move_in(disk: &dyn Disk, data: &Path, successor: &Successor) -> an
     };
     let incident = Repairs::read(data).repaired.pop();
     let incident = incident.unwrap_or_else(|| Incident::now(fault));
-    quarantine::set_aside(data, &["log", "engine", "state"], &incident)?;
+    quarantine::move_to_quarantine(data, &["log", "engine", "state"], &incident)?;
     let shard = shard_folder();
     remove_folder(&data.join(&shard)).context("cannot remove the corrupt log")?;
     disk.sync_dir(shard.parent().expect("shards have a folder"))?;
-    repair::forget_log(disk)?;
+    repair::clear_log_markers(disk)?;
     write_identity(disk, successor.node_id, store_id)
 }

@@ -16,7 +16,7 @@ use rustls::{
 pub struct Access {
     /// Empty for unauthenticated requests.
     pub token: Arc<str>,
-    /// Two during a rotation.
+    /// The cluster's CA certificates: two during a rotation.
     pub authorities: Vec<CertificateDer<'static>>,
 }
 
@@ -29,11 +29,15 @@ impl Access {
             roots.add(authority.clone())?;
         }
         let cluster = (!roots.is_empty()).then(|| verifier(roots, &provider)).transpose()?;
-        let known = Known { cluster, public: OnceLock::new(), provider: Arc::clone(&provider) };
+        let server_verifier = ClusterOrSystemVerifier {
+            cluster,
+            public: OnceLock::new(),
+            provider: Arc::clone(&provider),
+        };
         Ok(ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(known))
+            .with_custom_certificate_verifier(Arc::new(server_verifier))
             .with_no_client_auth())
     }
 }
@@ -48,14 +52,14 @@ fn verifier(
 }
 
 #[derive(Debug)]
-struct Known {
+struct ClusterOrSystemVerifier {
     cluster: Option<Arc<WebPkiServerVerifier>>,
-    /// The system's authorities: read when they are first needed, which is rare.
+    /// Verifies against the system's CAs. Loaded lazily, since it is rarely needed.
     public: OnceLock<Option<Arc<WebPkiServerVerifier>>>,
     provider: Arc<CryptoProvider>,
 }
 
-impl Known {
+impl ClusterOrSystemVerifier {
     fn public(&self) -> Option<&Arc<WebPkiServerVerifier>> {
         let read = || {
             let mut roots = RootCertStore::empty();
@@ -66,7 +70,7 @@ impl Known {
     }
 }
 
-impl ServerCertVerifier for Known {
+impl ServerCertVerifier for ClusterOrSystemVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -76,7 +80,7 @@ impl ServerCertVerifier for Known {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         if let Some(cluster) = &self.cluster {
-            // Every node's certificate has this name, whatever it is reached by.
+            // Every node's certificate includes this name, regardless of its address.
             let any_node = ServerName::try_from(CLUSTER_NAME).expect("it is a name");
             let verified = cluster.verify_server_cert(certificate, chain, &any_node, ocsp, now);
             if verified.is_ok() {

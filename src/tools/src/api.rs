@@ -22,20 +22,20 @@ use super::access::Access;
 use super::connect::{CALL_TIMEOUT, DOWN_FOR};
 use super::limits::{append_response, read_response};
 
-/// Time for one attempt.
+/// Timeout of one attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout of a health probe, which a node answers within a second.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The first pause between attempts; it doubles up to the longest.
-const FIRST_PAUSE: Duration = Duration::from_millis(20);
-const MAX_PAUSE: Duration = Duration::from_millis(500);
+/// The delay between attempts starts here, and doubles up to the maximum.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(20);
+const MAX_BACKOFF: Duration = Duration::from_millis(500);
 
 /// Probes `/healthz` or `/readyz`; the error says why the probe failed.
 pub(crate) async fn probe_health(address: &str, path: &str, access: &Access) -> Result<(), String> {
     let api = Api::new(&[address.to_owned()], access).map_err(|error| error.to_string())?;
     match api.attempt(0, Method::GET, path, None, Instant::now() + PROBE_TIMEOUT).await {
-        Attempt::Answered(..) => Ok(()),
-        Attempt::Later { reason, .. } => Err(reason),
+        Attempt::Success(..) => Ok(()),
+        Attempt::Retry { reason, .. } => Err(reason),
         Attempt::Refused(error) => Err(format!("{address}: {error}")),
     }
 }
@@ -46,7 +46,7 @@ pub enum ApiError {
     /// A node rejected the request permanently.
     #[error("{message} ({code})")]
     Refused {
-        /// The protocol's code.
+        /// The protocol error code.
         code: String,
         /// The node's error message.
         message: String,
@@ -54,13 +54,13 @@ pub enum ApiError {
     /// The setting has changed since it was read.
     #[error("the setting has changed since it was read")]
     Changed,
-    /// No node answered in time; the last reason.
+    /// No node responded in time; holds the last error.
     #[error("no node answers: {0}")]
     NoAnswer(String),
     /// A response does not match the API.
     #[error("unexpected response from {address}: {reason}")]
     Unexpected {
-        /// Which node.
+        /// The node's address.
         address: String,
         /// The mismatch.
         reason: String,
@@ -73,28 +73,26 @@ impl ApiError {
     }
 }
 
-/// An answer's origin and bytes.
+/// A successful response, and the node that sent it.
 #[derive(Debug)]
 pub(crate) struct Answer {
     /// Which node answered, as an index into the addresses.
     pub(crate) node: usize,
     /// How many attempts it took.
     pub(crate) attempts: u32,
-    /// The JSON.
     pub(crate) body: Bytes,
-    /// Its headers.
     pub(crate) headers: HeaderMap,
 }
 
 /// The outcome of one attempt.
 enum Attempt {
-    Answered(Bytes, HeaderMap),
-    Later { reason: String, after: Option<Duration>, down: bool },
+    Success(Bytes, HeaderMap),
+    Retry { reason: String, after: Option<Duration>, down: bool },
     Refused(ApiError),
 }
 
 #[derive(Deserialize)]
-struct ErrorAnswer {
+struct ErrorResponse {
     error: ErrorBody,
 }
 
@@ -115,8 +113,8 @@ pub struct Api {
     http: reqwest::Client,
     addresses: Arc<[String]>,
     token: Arc<str>,
-    /// Whether nodes elsewhere are asked by HTTPS unless an address says otherwise.
-    secured: bool,
+    /// Whether remote nodes are called over HTTPS when their address has no scheme.
+    prefers_https: bool,
     /// Whether any node ever answered.
     has_connected: Arc<AtomicBool>,
     /// Sent with each call.
@@ -124,11 +122,11 @@ pub struct Api {
     /// Response timeout for one node.
     timeout: Duration,
     /// A call fails if a node asks for a longer pause.
-    longest_wait: Duration,
+    max_retry_after: Duration,
 }
 
 impl Api {
-    /// Speaks to these nodes, `host:port`, perhaps with `https://` or `http://` before it.
+    /// Creates a client for these `host:port` addresses, each with an optional `https://` or `http://` prefix.
     pub fn new(addresses: &[String], access: &Access) -> anyhow::Result<Self> {
         let http = reqwest::Client::builder()
             .no_proxy()
@@ -141,11 +139,11 @@ impl Api {
             http,
             addresses: addresses.into(),
             token: access.token.clone(),
-            secured: !access.authorities.is_empty(),
+            prefers_https: !access.authorities.is_empty(),
             has_connected: Arc::default(),
             headers: HeaderMap::new(),
             timeout: ATTEMPT_TIMEOUT,
-            longest_wait: Duration::MAX,
+            max_retry_after: Duration::MAX,
         })
     }
 
@@ -161,7 +159,7 @@ impl Api {
 
     /// A handle whose calls fail at once if a node asks for a delay of seconds, as with a full disk.
     pub(crate) fn failing_fast(&self) -> Self {
-        Self { longest_wait: Duration::from_secs(2), ..self.clone() }
+        Self { max_retry_after: Duration::from_secs(2), ..self.clone() }
     }
 
     /// Sets the timeout of each attempt.
@@ -186,7 +184,7 @@ impl Api {
     ) -> Result<Answer, ApiError> {
         check_path(path)?;
         let started = Instant::now();
-        let mut pause = FIRST_PAUSE;
+        let mut pause = INITIAL_BACKOFF;
         let mut attempts = 0;
         let mut all_down = true;
         loop {
@@ -194,29 +192,29 @@ impl Api {
             attempts += 1;
             let (reason, after) =
                 match self.attempt(node, method.clone(), path, json.clone(), deadline).await {
-                    Attempt::Answered(body, headers) => {
+                    Attempt::Success(body, headers) => {
                         self.has_connected.store(true, Ordering::Relaxed);
                         return Ok(Answer { node, attempts, body, headers });
                     }
                     Attempt::Refused(error) => return Err(error),
-                    Attempt::Later { reason, after, down } => {
+                    Attempt::Retry { reason, after, down } => {
                         all_down &= down;
                         (reason, after)
                     }
                 };
-            // The other nodes first, then a pause before the next round.
+            // Try all other nodes before backing off.
             let round_is_over = (attempts as usize).is_multiple_of(self.addresses.len());
             let wait = after.unwrap_or(if round_is_over { pause } else { Duration::ZERO });
             // Nodes that answered before may return; if none ever did, give up early.
-            let hopeless = all_down
+            let never_reachable = all_down
                 && !self.has_connected.load(Ordering::Relaxed)
                 && started.elapsed() >= DOWN_FOR;
-            if hopeless || wait > self.longest_wait || Instant::now() + wait >= deadline {
+            if never_reachable || wait > self.max_retry_after || Instant::now() + wait >= deadline {
                 return Err(ApiError::NoAnswer(reason));
             }
             sleep(wait).await;
             if round_is_over {
-                pause = (pause * 2).min(MAX_PAUSE);
+                pause = (pause * 2).min(MAX_BACKOFF);
             }
         }
     }
@@ -262,7 +260,7 @@ impl Api {
         })
     }
 
-    /// Reads a long answer line by line as it comes, from the first node that begins one.
+    /// Streams a response line by line, from the first node that responds.
     pub(crate) async fn each_line(
         &self,
         path: &str,
@@ -282,7 +280,7 @@ impl Api {
         .await
     }
 
-    /// Reads a long answer as it comes, from the first node that begins one.
+    /// Streams a response in chunks, from the first node that responds.
     pub async fn each_part(
         &self,
         path: &str,
@@ -310,11 +308,14 @@ impl Api {
                 Ok(Ok(answer)) if answer.status().is_success() => answer,
                 Ok(Ok(answer)) => {
                     let status = answer.status();
-                    match refusal(address, status, &read_response(answer).await.unwrap_or_default())
-                    {
+                    match classify_error(
+                        address,
+                        status,
+                        &read_response(answer).await.unwrap_or_default(),
+                    ) {
                         Attempt::Refused(why) => return Err(why.into()),
-                        Attempt::Later { reason: why, .. } => reason = ApiError::NoAnswer(why),
-                        Attempt::Answered(..) => {}
+                        Attempt::Retry { reason: why, .. } => reason = ApiError::NoAnswer(why),
+                        Attempt::Success(..) => {}
                     }
                     continue;
                 }
@@ -343,7 +344,7 @@ impl Api {
         if address.contains("://") {
             return send(address).await;
         }
-        if self.secured && !is_loopback(address) {
+        if self.prefers_https && !is_loopback(address) {
             match send(&format!("https://{address}")).await {
                 Err(error) if is_plaintext_server(&error) => {}
                 answer => return answer,
@@ -377,14 +378,14 @@ impl Api {
         let until = deadline.min(Instant::now() + self.timeout);
         match timeout_at(until, exchange).await {
             Ok(Ok((status, headers, body))) if status.is_success() => {
-                Attempt::Answered(body, headers)
+                Attempt::Success(body, headers)
             }
             Ok(Ok((StatusCode::PRECONDITION_FAILED, ..))) => Attempt::Refused(ApiError::Changed),
-            Ok(Ok((status, _, body))) => refusal(address, status, &body),
+            Ok(Ok((status, _, body))) => classify_error(address, status, &body),
             Ok(Err(error)) => match error.downcast_ref::<reqwest::Error>() {
                 Some(error) => {
                     let reason = format!("{address}: {}", root_cause(error));
-                    Attempt::Later { reason, after: None, down: error.is_connect() }
+                    Attempt::Retry { reason, after: None, down: error.is_connect() }
                 }
                 None => Attempt::Refused(ApiError::Unexpected {
                     address: address.clone(),
@@ -393,7 +394,7 @@ impl Api {
             },
             Err(_) => {
                 let reason = format!("{address}: no answer in time");
-                Attempt::Later { reason, after: None, down: false }
+                Attempt::Retry { reason, after: None, down: false }
             }
         }
     }
@@ -412,18 +413,18 @@ fn is_plaintext_server(error: &reqwest::Error) -> bool {
 }
 
 /// Classifies an error response.
-fn refusal(address: &str, status: StatusCode, body: &[u8]) -> Attempt {
-    match serde_json::from_slice::<ErrorAnswer>(body) {
-        Ok(ErrorAnswer { error }) if error.retry => Attempt::Later {
+fn classify_error(address: &str, status: StatusCode, body: &[u8]) -> Attempt {
+    match serde_json::from_slice::<ErrorResponse>(body) {
+        Ok(ErrorResponse { error }) if error.retry => Attempt::Retry {
             reason: remote_error(&format!("{address}: {} ({})", error.message, error.code)),
             after: error.retry_after_ms.map(Duration::from_millis),
             down: false,
         },
-        Ok(ErrorAnswer { error: ErrorBody { code, message, .. } }) => {
+        Ok(ErrorResponse { error: ErrorBody { code, message, .. } }) => {
             Attempt::Refused(ApiError::Refused { code, message })
         }
         Err(_) if status.is_server_error() => {
-            Attempt::Later { reason: format!("{address}: {status}"), after: None, down: false }
+            Attempt::Retry { reason: format!("{address}: {status}"), after: None, down: false }
         }
         Err(_) => Attempt::Refused(ApiError::Unexpected {
             address: address.to_owned(),
@@ -455,23 +456,23 @@ fn check_path(path: &str) -> Result<(), ApiError> {
 mod tests {
     use super::*;
 
-    fn sorted(status: u16, body: &str) -> Attempt {
-        refusal("a:1", StatusCode::from_u16(status).unwrap(), body.as_bytes())
+    fn classify(status: u16, body: &str) -> Attempt {
+        classify_error("a:1", StatusCode::from_u16(status).unwrap(), body.as_bytes())
     }
 
     #[test]
     fn retryable_errors_are_distinguished_from_permanent_ones() {
         let later = r#"{"error":{"code":"not_available","message":"no leader","retry":true,"retry_after_ms":7}}"#;
         assert!(
-            matches!(sorted(503, later), Attempt::Later { after: Some(after), .. } if after.as_millis() == 7)
+            matches!(classify(503, later), Attempt::Retry { after: Some(after), .. } if after.as_millis() == 7)
         );
         let never =
             r#"{"error":{"code":"not_found","message":"conversation not found","retry":false}}"#;
         assert!(
-            matches!(sorted(404, never), Attempt::Refused(ApiError::Refused { code, .. }) if code == "not_found")
+            matches!(classify(404, never), Attempt::Refused(ApiError::Refused { code, .. }) if code == "not_found")
         );
-        assert!(matches!(sorted(502, "<html>"), Attempt::Later { .. }));
-        assert!(matches!(sorted(404, "<html>"), Attempt::Refused(ApiError::Unexpected { .. })));
+        assert!(matches!(classify(502, "<html>"), Attempt::Retry { .. }));
+        assert!(matches!(classify(404, "<html>"), Attempt::Refused(ApiError::Unexpected { .. })));
     }
 
     #[tokio::test]

@@ -39,7 +39,7 @@ pub(crate) fn wss(transport: Transport, trust: &Trust) -> Option<Wss> {
 /// another cluster.
 pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, Items)> {
     let started = Instant::now();
-    let mut prospects = Reachability::new(&options.endpoints);
+    let mut reachability = Reachability::new(&options.endpoints);
     let until = started + options.call_timeout;
     let is_quic = options.transport == Transport::Quic;
     let (client, items) = match wss(options.transport, &options.trust) {
@@ -56,25 +56,25 @@ pub(crate) async fn connect(options: ClientOptions) -> anyhow::Result<(Client, I
             Link::Connecting(None) => {}
             Link::Connecting(Some(error)) => last = Some(error.clone()),
         }
-        last.iter().for_each(|error| prospects.failed(error));
-        if let Some(failure) = prospects.permanent_failure() {
+        last.iter().for_each(|error| reachability.failed(error));
+        if let Some(failure) = reachability.permanent_failure() {
             return Err(failure.into());
         }
         if Instant::now() >= until {
             return Err(last.unwrap_or(ClientError::DeadlineExceeded).into());
         }
         if !reported && started.elapsed() >= REPORT_AFTER {
-            let why = prospects.down().or(last.as_ref().map(ToString::to_string));
+            let why = reachability.down().or(last.as_ref().map(ToString::to_string));
             let hint = if is_quic { "; if UDP is blocked, use --websocket" } else { "" };
             let why = why.unwrap_or_else(|| format!("no response yet{hint}"));
             note!("still trying to connect: {}", one_line(&why));
             reported = true;
         }
         tokio::select! {
-            // The client's end is seen in its last state.
+            // If the client has stopped, its final link state says so.
             _ = link.changed() => {}
             () = sleep_until(next_poll.min(until)) => {
-                prospects.probe().await;
+                reachability.probe().await;
                 next_poll = Instant::now() + POLL_INTERVAL;
             }
         }

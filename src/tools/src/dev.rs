@@ -35,7 +35,7 @@ use super::output::{announce, invocation, note};
 use super::search::enable_by_default;
 use super::target::{Folders, Target};
 use crate::output::data_flag;
-use keeper::{Controls, Event, await_predecessor, keep};
+use keeper::{Controls, Event, await_predecessor, supervise};
 
 mod keeper;
 
@@ -100,11 +100,11 @@ struct Cluster {
 impl Dev {
     /// Runs the cluster until a signal stops it.
     pub async fn run(self) -> anyhow::Result<()> {
-        self.settled()?.run().await
+        self.resolve_settings()?.run().await
     }
 
     /// Merges the file's cluster-wide settings, and reports the others.
-    fn settled(self) -> anyhow::Result<Cluster> {
+    fn resolve_settings(self) -> anyhow::Result<Cluster> {
         let file = match &self.config {
             Some(path) => Settings::from_file(path)?,
             None => Settings::from_file_if_there(FILE_NAME.as_ref())?.unwrap_or_default(),
@@ -149,13 +149,13 @@ impl Cluster {
         let mut kills = BTreeMap::new();
         for node in &description.nodes {
             let command = self.node_command(node, &description)?;
-            let orders = Controls { stop: stopped.clone(), kill: Arc::new(Notify::new()) };
-            kills.insert(node.id, Arc::clone(&orders.kill));
+            let controls = Controls { stop: stopped.clone(), kill: Arc::new(Notify::new()) };
+            kills.insert(node.id, Arc::clone(&controls.kill));
             let (id, events) = (node.id, events.clone());
             let folder = folder_of(&self.data, id);
             host::spawn(async move {
                 await_predecessor(&folder).await;
-                keep(id, command, orders, events).await;
+                supervise(id, command, controls, events).await;
             });
         }
         drop(events);
@@ -169,7 +169,7 @@ impl Cluster {
                 event = received.recv() => match event {
                     Some(Event::Ready(node)) => {
                         if waiting.remove(&node) && waiting.is_empty() {
-                            self.welcome(&description).await;
+                            self.print_welcome(&description).await;
                         }
                     }
                     // A node that is already down must not be killed after its restart.
@@ -193,7 +193,7 @@ impl Cluster {
         }
     }
 
-    /// Makes the folder and its keys, or checks that the folder fits.
+    /// Creates the data directory and its keys, or validates an existing one.
     fn prepare(&self) -> anyhow::Result<Description> {
         let path = self.data.join(CLUSTER_FILE);
         if self.data.join(NODE_FILE).exists() {
@@ -214,8 +214,7 @@ impl Cluster {
         Ok(description)
     }
 
-    /// Checks that the folder's cluster is the one that is asked for: its members and their
-    /// addresses are in its log.
+    /// Checks that the existing cluster matches the flags, since its membership and addresses are fixed in its log.
     fn check(&self, found: Description) -> anyhow::Result<Description> {
         let (count, folder) = (found.nodes.len(), self.data.display());
         let hint = "or specify another directory with --data";
@@ -232,7 +231,7 @@ impl Cluster {
         Ok(Description { keys: "keys".into(), ..found })
     }
 
-    /// Keeps a second supervisor off the folder for as long as the file lives.
+    /// Locks the directory against a second supervisor until the returned file is dropped.
     fn lock(&self) -> anyhow::Result<File> {
         let path = self.data.join(LOCK_FILE);
         let file =
@@ -283,7 +282,7 @@ impl Cluster {
         Ok(command)
     }
 
-    async fn welcome(&self, description: &Description) {
+    async fn print_welcome(&self, description: &Description) {
         let folders = Folders { data: Some(self.data.clone()), keys: Some(self.data.join("keys")) };
         let target = Target { folders, addr: Vec::new(), token: None };
         if let Err(why) = async { enable_by_default(&target.api()?).await }.await {

@@ -70,7 +70,7 @@ impl Listing {
     }
 }
 
-/// A text as a cell of a table.
+/// Formats optional text as a table cell.
 pub(crate) fn cell(text: Option<&str>) -> String {
     text.filter(|text| !text.is_empty())
         .map_or_else(|| "-".to_owned(), |text| name(text).into_owned())

@@ -14,7 +14,7 @@ use super::output::{aligned, json_line, note, say, text, time};
 use super::target::Target;
 
 /// The poll interval of `--wait`.
-const POLL: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Polls between progress messages of `--wait`.
 const POLLS_PER_MESSAGE: u32 = 60;
 const DAY_MS: u64 = 86_400_000;
@@ -85,7 +85,7 @@ impl Erasure {
 
 impl Nodes {
     /// Each node's status, and why the others gave none. It fails only if no node answers.
-    async fn ask_each(
+    async fn query_nodes(
         &self,
         requested_ms: Option<u64>,
     ) -> anyhow::Result<(Vec<ErasureStatus>, Vec<String>)> {
@@ -115,13 +115,13 @@ impl Nodes {
         };
         let mut polls = 0;
         let (all, mut problems) = loop {
-            let (all, failures) = self.ask_each(requested_ms).await?;
+            let (all, failures) = self.query_nodes(requested_ms).await?;
             let Some(awaited) = all.iter().find(is_awaited) else { break (all, failures) };
             polls += 1;
             if polls % POLLS_PER_MESSAGE == 0 {
                 note!("node {}: {}", awaited.node, state(awaited));
             }
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         };
         if self.json {
             all.iter().try_for_each(json_line)?;
@@ -149,8 +149,8 @@ fn print_table(all: &[ErasureStatus]) {
     let row = |it: &ErasureStatus| {
         [it.node.to_string(), it.erased_before_ms.map_or("-".to_owned(), time), state(it)]
     };
-    let heading = ["node", "erased up to", "state"].map(str::to_owned);
-    let rows: Vec<_> = [heading].into_iter().chain(all.iter().map(row)).collect();
+    let header = ["node", "erased up to", "state"].map(str::to_owned);
+    let rows: Vec<_> = [header].into_iter().chain(all.iter().map(row)).collect();
     aligned(&rows).iter().for_each(|line| say!("{line}"));
 }
 

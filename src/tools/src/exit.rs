@@ -31,7 +31,7 @@ pub enum Cause {
     Other,
     /// The arguments contradict each other.
     Usage,
-    /// No node answers, or none can do it now. Nothing was done.
+    /// No node responds or can serve now. The request had no effect.
     Unreachable,
     /// The token is missing, invalid, expired or lacks the rights.
     Unauthorized,
@@ -41,7 +41,7 @@ pub enum Cause {
     Unknown,
     /// The cluster is unhealthy.
     Unhealthy,
-    /// Settings that can't be used.
+    /// The configuration is invalid.
     Settings,
     /// Interrupted by this signal.
     Signal(u8),
@@ -62,7 +62,7 @@ impl Cause {
         }
     }
 
-    /// By the protocol's code.
+    /// Maps a protocol error code to a cause.
     pub fn of(code: ErrorCode) -> Self {
         match code {
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Self::Unauthorized,
@@ -73,7 +73,7 @@ impl Cause {
     }
 }
 
-/// A failure whose cause is known where it happens.
+/// An error with an explicit exit cause.
 #[derive(Debug)]
 pub struct Failure {
     pub(crate) cause: Cause,

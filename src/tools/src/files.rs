@@ -26,18 +26,18 @@ const OFFSET: &str = "upload-offset";
 /// The initial chunk size, which doubles after a fast request and halves after a slow one.
 const MIN_CHUNK_BYTES: u64 = 256 * 1024;
 const MAX_CHUNK_BYTES: u64 = 8 * 1024 * 1024;
-const QUICK: Duration = Duration::from_secs(1);
+const FAST_REQUEST: Duration = Duration::from_secs(1);
 /// How long a node may take for one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A file that is open for its upload.
-pub(crate) struct Outgoing {
+pub(crate) struct UploadFile {
     file: File,
     name: String,
     size: u64,
 }
 
-impl Outgoing {
+impl UploadFile {
     pub(crate) fn open(path: &Path) -> anyhow::Result<Self> {
         let file = File::open(path).with_context(|| format!("cannot open {}", path.display()))?;
         let metadata = file.metadata()?;
@@ -46,7 +46,8 @@ impl Outgoing {
         Ok(Self { file, name, size: metadata.len() })
     }
 
-    /// Uploads it by tus, and goes on at another node if one fails. The same `client_id` resumes an earlier attempt.
+    /// Uploads the file with the tus protocol, failing over between nodes. The same `client_id` resumes an earlier
+    /// attempt.
     pub(crate) async fn upload(&self, api: &Api, client_id: &str) -> anyhow::Result<FileId> {
         let kind = mime_guess::from_path(&self.name).first_or_octet_stream();
         let metadata =
@@ -84,14 +85,14 @@ impl Outgoing {
             ];
             let started = Instant::now();
             offset = match tus(&api, Method::PATCH, &path, &headers, Some(bytes.into())).await {
-                Ok(answer) => offset_in(&answer)?,
-                // An attempt whose answer was lost may have stored some.
+                Ok(response) => offset_in(&response)?,
+                // An attempt whose response was lost may have stored some bytes.
                 Err(why) => match tus(&api, Method::HEAD, &path, &[], None).await {
-                    Ok(answer) if offset_in(&answer)? > offset => offset_in(&answer)?,
+                    Ok(response) if offset_in(&response)? > offset => offset_in(&response)?,
                     _ => return Err(why),
                 },
             };
-            chunk = if started.elapsed() < QUICK { chunk * 2 } else { chunk / 2 }
+            chunk = if started.elapsed() < FAST_REQUEST { chunk * 2 } else { chunk / 2 }
                 .clamp(MIN_CHUNK_BYTES, MAX_CHUNK_BYTES);
         }
         bar.finish_and_clear();
@@ -134,7 +135,7 @@ fn offset_in(headers: &HeaderMap) -> anyhow::Result<u64> {
 }
 
 /// The files that a line of an export names, with their names.
-pub(crate) fn named_in(line: &Value) -> anyhow::Result<Vec<(FileId, String)>> {
+pub(crate) fn referenced_files(line: &Value) -> anyhow::Result<Vec<(FileId, String)>> {
     let picture = line["profile"]["picture"].as_str().and_then(FileId::of_picture);
     let mut found: Vec<_> = picture.map(|id| (id, "picture".to_owned())).into_iter().collect();
     for file in line["message"]["files"].as_array().into_iter().flatten() {

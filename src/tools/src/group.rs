@@ -176,7 +176,7 @@ struct Keep {
     conversation: ConversationId,
     /// A duration such as 30d, `forever`, or `until-delivered` (until all devices of all members have a message, at
     /// most 30 days)
-    #[arg(value_parser = how_long)]
+    #[arg(value_parser = parse_retention)]
     time: Retention,
     /// Count the messages that this would delete now, and change nothing
     #[arg(long)]
@@ -185,7 +185,7 @@ struct Keep {
     target: Target,
 }
 
-fn how_long(text: &str) -> Result<Retention, String> {
+fn parse_retention(text: &str) -> Result<Retention, String> {
     match text.trim().to_lowercase().replace('_', "-").as_str() {
         "forever" => Ok(Retention::Forever),
         "until-delivered" => Ok(Retention::UntilDelivered),
@@ -225,7 +225,7 @@ impl Group {
 
 impl List {
     async fn run(self) -> anyhow::Result<()> {
-        let options = self.actor.caller()?;
+        let options = self.actor.call_options()?;
         let found = as_user(&options, async |client| {
             let (mut found, mut after) = (Vec::new(), None);
             loop {
@@ -282,7 +282,7 @@ impl Create {
                 additions.terms = terms;
                 let operation =
                     AnyOperation::Released(Operation::CreateConversation(request), additions);
-                match as_user(&self.actor.caller()?, async |client| {
+                match as_user(&self.actor.call_options()?, async |client| {
                     client.call_any(operation.clone()).await
                 })
                 .await?
@@ -327,8 +327,8 @@ async fn create_keyed(
 impl Join {
     async fn run(self) -> anyhow::Result<()> {
         let id = self.conversation.as_str();
-        let now =
-            as_user(&self.actor.caller()?, async |client| client.join(id.into()).await).await?;
+        let now = as_user(&self.actor.call_options()?, async |client| client.join(id.into()).await)
+            .await?;
         say!("{} has {} members", name(id), now.members);
         Ok(())
     }
@@ -340,7 +340,7 @@ impl ShowMembers {
         let path = CONVERSATION_PATH.fill([&self.conversation]);
         let deadline = Instant::now() + CALL_TIMEOUT;
         if self.json {
-            // As the node has it, whatever its version.
+            // Print the node's response unchanged, whatever its version.
             return json_line(&api.ask::<Value>(0, Method::GET, &path, None, deadline).await?);
         }
         let found: Conversation = api.ask(0, Method::GET, &path, None, deadline).await?;
@@ -355,7 +355,8 @@ impl ShowMembers {
 
 impl ShowReaders {
     async fn run(self) -> anyhow::Result<()> {
-        let all = as_user(&self.actor.caller()?, async |client| self.read(client).await).await?;
+        let all =
+            as_user(&self.actor.call_options()?, async |client| self.read(client).await).await?;
         if self.json {
             return json_line(&all);
         }

@@ -50,17 +50,17 @@ impl Health {
         let folders = Folders { data: self.data, keys: None };
         let addr = self.addr.into_iter().collect();
         let target = Target { folders, addr, token: None };
-        let (addresses, guest) = (target.addresses()?, target.guest());
+        let (addresses, anonymous) = (target.addresses()?, target.anonymous_access());
         let path = if self.ready { READINESS_PATH } else { LIVENESS_PATH };
-        let (guest, live) = (&guest, self.live);
+        let (anonymous, live) = (&anonymous, self.live);
         let answers = join_all(addresses.iter().map(|address| async move {
-            let response = probe_health(address, path, guest).await;
+            let response = probe_health(address, path, anonymous).await;
             if response.is_err() && live && is_closed(address).await { Ok(()) } else { response }
         }))
         .await;
-        let ill: Vec<_> = answers.into_iter().filter_map(Result::err).collect();
-        if !ill.is_empty() {
-            return Err(Failure::new(Cause::Unhealthy, ill.join(", ")).into());
+        let failures: Vec<_> = answers.into_iter().filter_map(Result::err).collect();
+        if !failures.is_empty() {
+            return Err(Failure::new(Cause::Unhealthy, failures.join(", ")).into());
         }
         say!("{}", if self.ready { "ready" } else { "ok" });
         Ok(())

@@ -47,7 +47,7 @@ pub struct History {
 impl History {
     /// Prints the messages.
     pub async fn run(self) -> anyhow::Result<()> {
-        let options = self.actor.caller()?;
+        let options = self.actor.call_options()?;
         for message in as_user(&options, async |client| self.read(client).await).await? {
             if self.json {
                 json_line(&message)?;

@@ -99,7 +99,7 @@ async fn retire(kid: Option<String>, target: &Target) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes restored keys fit for the node, and says which keys of the old cluster are still trusted.
+/// Adapts restored keys to this node, and reports which of the old cluster's keys are still trusted.
 pub fn after_restore(
     config: &NodeConfig,
     with_keys: bool,
@@ -130,7 +130,7 @@ pub fn after_restore(
 }
 
 impl Init {
-    /// Makes the folder.
+    /// Creates the key directory.
     fn run(self) -> anyhow::Result<()> {
         let folder = self.out.unwrap_or_else(|| self.data.join("keys"));
         if folder.exists() && !folder.is_dir() {

@@ -16,20 +16,20 @@ pub const MAX_IMPORT_LINE_BYTES: usize = 16 * 1024 * 1024;
 /// Longest file in a Slack export, in uncompressed bytes. One at a time is held in memory.
 pub const MAX_SLACK_FILE_BYTES: usize = 128 * 1024 * 1024;
 
-/// Adds a piece to a response, within the limit.
-pub fn append_response(body: &mut Vec<u8>, piece: &[u8]) -> anyhow::Result<()> {
-    if body.len() + piece.len() > MAX_RESPONSE_BYTES {
+/// Appends a chunk to a response body, enforcing the size limit.
+pub fn append_response(body: &mut Vec<u8>, data: &[u8]) -> anyhow::Result<()> {
+    if body.len() + data.len() > MAX_RESPONSE_BYTES {
         bail!("the response is longer than the limit of {MAX_RESPONSE_BYTES} bytes");
     }
-    body.extend_from_slice(piece);
+    body.extend_from_slice(data);
     Ok(())
 }
 
 /// Reads a response's body, within the limit.
 pub async fn read_response(mut response: Response) -> anyhow::Result<Bytes> {
     let mut body = Vec::new();
-    while let Some(piece) = response.chunk().await? {
-        append_response(&mut body, &piece)?;
+    while let Some(data) = response.chunk().await? {
+        append_response(&mut body, &data)?;
     }
     Ok(body.into())
 }

@@ -11,13 +11,13 @@ const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 /// Bytes needed to detect a file's format.
 const HEAD_BYTES: u64 = 4;
 /// How much of a text in UTF-16 is decoded at a time.
-const UTF16_PIECE_BYTES: u64 = 256 * 1024;
+const UTF16_CHUNK_BYTES: u64 = 256 * 1024;
 
-/// A file, or standard input for `-`. It is unpacked if it is gzipped.
+/// Opens a file, or stdin for `-`, decompressing gzip.
 pub(crate) fn open(path: &Path) -> anyhow::Result<Box<dyn BufRead>> {
     let opened = match path == Path::new("-") {
-        true => begun(io::stdin().lock()),
-        false => File::open(path).and_then(|file| begun(BufReader::new(file))),
+        true => peek_header(io::stdin().lock()),
+        false => File::open(path).and_then(|file| peek_header(BufReader::new(file))),
     };
     let (head, input) = opened.with_context(|| format!("cannot open {}", path.display()))?;
     Ok(if head.starts_with(&GZIP_MAGIC) {
@@ -28,7 +28,7 @@ pub(crate) fn open(path: &Path) -> anyhow::Result<Box<dyn BufRead>> {
 }
 
 /// Peeks at an input's first bytes, since pipes cannot be read twice.
-pub(crate) fn begun<'a>(
+pub(crate) fn peek_header<'a>(
     mut input: impl BufRead + 'a,
 ) -> io::Result<(Vec<u8>, Box<dyn BufRead + 'a>)> {
     let mut head = Vec::new();
@@ -46,7 +46,7 @@ pub(crate) struct Lines<'a> {
 impl<'a> Lines<'a> {
     /// Detects the encoding and the line ending.
     pub(crate) fn new(input: impl BufRead + 'a) -> anyhow::Result<Self> {
-        let (head, mut input) = begun(input)?;
+        let (head, mut input) = peek_header(input)?;
         match *head {
             [0xff, 0xfe, 0, 0] | [0, 0, 0xfe, 0xff] => bail!("it is UTF-32: save it as UTF-8"),
             [0xff, 0xfe, ..] => input = utf16(input, u16::from_le_bytes)?,
@@ -57,12 +57,12 @@ impl<'a> Lines<'a> {
             }
             _ => {}
         }
-        // The head is a buffer of its own, too short to have a line end as a rule.
+        // The peeked header is a separate buffer, and usually too short to contain a line ending.
         let mut start = Vec::new();
         input.by_ref().take(HEAD_BYTES).read_to_end(&mut start)?;
         start.extend_from_slice(input.fill_buf()?);
-        let ends_like_old_macs = start.contains(&b'\r') && !start.contains(&b'\n');
-        let end = if ends_like_old_macs { b'\r' } else { b'\n' };
+        let uses_cr = start.contains(&b'\r') && !start.contains(&b'\n');
+        let end = if uses_cr { b'\r' } else { b'\n' };
         start.truncate(HEAD_BYTES as usize);
         Ok(Self { input: Box::new(Cursor::new(start).chain(input)), end })
     }
@@ -104,7 +104,7 @@ fn utf16<'a>(
     Ok(Box::new(Utf16 { input, unit, decoded: Cursor::default() }))
 }
 
-/// Decodes UTF-16 piece by piece.
+/// A streaming UTF-16 decoder.
 struct Utf16<'a> {
     input: Box<dyn BufRead + 'a>,
     unit: fn([u8; 2]) -> u16,
@@ -115,7 +115,7 @@ impl BufRead for Utf16<'_> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.decoded.fill_buf()?.is_empty() {
             let mut bytes = Vec::new();
-            self.input.by_ref().take(UTF16_PIECE_BYTES).read_to_end(&mut bytes)?;
+            self.input.by_ref().take(UTF16_CHUNK_BYTES).read_to_end(&mut bytes)?;
             // A surrogate pair stays together.
             if bytes.last_chunk().is_some_and(|last| (0xd800..0xdc00).contains(&(self.unit)(*last)))
             {

@@ -22,7 +22,7 @@ use super::target::Target;
 use crate::invitation::{Invitation, digest};
 
 /// Poll interval while a new node catches up.
-const PAUSE: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Invite, add, move, replace, promote, demote or remove a node, or transfer leadership
 ///
@@ -251,7 +251,7 @@ async fn promote(node: u64, target: &Target) -> anyhow::Result<()> {
         if !std::mem::replace(&mut reported, true) {
             note!("node {node} is catching up …");
         }
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
     say!("node {node} is now a voter");
     Ok(())
@@ -279,6 +279,6 @@ async fn add(request: NewNode, target: &Target) -> anyhow::Result<()> {
         if !std::mem::replace(&mut reported, true) {
             note!("node {node} is catching up …");
         }
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }

@@ -37,9 +37,9 @@ macro_rules! note {
 pub use crate::{announce, note, say};
 
 /// The first write error on stdout.
-static UNWRITTEN: OnceLock<io::Error> = OnceLock::new();
+static STDOUT_ERROR: OnceLock<io::Error> = OnceLock::new();
 
-/// Writes one line to stdout, at once.
+/// Writes and flushes one line to stdout.
 pub fn line(text: std::fmt::Arguments<'_>) {
     write(&escape_controls(&text.to_string()));
 }
@@ -69,7 +69,7 @@ pub(crate) fn json(value: &impl Serialize) -> anyhow::Result<String> {
 fn write(text: &str) {
     let mut stdout = io::stdout().lock();
     match writeln!(stdout, "{text}").and_then(|()| stdout.flush()) {
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => drop(UNWRITTEN.set(error)),
+        Err(error) if error.kind() != ErrorKind::BrokenPipe => drop(STDOUT_ERROR.set(error)),
         _ => {}
     }
 }
@@ -79,7 +79,7 @@ fn write(text: &str) {
 /// # Errors
 /// The first write error.
 pub fn written() -> anyhow::Result<()> {
-    match UNWRITTEN.get() {
+    match STDOUT_ERROR.get() {
         None => Ok(()),
         Some(error) => {
             Err(io::Error::new(error.kind(), error.to_string())).context("cannot write the output")
@@ -87,7 +87,7 @@ pub fn written() -> anyhow::Result<()> {
     }
 }
 
-/// Writes one line to stdout, at once; without a reader it is lost.
+/// Writes and flushes one line to stdout, ignoring errors.
 pub fn announce_line(text: std::fmt::Arguments<'_>) {
     let mut stdout = io::stdout().lock();
     let _ =
@@ -99,7 +99,7 @@ pub fn invocation() -> String {
     std::env::args().next().unwrap_or_else(|| "roost".to_owned())
 }
 
-/// Writes one line to stderr; without a reader it is lost.
+/// Writes one line to stderr, ignoring errors.
 pub fn note_line(text: std::fmt::Arguments<'_>) {
     let _ = writeln!(io::stderr().lock(), "{}", escape_controls(&text.to_string()));
 }
@@ -132,7 +132,7 @@ fn escape_controls(text: &str) -> Cow<'_, str> {
     escape_except(text, &['\n', '\t'])
 }
 
-/// A text of a user, on one line.
+/// Escapes user-supplied text so that it stays on one line.
 pub(crate) fn text(text: &str) -> Cow<'_, str> {
     escape(text)
 }
@@ -157,7 +157,7 @@ pub fn name(name: &str) -> Cow<'_, str> {
     shown.into()
 }
 
-/// Columns as wide as their widest cell.
+/// Formats rows as a table, padding each column to its widest cell.
 pub fn aligned<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
     let width =
         |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
@@ -172,7 +172,7 @@ pub fn aligned<const N: usize>(rows: &[[String; N]]) -> Vec<String> {
 
 /// A time in milliseconds since the Unix epoch as RFC 3339 in UTC.
 pub fn time(at_ms: u64) -> String {
-    // Past the year 9999 there is no such text; no log has such a time.
+    // RFC 3339 ends at the year 9999, which no log reaches.
     let at_ms = at_ms.min(253_402_300_799_000);
     humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(at_ms)).to_string()
 }

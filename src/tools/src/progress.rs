@@ -11,10 +11,10 @@ use crate::output::{note, number};
 /// Interval between progress lines without a terminal.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Counts steps; shared by the tasks that make them.
+/// A progress counter that tasks can share.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    what: &'static str,
+    label: &'static str,
     total: u64,
     done: AtomicU64,
     started: Instant,
@@ -24,8 +24,8 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    /// Begins to count `total` things, named `what`; 0 if their number is unknown.
-    pub(crate) fn new(what: &'static str, total: u64) -> Self {
+    /// Starts a counter. `total` is 0 if unknown.
+    pub(crate) fn new(label: &'static str, total: u64) -> Self {
         let bar = std::io::stderr().is_terminal().then(|| {
             let template = match total {
                 0 => "{msg} {human_pos} {per_sec:0}",
@@ -33,10 +33,10 @@ impl Progress {
             };
             let style = ProgressStyle::with_template(template)
                 .unwrap_or_else(|_| ProgressStyle::default_bar());
-            ProgressBar::new(total).with_style(style).with_message(what)
+            ProgressBar::new(total).with_style(style).with_message(label)
         });
         let next_line_ms = AtomicU64::new(LINE_INTERVAL.as_millis() as u64);
-        Self { what, total, done: AtomicU64::new(0), started: Instant::now(), bar, next_line_ms }
+        Self { label, total, done: AtomicU64::new(0), started: Instant::now(), bar, next_line_ms }
     }
 
     /// Counts `steps` more.
@@ -69,11 +69,11 @@ impl Progress {
         }
         let rate = done as f64 / elapsed.as_secs_f64();
         let left_s = (self.total.saturating_sub(done) as f64 / rate.max(0.001)).ceil() as u64;
-        let (what, left) = (self.what, humantime::format_duration(Duration::from_secs(left_s)));
+        let (label, left) = (self.label, humantime::format_duration(Duration::from_secs(left_s)));
         let [done, total, rate] = [done, self.total, rate as u64].map(number);
         match self.total {
-            0 => note!("{what} {done} ({rate}/s)"),
-            _ => note!("{what} {done} of {total} ({rate}/s), {left} left"),
+            0 => note!("{label} {done} ({rate}/s)"),
+            _ => note!("{label} {done} of {total} ({rate}/s), {left} left"),
         }
     }
 }

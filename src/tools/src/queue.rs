@@ -54,54 +54,56 @@ impl Queue {
                 (QUEUES_PATH.to_owned(), QUEUES_PATH.to_owned(), QUEUES_DRY_RUN_PATH.to_owned())
             }
         };
-        let mut kept: QueueLimits = api.fetch(Method::GET, &shown).await?;
-        let changed =
-            |kept: &mut QueueLimits| self.changes.iter().try_for_each(|change| apply(kept, change));
+        let mut limits: QueueLimits = api.fetch(Method::GET, &shown).await?;
+        let changed = |limits: &mut QueueLimits| {
+            self.changes.iter().try_for_each(|change| apply(limits, change))
+        };
         let is_default = self.changes == ["default"] && self.user.is_some();
         if !is_default {
-            changed(&mut kept)?;
+            changed(&mut limits)?;
         }
         if self.dry_run {
             if is_default {
-                kept = api.fetch(Method::GET, QUEUES_PATH).await?;
+                limits = api.fetch(Method::GET, QUEUES_PATH).await?;
             }
-            let TrimForecast { items, queues } = api.submit(Method::POST, &dry_run, &kept).await?;
+            let TrimForecast { items, queues } =
+                api.submit(Method::POST, &dry_run, &limits).await?;
             say!("would delete {items} items from {queues} queues now; nothing was changed");
             return Ok(());
         }
         if is_default {
             api.fetch::<Removed>(Method::DELETE, &set).await?;
-            kept = api.fetch(Method::GET, &shown).await?;
+            limits = api.fetch(Method::GET, &shown).await?;
         } else if !self.changes.is_empty() {
-            kept = setting::change(&api, (&shown, &set), changed).await?;
+            limits = setting::change(&api, (&shown, &set), changed).await?;
         }
         let shown = |bound: Option<String>| bound.unwrap_or_else(|| "none".to_owned());
-        say!("items={}", shown(kept.items.map(|items| items.to_string())));
-        say!("time={}", shown(kept.ms.map(time)));
+        say!("items={}", shown(limits.items.map(|items| items.to_string())));
+        say!("time={}", shown(limits.ms.map(time)));
         Ok(())
     }
 }
 
-fn apply(kept: &mut QueueLimits, change: &str) -> anyhow::Result<()> {
+fn apply(limits: &mut QueueLimits, change: &str) -> anyhow::Result<()> {
     let (name, value) = change.split_once('=').unwrap_or((change, ""));
     let (name, value) = (name.trim().to_lowercase(), value.trim());
     let is_none = value.eq_ignore_ascii_case("none");
     match name.as_str() {
-        "items" if is_none => kept.items = None,
+        "items" if is_none => limits.items = None,
         "items" => {
             let digits = value.replace([',', '_'], "");
-            kept.items = Some(digits.parse().with_context(|| format!("`{change}`"))?);
+            limits.items = Some(digits.parse().with_context(|| format!("`{change}`"))?);
         }
-        "time" if is_none => kept.ms = None,
+        "time" if is_none => limits.ms = None,
         "time" => {
-            kept.ms = Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
+            limits.ms = Some(duration::millis(value).with_context(|| format!("`{change}`"))?);
         }
         _ => bail!("invalid change `{change}`: use items=NUMBER or time=DURATION"),
     }
     Ok(())
 }
 
-/// A time as commands take it.
+/// Formats a duration in the syntax that commands accept.
 pub(crate) fn time(ms: u64) -> String {
     let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1_000, "s")];
     let whole = units.into_iter().find(|(unit, _)| ms.is_multiple_of(*unit));
@@ -115,16 +117,16 @@ mod tests {
 
     #[test]
     fn a_change_is_read_as_people_type_it() {
-        let mut kept = QueueLimits::default();
+        let mut limits = QueueLimits::default();
         for change in [" Items = 100,000 ", "time=90d"] {
-            apply(&mut kept, change).unwrap();
+            apply(&mut limits, change).unwrap();
         }
-        assert_eq!(kept, QueueLimits { items: Some(100_000), ms: Some(90 * 86_400_000) });
+        assert_eq!(limits, QueueLimits { items: Some(100_000), ms: Some(90 * 86_400_000) });
         assert_eq!([90 * 86_400_000, 5_400_000, 1_001].map(time), ["90d", "90m", "1001ms"]);
-        apply(&mut kept, "items=none").unwrap();
-        assert_eq!(kept.items, None);
+        apply(&mut limits, "items=none").unwrap();
+        assert_eq!(limits.items, None);
         for wrong in ["item=3", "items", "items=many", "time=5", "time=1M", "default"] {
-            let why = format!("{:#}", apply(&mut kept, wrong).unwrap_err());
+            let why = format!("{:#}", apply(&mut limits, wrong).unwrap_err());
             assert!(why.contains(wrong), "{why}");
         }
     }

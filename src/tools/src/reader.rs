@@ -26,9 +26,9 @@ const MAX_PAUSE: Duration = Duration::from_millis(32);
 /// The consumer of stdout.
 pub(crate) struct Reader {
     /// Used only to detect that a pipe's reader has closed. `None` for files.
-    watched: Option<Sender>,
+    pipe: Option<Sender>,
     is_pipe: bool,
-    /// The last item that was written; locked while one is.
+    /// The last item written. Locked during a write.
     written: Arc<Mutex<Option<u64>>>,
 }
 
@@ -36,26 +36,26 @@ impl Reader {
     /// Detects the kind of stdout. Requires the async runtime.
     pub(crate) fn new() -> Self {
         let kind = fstat(io::stdout()).map(|stat| FileType::from_raw_mode(stat.st_mode));
-        let watched = io::stdout().as_fd().try_clone_to_owned().map(File::from);
+        let pipe = io::stdout().as_fd().try_clone_to_owned().map(File::from);
         Self {
-            watched: watched.and_then(Sender::from_file_unchecked).ok(),
+            pipe: pipe.and_then(Sender::from_file_unchecked).ok(),
             is_pipe: kind == Ok(FileType::Fifo),
             written: Arc::default(),
         }
     }
 
     /// Waits until the reader closes the pipe.
-    pub(crate) async fn gone(&self) {
-        match &self.watched {
-            Some(watched) if watched.ready(Interest::ERROR).await.is_ok() => {}
+    pub(crate) async fn closed(&self) {
+        match &self.pipe {
+            Some(pipe) if pipe.ready(Interest::ERROR).await.is_ok() => {}
             _ => std::future::pending().await,
         }
     }
 
-    /// Writes the line of an item; whether there is still somebody to read it.
+    /// Writes an item's line. Returns `false` if the reader has closed the pipe.
     ///
     /// # Errors
-    /// It can't be written.
+    /// Any other write error.
     pub(crate) async fn write_item(&self, item: u64, line: String) -> io::Result<bool> {
         let mut written = self.written.clone().lock_owned().await;
         let writing = host::run_blocking(move || {
@@ -74,27 +74,27 @@ impl Reader {
     /// have exited with it.
     pub(crate) async fn last_read(&self) -> Option<u64> {
         let written = self.written.lock().await;
-        written.filter(|_| self.has_all())
+        written.filter(|_| self.is_drained())
     }
 
     /// Waits for the reader to consume all output. Returns whether it did.
-    pub(crate) async fn taken(&self) -> bool {
+    pub(crate) async fn wait_consumed(&self) -> bool {
         tokio::select! {
-            () = self.emptied() => true,
-            () = self.gone() => self.has_all(),
+            () = self.drained() => true,
+            () = self.closed() => self.is_drained(),
         }
     }
 
-    /// Whether all that was written is read.
-    fn has_all(&self) -> bool {
+    /// Whether all output has been consumed.
+    fn is_drained(&self) -> bool {
         // If the OS cannot report unread bytes, written output counts as read.
         !(self.is_pipe && ioctl_fionread(io::stdout()).is_ok_and(|unread| unread > 0))
     }
 
-    async fn emptied(&self) {
+    async fn drained(&self) {
         let started = Instant::now();
         let mut pause = PAUSE;
-        while !self.has_all() {
+        while !self.is_drained() {
             if started.elapsed() < SPIN_TIME {
                 tokio::task::yield_now().await;
             } else {

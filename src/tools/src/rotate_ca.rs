@@ -16,9 +16,9 @@ use super::output::{name, note, say};
 use super::target::Target;
 
 /// How long the command waits for the nodes. The rotation goes on without it.
-const WAIT: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Poll interval of the rotation.
-const PAUSE: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -63,7 +63,7 @@ pub(crate) fn progress(rotation: &CaRotation) -> String {
 impl RotateCa {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let Self { action, target } = self;
-        // The key folder changes meanwhile, and with it whom this command trusts.
+        // Rebuild the client for each call, since the rotation changes the trusted CAs in the key directory.
         let ask = async |method, path: &str| -> anyhow::Result<Ca> {
             Ok(target.api()?.ask(0, method, path, None, Instant::now() + CALL_TIMEOUT).await?)
         };
@@ -78,9 +78,9 @@ impl RotateCa {
             Action::Finish => true,
             Action::Cancel | Action::Status => false,
         };
-        let until = Instant::now() + WAIT;
+        let until = Instant::now() + WAIT_TIMEOUT;
         while ca.rotation.as_ref().is_some_and(is_awaited) && Instant::now() < until {
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL).await;
             ca = ask(Method::GET, CA_PATH).await?;
         }
         say!("CA: {}", name(&ca.fingerprint));

@@ -53,7 +53,7 @@ impl Schedule {
         if let Some(cluster) = cluster {
             say!("cluster: {cluster}");
         }
-        // Encrypted files turn it on with any change.
+        // If files are encrypted, any change turns backup encryption on.
         if kept.encrypt && !self.changes.is_empty() {
             note!(
                 "note: copy backup.key from this node's key directory to all other nodes, and keep a copy elsewhere: \
@@ -86,7 +86,7 @@ fn change(kept: &mut BackupSchedule, argument: &str) -> anyhow::Result<()> {
         "to" if word == "none" => kept.to = None,
         "to" if value.contains("://") => kept.to = Some(value.to_owned()),
         "to" if !value.is_empty() => {
-            // The node has another working folder and another home.
+            // Make the path absolute, since the node has a different working and home directory.
             let folder = roost_config::path(value.into()).map_err(anyhow::Error::msg)?;
             kept.to = Some(std::path::absolute(folder)?.display().to_string());
         }

@@ -27,7 +27,7 @@ use super::target::{Actor, Link, Target, dashed};
 
 /// Poll interval of `--wait`.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Bold red, as `grep` has it, and its end.
+/// The escape codes for bold red, as in `grep`, and for reset.
 const HIGHLIGHT: (&str, &str) = ("\x1b[1;31m", "\x1b[0m");
 
 /// Search messages, or operate the search index
@@ -121,7 +121,7 @@ impl Search {
             Some(SearchCommand::Disable(nodes)) => nodes.switch(false).await,
             Some(SearchCommand::Status(nodes)) => nodes.show(None).await,
             Some(SearchCommand::Rebuild { node, nodes }) => {
-                if nodes.ask_each(Method::POST, SEARCH_REBUILD_PATH, node).await?.is_empty() {
+                if nodes.query_nodes(Method::POST, SEARCH_REBUILD_PATH, node).await?.is_empty() {
                     bail!("there is no node {}", node.unwrap_or_default());
                 }
                 nodes.show(None).await
@@ -141,8 +141,8 @@ impl Search {
             return Err(Failure::new(Cause::Usage, message).into());
         }
         let is_complete = if is_user {
-            let options =
-                Actor::new(self.user.clone(), self.link.clone(), self.target.clone()).caller()?;
+            let options = Actor::new(self.user.clone(), self.link.clone(), self.target.clone())
+                .call_options()?;
             let pages = as_user(&options, async |client| {
                 self.pages(async |page| client.search(page).await).await
             });
@@ -160,7 +160,7 @@ impl Search {
         Ok(())
     }
 
-    /// Asks for page after page, until there are enough hits.
+    /// Fetches pages until there are enough hits.
     async fn pages<E>(
         &self,
         ask: impl AsyncFn(added::Search) -> Result<SearchPage, E>,
@@ -220,17 +220,17 @@ fn line(hit: &SearchHit, marks: (&str, &str)) -> String {
     );
     match message.body.text() {
         Some("") => {}
-        Some(body) => line += &format!(" {}", marked(body, &hit.ranges, marks)),
+        Some(body) => line += &format!(" {}", highlighted(body, &hit.ranges, marks)),
         None => line += &format!(" ({} bytes)", message.body.len()),
     }
     for (index, file) in (0..).zip(message.files()) {
         let ranges = hit.files.iter().find(|it| it.index == index).map_or(&[][..], |it| &it.ranges);
-        line += &format!(" [file {} {}]", name(&file.id), marked(&file.name, ranges, marks));
+        line += &format!(" [file {} {}]", name(&file.id), highlighted(&file.name, ranges, marks));
     }
     line
 }
 
-fn marked(whole: &str, ranges: &[(u32, u32)], (open, close): (&str, &str)) -> String {
+fn highlighted(whole: &str, ranges: &[(u32, u32)], (open, close): (&str, &str)) -> String {
     let (mut shown, mut done) = (String::new(), 0);
     for (start, end) in ranges.iter().map(|(start, end)| (*start as usize, *end as usize)) {
         if let Some((before, found)) = whole.get(done..start).zip(whole.get(start..end)) {
@@ -241,21 +241,21 @@ fn marked(whole: &str, ranges: &[(u32, u32)], (open, close): (&str, &str)) -> St
     shown + &text(&whole[done..])
 }
 
-fn since(typed: &str) -> anyhow::Result<u64> {
-    moment(typed, "00:00:00")
+fn since(input: &str) -> anyhow::Result<u64> {
+    parse_time(input, "00:00:00")
 }
 
-fn until(typed: &str) -> anyhow::Result<u64> {
-    moment(typed, "23:59:59.999")
+fn until(input: &str) -> anyhow::Result<u64> {
+    parse_time(input, "23:59:59.999")
 }
 
 /// A time in milliseconds since the Unix epoch. A date alone stands for this time of its day.
-fn moment(typed: &str, time_of_day: &str) -> anyhow::Result<u64> {
-    let typed = typed.trim();
-    let forms = [typed.to_owned(), format!("{typed}:00"), format!("{typed}T{time_of_day}")];
+fn parse_time(input: &str, time_of_day: &str) -> anyhow::Result<u64> {
+    let input = input.trim();
+    let forms = [input.to_owned(), format!("{input}:00"), format!("{input}T{time_of_day}")];
     match forms.iter().find_map(|form| humantime::parse_rfc3339_weak(form).ok()) {
         Some(moment) => Ok(moment.duration_since(UNIX_EPOCH)?.as_millis() as u64),
-        None => duration::millis(typed)
+        None => duration::millis(input)
             .map(|ago_ms| unix_ms().saturating_sub(ago_ms))
             .context("write a date such as 2026-03-01, a time such as 2026-03-01T12:00:00Z, or a duration such as 7d"),
     }
@@ -290,7 +290,7 @@ impl Nodes {
     }
 
     /// Calls a route at each node, or at one. It fails only if no node answers.
-    async fn ask_each(
+    async fn query_nodes(
         &self,
         method: Method,
         path: &str,
@@ -322,17 +322,17 @@ impl Nodes {
                 && status.state != SearchState::Building
                 && (status.enabled || status.state == SearchState::Off)
         };
-        let mut all = self.ask_each(Method::GET, SEARCH_STATUS_PATH, None).await?;
+        let mut all = self.query_nodes(Method::GET, SEARCH_STATUS_PATH, None).await?;
         while self.wait && !all.iter().all(is_settled) {
             sleep(POLL_INTERVAL).await;
-            all = self.ask_each(Method::GET, SEARCH_STATUS_PATH, None).await?;
+            all = self.query_nodes(Method::GET, SEARCH_STATUS_PATH, None).await?;
         }
         if self.json {
             return all.iter().try_for_each(json_line);
         }
-        let heading = ["node", "state", "messages", "MiB", "lag", "oldest deletion", "problem"]
+        let header = ["node", "state", "messages", "MiB", "lag", "oldest deletion", "problem"]
             .map(str::to_owned);
-        let rows: Vec<_> = [heading].into_iter().chain(all.iter().map(row)).collect();
+        let rows: Vec<_> = [header].into_iter().chain(all.iter().map(row)).collect();
         aligned(&rows).iter().for_each(|line| say!("{line}"));
         Ok(())
     }
@@ -366,11 +366,11 @@ mod tests {
     #[test]
     fn matches_are_marked_and_everything_else_is_escaped() {
         assert_eq!(
-            marked("去北京\x1b[2J\nok", &[(3, 9), (14, 16)], ("<", ">")),
+            highlighted("去北京\x1b[2J\nok", &[(3, 9), (14, 16)], ("<", ">")),
             r"去<北京>\u{1b}[2J\n<ok>"
         );
         assert_eq!(
-            marked("北京", &[(1, 2), (3, 99)], ("<", ">")),
+            highlighted("北京", &[(1, 2), (3, 99)], ("<", ">")),
             "北京",
             "ranges that split a character"
         );

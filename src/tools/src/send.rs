@@ -19,7 +19,7 @@ use roost_storage::model::{ClientId, ConversationId, UserId};
 use sha2::{Digest as _, Sha256};
 
 use super::connect::as_user;
-use super::files::Outgoing;
+use super::files::UploadFile;
 use super::output::{json_line, name, note, say, time};
 use super::streaming;
 use super::target::{Actor, dashed};
@@ -107,19 +107,23 @@ impl Send {
             .streaming(self.stream);
         let message =
             SendMessage { target: recipient, client_id, body, content_type: None, ttl_ms: None };
-        // A repetition stores no second message, since the client id stays.
+        // Retries are deduplicated by the client ID.
         let sent = match &self.conversation {
-            Some(conversation) if self.system => self.announce(conversation, message).await?,
+            Some(conversation) if self.system => {
+                self.send_system_message(conversation, message).await?
+            }
             _ => {
                 let mut message = current::SendMessage::from(message);
                 message.keep_unread = self.keep_unread;
-                as_user(&self.actor.caller()?, async |client| client.request(message.clone()).await)
-                    .await?
-                    .into()
+                as_user(&self.actor.call_options()?, async |client| {
+                    client.request(message.clone()).await
+                })
+                .await?
+                .into()
             }
         };
         if self.stream {
-            streaming::from_stdin(&self.actor.caller()?, &sent).await?;
+            streaming::from_stdin(&self.actor.call_options()?, &sent).await?;
         }
         if self.json {
             json_line(&sent)?;
@@ -134,7 +138,7 @@ impl Send {
     }
 
     /// Sends a system message.
-    async fn announce(
+    async fn send_system_message(
         &self,
         conversation: &ConversationId,
         message: SendMessage,
@@ -160,7 +164,7 @@ impl Send {
             "a message has at most {MAX_FILES_PER_MESSAGE} files"
         );
         let files =
-            self.file.iter().map(|path| Outgoing::open(path)).collect::<Result<Vec<_>, _>>()?;
+            self.file.iter().map(|path| UploadFile::open(path)).collect::<Result<Vec<_>, _>>()?;
         let mut uploaded = Vec::new();
         for (index, (file, path)) in files.iter().zip(&self.file).enumerate() {
             let own_id = HEXLOWER.encode(&Sha256::digest(format!("{index} {client_id}"))[..16]);

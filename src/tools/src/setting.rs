@@ -14,22 +14,24 @@ use super::api::{Api, ApiError};
 use super::connect::CALL_TIMEOUT;
 
 /// The longest pause after a conflict, in milliseconds.
-const LONGEST_PAUSE_MS: u64 = 50;
+const MAX_BACKOFF_MS: u64 = 50;
 
-/// Reads a setting from the path `shown`, applies `change`, and writes it conditionally to the path `set`, retrying on
+/// Reads a setting from the path `get_path`, applies `change`, and writes it conditionally to the path `put_path`, retrying on
 /// conflict. Returns the write's response. Fields that `T` lacks, such as a later release's, are written back unchanged;
 /// a node ignores read-only ones.
 pub(crate) async fn change<T: Serialize + DeserializeOwned, R: DeserializeOwned>(
     api: &Api,
-    (shown, set): (&str, &str),
+    (get_path, put_path): (&str, &str),
     change: impl Fn(&mut T) -> anyhow::Result<()>,
 ) -> anyhow::Result<R> {
     let deadline = Instant::now() + CALL_TIMEOUT;
     loop {
-        let read = api.call(0, Method::GET, shown, None, Instant::now() + CALL_TIMEOUT).await?;
+        let read = api.call(0, Method::GET, get_path, None, Instant::now() + CALL_TIMEOUT).await?;
         let requested = Some(changed(&read.body, &change)?);
         let api = api.if_match(read.headers.get(reqwest::header::ETAG).cloned());
-        match api.call(read.node, Method::PUT, set, requested, Instant::now() + CALL_TIMEOUT).await
+        match api
+            .call(read.node, Method::PUT, put_path, requested, Instant::now() + CALL_TIMEOUT)
+            .await
         {
             Err(ApiError::Changed) if Instant::now() < deadline => {}
             Err(ApiError::Changed) => {
@@ -37,11 +39,11 @@ pub(crate) async fn change<T: Serialize + DeserializeOwned, R: DeserializeOwned>
             }
             answer => return Ok(api.decode(&answer?)?),
         }
-        sleep(Duration::from_millis(rand::random_range(0..LONGEST_PAUSE_MS))).await;
+        sleep(Duration::from_millis(rand::random_range(0..MAX_BACKOFF_MS))).await;
     }
 }
 
-/// Reads the value of a switch.
+/// Parses a boolean setting.
 pub(crate) fn yes_or_no(value: &str) -> anyhow::Result<bool> {
     match value.to_lowercase().as_str() {
         "yes" | "true" | "on" => Ok(true),

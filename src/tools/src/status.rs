@@ -26,8 +26,8 @@ const REPLICATION_COLUMNS: [&str; 8] =
 const STORAGE_COLUMNS: [&str; 6] =
     ["node", "checkpoint", "users", "conversations", "messages", "references"];
 
-/// A node that has just come back is found by its peers within this time.
-const FOUND_WITHIN: Duration = Duration::from_secs(3);
+/// How long peers may take to reconnect to a restarted node.
+const RECONNECT_GRACE: Duration = Duration::from_secs(3);
 /// Poll interval during that time.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -60,21 +60,21 @@ impl Status {
             return watch::run(self.target.addresses()?, &self.target.access()?).await;
         }
         let mut answers = self.target.survey().await?;
-        let until = Instant::now() + FOUND_WITHIN;
-        while cut_links(&answers).next().is_some() && Instant::now() < until {
+        let until = Instant::now() + RECONNECT_GRACE;
+        while broken_links(&answers).next().is_some() && Instant::now() < until {
             sleep(RETRY_INTERVAL).await;
             answers = self.target.survey().await?;
         }
-        let troubles = problems(&answers);
+        let found_problems = problems(&answers);
         if self.json {
             pretty_json(&answers)?;
         } else {
             print_tables(&answers);
         }
-        troubles.iter().for_each(|trouble| note!("{trouble}"));
+        found_problems.iter().for_each(|trouble| note!("{trouble}"));
         let notices = notices(&answers);
         notices.iter().for_each(|notice| note!("warning: {notice}"));
-        match verdict(&answers, troubles.len() + unhealthy(&answers)) {
+        match verdict(&answers, found_problems.len() + unhealthy(&answers)) {
             Some(failure) => Err(failure.into()),
             None => Ok(()),
         }
@@ -102,7 +102,7 @@ pub(crate) fn verdict(answers: &[Answer], problems: usize) -> Option<Failure> {
 fn print_tables(answers: &[Answer]) {
     let shown = |number: Option<u64>| number.map_or_else(|| "-".to_owned(), |n| n.to_string());
     let mut positions = vec![REPLICATION_COLUMNS.map(str::to_owned)];
-    let mut holdings = vec![STORAGE_COLUMNS.map(str::to_owned)];
+    let mut storage_rows = vec![STORAGE_COLUMNS.map(str::to_owned)];
     for answer in answers {
         let mut row = REPLICATION_COLUMNS.map(|_| "-".to_owned());
         row[0] = shown(answer.node());
@@ -126,12 +126,12 @@ fn print_tables(answers: &[Answer]) {
         let counts = [counts.users, counts.conversations, counts.messages, counts.references];
         let [users, conversations, messages, references] = counts.map(|count| count.to_string());
         let (node, checkpoint) = (status.node.to_string(), shown(status.checkpoint));
-        holdings.push([node, checkpoint, users, conversations, messages, references]);
+        storage_rows.push([node, checkpoint, users, conversations, messages, references]);
     }
     aligned(&positions).iter().for_each(|line| say!("{line}"));
-    if holdings.len() > 1 {
+    if storage_rows.len() > 1 {
         say!("");
-        aligned(&holdings).iter().for_each(|line| say!("{line}"));
+        aligned(&storage_rows).iter().for_each(|line| say!("{line}"));
         say!("");
     }
     latency::print(answers);
@@ -191,12 +191,12 @@ impl fmt::Display for Problem {
     }
 }
 
-fn problem(what: impl Into<String>, to_do: impl Into<String>) -> Problem {
-    Problem { what: what.into(), remedy: to_do.into() }
+fn problem(what: impl Into<String>, fix: impl Into<String>) -> Problem {
+    Problem { what: what.into(), remedy: fix.into() }
 }
 
 /// The nodes that cannot reach a peer that answers here, each with that peer.
-fn cut_links(answers: &[Answer]) -> impl Iterator<Item = (u64, u64)> {
+fn broken_links(answers: &[Answer]) -> impl Iterator<Item = (u64, u64)> {
     let answers_here = |peer: &u64| statuses(answers).any(|status| status.node == *peer);
     statuses(answers).flat_map(move |status| {
         let cut =
@@ -209,7 +209,7 @@ fn cut_links(answers: &[Answer]) -> impl Iterator<Item = (u64, u64)> {
 pub(crate) fn problems(answers: &[Answer]) -> Vec<Problem> {
     let mut problems: Vec<Problem> = answers.iter().filter_map(|it| silence(it, answers)).collect();
     for status in statuses(answers) {
-        let cut = cut_links(answers).filter(|(node, _)| *node == status.node);
+        let cut = broken_links(answers).filter(|(node, _)| *node == status.node);
         let cut = cut.map(|(_, peer)| {
             problem(format!("it cannot reach node {peer}"), "Check the network between them")
         });
@@ -229,7 +229,7 @@ pub(crate) fn problems(answers: &[Answer]) -> Vec<Problem> {
             ),
         )
     }));
-    problems.extend(difference(answers));
+    problems.extend(divergence(answers));
     if let Some(BackupHealth { state: BackupState::Failing, reason, .. }) = backups(answers) {
         let why = super::output::one_line(reason.as_deref().unwrap_or_default());
         let remedy = "Fix the cause; the leader retries within ten minutes";
@@ -361,7 +361,7 @@ fn warnings(status: &NodeStatus) -> impl Iterator<Item = Problem> + use<> {
 }
 
 /// Two nodes that applied the same entries and have different states, if there are such.
-fn difference(answers: &[Answer]) -> Option<Problem> {
+fn divergence(answers: &[Answer]) -> Option<Problem> {
     let mut seen: BTreeMap<u64, (u64, &str)> = BTreeMap::new();
     for status in statuses(answers) {
         let Some(digest) = &status.digest else { continue };
@@ -412,7 +412,7 @@ mod tests {
         assert_eq!(failure_cause(&unready), Some(Cause::Unhealthy));
         let differ = [with_digest(1, 9, "aa"), with_digest(2, 9, "bb"), with_digest(3, 8, "cc")];
         assert_eq!(failure_cause(&differ), Some(Cause::Unhealthy));
-        assert!(difference(&differ).unwrap().what.contains("nodes 1 and 2"));
+        assert!(divergence(&differ).unwrap().what.contains("nodes 1 and 2"));
         assert_eq!(failure_cause(&[with_digest(1, 9, "aa"), with_digest(2, 8, "bb")]), None);
     }
 

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use super::connect::as_user;
 
-/// Maximum time between pieces, so that the message is not marked as interrupted.
+/// Maximum time between appends, so that the message is not marked as interrupted.
 const KEEP_ALIVE: Duration = Duration::from_secs(4);
 
 /// Streams stdin into a message that was sent as an empty streaming one, and ends it with all that was read.
@@ -57,7 +57,7 @@ fn read(reader: &mpsc::Sender<std::io::Result<Vec<u8>>>) {
 struct Input {
     chunks: mpsc::Receiver<std::io::Result<Vec<u8>>>,
     bytes: Vec<u8>,
-    /// Why no more is read, unless it has just ended.
+    /// The error that stopped reading; `None` at a normal end of input.
     failure: Option<anyhow::Error>,
 }
 
@@ -68,28 +68,28 @@ impl Input {
         bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid())
     }
 
-    /// Appends what comes, until stdin ends or fails.
+    /// Appends input to the message until stdin ends or fails.
     async fn forward(&mut self, client: &Client, sent: &Sent) -> Result<(), ClientError> {
         let mut offset = 0;
         while self.failure.is_none() {
             match timeout(KEEP_ALIVE, self.chunks.recv()).await {
                 Ok(Some(chunk)) => self.failure = self.take(chunk).err(),
                 Ok(None) => {
-                    let is_cut = self.text().len() < self.bytes.len();
-                    self.failure = is_cut.then(|| anyhow::anyhow!("stdin is not UTF-8"));
+                    let is_truncated = self.text().len() < self.bytes.len();
+                    self.failure = is_truncated.then(|| anyhow::anyhow!("stdin is not UTF-8"));
                     break;
                 }
                 Err(_) => {}
             }
-            let piece = self.text().get(offset..).unwrap_or_default().to_owned();
-            match client.append(sent.conversation.clone(), sent.seq, offset as u64, piece).await {
-                Ok(has) => offset = usize::try_from(has).unwrap_or(offset),
+            let data = self.text().get(offset..).unwrap_or_default().to_owned();
+            match client.append(sent.conversation.clone(), sent.seq, offset as u64, data).await {
+                Ok(stored) => offset = usize::try_from(stored).unwrap_or(offset),
                 Err(why @ (ClientError::Closed(_) | ClientError::Lost(_))) => return Err(why),
                 // It was stopped, or the filter refuses it.
                 Err(why) if why.code() == Some(ErrorCode::Forbidden) => {
                     self.failure = Some(why.into());
                 }
-                // The last edit brings the whole text, or says why it cannot.
+                // The final edit carries the whole text, and reports any lasting error.
                 Err(_) => {}
             }
         }

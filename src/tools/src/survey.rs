@@ -30,8 +30,8 @@ fn addresses(member: &ClusterNode) -> impl Iterator<Item = String> + use<> {
         .is_some_and(|host| !host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()));
     let port = member.client_addr.rsplit_once(':').map(|(_, port)| port);
     let machine = member.peer_addr.rsplit_once(':').map(|(host, _)| host);
-    let there = machine.zip(port).map(|(host, port)| format!("{host}:{port}"));
-    is_routable.then(|| member.client_addr.clone()).into_iter().chain(there)
+    let on_peer_host = machine.zip(port).map(|(host, port)| format!("{host}:{port}"));
+    is_routable.then(|| member.client_addr.clone()).into_iter().chain(on_peer_host)
 }
 
 /// One node's status or error.
@@ -92,9 +92,9 @@ pub(crate) async fn ask_all(
         asked.extend(next.iter().cloned());
         let round = next.into_iter().map(|address| ask(address, access));
         answers.extend(join_all(round).await.into_iter().collect::<anyhow::Result<Vec<_>>>()?);
-        next = unasked(&answers, &asked);
+        next = next_addresses(&answers, &asked);
     }
-    Ok(one_each(answers))
+    Ok(dedup_by_node(answers))
 }
 
 /// All members that any node lists, with their candidate addresses. Some may be stale after a move.
@@ -117,7 +117,7 @@ fn responding_nodes(answers: &[Answer]) -> BTreeSet<u64> {
 }
 
 /// The next address to try for each member that has not responded.
-fn unasked(answers: &[Answer], asked: &BTreeSet<String>) -> BTreeSet<String> {
+fn next_addresses(answers: &[Answer], asked: &BTreeSet<String>) -> BTreeSet<String> {
     let received = responding_nodes(answers);
     let missing = members(answers).into_iter().filter(|(id, _)| !received.contains(id));
     missing
@@ -125,9 +125,8 @@ fn unasked(answers: &[Answer], asked: &BTreeSet<String>) -> BTreeSet<String> {
         .collect()
 }
 
-/// One answer for each node that answers or should, in the order of their numbers; then addresses
-/// that belong to nobody known.
-fn one_each(answers: Vec<Answer>) -> Vec<Answer> {
+/// One result per member, ordered by ID, followed by the addresses that match no known member.
+fn dedup_by_node(answers: Vec<Answer>) -> Vec<Answer> {
     let mut silent = members(&answers);
     let received = responding_nodes(&answers);
     let mut nodes: BTreeMap<u64, Answer> = BTreeMap::new();
@@ -155,7 +154,7 @@ fn one_each(answers: Vec<Answer>) -> Vec<Answer> {
     nodes.into_values().chain(others).collect()
 }
 
-/// The value of a metric without further labels, in what `/metrics` says.
+/// The value of an unlabelled metric in a `/metrics` response.
 pub(crate) fn metric(text: &str, name: &str) -> Option<f64> {
     let found = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
     found.trim().parse().ok()
@@ -165,7 +164,7 @@ pub(crate) fn metric(text: &str, name: &str) -> Option<f64> {
 pub(crate) mod tests {
     use super::*;
 
-    /// What node `node` of three answers at `address`; the members listen at these.
+    /// A fake status of `node`, queried at `address`, in a cluster with these member addresses.
     pub(crate) fn answer(address: &str, node: u64, members: [&str; 3]) -> Answer {
         let members = (1..).zip(members).map(|(id, client_addr)| {
             let member = serde_json::json!({
@@ -195,14 +194,14 @@ pub(crate) mod tests {
 
     fn shown(answers: Vec<Answer>) -> Vec<(Option<u64>, bool)> {
         let shown = |answer: &Answer| (answer.node(), answer.status.is_some());
-        one_each(answers).iter().map(shown).collect()
+        dedup_by_node(answers).iter().map(shown).collect()
     }
 
     #[test]
     fn members_that_listen_everywhere_are_looked_for_on_their_machines() {
         let everywhere = ["0.0.0.0:7070"; 3];
         let first = [answer("127.0.0.1:7070", 1, everywhere)];
-        let next = unasked(&first, &["127.0.0.1:7070".to_owned()].into());
+        let next = next_addresses(&first, &["127.0.0.1:7070".to_owned()].into());
         assert_eq!(next, ["10.0.0.2:7070".to_owned(), "10.0.0.3:7070".to_owned()].into());
         let [first] = first;
         let both = vec![first, answer("10.0.0.2:7070", 2, everywhere), silence("10.0.0.3:7070")];

@@ -27,7 +27,6 @@ use super::output::{json, name, note, text, time};
 use super::reader::Reader;
 use super::target::{Actor, dashed};
 
-/// Time for the last acknowledgement.
 const FINAL_ACK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Follow a user's queue
@@ -97,9 +96,9 @@ impl From<Kind> for DeviceKind {
 }
 
 /// An external reason to stop.
-enum End {
+enum StopReason {
     /// The output has no reader.
-    Unread,
+    OutputClosed,
     /// A signal, by its number.
     Signal(u8),
 }
@@ -119,12 +118,12 @@ impl StopSignals {
     }
 
     /// Runs `work`, unless a reason to stop occurs first.
-    async fn or<T>(&mut self, work: impl AsyncFnOnce(&Reader) -> T) -> Result<T, End> {
+    async fn or<T>(&mut self, work: impl AsyncFnOnce(&Reader) -> T) -> Result<T, StopReason> {
         tokio::select! {
             done = work(&self.reader) => Ok(done),
-            () = self.reader.gone() => Err(End::Unread),
-            _ = self.interrupt.recv() => Err(End::Signal(2)),
-            _ = self.terminate.recv() => Err(End::Signal(15)),
+            () = self.reader.closed() => Err(StopReason::OutputClosed),
+            _ = self.interrupt.recv() => Err(StopReason::Signal(2)),
+            _ = self.terminate.recv() => Err(StopReason::Signal(15)),
         }
     }
 }
@@ -142,10 +141,10 @@ struct Progress {
     read: Option<u64>,
 }
 
-/// How reading over one connection went.
+/// The outcome of reading over one connection.
 enum Step {
     /// The push window is full and nothing will be acknowledged, so reconnect.
-    WindowUsed,
+    WindowFull,
     Done,
 }
 
@@ -154,48 +153,52 @@ impl Tail {
     pub async fn run(self) -> anyhow::Result<()> {
         let mut options = self.actor.client_options(&self.device)?;
         options.device.kind = self.kind.into();
-        let mut ends = StopSignals::new()?;
-        let mut progress = match ends.or(async |_| self.course(&options).await).await {
-            Ok(progress) => progress?,
-            Err(end) => return self.ended(&end, false),
-        };
+        let mut stop_signals = StopSignals::new()?;
+        let mut progress =
+            match stop_signals.or(async |_| self.start_position(&options).await).await {
+                Ok(progress) => progress?,
+                Err(end) => return self.ended(&end, false),
+            };
         if !progress.acknowledges {
             (options.auto_ack, options.window) = (None, Some(MAX_WINDOW));
         }
         loop {
             (options.after, options.mark) = (progress.after, progress.mark.take());
-            let (client, items) = match ends.or(async |_| connect(options.clone()).await).await {
-                Ok(connected) => connected.map_err(|error| self.explained(error))?,
-                Err(end) => return self.ended(&end, false),
-            };
+            let (client, items) =
+                match stop_signals.or(async |_| connect(options.clone()).await).await {
+                    Ok(connected) => connected.map_err(|error| self.explain_error(error))?,
+                    Err(end) => return self.ended(&end, false),
+                };
             let read =
                 async |reader: &Reader| self.read(&client, items, reader, &mut progress).await;
-            let step = ends.or(read).await;
-            // A reader may have ended this by leaving as soon as it had the last line.
-            if let Ok(Some(read)) = timeout(FINAL_ACK_TIMEOUT, ends.reader.last_read()).await {
+            let step = stop_signals.or(read).await;
+            // The reader may have closed the pipe right after consuming the last line.
+            if let Ok(Some(read)) =
+                timeout(FINAL_ACK_TIMEOUT, stop_signals.reader.last_read()).await
+            {
                 progress.read = Some(read);
             }
             let result = timeout(FINAL_ACK_TIMEOUT, ack_and_close(&client, &progress)).await;
             match step {
-                Ok(Ok(Step::WindowUsed)) => {}
+                Ok(Ok(Step::WindowFull)) => {}
                 Ok(Ok(Step::Done)) => return Ok(result.unwrap_or(Ok(()))?),
-                Ok(Err(error)) => return Err(self.explained(error)),
+                Ok(Err(error)) => return Err(self.explain_error(error)),
                 Err(end) => return self.ended(&end, true),
             }
         }
     }
 
     /// The result of an interruption, which is the normal way to end a following tail.
-    fn ended(&self, end: &End, follows: bool) -> anyhow::Result<()> {
+    fn ended(&self, end: &StopReason, follows: bool) -> anyhow::Result<()> {
         match end {
-            End::Signal(number) if self.once || !follows => {
+            StopReason::Signal(number) if self.once || !follows => {
                 Err(Failure::new(Cause::Signal(*number), "stopped before the end").into())
             }
             _ => Ok(()),
         }
     }
 
-    fn explained(&self, error: anyhow::Error) -> anyhow::Error {
+    fn explain_error(&self, error: anyhow::Error) -> anyhow::Error {
         if !was_replaced(&error) {
             return error;
         }
@@ -208,7 +211,7 @@ impl Tail {
     }
 
     /// Chooses the start position. An explicit one must be compared with the device's cursor.
-    async fn course(&self, options: &ClientOptions) -> anyhow::Result<Progress> {
+    async fn start_position(&self, options: &ClientOptions) -> anyhow::Result<Progress> {
         if self.after.is_none() && self.last.is_none() {
             return Ok(Progress { acknowledges: !self.peek, ..Progress::default() });
         }
@@ -224,15 +227,15 @@ impl Tail {
                 ..Progress::default()
             });
         }
-        let leaves_out = self.after.is_some_and(|after| after > now.cursor);
-        if leaves_out && !self.peek {
+        let skips_unread = self.after.is_some_and(|after| after > now.cursor);
+        if skips_unread && !self.peek {
             note!(
                 "nothing is acknowledged: the device has read only up to {}, and --after skips \
                  the items that follow",
                 now.cursor
             );
         }
-        let acknowledges = !self.peek && !leaves_out;
+        let acknowledges = !self.peek && !skips_unread;
         Ok(Progress { after: self.after, acknowledges, ..Progress::default() })
     }
 
@@ -254,7 +257,7 @@ impl Tail {
         while progress.end.is_none_or(|end| position < end) {
             if !progress.acknowledges && position.saturating_sub(start) >= u64::from(MAX_WINDOW) {
                 (progress.after, progress.mark) = (Some(position), items.mark().cloned());
-                return Ok(Step::WindowUsed);
+                return Ok(Step::WindowFull);
             }
             let delivery = tokio::select! {
                 delivery = items.next() => delivery,
@@ -265,7 +268,7 @@ impl Tail {
             };
             match delivery {
                 Some(Delivery::Item(item)) => {
-                    let line = if self.json { json(&item)? } else { human(&item) };
+                    let line = if self.json { json(&item)? } else { format_item(&item) };
                     if !reader
                         .write_item(item.seq, line)
                         .await
@@ -273,7 +276,7 @@ impl Tail {
                     {
                         return Ok(Step::Done);
                     }
-                    if !reader.taken().await {
+                    if !reader.wait_consumed().await {
                         return Ok(Step::Done);
                     }
                     position = item.seq;
@@ -295,7 +298,7 @@ impl Tail {
                         );
                     }
                 }
-                None => return Err(end_of(client).into()),
+                None => return Err(close_error(client).into()),
             }
         }
         Ok(Step::Done)
@@ -331,7 +334,7 @@ fn report_link(link: &State, lost: &mut bool) {
     }
 }
 
-/// The node's answer to the first connection, or a later one.
+/// Waits until the client is connected, and returns the node's `connect` response.
 async fn connected(client: &Client) -> Result<Arc<Connected>, ClientError> {
     let mut link = client.link();
     let settled = link.wait_for(|link| !matches!(link, State::Connecting(_))).await;
@@ -339,21 +342,21 @@ async fn connected(client: &Client) -> Result<Arc<Connected>, ClientError> {
         Ok(State::Up(connected)) => Ok(connected.clone()),
         _ => {
             drop(settled);
-            Err(end_of(client))
+            Err(close_error(client))
         }
     }
 }
 
 /// Why the client has ended.
-fn end_of(client: &Client) -> ClientError {
+fn close_error(client: &Client) -> ClientError {
     match &*client.link().borrow() {
         State::Down(error) => error.clone(),
         _ => ClientError::DeadlineExceeded,
     }
 }
 
-/// An item as one line for people.
-fn human(item: &Item) -> String {
+/// Formats an item as one human-readable line.
+fn format_item(item: &Item) -> String {
     let seq = item.seq;
     match &item.content {
         ItemContent::Message { conversation, message } => {
@@ -396,14 +399,14 @@ fn human(item: &Item) -> String {
         ItemContent::Conversation { conversation } => {
             format!("{seq} - {} was changed", name(conversation))
         }
-        ItemContent::Relation { relation } => format!("{seq} - {}", related(relation)),
+        ItemContent::Relation { relation } => format!("{seq} - {}", format_relation(relation)),
         ItemContent::Expired => format!("{seq} - expired"),
         _ => format!("{seq} - {}", name(item.kind())),
     }
 }
 
 /// Describes a relation.
-fn related(relation: &Relation) -> String {
+fn format_relation(relation: &Relation) -> String {
     let Relation { user, contact, text, remark, blocked } = relation;
     let user = name(user);
     let mut words = match contact {
@@ -429,7 +432,7 @@ pub(crate) fn message_text(message: &Message) -> String {
     format!("{}: {}", name(&message.sender), body(message))
 }
 
-/// A body as part of a line.
+/// Formats a message body on one line.
 fn body(message: &Message) -> String {
     let body = match message.body.text() {
         Some(body) => text(body).into_owned(),
@@ -475,15 +478,15 @@ mod tests {
 
     #[test]
     fn an_item_is_one_line_whatever_its_body_holds() {
-        assert_eq!(human(&item("hi")), "41 2025-10-09T08:53:20.000Z d-1 alice: hi");
-        assert!(human(&item("a\n\u{1b}[2Jb")).ends_with(r"alice: a\n\u{1b}[2Jb"));
-        assert!(human(&item(vec![0xff, 0xfe])).ends_with("alice: (2 bytes)"));
+        assert_eq!(format_item(&item("hi")), "41 2025-10-09T08:53:20.000Z d-1 alice: hi");
+        assert!(format_item(&item("a\n\u{1b}[2Jb")).ends_with(r"alice: a\n\u{1b}[2Jb"));
+        assert!(format_item(&item(vec![0xff, 0xfe])).ends_with("alice: (2 bytes)"));
     }
 
     #[test]
     fn an_item_of_an_unknown_kind_is_shown_whatever_its_fields_are() {
         let json =
             r#"{"seq": 5, "kind": "poll", "message": 7, "reaction": [], "change": "closed"}"#;
-        assert_eq!(human(&serde_json::from_str(json).unwrap()), "5 - poll");
+        assert_eq!(format_item(&serde_json::from_str(json).unwrap()), "5 - poll");
     }
 }

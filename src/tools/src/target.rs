@@ -30,8 +30,8 @@ use super::survey::{Answer, ask_all};
 /// The lifetime of a token that a command mints for itself, in seconds.
 const OWN_TOKEN_TTL_S: u64 = 7 * 24 * 60 * 60;
 /// The settings of a node that a package installed.
-const INSTALLED: &str = "/etc/roost/roost.toml";
-/// The user that an administrator's token names if nobody else is meant.
+const PACKAGE_CONFIG: &str = "/etc/roost/roost.toml";
+/// The default subject of an administrator's token.
 pub(crate) const ADMIN: &str = roost_config::auth::COMMAND_LINE;
 
 /// Parses a name that may begin with a dash. One that looks like a flag usually means a missing value: `--to $UNSET
@@ -64,9 +64,9 @@ impl Folders {
         if let Some(data) = settings.data {
             return Ok(data);
         }
-        // A node that a package installed is found from everywhere, unless there is one here.
+        // Fall back to the packaged node's directory if the default one does not exist.
         let default = PathBuf::from(DEFAULT_DATA);
-        let installed = if default.exists() { None } else { installed() };
+        let installed = if default.exists() { None } else { packaged_data_folder() };
         Ok(installed.unwrap_or(default))
     }
 
@@ -173,7 +173,10 @@ impl Actor {
     /// The HTTP API, with the user's own token.
     pub(crate) fn api(&self) -> anyhow::Result<Api> {
         let token = self.target.user_token(&self.target.user(self.user.as_ref())?, None)?;
-        Api::new(&self.target.addresses()?, &Access { token: token.into(), ..self.target.guest() })
+        Api::new(
+            &self.target.addresses()?,
+            &Access { token: token.into(), ..self.target.anonymous_access() },
+        )
     }
 
     /// The user, and the HTTP API with a backend's rights.
@@ -181,9 +184,9 @@ impl Actor {
         Ok((self.user.clone().context("--as is needed")?, self.target.api()?))
     }
 
-    /// How to connect for calls alone, without the queue. The device is not that of `roost tail`, which would lose its
-    /// connection to them.
-    pub(crate) fn caller(&self) -> anyhow::Result<ClientOptions> {
+    /// Options for a connection that only makes calls and receives no pushes. It uses a different device than `roost
+    /// tail`, whose connection it would otherwise replace.
+    pub(crate) fn call_options(&self) -> anyhow::Result<ClientOptions> {
         let mut options = self.client_options(&DeviceId::new(DeviceId::CALLER)?)?;
         (options.window, options.auto_ack) = (Some(0), None);
         options.call_timeout = CALL_TIMEOUT;
@@ -254,11 +257,11 @@ impl Target {
 
     /// An administrator's access.
     pub(crate) fn access(&self) -> anyhow::Result<Access> {
-        Ok(Access { token: self.admin_token()?.into(), ..self.guest() })
+        Ok(Access { token: self.admin_token()?.into(), ..self.anonymous_access() })
     }
 
     /// Unauthenticated access.
-    pub(crate) fn guest(&self) -> Access {
+    pub(crate) fn anonymous_access(&self) -> Access {
         let authorities = self.folders.open_keys().map(|keys| keys.trusted().to_vec());
         Access { authorities: authorities.unwrap_or_default(), ..Access::default() }
     }
@@ -273,11 +276,11 @@ impl Target {
         ask_all(self.addresses()?, &self.access()?).await
     }
 
-    /// Reads a path at the node whose response `is_leaders`, even if it was not named; at another one if that gives none.
+    /// Reads a path from the leader, even if its address was not given. Falls back to another node's response.
     pub(crate) async fn at_leader<T: serde::de::DeserializeOwned>(
         &self,
         path: &str,
-        is_leaders: impl Fn(&T) -> bool,
+        is_from_leader: impl Fn(&T) -> bool,
     ) -> anyhow::Result<T> {
         let (access, mut found) = (self.access()?, None);
         let read = async |address: String| -> anyhow::Result<T> {
@@ -285,7 +288,7 @@ impl Target {
         };
         for address in self.addresses()? {
             match read(address).await {
-                Ok(answer) if is_leaders(&answer) => return Ok(answer),
+                Ok(answer) if is_from_leader(&answer) => return Ok(answer),
                 answer if !matches!(found, Some(Ok(_))) => found = Some(answer),
                 _ => {}
             }
@@ -301,7 +304,7 @@ impl Target {
         Ok(followers)
     }
 
-    /// How to connect as `user`.
+    /// The options for connecting as `user`.
     fn client_options(
         &self,
         link: &Link,
@@ -333,8 +336,8 @@ impl Target {
         Ok(Minter(self.folders.signing_key()?))
     }
 
-    /// Whose certificates a connection accepts. A WebSocket has one only if an address begins with `https://`; without a
-    /// CA of the cluster, that must be from a public one.
+    /// The CAs that a connection trusts. A WebSocket uses TLS only if an address begins with `https://`; without the
+    /// cluster's CA, its certificate must come from a public one.
     pub(crate) fn trust_for(&self, link: &Link) -> anyhow::Result<Trust> {
         if link.websocket && !self.addresses()?.iter().any(|it| it.starts_with("https://")) {
             return Ok(Trust::Insecure);
@@ -371,8 +374,8 @@ impl Target {
 }
 
 /// The packaged node's data folder, if it is readable.
-fn installed() -> Option<PathBuf> {
-    let settings = Settings::from_file_if_there(INSTALLED.as_ref()).ok()??;
+fn packaged_data_folder() -> Option<PathBuf> {
+    let settings = Settings::from_file_if_there(PACKAGE_CONFIG.as_ref()).ok()??;
     settings.data.filter(|data| data.read_dir().is_ok())
 }
 

@@ -43,13 +43,13 @@ impl Upgrade {
         let (failure, advice, replicas) =
             (verdict(&answers, 0), advice(&answers), replicas(&answers));
         problems(&answers).iter().for_each(|trouble| note!("{trouble}"));
-        behind(&answers).iter().for_each(|reason| note!("{reason}"));
+        lagging_nodes(&answers).iter().for_each(|reason| note!("{reason}"));
         // Stopping a node is safe whatever the replicas do.
         answers.retain(|answer| answer.node().is_none_or(|node| !replicas.contains(&node)));
         if let Some(failure) = failure {
             return Err(failure.into());
         }
-        if !problems(&answers).is_empty() || !behind(&answers).is_empty() {
+        if !problems(&answers).is_empty() || !lagging_nodes(&answers).is_empty() {
             let message = "don't stop another node yet: see above".to_owned();
             return Err(Failure::new(Cause::Unhealthy, message).into());
         }
@@ -67,37 +67,39 @@ fn table(answers: &[Answer]) -> Vec<String> {
         let status = answer.status.as_ref();
         let of = |text: Option<&String>| text.map_or_else(unknown, |text| name(text).into_owned());
         // `knows_rules` is the newest supported state machine version, and `rules` the active one.
-        let known = status.map(|status| status.knows_rules.unwrap_or(version::INITIAL).to_string());
+        let supported =
+            status.map(|status| status.knows_rules.unwrap_or(version::INITIAL).to_string());
         rows.push([
             answer.node().map_or_else(unknown, |node| node.to_string()),
             name(&answer.address).into_owned(),
             of(status.map(|status| &status.role)),
             of(status.and_then(|status| status.build.as_ref())),
-            known.unwrap_or_else(unknown),
+            supported.unwrap_or_else(unknown),
         ]);
     }
     aligned(&rows)
 }
 
 /// Nodes that lag too far to catch up quickly.
-fn behind(answers: &[Answer]) -> Vec<String> {
+fn lagging_nodes(answers: &[Answer]) -> Vec<String> {
     let applied = |status: &NodeStatus| status.applied.unwrap_or(0);
     let newest = statuses(answers).map(applied).max().unwrap_or(0);
     // Whoever lacks a purged entry needs a whole snapshot.
     let purged = statuses(answers).filter_map(|status| status.purged).max().unwrap_or(0);
     let needed = newest.saturating_sub(MAX_LAG_ENTRIES).max(purged.min(newest));
-    let late = statuses(answers).filter(|status| applied(status) < needed);
-    late.map(|status| {
-        format!("node {} is {} entries behind", status.node, newest - applied(status))
-    })
-    .collect()
+    let lagging = statuses(answers).filter(|status| applied(status) < needed);
+    lagging
+        .map(|status| {
+            format!("node {} is {} entries behind", status.node, newest - applied(status))
+        })
+        .collect()
 }
 
 /// The next upgrade steps, if nothing blocks them.
 fn advice(answers: &[Answer]) -> Vec<String> {
-    let known = |status: &NodeStatus| status.knows_rules.unwrap_or(version::INITIAL);
-    let newest = statuses(answers).map(known).max().unwrap_or(version::INITIAL);
-    let in_force =
+    let supported = |status: &NodeStatus| status.knows_rules.unwrap_or(version::INITIAL);
+    let newest = statuses(answers).map(supported).max().unwrap_or(version::INITIAL);
+    let active_version =
         statuses(answers).filter_map(|status| status.rules).max().unwrap_or(version::INITIAL);
     let voters =
         statuses(answers).map(|status| status.nodes.values().filter(|node| node.voter).count());
@@ -110,7 +112,7 @@ fn advice(answers: &[Answer]) -> Vec<String> {
     };
     // The leader goes last, so that leadership moves only once. Replicas go first: nobody waits for them.
     let mut old: Vec<&NodeStatus> =
-        statuses(answers).filter(|status| known(status) < newest).collect();
+        statuses(answers).filter(|status| supported(status) < newest).collect();
     old.sort_by_key(|status| (status.role != "replica", status.role == "leader", status.node));
     if let Some(next) = old.first() {
         lines.push(format!("Next is node {}: it runs an older build than others.", next.node));
@@ -120,7 +122,7 @@ fn advice(answers: &[Answer]) -> Vec<String> {
         ));
     } else {
         lines.push(format!(
-            "Builds that do not support state machine version {in_force} can no longer join."
+            "Builds that do not support state machine version {active_version} can no longer join."
         ));
     }
     lines
@@ -158,8 +160,8 @@ mod tests {
     #[test]
     fn a_node_that_is_far_behind_is_waited_for() {
         let mut answers = [node(1, None, 5_000), node(2, None, 4_500), node(3, None, 900)];
-        assert_eq!(behind(&answers), ["node 3 is 4100 entries behind"]);
+        assert_eq!(lagging_nodes(&answers), ["node 3 is 4100 entries behind"]);
         answers[0].status.as_mut().unwrap().purged = Some(4_501);
-        assert_eq!(behind(&answers)[0], "node 2 is 500 entries behind");
+        assert_eq!(lagging_nodes(&answers)[0], "node 2 is 500 entries behind");
     }
 }

@@ -19,7 +19,7 @@ use super::webhook::ask;
 use super::{directory, files};
 
 /// Poll interval of a deletion's progress.
-const PAUSE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// List, sign out, suspend or delete users, and export their data
 #[derive(Debug, Args)]
@@ -162,7 +162,7 @@ impl Delete {
                 note!("{step} …");
                 shown = Some(step);
             }
-            sleep(PAUSE).await;
+            sleep(POLL_INTERVAL).await;
             response = ask(&api, Method::GET, &path, None).await?;
         }
         say!("{} is deleted", name(self.user.as_str()));
@@ -210,7 +210,7 @@ impl Export {
                 serde_json::from_str(line).context("invalid response from the node")?;
             is_whole = line["kind"] == "end";
             if self.files.is_some() {
-                files.extend(files::named_in(&line)?);
+                files.extend(files::referenced_files(&line)?);
             }
             if is_whole { Ok(()) } else { json_line(&line) }
         })

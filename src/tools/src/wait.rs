@@ -67,8 +67,9 @@ impl Wait {
         }
         let target = Target { folders, addr: self.addr.clone(), token: None };
         let addresses = target.addresses()?;
-        let guest = target.guest();
-        let probes = addresses.iter().map(|address| probe_health(address, READINESS_PATH, &guest));
+        let anonymous = target.anonymous_access();
+        let probes =
+            addresses.iter().map(|address| probe_health(address, READINESS_PATH, &anonymous));
         Ok(join_all(probes).await.into_iter().filter_map(Result::err).collect())
     }
 }

@@ -135,8 +135,8 @@ pub async fn ask(
 
 /// Shows the webhooks from the leader, or from another node if it does not respond.
 async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
-    let is_leaders = |sent: &Value| sent["called_by"] == sent["node"];
-    let sent = target.at_leader(WEBHOOKS_PATH, is_leaders).await?;
+    let is_from_leader = |sent: &Value| sent["called_by"] == sent["node"];
+    let sent = target.at_leader(WEBHOOKS_PATH, is_from_leader).await?;
     if as_json {
         // With exactly the fields that the node sent, whatever its release.
         return pretty_json(

@@ -14,17 +14,17 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Api, ApiError};
 
 /// How long a node keeps an interrupted download, at least.
-const RESUME_FOR: Duration = Duration::from_secs(60);
-/// A connection that is silent for so long is replaced, once the first bytes have come.
-const STALL: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_millis(200);
+const RESUME_WINDOW: Duration = Duration::from_secs(60);
+/// After the first bytes, a connection that is idle for this long is replaced.
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 struct Download<'a> {
     api: &'a Api,
     node: &'a String,
-    /// `None` at an earlier release, which cannot resume.
+    /// The path to resume at; `None` if the node's release cannot resume.
     path: Option<String>,
-    answer: Response,
+    response: Response,
     offset: u64,
 }
 
@@ -33,17 +33,17 @@ fn is_not_found(why: &anyhow::Error) -> bool {
 }
 
 impl Api {
-    /// The bytes of a full backup.
+    /// Streams a full backup.
     #[doc(hidden)]
     pub async fn download_state(&self) -> anyhow::Result<Content<'_>> {
         let path = BACKUP_TRANSFER_PATH.fill([&rand::random::<u32>()]);
-        let ((node, answer), path) = match self.begin_download(&self.addresses, &path).await {
+        let ((node, response), path) = match self.begin_download(&self.addresses, &path).await {
             Err(why) if is_not_found(&why) => {
                 (self.begin_download(&self.addresses, BACKUP_PATH).await?, None)
             }
             begun => (begun?, Some(path)),
         };
-        let download = Download { api: self, node, path, answer, offset: 0 };
+        let download = Download { api: self, node, path, response, offset: 0 };
         Ok(try_unfold(download, |mut it| async { Ok(it.next().await?.map(|bytes| (bytes, it))) })
             .boxed())
     }
@@ -52,12 +52,12 @@ impl Api {
 impl Download<'_> {
     async fn next(&mut self) -> anyhow::Result<Option<Bytes>> {
         let Some(path) = self.path.as_ref().filter(|_| self.offset > 0) else {
-            return Ok(self.answer.chunk().await?.inspect(|it| self.offset += it.len() as u64));
+            return Ok(self.response.chunk().await?.inspect(|it| self.offset += it.len() as u64));
         };
         let (path, mut deadline) = (format!("{path}?offset={}", self.offset), None);
         let resume = || self.api.begin_download(slice::from_ref(self.node), &path);
         loop {
-            let mut why = match timeout(STALL, self.answer.chunk()).await {
+            let mut why = match timeout(STALL_TIMEOUT, self.response.chunk()).await {
                 Ok(Ok(Some(bytes))) => {
                     self.offset += bytes.len() as u64;
                     return Ok(Some(bytes));
@@ -65,22 +65,22 @@ impl Download<'_> {
                 Ok(Ok(None)) => {
                     // A request at the end releases the transfer before it would time out.
                     if let Ok((_, end)) = resume().await {
-                        drop(timeout(STALL, end.bytes()).await);
+                        drop(timeout(STALL_TIMEOUT, end.bytes()).await);
                     }
                     return Ok(None);
                 }
                 Ok(Err(why)) => anyhow::Error::from(why),
                 Err(why) => why.into(),
             };
-            self.answer = loop {
+            self.response = loop {
                 if is_not_found(&why)
-                    || Instant::now() > *deadline.get_or_insert(Instant::now() + RESUME_FOR)
+                    || Instant::now() > *deadline.get_or_insert(Instant::now() + RESUME_WINDOW)
                 {
                     return Err(why).context("the download was interrupted, and cannot be resumed");
                 }
-                sleep(PAUSE).await;
+                sleep(RETRY_DELAY).await;
                 match resume().await {
-                    Ok((_, answer)) => break answer,
+                    Ok((_, response)) => break response,
                     Err(again) => why = again,
                 }
             };

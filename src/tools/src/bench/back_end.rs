@@ -25,7 +25,7 @@ pub(crate) struct Backend {
 }
 
 impl Backend {
-    /// Speaks to nodes with an administrator's token.
+    /// Creates a client that authenticates with an administrator's token.
     ///
     /// # Errors
     /// The HTTP client cannot be set up.

@@ -9,41 +9,40 @@ use roost_client::{ClientError, Connection, Pushes};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::costs::Costs;
+use super::costs::ResourceSample;
 use super::progress::Progress;
 use super::report::{extend, latency_line, print_failures};
 use super::session::{Nodes, SessionSpec};
-use super::stage::Stage;
+use super::stage::PhaseContext;
 use super::tally::{Counters, LatencySummary, Tally};
-use super::usage::{Usage, growth_each, mib, shown, tenth};
+use super::usage::{Usage, format_optional, growth_per_operation, mib, round_to_tenth};
 use super::window::Window;
 use crate::output::{number, say};
 
 /// Settling time before memory is measured.
-const SETTLE: Duration = Duration::from_secs(1);
-/// Times that a connection is tried.
+const SETTLE_TIME: Duration = Duration::from_secs(1);
+/// Maximum attempts per connection.
 const ATTEMPTS: usize = 5;
 /// Delay between attempts.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The outcome.
-pub(crate) struct Connected {
+pub(crate) struct ConnectResults {
     tally: Tally,
     latency: LatencySummary,
     connects_per_s: f64,
     opened: usize,
     /// Connections still open at the end.
     alive: usize,
-    bytes_each: Option<f64>,
+    bytes_per_connection: Option<f64>,
     usage: Usage,
-    after: Costs,
+    after: ResourceSample,
 }
 
 /// Opens `count` connections, then measures them while idle.
 ///
 /// # Errors
 /// None of its own; failures are counted.
-pub(crate) async fn measure(stage: &Stage, count: usize) -> anyhow::Result<Connected> {
+pub(crate) async fn measure(stage: &PhaseContext, count: usize) -> anyhow::Result<ConnectResults> {
     let counters = Arc::new(Counters::default());
     let _progress = Progress::start("connecting", counters.clone());
     let before = stage.meter.read().await;
@@ -61,24 +60,26 @@ pub(crate) async fn measure(stage: &Stage, count: usize) -> anyhow::Result<Conne
         }
     }
     let seconds = started.elapsed().as_secs_f64();
-    sleep(SETTLE).await;
+    sleep(SETTLE_TIME).await;
     let settled = stage.meter.read().await;
     let window = Window::from_now(Duration::ZERO, stage.seconds);
     let (first, last) = window.costs(&stage.meter).await;
     let alive = open.iter().filter(|(connection, _)| connection.close_reason().is_none()).count();
-    Ok(Connected {
+    Ok(ConnectResults {
         latency: tally.latencies.summary(),
-        connects_per_s: tenth(open.len() as f64 / seconds),
+        connects_per_s: round_to_tenth(open.len() as f64 / seconds),
         opened: open.len(),
         alive,
-        bytes_each: growth_each(&before, &settled, open.len() as u64, |node| node.resident),
+        bytes_per_connection: growth_per_operation(&before, &settled, open.len() as u64, |node| {
+            node.resident
+        }),
         usage: Usage::new(&first, &last, window.seconds(), 1),
         after: last,
         tally,
     })
 }
 
-/// Opens one connection, if need be with several attempts; how long it took from the first.
+/// Opens one connection, with retries. Also returns the time since the first attempt.
 async fn open(
     nodes: &Nodes,
     user: usize,
@@ -96,7 +97,7 @@ async fn open(
             }
             Err(error) if error.retry() && attempt < ATTEMPTS => {
                 attempt += 1;
-                sleep(error.retry_after().unwrap_or(PAUSE)).await;
+                sleep(error.retry_after().unwrap_or(RETRY_DELAY)).await;
             }
             Err(error) => {
                 counters.failed();
@@ -106,14 +107,14 @@ async fn open(
     }
 }
 
-impl Connected {
+impl ConnectResults {
     pub(crate) fn json(&self) -> Value {
         let mut line = json!({
             "connects_per_s": self.connects_per_s,
             "lat": self.latency,
             "opened": self.opened,
             "alive": self.alive,
-            "rss_bytes_each": self.bytes_each,
+            "rss_bytes_each": self.bytes_per_connection,
             "rss_mb": mib(&self.after, |node| node.resident),
             "errors": self.tally.errors.total(),
             "errors_by_code": self.tally.errors,
@@ -134,6 +135,9 @@ impl Connected {
         print_failures(&self.tally);
         say!("  then, while idle:");
         self.usage.print(addresses, &self.after);
-        say!("  per connection: {} bytes of a node's memory", shown(self.bytes_each));
+        say!(
+            "  per connection: {} bytes of a node's memory",
+            format_optional(self.bytes_per_connection)
+        );
     }
 }

@@ -15,13 +15,13 @@ use roost_client::{Calls as _, ClientError, Connection, Pushes};
 use serde_json::{Value, json};
 
 use super::SETTLE_TIMEOUT;
-use super::costs::Costs;
+use super::costs::ResourceSample;
 use super::delivery::{self, Device, Inbox, Plan, Results};
-use super::prepare::{group_of, make};
+use super::prepare::{create_conversation, group_of};
 use super::report::{extend, latency_line};
 use super::session::{Session, SessionSpec};
-use super::stage::Stage;
-use super::usage::{Usage, shown};
+use super::stage::PhaseContext;
+use super::usage::{Usage, format_optional};
 use super::workload::user_name;
 use crate::output::{number, say};
 
@@ -30,13 +30,16 @@ const DEVICE: &str = "bench-deliver";
 const CONCURRENT_CONNECTS: usize = 64;
 
 /// The outcome of each plan.
-pub(crate) struct Delivered(Vec<(Plan, Results<Costs>, Usage)>);
+pub(crate) struct DeliverResults(Vec<(Plan, Results<ResourceSample>, Usage)>);
 
 /// Runs the plans, one after the other.
 ///
 /// # Errors
 /// A request failed, or a message did not arrive once and in order.
-pub(crate) async fn measure(stage: &Stage, plans: Vec<Plan>) -> anyhow::Result<Delivered> {
+pub(crate) async fn measure(
+    stage: &PhaseContext,
+    plans: Vec<Plan>,
+) -> anyhow::Result<DeliverResults> {
     let mut outcomes = Vec::new();
     for mut plan in plans {
         (plan.warmup, plan.measured) = (stage.warmup, stage.seconds);
@@ -45,20 +48,20 @@ pub(crate) async fn measure(stage: &Stage, plans: Vec<Plan>) -> anyhow::Result<D
         }
         let groups = create_groups(stage, &plan).await?;
         let opening = (0..plan.users).map(|user| {
-            Online::open(stage, user, plan.group_of(user).map(|group| groups[group].clone()))
+            OnlineDevice::open(stage, user, plan.group_of(user).map(|group| groups[group].clone()))
         });
         let devices = stream::iter(opening).buffered(CONCURRENT_CONNECTS).try_collect().await?;
-        stage.meter.settle(SETTLE_TIMEOUT).await;
+        stage.meter.wait_until_idle(SETTLE_TIMEOUT).await;
         let results = delivery::run(&plan, devices, async || stage.meter.read().await).await?;
         let (first, last) = &results.probes;
         let usage = Usage::new(first, last, results.seconds, results.deliveries);
         outcomes.push((plan, results, usage));
     }
-    Ok(Delivered(outcomes))
+    Ok(DeliverResults(outcomes))
 }
 
 /// Creates the plan's groups, or finds those of an earlier run.
-async fn create_groups(stage: &Stage, plan: &Plan) -> anyhow::Result<Vec<CompactString>> {
+async fn create_groups(stage: &PhaseContext, plan: &Plan) -> anyhow::Result<Vec<CompactString>> {
     let mut groups = Vec::new();
     for members in plan.memberships() {
         let spec =
@@ -66,7 +69,7 @@ async fn create_groups(stage: &Stage, plan: &Plan) -> anyhow::Result<Vec<Compact
         let (owner, _pushes) = Session::open(&stage.nodes, spec).await?;
         let client_id = format_compact!("bench-deliver-{}", members.len());
         let others: Vec<_> = members.skip(1).collect();
-        groups.push(make(&owner, &group_of(&others, client_id)).await?);
+        groups.push(create_conversation(&owner, &group_of(&others, client_id)).await?);
     }
     Ok(groups)
 }
@@ -80,7 +83,7 @@ enum Request {
 }
 
 /// A user's device.
-struct Online {
+struct OnlineDevice {
     connection: Connection,
     pushes: Pushes,
     group: Option<CompactString>,
@@ -91,10 +94,10 @@ struct Online {
     outgoing: Vec<(Request, Operation)>,
 }
 
-impl Online {
+impl OnlineDevice {
     /// Connects at the end of the user's queue, past what earlier phases and runs left there.
     async fn open(
-        stage: &Stage,
+        stage: &PhaseContext,
         user: usize,
         group: Option<CompactString>,
     ) -> anyhow::Result<Self> {
@@ -112,7 +115,7 @@ impl Online {
         Ok(Self { connection, pushes, group, seq, responses, outgoing: Vec::new() })
     }
 
-    fn pushed(&mut self, push: Push, inbox: &mut Inbox) -> anyhow::Result<()> {
+    fn handle_push(&mut self, push: Push, inbox: &mut Inbox) -> anyhow::Result<()> {
         let Push::Items(frame) = push else { return Ok(()) };
         inbox.frame(frame.items.len() as u64);
         for item in frame.items {
@@ -126,7 +129,7 @@ impl Online {
     }
 }
 
-impl Device for Online {
+impl Device for OnlineDevice {
     fn send(&mut self, to: Option<usize>, body: &str) -> anyhow::Result<()> {
         let target = match to {
             Some(user) => Target::User(user_name(user)),
@@ -165,7 +168,7 @@ impl Device for Online {
                 (_, Err(_)) => inbox.ack_rejected(),
             },
             push = self.pushes.next() => match (push, self.connection.close_reason()) {
-                (Some(push), _) => self.pushed(push, inbox)?,
+                (Some(push), _) => self.handle_push(push, inbox)?,
                 (None, Some(reason)) => bail!("the connection ended: {reason}"),
                 (None, None) => bail!("the connection ended"),
             },
@@ -174,13 +177,13 @@ impl Device for Online {
     }
 }
 
-impl Delivered {
+impl DeliverResults {
     /// The figures for `--json`, under `direct` and `groups`.
     pub(crate) fn json(&self) -> Value {
         let mut shapes = json!({});
         for (plan, results, usage) in &self.0 {
             let mut figures = results.figures.clone();
-            figures["server_cpu_us_per_delivery"] = json!(usage.node_us_each);
+            figures["server_cpu_us_per_delivery"] = json!(usage.node_us_per_request);
             extend(&mut figures, usage.json());
             shapes[if plan.group.is_some() { "groups" } else { "direct" }] = figures;
         }
@@ -225,7 +228,7 @@ impl Delivered {
             usage.print(addresses, &results.probes.1);
             say!(
                 "  per delivery, all nodes together: {} µs of CPU time",
-                shown(usage.node_us_each)
+                format_optional(usage.node_us_per_request)
             );
         }
     }

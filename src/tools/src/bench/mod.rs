@@ -40,23 +40,23 @@ mod report;
 use back_end::Backend;
 use costs::Meter;
 use delivery::Plan;
-use report::{Outcome, Setting};
+use report::{Outcome, RunConfig};
 use session::{CALL_TIMEOUT, Nodes, Session};
-use stage::Stage;
+use stage::PhaseContext;
 use workload::{Group, Workload};
 
-/// Maximum senders, connections and users that are accepted: beyond, it is a typing error.
+/// Upper bound on senders, connections and users. A larger value is probably a typo.
 const MAX_COUNT: usize = 10_000_000;
 /// Default number of sending connections, unless there are fewer senders.
-const DEFAULT_SENDING: usize = 64;
+const DEFAULT_SEND_CONNECTIONS: usize = 64;
 /// Timeout for nodes to become idle after the conversations are created.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Default number of connections in the `connect` phase.
-const DEFAULT_IDLE: usize = 1_000;
+const DEFAULT_IDLE_CONNECTIONS: usize = 1_000;
 /// Users that the phase `deliver` connects by default.
-const DEFAULT_ONLINE: usize = 1_000;
-/// Members of its groups with `--group mix`.
-const DELIVERY_GROUP: usize = 500;
+const DEFAULT_ONLINE_USERS: usize = 1_000;
+/// The group size in `deliver` with `--group mix`.
+const DELIVERY_GROUP_SIZE: usize = 500;
 
 /// Benchmark a cluster
 ///
@@ -202,9 +202,10 @@ fn ack_delay(text: &str) -> Result<Duration, String> {
 }
 
 impl Bench {
-    /// Prepares, measures, reports.
+    /// Sets up the workload, runs the phases and prints the report.
     pub async fn run(self) -> anyhow::Result<()> {
-        let connections = self.connections.unwrap_or(self.concurrency.min(DEFAULT_SENDING));
+        let connections =
+            self.connections.unwrap_or(self.concurrency.min(DEFAULT_SEND_CONNECTIONS));
         self.check(connections)?;
         let addresses = self.target.addresses()?;
         let nodes = Arc::new(self.nodes(&addresses).await?);
@@ -221,11 +222,11 @@ impl Bench {
         let mut sessions = None;
         if self.phase.contains(&Phase::Send) {
             let open = prepare::open_sessions(&nodes, connections, "bench").await?;
-            prepare::make_conversations(&mut plan, &open).await?;
-            meter.settle(SETTLE_TIMEOUT).await;
+            prepare::create_conversations(&mut plan, &open).await?;
+            meter.wait_until_idle(SETTLE_TIMEOUT).await;
             sessions = Some(open);
         }
-        let stage = Stage {
+        let stage = PhaseContext {
             nodes,
             meter,
             plan: Arc::new(plan),
@@ -237,7 +238,7 @@ impl Bench {
         };
         let setting = self.setting(connections, addresses);
         if !self.json {
-            report::print_setting(&setting);
+            report::print_config(&setting);
         }
         let mut outcomes = Vec::new();
         for phase in &self.phase {
@@ -257,7 +258,7 @@ impl Bench {
     async fn measure(
         &self,
         phase: Phase,
-        stage: &Stage,
+        stage: &PhaseContext,
         sessions: &[Arc<Session>],
     ) -> anyhow::Result<Outcome> {
         Ok(match phase {
@@ -269,7 +270,7 @@ impl Bench {
                 Outcome::Search(search::measure(stage, backend, self.messages, self.readers).await?)
             }
             Phase::Connect => {
-                let count = self.connections.unwrap_or(DEFAULT_IDLE);
+                let count = self.connections.unwrap_or(DEFAULT_IDLE_CONNECTIONS);
                 Outcome::Connect(connect::measure(stage, count).await?)
             }
             Phase::Deliver => Outcome::Deliver(deliver::measure(stage, self.plans()?).await?),
@@ -278,7 +279,7 @@ impl Bench {
 
     /// The plans of the `deliver` phase.
     fn plans(&self) -> anyhow::Result<Vec<Plan>> {
-        let online = self.online.unwrap_or(self.users.min(DEFAULT_ONLINE));
+        let online = self.online.unwrap_or(self.users.min(DEFAULT_ONLINE_USERS));
         let needed = if let Group::Of(size) = self.group { size } else { 2 };
         if online < needed {
             bail!(
@@ -300,7 +301,7 @@ impl Bench {
         }
         let direct = Plan::direct(online, self.concurrency);
         let mut plans = match self.group {
-            Group::Mix => vec![direct, Plan::groups(online, online.min(DELIVERY_GROUP))],
+            Group::Mix => vec![direct, Plan::groups(online, online.min(DELIVERY_GROUP_SIZE))],
             Group::Of(2) => vec![direct],
             Group::Of(size) => vec![Plan::groups(online, size)],
         };
@@ -355,8 +356,8 @@ impl Bench {
         Nodes::new(endpoints, trust, transport, self.target.minter()?, backend).await
     }
 
-    fn setting(&self, connections: usize, addresses: Vec<String>) -> Setting {
-        Setting {
+    fn setting(&self, connections: usize, addresses: Vec<String>) -> RunConfig {
+        RunConfig {
             label: self.label.clone(),
             group: self.group,
             concurrency: self.concurrency,
@@ -377,7 +378,7 @@ impl Bench {
     }
 }
 
-/// Lets this process open as many connections as the system allows it.
+/// Raises the open file limit to the system's maximum.
 fn raise_file_limit() {
     let limit = getrlimit(Resource::Nofile);
     // If this fails, the excess connections report the error.

@@ -22,23 +22,21 @@ use super::send::Senders;
 use super::tally::Tally;
 use super::window::Window;
 
-/// Sends that may wait for an answer, over all connections.
+/// Maximum sends in flight, across all connections.
 const MAX_PENDING: usize = 50_000;
 /// The pacing interval.
 const TICK: Duration = Duration::from_millis(1);
 /// Poll interval while the last sends drain.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// Drain timeout.
-const TIMEOUT: Duration = Duration::from_secs(35);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// The sends in flight, and the results of completed ones.
-struct Waiting {
+struct InFlight {
     count: AtomicUsize,
-    /// One for each session, so that they do not wait for each other.
+    /// One per session, to avoid lock contention.
     tallies: Vec<Mutex<Tally>>,
 }
 
-/// One send.
 #[derive(Clone, Copy)]
 struct ScheduledSend {
     at: Instant,
@@ -58,26 +56,27 @@ impl Senders {
         window: Window,
     ) -> anyhow::Result<Tally> {
         let tallies = self.sessions.iter().map(|_| Mutex::default()).collect();
-        let waiting = Arc::new(Waiting { count: AtomicUsize::new(0), tallies });
+        let in_flight = Arc::new(InFlight { count: AtomicUsize::new(0), tallies });
         let pace = {
             let burst = burst as u64;
-            let (senders, waiting, runtime) = (self.clone(), waiting.clone(), Handle::current());
+            let (senders, in_flight, runtime) =
+                (self.clone(), in_flight.clone(), Handle::current());
             let due = move |count: u64| {
                 window.start + Duration::from_secs_f64((count - count % burst) as f64 / rate)
             };
-            host::run_blocking(move || senders.pace(due, window, &waiting, &runtime))
+            host::run_blocking(move || senders.pace(due, window, &in_flight, &runtime))
         };
         let not_sent = pace.await.context("the clock has stopped")?;
-        let deadline = Instant::now() + TIMEOUT;
-        while waiting.count.load(Ordering::Relaxed) > 0 && Instant::now() < deadline {
+        let deadline = Instant::now() + DRAIN_TIMEOUT;
+        while in_flight.count.load(Ordering::Relaxed) > 0 && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
         let mut sum = Tally::default();
-        for tally in &waiting.tallies {
+        for tally in &in_flight.tallies {
             sum.add(std::mem::take(&mut tally.lock()));
         }
         sum.errors.count_as("not_sent", not_sent);
-        sum.errors.count_as("no_answer", waiting.count.load(Ordering::Relaxed) as u64);
+        sum.errors.count_as("no_answer", in_flight.count.load(Ordering::Relaxed) as u64);
         Ok(sum)
     }
 
@@ -86,7 +85,7 @@ impl Senders {
         self: &Arc<Self>,
         due_at: impl Fn(u64) -> Instant,
         window: Window,
-        waiting: &Arc<Waiting>,
+        in_flight: &Arc<InFlight>,
         runtime: &Handle,
     ) -> u64 {
         let mut rng = SmallRng::from_os_rng();
@@ -99,7 +98,7 @@ impl Senders {
             if let Some(early) = at.checked_duration_since(Instant::now()) {
                 std::thread::sleep(early.max(TICK));
             }
-            if waiting.count.load(Ordering::Relaxed) >= MAX_PENDING {
+            if in_flight.count.load(Ordering::Relaxed) >= MAX_PENDING {
                 not_sent += 1;
                 self.counters.failed();
                 continue;
@@ -110,20 +109,26 @@ impl Senders {
             let operation = self.message(draw.conversation, client_id, &mut rng);
             let due = ScheduledSend { at, session_index, references: draw.references };
             let submitted = self.sessions[session_index].try_submit(&operation);
-            waiting.count.fetch_add(1, Ordering::Relaxed);
-            runtime.spawn(self.clone().settle(due, operation, submitted, window, waiting.clone()));
+            in_flight.count.fetch_add(1, Ordering::Relaxed);
+            runtime.spawn(self.clone().await_response(
+                due,
+                operation,
+                submitted,
+                window,
+                in_flight.clone(),
+            ));
         }
         not_sent
     }
 
     /// Waits for one send's answer and counts it.
-    async fn settle(
+    async fn await_response(
         self: Arc<Self>,
         due: ScheduledSend,
         operation: Operation,
         submitted: Result<Option<PendingReply>, ClientError>,
         window: Window,
-        waiting: Arc<Waiting>,
+        in_flight: Arc<InFlight>,
     ) {
         let session = &self.sessions[due.session_index];
         let answer: Result<OkBody, ClientError> = match submitted {
@@ -135,20 +140,20 @@ impl Senders {
         let ended = Instant::now();
         if let Err(error) = &answer {
             self.counters.failed();
-            waiting.tallies[due.session_index].lock().failed(error);
+            in_flight.tallies[due.session_index].lock().failed(error);
             session.recover(error).await;
         } else {
             self.counters.done();
-            let mut tally = waiting.tallies[due.session_index].lock();
+            let mut tally = in_flight.tallies[due.session_index].lock();
             tally.all += 1;
-            if window.measures(ended) {
-                tally.answered += 1;
+            if window.contains(ended) {
+                tally.completed += 1;
                 tally.references += due.references;
             }
-            if window.measures(due.at) {
+            if window.contains(due.at) {
                 tally.latencies.record(ended - due.at);
             }
         }
-        waiting.count.fetch_sub(1, Ordering::Relaxed);
+        in_flight.count.fetch_sub(1, Ordering::Relaxed);
     }
 }

@@ -18,7 +18,7 @@ use super::workload::{Workload, user_name};
 
 /// Connections opened at once.
 const CONCURRENT_CONNECTS: usize = 32;
-/// Conversations made at once, over all sessions.
+/// Concurrent conversation creations, across all sessions.
 const CONCURRENT_CREATES: usize = 1_024;
 /// Timeout for creating one conversation.
 pub(crate) const CREATE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -40,39 +40,39 @@ pub(crate) async fn open_sessions(
     stream::iter(opening).buffered(CONCURRENT_CONNECTS).try_collect().await
 }
 
-/// Makes all conversations of the plan, or finds them.
+/// Creates the workload's conversations, reusing existing ones.
 ///
 /// # Errors
-/// A node refuses, or none answers in time.
-pub(crate) async fn make_conversations(
+/// A node rejects a request, or none responds in time.
+pub(crate) async fn create_conversations(
     plan: &mut Workload,
     sessions: &[Arc<Session>],
 ) -> anyhow::Result<()> {
     let counters = Arc::new(Counters::default());
     let _progress = Progress::start("creating conversations", counters.clone());
-    let mut kinds = std::mem::take(&mut plan.kinds);
-    for kind in &mut kinds {
+    let mut size_classes = std::mem::take(&mut plan.size_classes);
+    for kind in &mut size_classes {
         let size = kind.size;
-        let making = (0..kind.ids.len()).map(|index| {
+        let creations = (0..kind.ids.len()).map(|index| {
             let (session, counters) = (&sessions[index % sessions.len()], &counters);
-            let request = creation(plan, size, index);
+            let request = create_request(plan, size, index);
             async move {
-                let id = make(session, &request).await?;
+                let id = create_conversation(session, &request).await?;
                 counters.done();
                 Ok::<_, anyhow::Error>((index, id))
             }
         });
-        let mut made = stream::iter(making).buffer_unordered(CONCURRENT_CREATES);
-        while let Some((index, id)) = made.try_next().await? {
+        let mut results = stream::iter(creations).buffer_unordered(CONCURRENT_CREATES);
+        while let Some((index, id)) = results.try_next().await? {
             kind.ids[index] = id;
         }
     }
-    plan.kinds = kinds;
+    plan.size_classes = size_classes;
     Ok(())
 }
 
-/// The request that makes a conversation.
-fn creation(plan: &Workload, size: usize, index: usize) -> Operation {
+/// The request that creates a conversation.
+fn create_request(plan: &Workload, size: usize, index: usize) -> Operation {
     let members = plan.members(size, index);
     let client_id = plan.creation_id(size, index);
     if size == 2 {
@@ -87,7 +87,7 @@ fn creation(plan: &Workload, size: usize, index: usize) -> Operation {
     group_of(&members[1..], client_id)
 }
 
-/// The request that makes a group with these others in it.
+/// The request that creates a group of the caller and `others`.
 pub(crate) fn group_of(others: &[usize], client_id: CompactString) -> Operation {
     Operation::CreateConversation(CreateConversation {
         kind: ConversationKind::Group,
@@ -98,11 +98,14 @@ pub(crate) fn group_of(others: &[usize], client_id: CompactString) -> Operation 
     })
 }
 
-/// Makes a conversation, or finds it; its id.
+/// Creates a conversation unless it exists, and returns its ID.
 ///
 /// # Errors
-/// A node refuses, or none answers in time.
-pub(crate) async fn make(session: &Session, request: &Operation) -> anyhow::Result<CompactString> {
+/// A node rejects the request, or none responds in time.
+pub(crate) async fn create_conversation(
+    session: &Session,
+    request: &Operation,
+) -> anyhow::Result<CompactString> {
     let response = session.retry(request, CREATE_TIMEOUT).await;
     match response.context("cannot create a conversation")? {
         OkBody::Sent(sent) => Ok(sent.conversation),

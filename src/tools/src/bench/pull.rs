@@ -17,28 +17,25 @@ use roost_client::protocol::{ItemContent, OkBody, Operation, Target};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use super::costs::Costs;
-use super::prepare::{CREATE_TIMEOUT, group_of, make, open_sessions};
+use super::costs::ResourceSample;
+use super::prepare::{CREATE_TIMEOUT, create_conversation, group_of, open_sessions};
 use super::progress::Progress;
 use super::report::{extend, latency_line, print_failures};
 use super::session::Session;
-use super::stage::Stage;
+use super::stage::PhaseContext;
 use super::tally::{Counters, LatencySummary, Tally};
-use super::usage::{Usage, shown, tenth};
+use super::usage::{Usage, format_optional, round_to_tenth};
 use super::window::Window;
 use super::workload::Workload;
 use crate::output::{number, say};
 
 /// Users whose queues are read.
 const USERS: usize = 200;
-/// Members of each of their groups.
-const GROUP: usize = 10;
-/// Groups that each of them is in.
-const ROUNDS: usize = 10;
-/// Messages of each group.
-const MESSAGES: usize = 5;
-/// Items that a pull asks for: exactly those that the groups brought.
-const ITEMS: usize = ROUNDS * MESSAGES;
+const GROUP_SIZE: usize = 10;
+const GROUPS_PER_USER: usize = 10;
+const MESSAGES_PER_GROUP: usize = 5;
+/// Items per pull: exactly as many as the setup adds to each queue.
+const ITEMS: usize = GROUPS_PER_USER * MESSAGES_PER_GROUP;
 /// Groups filled at once.
 const FILL_CONCURRENCY: usize = 64;
 
@@ -49,25 +46,24 @@ struct Queue {
     tail: u64,
 }
 
-/// The outcome.
-pub(crate) struct Pulled {
+pub(crate) struct PullResults {
     tally: Tally,
     latency: LatencySummary,
     pulls_per_s: f64,
     messages_per_s: f64,
-    /// Pulls that brought fewer messages than there are.
-    short: u64,
+    /// Pulls that returned fewer messages than expected.
+    short_pulls: u64,
     readers: usize,
     usage: Usage,
-    after: Costs,
+    after: ResourceSample,
 }
 
 /// Runs the phase.
 ///
 /// # Errors
 /// The queues cannot be filled, or a task has panicked; what is refused meanwhile is counted.
-pub(crate) async fn measure(stage: &Stage, readers: usize) -> anyhow::Result<Pulled> {
-    let users = USERS.min(stage.plan.users / GROUP * GROUP);
+pub(crate) async fn measure(stage: &PhaseContext, readers: usize) -> anyhow::Result<PullResults> {
+    let users = USERS.min(stage.plan.users / GROUP_SIZE * GROUP_SIZE);
     let sessions = open_sessions(&stage.nodes, users, "bench-pull").await?;
     fill(&stage.plan, &sessions).await?;
     let queues = Arc::new(find_tails(sessions).await?);
@@ -76,44 +72,44 @@ pub(crate) async fn measure(stage: &Stage, readers: usize) -> anyhow::Result<Pul
     let window = stage.window();
     let mut tasks = JoinSet::new();
     for _ in 0..readers {
-        tasks.spawn(keep_pulling(queues.clone(), counters.clone(), window));
+        tasks.spawn(pull_loop(queues.clone(), counters.clone(), window));
     }
     let (first, last) = window.costs(&stage.meter).await;
-    let (mut tally, mut short) = (Tally::default(), 0);
+    let (mut tally, mut short_pulls) = (Tally::default(), 0);
     while let Some(ended) = tasks.join_next().await {
         let (one, missing) = ended.context("a reader has stopped")?;
         tally.add(one);
-        short += missing;
+        short_pulls += missing;
     }
     let seconds = window.seconds();
-    Ok(Pulled {
+    Ok(PullResults {
         latency: tally.latencies.summary(),
-        pulls_per_s: tenth(tally.answered as f64 / seconds),
-        messages_per_s: tenth(tally.references as f64 / seconds),
-        short,
+        pulls_per_s: round_to_tenth(tally.completed as f64 / seconds),
+        messages_per_s: round_to_tenth(tally.references as f64 / seconds),
+        short_pulls,
         readers,
-        usage: Usage::new(&first, &last, seconds, tally.answered),
+        usage: Usage::new(&first, &last, seconds, tally.completed),
         after: last,
         tally,
     })
 }
 
-/// Gives each user as many newest items as a pull asks for.
+/// Adds [`ITEMS`] messages to each user's queue.
 async fn fill(plan: &Workload, sessions: &[Arc<Session>]) -> anyhow::Result<()> {
     let mut users: Vec<usize> = (0..sessions.len()).collect();
     let mut rng = SmallRng::seed_from_u64(2);
     let mut groups = Vec::new();
-    for _ in 0..ROUNDS {
+    for _ in 0..GROUPS_PER_USER {
         users.shuffle(&mut rng);
-        groups.extend(users.chunks(GROUP).map(<[usize]>::to_vec));
+        groups.extend(users.chunks(GROUP_SIZE).map(<[usize]>::to_vec));
     }
-    let making = groups.iter().enumerate().map(|(index, members)| async move {
+    let creations = groups.iter().enumerate().map(|(index, members)| async move {
         let client_id = plan.client_id_for("fill", index, 0);
-        make(&sessions[members[0]], &group_of(&members[1..], client_id)).await
+        create_conversation(&sessions[members[0]], &group_of(&members[1..], client_id)).await
     });
-    let ids: Vec<_> = stream::iter(making).buffered(FILL_CONCURRENCY).try_collect().await?;
+    let ids: Vec<_> = stream::iter(creations).buffered(FILL_CONCURRENCY).try_collect().await?;
     let sending = ids.iter().zip(&groups).enumerate().map(|(index, (id, members))| async move {
-        for count in 1..=MESSAGES {
+        for count in 1..=MESSAGES_PER_GROUP {
             let send = Operation::Send(SendMessage {
                 target: Target::Conversation(id.clone()),
                 client_id: plan.client_id_for("fill", index, count as u64),
@@ -141,17 +137,17 @@ async fn find_tails(sessions: Vec<Arc<Session>>) -> anyhow::Result<Vec<Queue>> {
     stream::iter(tail_reads).buffered(FILL_CONCURRENCY).try_collect().await
 }
 
-async fn keep_pulling(
+async fn pull_loop(
     queues: Arc<Vec<Queue>>,
     counters: Arc<Counters>,
     window: Window,
 ) -> (Tally, u64) {
     let mut rng = SmallRng::from_os_rng();
-    let (mut tally, mut short) = (Tally::default(), 0);
+    let (mut tally, mut short_pulls) = (Tally::default(), 0);
     loop {
         let started = Instant::now();
         if started >= window.end {
-            return (tally, short);
+            return (tally, short_pulls);
         }
         let queue = &queues[rng.random_range(0..queues.len())];
         let after = queue.tail.saturating_sub(ITEMS as u64);
@@ -161,11 +157,11 @@ async fn keep_pulling(
                 let ended = Instant::now();
                 tally.all += 1;
                 counters.done();
-                if window.measures(ended) {
+                if window.contains(ended) {
                     let messages = messages(&answer);
-                    tally.answered += 1;
+                    tally.completed += 1;
                     tally.references += messages as u64;
-                    short += u64::from(messages < ITEMS);
+                    short_pulls += u64::from(messages < ITEMS);
                     tally.latencies.record(ended - started);
                 }
             }
@@ -183,7 +179,7 @@ fn messages(answer: &OkBody) -> usize {
     page.items.iter().filter(|item| matches!(item.content, ItemContent::Message { .. })).count()
 }
 
-impl Pulled {
+impl PullResults {
     pub(crate) fn json(&self) -> Value {
         let mut line = json!({
             "pulls_per_s": self.pulls_per_s,
@@ -191,11 +187,11 @@ impl Pulled {
             "lat": self.latency,
             "n": ITEMS,
             "concurrency": self.readers,
-            "short": self.short,
+            "short": self.short_pulls,
             "errors": self.tally.errors.total(),
             "errors_by_code": self.tally.errors,
             "first_error": self.tally.first_error,
-            "server_cpu_us_per_pull": self.usage.node_us_each,
+            "server_cpu_us_per_pull": self.usage.node_us_per_request,
         });
         extend(&mut line, self.usage.json());
         line
@@ -209,11 +205,14 @@ impl Pulled {
             self.readers
         );
         say!("  answered after {}", latency_line(&self.latency));
-        if self.short > 0 {
-            say!("  {} returned fewer messages than the queue holds", number(self.short));
+        if self.short_pulls > 0 {
+            say!("  {} returned fewer messages than the queue holds", number(self.short_pulls));
         }
         print_failures(&self.tally);
         self.usage.print(addresses, &self.after);
-        say!("  per pull, all nodes together: {} µs of CPU time", shown(self.usage.node_us_each));
+        say!(
+            "  per pull, all nodes together: {} µs of CPU time",
+            format_optional(self.usage.node_us_per_request)
+        );
     }
 }

@@ -19,14 +19,14 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{sleep_until, timeout};
 
-use super::costs::Costs;
+use super::costs::ResourceSample;
 use super::prepare::CREATE_TIMEOUT;
 use super::progress::Progress;
 use super::report::{extend, latency_line, print_failures};
 use super::session::{Session, SessionSpec};
-use super::stage::Stage;
+use super::stage::PhaseContext;
 use super::tally::{Counters, Latencies, LatencySummary, Tally};
-use super::usage::{Usage, tenth};
+use super::usage::{Usage, round_to_tenth};
 use super::window::Window;
 use super::workload::{Workload, user_name};
 use crate::output::{number, say};
@@ -58,31 +58,30 @@ struct Pair {
 struct PairStats {
     tally: Tally,
     /// From sending to push.
-    whole: Latencies,
+    end_to_end: Latencies,
     /// From acknowledgement to push; 0 if the push was first.
     after_ack: Latencies,
     /// Pushes that came before the sender's acknowledgement.
     before_ack: u64,
 }
 
-/// The outcome.
-pub(crate) struct Pushed {
+pub(crate) struct PushResults {
     tally: Tally,
     acknowledged: LatencySummary,
-    whole: LatencySummary,
+    end_to_end: LatencySummary,
     after_ack: LatencySummary,
     before_ack: u64,
     pushes_per_s: f64,
     pairs: usize,
     usage: Usage,
-    after: Costs,
+    after: ResourceSample,
 }
 
 /// Runs the phase.
 ///
 /// # Errors
 /// The pairs cannot be made, or a task has panicked; what fails meanwhile is counted.
-pub(crate) async fn measure(stage: &Stage) -> anyhow::Result<Pushed> {
+pub(crate) async fn measure(stage: &PhaseContext) -> anyhow::Result<PushResults> {
     let pairs = stage.concurrency.min(stage.plan.users / 2);
     if pairs == 0 {
         bail!("--users {}: the push phase needs at least two", stage.plan.users);
@@ -95,7 +94,7 @@ pub(crate) async fn measure(stage: &Stage) -> anyhow::Result<Pushed> {
     let interval = stage.rate.map(|rate| Duration::from_secs_f64(pairs as f64 / rate));
     let mut tasks = JoinSet::new();
     for pair in open {
-        tasks.spawn(pair.keep_sending(interval, counters.clone(), window));
+        tasks.spawn(pair.send_loop(interval, counters.clone(), window));
     }
     let (first, last) = window.costs(&stage.meter).await;
     let mut sum = PairStats::default();
@@ -103,14 +102,14 @@ pub(crate) async fn measure(stage: &Stage) -> anyhow::Result<Pushed> {
         sum.add(ended.context("a pair has stopped")?);
     }
     let seconds = window.seconds();
-    Ok(Pushed {
+    Ok(PushResults {
         acknowledged: sum.tally.latencies.summary(),
-        whole: sum.whole.summary(),
+        end_to_end: sum.end_to_end.summary(),
         after_ack: sum.after_ack.summary(),
         before_ack: sum.before_ack,
-        pushes_per_s: tenth(sum.tally.answered as f64 / seconds),
+        pushes_per_s: round_to_tenth(sum.tally.completed as f64 / seconds),
         pairs,
-        usage: Usage::new(&first, &last, seconds, sum.tally.answered),
+        usage: Usage::new(&first, &last, seconds, sum.tally.completed),
         after: last,
         tally: sum.tally,
     })
@@ -119,15 +118,15 @@ pub(crate) async fn measure(stage: &Stage) -> anyhow::Result<Pushed> {
 impl PairStats {
     fn add(&mut self, other: Self) {
         self.tally.add(other.tally);
-        self.whole.add(&other.whole);
+        self.end_to_end.add(&other.end_to_end);
         self.after_ack.add(&other.after_ack);
         self.before_ack += other.before_ack;
     }
 }
 
 impl Pair {
-    /// Connects both, the receiver at the node after the sender's, and makes their conversation.
-    async fn open(stage: &Stage, index: usize, pairs: usize) -> anyhow::Result<Self> {
+    /// Connects the sender and the receiver to consecutive nodes, and creates their conversation.
+    async fn open(stage: &PhaseContext, index: usize, pairs: usize) -> anyhow::Result<Self> {
         let spec = SessionSpec { user: index, device: "bench-push", node: index, window: 0 };
         let (sender, _pushes) = Session::open(&stage.nodes, spec).await?;
         let receiver = pairs + index;
@@ -145,8 +144,8 @@ impl Pair {
             window: MAX_WINDOW,
         };
         let (receiver, pushes) = Session::open(&stage.nodes, spec).await?;
-        let (sent_on, arrivals) = mpsc::channel(16);
-        tokio::spawn(receive(receiver, pushes, sent_on));
+        let (arrivals_tx, arrivals) = mpsc::channel(16);
+        tokio::spawn(receive(receiver, pushes, arrivals_tx));
         Ok(Self {
             index,
             sender: Arc::new(sender),
@@ -156,7 +155,7 @@ impl Pair {
         })
     }
 
-    async fn keep_sending(
+    async fn send_loop(
         mut self,
         interval: Option<Duration>,
         counters: Arc<Counters>,
@@ -164,7 +163,7 @@ impl Pair {
     ) -> PairStats {
         let mut counted = PairStats::default();
         let mut rng = SmallRng::from_os_rng();
-        // The pairs begin at different moments.
+        // Stagger the pairs' start times.
         let offset = self.index as f64 * 0.618 % 1.0;
         let mut due = Instant::now() + interval.unwrap_or_default().mul_f64(offset);
         for count in 1.. {
@@ -188,10 +187,10 @@ impl Pair {
                 Ok((acknowledged, arrived)) => {
                     counters.done();
                     counted.tally.all += 1;
-                    if window.measures(arrived) {
-                        counted.tally.answered += 1;
+                    if window.contains(arrived) {
+                        counted.tally.completed += 1;
                         counted.tally.latencies.record(acknowledged - started);
-                        counted.whole.record(arrived - started);
+                        counted.end_to_end.record(arrived - started);
                         counted.after_ack.record(arrived.saturating_duration_since(acknowledged));
                         counted.before_ack += u64::from(arrived < acknowledged);
                     }
@@ -206,7 +205,7 @@ impl Pair {
         counted
     }
 
-    /// When a message reached the receiver; those of failed sends are passed over.
+    /// Waits for a message's arrival time, skipping arrivals from failed sends.
     async fn arrival(&mut self, client_id: &CompactString) -> Result<Instant, ClientError> {
         let found = async {
             while let Some(arrival) = self.arrivals.recv().await {
@@ -253,12 +252,12 @@ async fn receive(session: Session, mut pushes: Pushes, arrivals: mpsc::Sender<Ar
     }
 }
 
-impl Pushed {
+impl PushResults {
     pub(crate) fn json(&self) -> Value {
         let mut line = json!({
             "pushes_per_s": self.pushes_per_s,
             "ack_to_push": self.after_ack,
-            "send_to_push": self.whole,
+            "send_to_push": self.end_to_end,
             "lat": self.acknowledged,
             "before_ack": self.before_ack,
             "pairs": self.pairs,
@@ -277,12 +276,12 @@ impl Pushed {
             self.pairs
         );
         say!("  acknowledged after   {}", latency_line(&self.acknowledged));
-        say!("  pushed after sending {}", latency_line(&self.whole));
+        say!("  pushed after sending {}", latency_line(&self.end_to_end));
         say!("  pushed after the ack {}", latency_line(&self.after_ack));
         say!(
             "  {} of {} came before the sender's acknowledgement",
             number(self.before_ack),
-            number(self.whole.count)
+            number(self.end_to_end.count)
         );
         print_failures(&self.tally);
         self.usage.print(addresses, &self.after);

@@ -6,11 +6,11 @@
 use roost_cluster::host::unix_ms;
 use serde_json::{Value, json};
 
-use super::connect::Connected;
-use super::deliver::Delivered;
-use super::pull::Pulled;
-use super::push::Pushed;
-use super::search::Searched;
+use super::connect::ConnectResults;
+use super::deliver::DeliverResults;
+use super::pull::PullResults;
+use super::push::PushResults;
+use super::search::SearchResults;
 use super::send::Sent;
 use super::tally::{LatencySummary, Tally};
 use super::workload::Group;
@@ -18,7 +18,7 @@ use crate::output::{number, say};
 
 /// How a run was set up.
 #[derive(Debug)]
-pub(crate) struct Setting {
+pub(crate) struct RunConfig {
     pub(crate) label: String,
     pub(crate) group: Group,
     pub(crate) concurrency: usize,
@@ -36,15 +36,15 @@ pub(crate) struct Setting {
 /// The outcome of one phase.
 pub(crate) enum Outcome {
     Send(Sent),
-    Push(Pushed),
-    Pull(Pulled),
-    Connect(Connected),
-    Deliver(Delivered),
-    Search(Searched),
+    Push(PushResults),
+    Pull(PullResults),
+    Connect(ConnectResults),
+    Deliver(DeliverResults),
+    Search(SearchResults),
 }
 
 /// The JSON report.
-pub(crate) fn line(setting: &Setting, outcomes: &[Outcome]) -> Value {
+pub(crate) fn line(setting: &RunConfig, outcomes: &[Outcome]) -> Value {
     let mut line = json!({
         "backend": "roost",
         "label": setting.label,
@@ -83,7 +83,7 @@ pub(crate) fn extend(line: &mut Value, more: Value) {
 }
 
 /// Prints the run's setup.
-pub(crate) fn print_setting(setting: &Setting) {
+pub(crate) fn print_config(setting: &RunConfig) {
     let load = match setting.rate {
         Some(rate) if setting.burst > 1 => {
             format!("{} a second, {} at a time", number(rate as u64), number(setting.burst as u64))
@@ -108,7 +108,7 @@ pub(crate) fn print_setting(setting: &Setting) {
 }
 
 /// Prints one phase.
-pub(crate) fn print(setting: &Setting, outcome: &Outcome) {
+pub(crate) fn print(setting: &RunConfig, outcome: &Outcome) {
     say!("");
     match outcome {
         Outcome::Send(sent) => sent.print(&setting.addresses),

@@ -21,20 +21,20 @@ use serde_json::{Value, json};
 use tokio::time::{sleep, sleep_until};
 
 use super::back_end::Backend;
-use super::costs::Costs;
-use super::prepare::{CREATE_TIMEOUT, group_of, make, open_sessions};
+use super::costs::ResourceSample;
+use super::prepare::{CREATE_TIMEOUT, create_conversation, group_of, open_sessions};
 use super::report::{extend, latency_line, print_failures};
 use super::session::Session;
-use super::stage::Stage;
+use super::stage::PhaseContext;
 use super::tally::{LatencySummary, Tally};
-use super::usage::{Usage, tenth};
+use super::usage::{Usage, round_to_tenth};
 use super::window::Window;
 use super::workload::user_name;
 use crate::output::{number, say};
 
 /// Users who send and search. Each has a group with the nine after it.
 const USERS: usize = 100;
-const GROUP: usize = 10;
+const GROUP_SIZE: usize = 10;
 /// Distinct words, and the words of a message.
 const VOCABULARY: f64 = 50_000.0;
 const WORDS: usize = 10;
@@ -46,8 +46,7 @@ const DEFAULT_RATE: f64 = 1_000.0;
 const PROBES_PER_S: f64 = 10.0;
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// The outcome.
-pub(crate) struct Searched {
+pub(crate) struct SearchResults {
     tally: Tally,
     latency: LatencySummary,
     p95_us: u64,
@@ -58,12 +57,12 @@ pub(crate) struct Searched {
     /// From a send's acknowledgement until a search finds it.
     searchable_after: LatencySummary,
     usage: Usage,
-    after: Costs,
+    after: ResourceSample,
 }
 
-/// The groups, each with its sender, and the way to search them.
+/// The groups with their senders, and the HTTP client that searches them.
 struct Searcher<'a> {
-    stage: &'a Stage,
+    stage: &'a PhaseContext,
     backend: Backend,
     groups: Vec<(&'a Session, CompactString)>,
 }
@@ -85,19 +84,23 @@ fn word(rng: &mut SmallRng) -> String {
 /// # Errors
 /// Search is off, or the groups cannot be filled; what is refused later is counted.
 pub(crate) async fn measure(
-    stage: &Stage,
+    stage: &PhaseContext,
     backend: Backend,
     messages: usize,
     readers: usize,
-) -> anyhow::Result<Searched> {
+) -> anyhow::Result<SearchResults> {
     let mut searcher = Searcher { stage, backend, groups: Vec::new() };
     searcher.search(0, 0, "bench".to_owned(), false).await.context("cannot search")?;
     let users = USERS.min(stage.plan.users);
     let sessions = open_sessions(&stage.nodes, users, "bench-search").await?;
     for (user, session) in sessions.iter().enumerate() {
-        let others: Vec<usize> = (1..GROUP.min(users)).map(|step| (user + step) % users).collect();
-        let id =
-            make(session, &group_of(&others, stage.plan.client_id_for("find", user, 0))).await?;
+        let others: Vec<usize> =
+            (1..GROUP_SIZE.min(users)).map(|step| (user + step) % users).collect();
+        let id = create_conversation(
+            session,
+            &group_of(&others, stage.plan.client_id_for("find", user, 0)),
+        )
+        .await?;
         searcher.groups.push((session, id));
     }
     let filling = stream::iter(0..messages).map(|count| searcher.send(count, ""));
@@ -109,7 +112,7 @@ pub(crate) async fn measure(
     searcher.wait_for_indexes().await?;
 
     let window = stage.window();
-    let reading = join_all((0..readers).map(|_| searcher.keep_searching(window)));
+    let reading = join_all((0..readers).map(|_| searcher.search_loop(window)));
     let (tallies, (first, last)) = tokio::join!(reading, window.costs(&stage.meter));
     let mut tally = Tally::default();
     tallies.into_iter().for_each(|one| tally.add(one));
@@ -118,30 +121,30 @@ pub(crate) async fn measure(
     let delays = searcher.measure_delay(messages, rate).await;
     tally.errors.add(&delays.errors);
     tally.first_error = tally.first_error.or(delays.first_error);
-    Ok(Searched {
+    Ok(SearchResults {
         latency: tally.latencies.summary(),
         p95_us: tally.latencies.quantile_us(0.95),
-        searches_per_s: tenth(tally.answered as f64 / window.seconds()),
+        searches_per_s: round_to_tenth(tally.completed as f64 / window.seconds()),
         messages,
         readers,
         rate,
         searchable_after: delays.latencies.summary(),
-        usage: Usage::new(&first, &last, window.seconds(), tally.answered),
+        usage: Usage::new(&first, &last, window.seconds(), tally.completed),
         after: last,
         tally,
     })
 }
 
 impl Searcher<'_> {
-    /// Sends the message with this number, which ends with `mark`.
-    async fn send(&self, count: usize, mark: &str) -> Result<(), ClientError> {
+    /// Sends the message with this number, which ends with `marker`.
+    async fn send(&self, count: usize, marker: &str) -> Result<(), ClientError> {
         let mut rng = SmallRng::seed_from_u64(count as u64);
         let words: Vec<String> = (0..WORDS).map(|_| word(&mut rng)).collect();
         let (session, id) = &self.groups[count % self.groups.len()];
         let send = Operation::Send(SendMessage {
             target: Target::Conversation(id.clone()),
             client_id: self.stage.plan.client_id_for("find", 0, count as u64 + 1),
-            body: format!("{} {mark}", words.join(" ")).into(),
+            body: format!("{} {marker}", words.join(" ")).into(),
             content_type: None,
             ttl_ms: None,
         });
@@ -177,14 +180,14 @@ impl Searcher<'_> {
     }
 
     /// Searches for one word, or two, until the window ends.
-    async fn keep_searching(&self, window: Window) -> Tally {
+    async fn search_loop(&self, window: Window) -> Tally {
         let (mut rng, mut tally) = (SmallRng::from_os_rng(), Tally::default());
         while Instant::now() < window.end {
             let words: Vec<String> = (0..rng.random_range(1..=2)).map(|_| word(&mut rng)).collect();
             let (user, started) = (rng.random_range(0..self.groups.len()), Instant::now());
             match self.search(user, user, words.join(" "), true).await {
-                Ok(page) if window.measures(Instant::now()) => {
-                    tally.answered += 1;
+                Ok(page) if window.contains(Instant::now()) => {
+                    tally.completed += 1;
                     tally.references += page.hits.len() as u64;
                     tally.latencies.record(started.elapsed());
                 }
@@ -208,7 +211,7 @@ impl Searcher<'_> {
             let due = window.start + Duration::from_secs_f64(count as f64 / rate);
             tokio::select! {
                 () = sleep_until(due.into()), if due < window.end => {
-                    let is_probe = window.measures(due) && count.is_multiple_of(every);
+                    let is_probe = window.contains(due) && count.is_multiple_of(every);
                     sends.push(self.send_and_find(first + count, is_probe.then(|| format!("probe{run:x}n{count}"))));
                     count += 1;
                 }
@@ -221,16 +224,16 @@ impl Searcher<'_> {
         }
     }
 
-    /// Sends a message. If it has a mark, returns how long the next node takes to find that.
+    /// Sends a message. If it has a marker, returns how long the next node takes to find it.
     async fn send_and_find(
         &self,
         count: usize,
-        mark: Option<String>,
+        marker: Option<String>,
     ) -> Result<Option<Duration>, ClientError> {
-        self.send(count, mark.as_deref().unwrap_or_default()).await?;
-        let Some(mark) = mark else { return Ok(None) };
+        self.send(count, marker.as_deref().unwrap_or_default()).await?;
+        let Some(marker) = marker else { return Ok(None) };
         let (user, acknowledged) = (count % self.groups.len(), Instant::now());
-        while self.search(user + 1, user, mark.clone(), true).await?.hits.is_empty() {
+        while self.search(user + 1, user, marker.clone(), true).await?.hits.is_empty() {
             if acknowledged.elapsed() > CREATE_TIMEOUT {
                 return Err(ClientError::DeadlineExceeded);
             }
@@ -240,7 +243,7 @@ impl Searcher<'_> {
     }
 }
 
-impl Searched {
+impl SearchResults {
     pub(crate) fn json(&self) -> Value {
         let mut line = json!({
             "searches_per_s": self.searches_per_s,

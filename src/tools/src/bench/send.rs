@@ -15,19 +15,19 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::costs::Costs;
+use super::costs::ResourceSample;
 use super::progress::Progress;
 use super::report::{latency_line, print_failures};
 use super::session::Session;
-use super::stage::Stage;
+use super::stage::PhaseContext;
 use super::tally::{Counters, LatencySummary, Tally};
-use super::usage::{Usage, growth_each, mib, shown, stored, tenth};
+use super::usage::{Usage, format_optional, growth_per_operation, mib, round_to_tenth, stored};
 use super::window::Window;
 use super::workload::Workload;
 use crate::output::{number, say};
 
 /// Time for background writes to reach the disk before space is measured.
-const SETTLE: Duration = Duration::from_millis(1_200);
+const SETTLE_TIME: Duration = Duration::from_millis(1_200);
 
 /// State shared by all senders.
 pub(crate) struct Senders {
@@ -36,23 +36,26 @@ pub(crate) struct Senders {
     pub(crate) counters: Arc<Counters>,
 }
 
-/// The outcome.
+/// The results of the `send` phase.
 pub(crate) struct Sent {
     tally: Tally,
     latency: LatencySummary,
     sends_per_s: f64,
     references_per_s: f64,
     usage: Usage,
-    disk_bytes_each: Option<f64>,
-    written_bytes_each: Option<f64>,
-    after: Costs,
+    disk_bytes_per_send: Option<f64>,
+    written_bytes_per_send: Option<f64>,
+    after: ResourceSample,
 }
 
 /// Runs the phase.
 ///
 /// # Errors
 /// A task has panicked; what a node refuses is counted.
-pub(crate) async fn measure(stage: &Stage, sessions: Vec<Arc<Session>>) -> anyhow::Result<Sent> {
+pub(crate) async fn measure(
+    stage: &PhaseContext,
+    sessions: Vec<Arc<Session>>,
+) -> anyhow::Result<Sent> {
     let counters = Arc::new(Counters::default());
     let senders =
         Arc::new(Senders { plan: stage.plan.clone(), sessions, counters: counters.clone() });
@@ -67,16 +70,18 @@ pub(crate) async fn measure(stage: &Stage, sessions: Vec<Arc<Session>>) -> anyho
     };
     let (tally, (first, last)) = tokio::join!(sending, window.costs(&stage.meter));
     let tally = tally?;
-    sleep(SETTLE).await;
+    sleep(SETTLE_TIME).await;
     let after = stage.meter.read().await;
     let seconds = window.seconds();
     Ok(Sent {
         latency: tally.latencies.summary(),
-        sends_per_s: tenth(tally.answered as f64 / seconds),
-        references_per_s: tenth(tally.references as f64 / seconds),
-        usage: Usage::new(&first, &last, seconds, tally.answered),
-        disk_bytes_each: growth_each(&before, &after, tally.all, |node| node.data),
-        written_bytes_each: growth_each(&before, &after, tally.all, |node| node.written),
+        sends_per_s: round_to_tenth(tally.completed as f64 / seconds),
+        references_per_s: round_to_tenth(tally.references as f64 / seconds),
+        usage: Usage::new(&first, &last, seconds, tally.completed),
+        disk_bytes_per_send: growth_per_operation(&before, &after, tally.all, |node| node.data),
+        written_bytes_per_send: growth_per_operation(&before, &after, tally.all, |node| {
+            node.written
+        }),
         after,
         tally,
     })
@@ -107,7 +112,7 @@ impl Senders {
     ) -> anyhow::Result<Tally> {
         let mut tasks = JoinSet::new();
         for sender in 0..senders {
-            tasks.spawn(self.clone().keep_sending(sender, senders, window));
+            tasks.spawn(self.clone().send_loop(sender, senders, window));
         }
         let mut sum = Tally::default();
         while let Some(ended) = tasks.join_next().await {
@@ -116,7 +121,7 @@ impl Senders {
         Ok(sum)
     }
 
-    async fn keep_sending(self: Arc<Self>, sender: usize, senders: usize, window: Window) -> Tally {
+    async fn send_loop(self: Arc<Self>, sender: usize, senders: usize, window: Window) -> Tally {
         let indexes = connection_indexes(sender, senders, self.sessions.len());
         let mut rng = SmallRng::from_os_rng();
         let mut tally = Tally::default();
@@ -134,8 +139,8 @@ impl Senders {
                     let ended = Instant::now();
                     tally.all += 1;
                     self.counters.done();
-                    if window.measures(ended) {
-                        tally.answered += 1;
+                    if window.contains(ended) {
+                        tally.completed += 1;
                         tally.references += draw.references;
                         tally.latencies.record(ended - started);
                     }
@@ -167,9 +172,9 @@ impl Sent {
             "errors_by_code": self.tally.errors,
             "first_error": self.tally.first_error,
             "all_sends": self.tally.all,
-            "server_cpu_us_per_send": self.usage.node_us_each,
-            "disk_bytes_per_send": self.disk_bytes_each,
-            "written_bytes_per_send": self.written_bytes_each,
+            "server_cpu_us_per_send": self.usage.node_us_per_request,
+            "disk_bytes_per_send": self.disk_bytes_per_send,
+            "written_bytes_per_send": self.written_bytes_per_send,
             "rss_mb": mib(&self.after, |node| node.resident),
             "rss_peak_mb": mib(&self.after, |node| node.peak),
             "disk_mb": mib(&self.after, |node| node.data),
@@ -190,9 +195,9 @@ impl Sent {
         self.usage.print(addresses, &self.after);
         say!(
             "  per send, all nodes together: {} µs of CPU time, {} bytes more on disk, {} bytes written",
-            shown(self.usage.node_us_each),
-            shown(self.disk_bytes_each),
-            shown(self.written_bytes_each)
+            format_optional(self.usage.node_us_per_request),
+            format_optional(self.disk_bytes_per_send),
+            format_optional(self.written_bytes_per_send)
         );
     }
 }

@@ -17,10 +17,9 @@ use super::back_end::Backend;
 use super::workload::user_name;
 use crate::target::Minter;
 
-/// Time for a call.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Reconnect delay.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The nodes to which sessions connect.
 pub(crate) struct Nodes {
@@ -40,11 +39,11 @@ pub(crate) struct Nodes {
 pub(crate) struct SessionSpec {
     /// The user's number.
     pub(crate) user: usize,
-    /// The device's id: one user has a session for each purpose.
+    /// The device ID. Each phase uses a different device.
     pub(crate) device: &'static str,
-    /// Which node.
+    /// The node's index, modulo the number of nodes.
     pub(crate) node: usize,
-    /// How many items may be pushed ahead.
+    /// The push window: the maximum number of unacknowledged items.
     pub(crate) window: u32,
 }
 
@@ -54,7 +53,7 @@ pub(crate) struct Session {
     user: CompactString,
     options: ConnectOptions,
     connection: RwLock<Connection>,
-    /// Which endpoint the connection is to; held while it is opened again.
+    /// The current endpoint's index. Locked while reconnecting.
     node: Mutex<usize>,
 }
 
@@ -78,10 +77,10 @@ impl Nodes {
         Ok(nodes)
     }
 
-    /// How to connect.
+    /// The connection options for a session.
     ///
     /// # Errors
-    /// No token can be made.
+    /// The token cannot be minted.
     pub(crate) fn options(&self, spec: SessionSpec) -> anyhow::Result<ConnectOptions> {
         let token = self.minter.token(UserId::new(user_name(spec.user))?)?;
         let endpoint = self.endpoints[spec.node % self.endpoints.len()].clone();
@@ -143,10 +142,10 @@ impl Session {
         self.connection().submit(operation).await?.wait().await
     }
 
-    /// Submits a request over the connection; `None` if it must be asked, and waited for.
+    /// Submits a request without waiting; `None` if the caller must use [`Self::ask`] instead.
     ///
     /// # Errors
-    /// As the connection says.
+    /// The connection's error.
     pub(crate) fn try_submit(
         &self,
         operation: &Operation,
@@ -177,15 +176,14 @@ impl Session {
         }
     }
 
-    /// After a failure: waits a little, and connects again if the connection has ended, to the next
-    /// node.
+    /// Backs off after a failure. If the connection has closed, reconnects to the next node.
     pub(crate) async fn recover(&self, error: &ClientError) {
-        sleep(error.retry_after().unwrap_or(Duration::from_millis(5)).min(PAUSE)).await;
+        sleep(error.retry_after().unwrap_or(Duration::from_millis(5)).min(RETRY_DELAY)).await;
         if self.connection().close_reason().is_none() {
             return;
         }
         let mut node = self.node.lock().await;
-        // Somebody else may have opened it meanwhile.
+        // Another task may have reconnected meanwhile.
         if self.connection().close_reason().is_none() {
             return;
         }
@@ -194,7 +192,7 @@ impl Session {
         options.endpoint = self.nodes.endpoints[*node % self.nodes.endpoints.len()].clone();
         match open_connection(&options).await {
             Ok((connection, _pushes)) => *self.connection.write() = connection,
-            Err(_) => sleep(PAUSE).await,
+            Err(_) => sleep(RETRY_DELAY).await,
         }
     }
 }

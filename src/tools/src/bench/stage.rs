@@ -9,7 +9,7 @@ use super::window::Window;
 use super::workload::Workload;
 
 /// The cluster, and how it is measured.
-pub(crate) struct Stage {
+pub(crate) struct PhaseContext {
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) meter: Meter,
     pub(crate) plan: Arc<Workload>,
@@ -23,8 +23,8 @@ pub(crate) struct Stage {
     pub(crate) seconds: Duration,
 }
 
-impl Stage {
-    /// The times of a phase that begins now.
+impl PhaseContext {
+    /// The measurement window of a phase that starts now.
     pub(crate) fn window(&self) -> Window {
         Window::from_now(self.warmup, self.seconds)
     }

@@ -9,7 +9,7 @@ use roost_client::ClientError;
 use serde::Serialize;
 
 /// The histogram's upper bound, in microseconds.
-const LONGEST_US: u64 = 120_000_000;
+const MAX_LATENCY_US: u64 = 120_000_000;
 
 /// Latencies in microseconds, exact to 0.1 %.
 #[derive(Debug, Clone)]
@@ -17,13 +17,13 @@ pub(crate) struct Latencies(Histogram<u64>);
 
 impl Default for Latencies {
     fn default() -> Self {
-        Self(Histogram::new_with_bounds(1, LONGEST_US, 3).expect("the bounds are sound"))
+        Self(Histogram::new_with_bounds(1, MAX_LATENCY_US, 3).expect("the bounds are sound"))
     }
 }
 
 impl Latencies {
     pub(crate) fn record(&mut self, latency: Duration) {
-        self.0.saturating_record(u64::try_from(latency.as_micros()).unwrap_or(LONGEST_US));
+        self.0.saturating_record(u64::try_from(latency.as_micros()).unwrap_or(MAX_LATENCY_US));
     }
 
     /// Merges another histogram.
@@ -32,8 +32,8 @@ impl Latencies {
     }
 
     /// The latency at this quantile, in microseconds.
-    pub(crate) fn quantile_us(&self, share: f64) -> u64 {
-        self.0.value_at_quantile(share)
+    pub(crate) fn quantile_us(&self, quantile: f64) -> u64 {
+        self.0.value_at_quantile(quantile)
     }
 
     pub(crate) fn summary(&self) -> LatencySummary {
@@ -56,11 +56,11 @@ pub(crate) struct LatencySummary {
     pub(crate) p99_us: u64,
     pub(crate) p999_us: u64,
     pub(crate) max_us: u64,
-    /// How many were measured.
+    /// The number of samples.
     pub(crate) count: u64,
 }
 
-/// Failures by the protocol's code, or by what happened to the connection.
+/// Error counts, by protocol error code or kind of connection failure.
 #[derive(Debug, Clone, Default, Serialize)]
 #[serde(transparent)]
 pub(crate) struct Errors(BTreeMap<&'static str, u64>);
@@ -88,7 +88,7 @@ impl Errors {
         self.0.values().sum()
     }
 
-    /// For people: `overloaded 3, lost 1`.
+    /// Formats the counts, as in `overloaded 3, lost 1`.
     pub(crate) fn describe(&self) -> String {
         let words: Vec<_> = self.0.iter().map(|(code, count)| format!("{code} {count}")).collect();
         words.join(", ")
@@ -113,11 +113,11 @@ pub(crate) struct Tally {
     /// Latencies of requests that completed in the measurement window. At a fixed rate: of those scheduled in it,
     /// measured from their scheduled time.
     pub(crate) latencies: Latencies,
-    /// Answered within the measured time.
-    pub(crate) answered: u64,
+    /// Requests completed in the measurement window.
+    pub(crate) completed: u64,
     /// Queue entries that these requests created or returned.
     pub(crate) references: u64,
-    /// Answered in all, warm-up too.
+    /// All completed requests, including the warm-up.
     pub(crate) all: u64,
     /// Error counts.
     pub(crate) errors: Errors,
@@ -137,7 +137,7 @@ impl Tally {
     /// Merges another tally.
     pub(crate) fn add(&mut self, other: Self) {
         self.latencies.add(&other.latencies);
-        self.answered += other.answered;
+        self.completed += other.completed;
         self.references += other.references;
         self.all += other.all;
         self.errors.add(&other.errors);
@@ -145,12 +145,10 @@ impl Tally {
     }
 }
 
-/// What is shown while a phase runs; shared by its tasks.
+/// Progress counters, shared by a phase's tasks.
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
-    /// Answered so far.
     pub(crate) done: AtomicU64,
-    /// Failed so far.
     pub(crate) failed: AtomicU64,
 }
 
@@ -160,7 +158,7 @@ impl Counters {
         self.done.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Counts one that failed.
+    /// Counts a failed request.
     pub(crate) fn failed(&self) {
         self.failed.fetch_add(1, Ordering::Relaxed);
     }

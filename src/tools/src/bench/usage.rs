@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::costs::{Costs, NodeCosts};
+use super::costs::{NodeSample, ResourceSample};
 use crate::output::say;
 
 const MIB: f64 = 1024.0 * 1024.0;
@@ -15,14 +15,19 @@ pub(crate) struct Usage {
     idle: Option<f64>,
     /// CPU used by other programs and the system, if all nodes are local. A high value means a busy machine.
     other: Option<f64>,
-    /// Processor time of all nodes for each answer, in microseconds.
-    pub(crate) node_us_each: Option<f64>,
+    /// CPU time of all nodes per request, in microseconds.
+    pub(crate) node_us_per_request: Option<f64>,
 }
 
 impl Usage {
-    /// Usage between two samples, over `answers` requests.
-    pub(crate) fn new(first: &Costs, last: &Costs, seconds: f64, answers: u64) -> Self {
-        let percent = |before: f64, after: f64| tenth((after - before) / seconds * 100.0);
+    /// Usage between two samples, over `requests` requests.
+    pub(crate) fn new(
+        first: &ResourceSample,
+        last: &ResourceSample,
+        seconds: f64,
+        requests: u64,
+    ) -> Self {
+        let percent = |before: f64, after: f64| round_to_tenth((after - before) / seconds * 100.0);
         let nodes: Vec<_> = first
             .nodes
             .iter()
@@ -32,12 +37,13 @@ impl Usage {
         let all: Option<f64> = nodes.iter().copied().sum();
         let driver = percent(first.driver_cpu_s, last.driver_cpu_s);
         let idle = first.idle_s.zip(last.idle_s).map(|(before, after)| percent(before, after));
-        let other = first.here.then_some(()).and_then(|()| {
+        let other = first.all_local.then_some(()).and_then(|()| {
             let processors = std::thread::available_parallelism().ok()?.get() as f64;
-            Some(tenth((processors * 100.0 - idle? - driver - all?).max(0.0)))
+            Some(round_to_tenth((processors * 100.0 - idle? - driver - all?).max(0.0)))
         });
         Self {
-            node_us_each: all.map(|all| tenth(all / 100.0 * seconds * 1e6 / answers.max(1) as f64)),
+            node_us_per_request: all
+                .map(|all| round_to_tenth(all / 100.0 * seconds * 1e6 / requests.max(1) as f64)),
             nodes,
             driver,
             idle,
@@ -55,7 +61,7 @@ impl Usage {
     }
 
     /// Prints one line of resource usage per node.
-    pub(crate) fn print(&self, addresses: &[String], now: &Costs) {
+    pub(crate) fn print(&self, addresses: &[String], now: &ResourceSample) {
         say!(
             "  {:<24} {:>8} {:>9} {:>9} {:>9}",
             "node",
@@ -65,34 +71,34 @@ impl Usage {
             "disk MiB"
         );
         for ((address, node), cpu) in addresses.iter().zip(&now.nodes).zip(&self.nodes) {
-            let mib = |bytes: Option<f64>| shown(bytes.map(|bytes| bytes / MIB));
-            let role = if node.leads == Some(1.0) { " leads" } else { "" };
+            let mib = |bytes: Option<f64>| format_optional(bytes.map(|bytes| bytes / MIB));
+            let role = if node.is_leader == Some(1.0) { " leads" } else { "" };
             say!(
                 "  {:<24} {:>8} {:>9} {:>9} {:>9}",
                 format!("{address}{role}"),
-                shown(*cpu),
+                format_optional(*cpu),
                 mib(node.resident),
                 mib(node.peak),
                 mib(node.data)
             );
         }
-        say!("  {:<24} {:>8}", "this driver", shown(Some(self.driver)));
+        say!("  {:<24} {:>8}", "this driver", format_optional(Some(self.driver)));
         if self.other.is_some() {
-            say!("  {:<24} {:>8}", "other work here", shown(self.other));
-            say!("  {:<24} {:>8}", "idle here", shown(self.idle));
+            say!("  {:<24} {:>8}", "other work here", format_optional(self.other));
+            say!("  {:<24} {:>8}", "idle here", format_optional(self.idle));
         }
     }
 }
 
-/// A figure of all nodes together, in MiB.
-pub(crate) fn mib(costs: &Costs, figure: fn(&NodeCosts) -> Option<f64>) -> Option<f64> {
-    costs.nodes.iter().map(figure).sum::<Option<f64>>().map(|bytes| tenth(bytes / MIB))
+/// A metric summed over all nodes, in MiB.
+pub(crate) fn mib(costs: &ResourceSample, metric: fn(&NodeSample) -> Option<f64>) -> Option<f64> {
+    costs.nodes.iter().map(metric).sum::<Option<f64>>().map(|bytes| round_to_tenth(bytes / MIB))
 }
 
 /// Stored totals as JSON, from the most up-to-date node.
-pub(crate) fn stored(costs: &Costs) -> Value {
-    let max = |figure: fn(&NodeCosts) -> Option<f64>| {
-        costs.nodes.iter().filter_map(figure).reduce(f64::max)
+pub(crate) fn stored(costs: &ResourceSample) -> Value {
+    let max = |metric: fn(&NodeSample) -> Option<f64>| {
+        costs.nodes.iter().filter_map(metric).reduce(f64::max)
     };
     json!({
         "users": max(|node| node.users),
@@ -102,25 +108,24 @@ pub(crate) fn stored(costs: &Costs) -> Value {
 }
 
 /// The growth of a counter over all nodes, per operation.
-pub(crate) fn growth_each(
-    before: &Costs,
-    after: &Costs,
+pub(crate) fn growth_per_operation(
+    before: &ResourceSample,
+    after: &ResourceSample,
     count: u64,
-    figure: fn(&NodeCosts) -> Option<f64>,
+    metric: fn(&NodeSample) -> Option<f64>,
 ) -> Option<f64> {
     let nodes = before.nodes.iter().zip(&after.nodes);
-    let grown = nodes.map(|(before, after)| Some(figure(after)? - figure(before)?));
+    let grown = nodes.map(|(before, after)| Some(metric(after)? - metric(before)?));
     let sum: f64 = grown.sum::<Option<f64>>()?;
-    Some(tenth(sum.max(0.0) / count.max(1) as f64))
+    Some(round_to_tenth(sum.max(0.0) / count.max(1) as f64))
 }
 
-/// A figure that may be missing, for people.
-pub(crate) fn shown(value: Option<f64>) -> String {
+/// Formats a value that may be missing.
+pub(crate) fn format_optional(value: Option<f64>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| format!("{value:.1}"))
 }
 
-/// Rounded to a tenth.
-pub(crate) fn tenth(value: f64) -> f64 {
+pub(crate) fn round_to_tenth(value: f64) -> f64 {
     (value * 10.0).round() / 10.0
 }
 
@@ -128,9 +133,9 @@ pub(crate) fn tenth(value: f64) -> f64 {
 mod tests {
     use super::*;
 
-    fn costs(cpu_s: Option<f64>, data: f64) -> Costs {
-        let node = NodeCosts { cpu_s, data: Some(data), ..NodeCosts::default() };
-        Costs { nodes: vec![node; 3], driver_cpu_s: 0.0, idle_s: None, here: false }
+    fn costs(cpu_s: Option<f64>, data: f64) -> ResourceSample {
+        let node = NodeSample { cpu_s, data: Some(data), ..NodeSample::default() };
+        ResourceSample { nodes: vec![node; 3], driver_cpu_s: 0.0, idle_s: None, all_local: false }
     }
 
     #[test]
@@ -138,14 +143,14 @@ mod tests {
         let (first, last) = (costs(Some(1.0), 100.0), costs(Some(2.0), 400.0));
         let usage = Usage::new(&first, &last, 2.0, 1_000);
         assert_eq!(usage.nodes, [Some(50.0); 3]);
-        assert_eq!(usage.node_us_each, Some(3_000.0));
-        assert_eq!(growth_each(&first, &last, 9, |node| node.data), Some(100.0));
-        assert_eq!(growth_each(&first, &last, 9, |node| node.peak), None);
+        assert_eq!(usage.node_us_per_request, Some(3_000.0));
+        assert_eq!(growth_per_operation(&first, &last, 9, |node| node.data), Some(100.0));
+        assert_eq!(growth_per_operation(&first, &last, 9, |node| node.peak), None);
     }
 
     #[test]
     fn a_node_without_values_makes_the_sum_unknown() {
         let usage = Usage::new(&costs(None, 0.0), &costs(Some(2.0), 0.0), 2.0, 1_000);
-        assert_eq!((usage.nodes[0], usage.node_us_each), (None, None));
+        assert_eq!((usage.nodes[0], usage.node_us_per_request), (None, None));
     }
 }

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep_until;
 
-use super::costs::{Costs, Meter};
+use super::costs::{Meter, ResourceSample};
 
 /// The times of a phase.
 #[derive(Debug, Clone, Copy)]
@@ -13,7 +13,7 @@ pub(crate) struct Window {
     pub(crate) start: Instant,
     /// When measuring begins.
     pub(crate) begin: Instant,
-    /// When it ends, and the phase.
+    /// When measuring and the phase end.
     pub(crate) end: Instant,
 }
 
@@ -26,7 +26,7 @@ impl Window {
     }
 
     /// Whether `now` is in the measurement window.
-    pub(crate) fn measures(&self, now: Instant) -> bool {
+    pub(crate) fn contains(&self, now: Instant) -> bool {
         (self.begin..self.end).contains(&now)
     }
 
@@ -35,8 +35,8 @@ impl Window {
         (self.end - self.begin).as_secs_f64()
     }
 
-    /// The costs at both ends of the measured time; returns at its end.
-    pub(crate) async fn costs(&self, meter: &Meter) -> (Costs, Costs) {
+    /// Samples resource usage at the start and the end of the window. Returns when the window ends.
+    pub(crate) async fn costs(&self, meter: &Meter) -> (ResourceSample, ResourceSample) {
         sleep_until(self.begin.into()).await;
         let first = meter.read().await;
         sleep_until(self.end.into()).await;

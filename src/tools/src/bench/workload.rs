@@ -16,7 +16,7 @@ use roost_client::protocol::{Body, CompactString, limits};
 
 /// Conversations of each size that a user is in, on average.
 const CONVERSATIONS_PER_USER: usize = 5;
-/// Characters that bodies are cut from, beyond the longest body.
+/// Bodies are slices of a random pool, which is this much longer than a body.
 const POOL_BYTES: usize = 65_536;
 const ALPHABET: &[u8] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789 .";
 
@@ -30,7 +30,7 @@ pub(crate) enum Group {
 }
 
 impl Group {
-    /// The sizes that there are; a send takes each with the same chance.
+    /// The conversation sizes. A send picks one uniformly.
     pub(crate) fn sizes(self) -> Vec<usize> {
         match self {
             Self::Mix => vec![2, 10],
@@ -76,10 +76,10 @@ fn compact(arguments: std::fmt::Arguments<'_>) -> CompactString {
 
 /// All conversations of one size.
 #[derive(Debug)]
-pub(crate) struct Kind {
-    /// Members of each.
+pub(crate) struct SizeClass {
+    /// Members per conversation.
     pub(crate) size: usize,
-    /// Their ids, once they are made.
+    /// The conversation IDs, filled in during setup.
     pub(crate) ids: Vec<CompactString>,
 }
 
@@ -91,8 +91,8 @@ pub(crate) struct Workload {
     /// How many sessions send; session `n` is user `n`.
     pub(crate) sessions: usize,
     /// The conversations by size.
-    pub(crate) kinds: Vec<Kind>,
-    /// Names this run: client ids begin with it.
+    pub(crate) size_classes: Vec<SizeClass>,
+    /// This run's ID, which prefixes its client IDs.
     run: u32,
     body_bytes: usize,
     /// The Zipf exponent; 0 is uniform.
@@ -100,12 +100,11 @@ pub(crate) struct Workload {
     pool: bytes::Bytes,
 }
 
-/// One send.
+/// A randomly chosen conversation to send to.
 #[derive(Debug)]
-pub(crate) struct Draw<'a> {
-    /// The conversation.
+pub(crate) struct SendTarget<'a> {
     pub(crate) conversation: &'a CompactString,
-    /// How many references it makes.
+    /// The number of queue entries that the send creates.
     pub(crate) references: u64,
 }
 
@@ -119,10 +118,10 @@ impl Workload {
         body_bytes: usize,
         skew: f64,
     ) -> Self {
-        let kinds = group.sizes().into_iter().map(|size| {
-            let usual = users * CONVERSATIONS_PER_USER / size;
-            let count = conversations.unwrap_or(usual).max(sessions);
-            Kind { size, ids: vec![CompactString::default(); count] }
+        let size_classes = group.sizes().into_iter().map(|size| {
+            let default_count = users * CONVERSATIONS_PER_USER / size;
+            let count = conversations.unwrap_or(default_count).max(sessions);
+            SizeClass { size, ids: vec![CompactString::default(); count] }
         });
         let mut rng = SmallRng::seed_from_u64(1);
         let pool = (0..POOL_BYTES + body_bytes)
@@ -131,7 +130,7 @@ impl Workload {
         Self {
             users,
             sessions,
-            kinds: kinds.collect(),
+            size_classes: size_classes.collect(),
             run: rand::random(),
             body_bytes,
             skew,
@@ -164,34 +163,34 @@ impl Workload {
     }
 
     /// A conversation of a session, drawn at random.
-    pub(crate) fn draw(&self, session: usize, rng: &mut SmallRng) -> Draw<'_> {
-        let kind = match self.kinds.as_slice() {
+    pub(crate) fn draw(&self, session: usize, rng: &mut SmallRng) -> SendTarget<'_> {
+        let kind = match self.size_classes.as_slice() {
             [only] => only,
-            kinds => &kinds[rng.random_range(0..kinds.len())],
+            size_classes => &size_classes[rng.random_range(0..size_classes.len())],
         };
         // Those of this session are `session`, `session + sessions`, …
         let own = (kind.ids.len() - session).div_ceil(self.sessions);
         let index = session + self.pick(own, rng) * self.sessions;
-        Draw { conversation: &kind.ids[index], references: kind.size as u64 }
+        SendTarget { conversation: &kind.ids[index], references: kind.size as u64 }
     }
 
-    /// A body.
+    /// A random message body.
     pub(crate) fn body(&self, rng: &mut SmallRng) -> Body {
         let from = rng.random_range(0..POOL_BYTES);
         self.pool.slice(from..from + self.body_bytes).into()
     }
 
-    /// A client id that no other send of this run, or of another, has.
+    /// A client ID that is unique across sends and runs.
     pub(crate) fn client_id(&self, session: usize, count: u64) -> CompactString {
         compact(format_args!("{:x}-{session:x}-{count:x}", self.run))
     }
 
-    /// A client id of this run for a purpose of its own.
+    /// A client ID of this run, namespaced by `purpose`.
     pub(crate) fn client_id_for(&self, purpose: &str, session: usize, count: u64) -> CompactString {
         compact(format_args!("{:x}-{purpose}-{session:x}-{count:x}", self.run))
     }
 
-    /// The client id under which a conversation is made, the same in every run.
+    /// The client ID that creates a conversation. It is the same in every run.
     pub(crate) fn creation_id(&self, size: usize, index: usize) -> CompactString {
         let (users, sessions) = (self.users, self.sessions);
         match self.skew > 0.0 {
@@ -232,7 +231,7 @@ mod tests {
     #[test]
     fn a_session_draws_its_own_conversations_of_each_size() {
         let mut plan = Workload::new(100, 7, Group::Mix, Some(40), 200, 0.0);
-        for kind in &mut plan.kinds {
+        for kind in &mut plan.size_classes {
             for index in 0..kind.ids.len() {
                 kind.ids[index] = format!("{}-{index}", kind.size).into();
             }
@@ -262,7 +261,7 @@ mod tests {
         };
         let (even, skewed) = (count(0.0), count(1.0));
         assert!(even.iter().all(|count| (100..300).contains(count)), "{even:?}");
-        // The first of 50 has one part of 4.5 under Zipf's law with exponent 1.
+        // Under Zipf's law with exponent 1, the first of 50 has probability 1/4.5.
         assert!((2_000..2_450).contains(&skewed[0]), "{skewed:?}");
         assert!(skewed.iter().all(|count| *count > 10), "{skewed:?}");
         let skewed = Workload::new(50, 1, Group::Of(2), None, 1, 1.0);
@@ -275,6 +274,6 @@ mod tests {
     #[test]
     fn few_users_still_give_each_session_a_conversation() {
         let plan = Workload::new(100, 64, Group::Of(100), None, 1, 0.0);
-        assert_eq!(plan.kinds[0].ids.len(), 64);
+        assert_eq!(plan.size_classes[0].ids.len(), 64);
     }
 }

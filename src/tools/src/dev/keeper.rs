@@ -16,12 +16,12 @@ use crate::dev::{KILL, READY};
 use crate::output::note;
 
 /// Graceful shutdown timeout.
-const GRACE: Duration = Duration::from_secs(15);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Poll interval for a node's directory lock.
 const LOCK_INTERVAL: Duration = Duration::from_millis(50);
-/// The first pause before a node is started again; it doubles up to the longest.
-const FIRST_PAUSE: Duration = Duration::from_secs(1);
-const MAX_PAUSE: Duration = Duration::from_secs(16);
+/// The restart delay starts here, and doubles up to the maximum.
+const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(16);
 
 /// An event from a node's keeper task.
 pub(super) enum Event {
@@ -31,7 +31,7 @@ pub(super) enum Event {
     Kill(u64),
     /// The node exited before it was ever ready, with the reason.
     Failed(u64, String),
-    /// The node has ended for good.
+    /// The node has exited and will not be restarted.
     Ended,
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Controls {
 
 /// Waits for a node orphaned by a killed supervisor to exit. On timeout, the new node reports the conflict.
 pub(super) async fn await_predecessor(folder: &Path) {
-    let deadline = Instant::now() + GRACE;
+    let deadline = Instant::now() + SHUTDOWN_TIMEOUT;
     while Instant::now() < deadline {
         match File::open(folder.join(LOCK_FILE)).map(|file| file.try_lock()) {
             Ok(Err(TryLockError::WouldBlock)) => sleep(LOCK_INTERVAL).await,
@@ -60,50 +60,52 @@ struct RunOutcome {
     /// Whether it was ready.
     ready: bool,
     /// Whether it ended by its own decision, rather than by a signal.
-    gave_up: bool,
+    exited_itself: bool,
     /// A description of the exit.
     end: String,
 }
 
 /// Restarts one node until a stop is requested. A node that exits before it was ever ready (port in use, unusable
 /// folder) is not restarted.
-pub(super) async fn keep(
+pub(super) async fn supervise(
     id: u64,
     mut command: Command,
-    mut orders: Controls,
+    mut controls: Controls,
     events: mpsc::Sender<Event>,
 ) {
-    let mut pause = FIRST_PAUSE;
-    let mut proven = false;
-    while !*orders.stop.borrow() {
+    let mut pause = INITIAL_BACKOFF;
+    let mut was_ever_ready = false;
+    while !*controls.stop.borrow() {
         let outcome = match command.spawn() {
-            Ok(child) => live(id, child, &mut orders, &events).await,
-            Err(error) => {
-                RunOutcome { ready: false, gave_up: true, end: format!("cannot run: {error}") }
-            }
+            Ok(child) => run_once(id, child, &mut controls, &events).await,
+            Err(error) => RunOutcome {
+                ready: false,
+                exited_itself: true,
+                end: format!("cannot run: {error}"),
+            },
         };
-        proven |= outcome.ready;
-        if *orders.stop.borrow() {
+        was_ever_ready |= outcome.ready;
+        if *controls.stop.borrow() {
             break;
         }
-        if outcome.gave_up && !proven {
+        if outcome.exited_itself && !was_ever_ready {
             let _ = events.send(Event::Failed(id, outcome.end)).await;
             break;
         }
-        pause = if outcome.ready { FIRST_PAUSE } else { pause };
+        pause = if outcome.ready { INITIAL_BACKOFF } else { pause };
         note!("node-{id} | {}; starting it again in {} s", outcome.end, pause.as_secs());
         tokio::select! {
             () = sleep(pause) => {}
-            _ = orders.stop.wait_for(|stop| *stop) => {}
+            _ = controls.stop.wait_for(|stop| *stop) => {}
         }
-        pause = (pause * 2).min(MAX_PAUSE);
+        pause = (pause * 2).min(MAX_BACKOFF);
     }
-    // The supervisor ends only after every keeper: it listens until then.
+    // The supervisor keeps receiving until every node's task has ended.
     let _ = events.send(Event::Ended).await;
 }
 
 /// Runs a node's process once: forwards its output, and stops it on request.
-async fn live(
+async fn run_once(
     id: u64,
     mut child: Child,
     Controls { stop, kill }: &mut Controls,
@@ -132,19 +134,19 @@ async fn live(
     if let Some(task) = stderr {
         let _ = task.await;
     }
-    let (gave_up, end) = match ended {
+    let (exited_itself, end) = match ended {
         Ok(status) => (status.code().is_some(), format!("exited unexpectedly ({status})")),
         Err(error) => (false, format!("cannot be waited for: {error}")),
     };
-    RunOutcome { ready, gave_up, end }
+    RunOutcome { ready, exited_itself, end }
 }
 
 /// Waits for a graceful shutdown, and kills the node on timeout.
 async fn await_exit(id: u64, child: &mut Child) -> std::io::Result<ExitStatus> {
-    if let Ok(ended) = timeout(GRACE, child.wait()).await {
+    if let Ok(ended) = timeout(SHUTDOWN_TIMEOUT, child.wait()).await {
         return ended;
     }
-    note!("node-{id} | did not stop in {} s; killing it", GRACE.as_secs());
+    note!("node-{id} | did not stop in {} s; killing it", SHUTDOWN_TIMEOUT.as_secs());
     child.start_kill()?;
     child.wait().await
 }
@@ -166,7 +168,7 @@ async fn report_ready(id: u64, pipe: impl AsyncRead + Unpin, events: mpsc::Sende
     ready
 }
 
-/// Passes a node's lines on with its name before them.
+/// Forwards a node's output, prefixing each line with its name.
 async fn forward_output(id: u64, pipe: impl AsyncRead + Unpin) {
     let mut lines = BufReader::new(pipe).lines();
     while let Ok(Some(line)) = lines.next_line().await {

@@ -76,9 +76,9 @@ impl Export {
     pub async fn run(self) -> anyhow::Result<()> {
         let Some(path) = self.out.as_deref().filter(|path| *path != Path::new("-")) else {
             let written = self.write(&mut io::stdout().lock(), Path::new(".")).await;
-            let has_left = |why: &io::Error| why.kind() == io::ErrorKind::BrokenPipe;
+            let is_broken_pipe = |why: &io::Error| why.kind() == io::ErrorKind::BrokenPipe;
             return written.or_else(|why| {
-                if why.downcast_ref().is_some_and(has_left) { Ok(()) } else { Err(why) }
+                if why.downcast_ref().is_some_and(is_broken_pipe) { Ok(()) } else { Err(why) }
             });
         };
         let (folder, unwritable) = (folder_of(path), || format!("cannot write {}", path.display()));
@@ -86,9 +86,9 @@ impl Export {
         anyhow::ensure!(is_replaceable, "{} is not a regular file", path.display());
         let mut file = tempfile::NamedTempFile::new_in(folder).with_context(unwritable)?;
         if path.extension().is_some_and(|it| it == "gz") {
-            let mut packed = GzEncoder::new(&mut file, Compression::fast());
-            self.write(&mut packed, folder).await?;
-            packed.finish().with_context(unwritable)?;
+            let mut gzip = GzEncoder::new(&mut file, Compression::fast());
+            self.write(&mut gzip, folder).await?;
+            gzip.finish().with_context(unwritable)?;
         } else {
             self.write(&mut file, folder).await?;
         }
@@ -213,18 +213,18 @@ impl Exporter<'_> {
         writeln!(self.out, "{{\"{kind}\":{}}}", output::json(&fields)?).context(UNWRITABLE)
     }
 
-    /// Downloads `files`. A file's owner is recorded only if it differs from `usual`.
+    /// Downloads `files`. A file's owner is recorded only if it differs from `default_owner`.
     async fn save(
         &mut self,
         files: &[ExportedFile],
-        usual: &str,
+        default_owner: &str,
     ) -> anyhow::Result<Vec<LocalFile>> {
         let mut saved = Vec::new();
         for file in files {
             match self.folder {
                 Some(folder) => {
                     if let Some(mut local) = LocalFile::save(&self.nodes.api, folder, file).await? {
-                        local.owner = file.owner.clone().filter(|owner| owner != usual);
+                        local.owner = file.owner.clone().filter(|owner| owner != default_owner);
                         saved.push(local);
                     }
                 }
@@ -238,10 +238,14 @@ impl Exporter<'_> {
         &mut self,
         address: Option<&str>,
         file: &[ExportedFile],
-        usual: &str,
+        default_owner: &str,
     ) -> anyhow::Result<Value> {
         let address = address.filter(|it| !it.is_empty() && FileId::of_picture(it).is_none());
-        Ok(self.save(file, usual).await?.pop().map_or_else(|| json!(address), |file| json!(file)))
+        Ok(self
+            .save(file, default_owner)
+            .await?
+            .pop()
+            .map_or_else(|| json!(address), |file| json!(file)))
     }
 
     /// Exports one conversation. `is_second` marks a second direct conversation of the same pair,
@@ -253,14 +257,14 @@ impl Exporter<'_> {
         };
         if page.held || page.source.kind == ConversationKind::Direct && page.source.users.is_empty()
         {
-            self.findings.mention(
+            self.findings.count_and_print(
                 "conversations left out, since an import holds them or their only user was deleted",
                 format_args!("left out: {key}"),
             );
             return Ok(());
         }
         if is_second && page.source.kind == ConversationKind::Direct {
-            self.findings.mention(
+            self.findings.count_and_print(
                 "direct conversations exported as read-only groups",
                 format_args!("{id} has the same users as another"),
             );

@@ -113,12 +113,13 @@ impl Fields<'_> {
     }
 
     pub(super) fn users(&mut self, name: &str, max: usize) -> Vec<String> {
-        self.partial(name, |json| list(json, max, |json| entire(user(json)))).unwrap_or_default()
+        self.partial(name, |json| list(json, max, |json| into_partial(user(json))))
+            .unwrap_or_default()
     }
 
     /// Whether an invalid or unknown (possibly misspelled) field has one of `stems` in its name.
     /// Call this after reading all known fields.
-    pub(super) fn doubts(&self, stems: &[&str]) -> bool {
+    pub(super) fn has_suspect_field(&self, stems: &[&str]) -> bool {
         let unknown =
             self.rest.iter().filter(|(_, json)| !matches!(*json, "null" | "false" | "0" | "\"\""));
         let mut names =
@@ -126,9 +127,9 @@ impl Fields<'_> {
         names.any(|name| stems.iter().any(|stem| corrected(name).contains(stem)))
     }
 
-    /// Refuses the whole object if such a field is [in doubt](Self::doubts).
+    /// Refuses the whole object if such a field is [in doubt](Self::has_suspect_field).
     pub(super) fn depends_on(&mut self, stems: &[&str]) {
-        self.is_refused |= self.doubts(stems);
+        self.is_refused |= self.has_suspect_field(stems);
     }
 
     pub(super) fn has_unknown(&self) -> bool {
@@ -144,10 +145,10 @@ impl Fields<'_> {
         self.is_refused |= self.is_bad(name);
     }
 
-    pub(super) fn check(&mut self, holds: bool, name: &str, otherwise: impl Display) {
-        if !holds {
+    pub(super) fn check(&mut self, is_valid: bool, name: &str, problem: impl Display) {
+        if !is_valid {
             self.bad.push(name.to_owned());
-            self.problems.push(format!("`{name}` {otherwise}"));
+            self.problems.push(format!("`{name}` {problem}"));
         }
     }
 }
@@ -187,7 +188,7 @@ pub(super) fn object<T>(json: &str, read: impl FnOnce(&mut Fields<'_>) -> T) -> 
 }
 
 /// Converts an all-or-nothing result into a [`Partial`].
-pub(super) fn entire<T>(parsed: Parsed<T>) -> Partial<T> {
+pub(super) fn into_partial<T>(parsed: Parsed<T>) -> Partial<T> {
     parsed.map_or_else(|why| (None, vec![why]), |value| (Some(value), Vec::new()))
 }
 
@@ -197,7 +198,7 @@ fn unquoted(json: &str) -> Option<String> {
 }
 
 /// Whether `json` is `null` or an object of only nulls, as an outer join yields for a missing row.
-fn is_no_row(json: &str) -> bool {
+fn is_null_row(json: &str) -> bool {
     json == "null"
         || json.starts_with('{')
             && serde_json::from_str(json).is_ok_and(|Object(all)| {
@@ -214,9 +215,9 @@ pub(super) fn list<T>(
     let quoted = unquoted(json);
     let Ok(mut all) = serde_json::from_str::<Vec<&RawValue>>(quoted.as_deref().unwrap_or(json))
     else {
-        return entire(Err("is not a list".to_owned()));
+        return into_partial(Err("is not a list".to_owned()));
     };
-    all.retain(|element| !is_no_row(element.get()));
+    all.retain(|element| !is_null_row(element.get()));
     let (mut values, mut problems) =
         (Vec::new(), Vec::from_iter(within(all.len(), max, "entries").err()));
     for (number, element) in (1..=max).zip(all) {
@@ -241,7 +242,7 @@ fn scalar(json: &str) -> Parsed<String> {
 }
 
 /// Replaces each lone surrogate escape with U+FFFD, as a live send does.
-pub(super) fn whole_characters(json: &str) -> String {
+pub(super) fn replace_lone_surrogates(json: &str) -> String {
     let unit = |text: &str| u16::from_str_radix(text.strip_prefix("\\u")?.get(..4)?, 16).ok();
     let (mut out, mut rest) = (String::new(), json);
     while let Some(start) = rest.find('\\') {
@@ -263,7 +264,7 @@ pub(super) fn whole_characters(json: &str) -> String {
 
 pub(super) fn text(max: usize) -> impl Fn(&str) -> Parsed<String> {
     move |json| {
-        let text = scalar(json).or_else(|_| scalar(&whole_characters(json)))?;
+        let text = scalar(json).or_else(|_| scalar(&replace_lone_surrogates(json)))?;
         within(text.len(), max, "bytes").map(|()| text)
     }
 }

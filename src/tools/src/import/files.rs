@@ -18,10 +18,10 @@ use super::fields::{Fields, Parsed, Partial, object, text, user, whole};
 use super::fingerprint;
 use super::format::Context;
 use crate::api::{Api, ApiError};
-use crate::files::Outgoing;
+use crate::files::UploadFile;
 
 /// Where an export saves files.
-const EXPORTED: &str = "roost-files";
+const EXPORT_FOLDER: &str = "roost-files";
 
 /// A file reference in an import or export line.
 #[derive(Default, PartialEq, Serialize, Deserialize)]
@@ -89,10 +89,10 @@ impl LocalFile {
                 (size, _) => Ok((path, size)),
             }
         });
-        let is_whole =
+        let is_complete =
             f.optional("size", whole::<u64>).is_none_or(|it| it == size || path.is_empty());
-        f.check(is_whole, "size", format_args!("differs from the file's {size} bytes"));
-        if !is_whole {
+        f.check(is_complete, "size", format_args!("differs from the file's {size} bytes"));
+        if !is_complete {
             f.refuse_if_bad("size");
         }
         let name = f.exact("name", text(MAX_FILE_NAME_BYTES));
@@ -134,13 +134,13 @@ impl LocalFile {
     }
 
     /// The uploads for this file and its thumbnail: each one's identifying fingerprint, its
-    /// [`likeness`], and the bytes charged to the quota.
+    /// [`name_size_hash`], and the bytes charged to the quota.
     pub(super) fn uploads(&self, index: usize) -> impl Iterator<Item = (u64, (u64, u64))> {
         let both = [(self, index)].into_iter().chain(self.thumbnail.as_deref().map(|it| (it, 0)));
         both.map(|(it, index)| {
             (
                 fingerprint((&it.path, &it.name, &it.content_type, index)),
-                (likeness(&it.name, it.size), it.size + FILE_OVERHEAD_BYTES),
+                (name_size_hash(&it.name, it.size), it.size + FILE_OVERHEAD_BYTES),
             )
         })
     }
@@ -148,11 +148,11 @@ impl LocalFile {
     /// Pairs a message's files with an index that distinguishes identical ones. Normally this is
     /// the position, as in earlier imports. An exported file counts only its own repeats: it must
     /// map to one upload at any position, or it would use more quota than in the source cluster.
-    pub(super) fn placed(files: &[Self]) -> impl Iterator<Item = (usize, &Self)> {
+    pub(super) fn indexed(files: &[Self]) -> impl Iterator<Item = (usize, &Self)> {
         files.iter().enumerate().map(|(position, file)| {
-            let is_rival =
-                |other: &&Self| !file.path.starts_with(EXPORTED) || other.path == file.path;
-            (files[..position].iter().filter(is_rival).count(), file)
+            let is_duplicate =
+                |other: &&Self| !file.path.starts_with(EXPORT_FOLDER) || other.path == file.path;
+            (files[..position].iter().filter(is_duplicate).count(), file)
         })
     }
 
@@ -194,7 +194,7 @@ impl LocalFile {
         };
         let (mut metadata, (path, hash)) = (self.metadata(owner, thumbnail), self.hashed(folder)?);
         metadata.push(("client_id", client_id(hash, &metadata, index)?));
-        let uploaded = Outgoing::open(&path)?.upload_with(api, &metadata).await;
+        let uploaded = UploadFile::open(&path)?.upload_with(api, &metadata).await;
         uploaded.with_context(|| format!("cannot upload {}", self.path))
     }
 
@@ -254,7 +254,7 @@ impl LocalFile {
         folder: &Path,
         stored: &ExportedFile,
     ) -> anyhow::Result<Option<Self>> {
-        let folder = folder.join(EXPORTED);
+        let folder = folder.join(EXPORT_FOLDER);
         let unwritable = || format!("cannot write to {}", folder.display());
         fs::create_dir_all(&folder).with_context(unwritable)?;
         let mut saved = Vec::new();
@@ -262,7 +262,7 @@ impl LocalFile {
             let mut out = tempfile::NamedTempFile::new_in(&folder).with_context(unwritable)?;
             let Some(hash) = download(api, file, &mut out).await? else { break };
             out.persist(folder.join(&hash)).with_context(unwritable)?;
-            saved.push(Self::of(format!("{EXPORTED}/{hash}"), file));
+            saved.push(Self::of(format!("{EXPORT_FOLDER}/{hash}"), file));
         }
         Ok(saved
             .into_iter()
@@ -271,7 +271,7 @@ impl LocalFile {
 }
 
 /// A fingerprint of name and size, for matching a local file against the cluster's file list.
-pub(super) fn likeness(name: &str, size: u64) -> u64 {
+pub(super) fn name_size_hash(name: &str, size: u64) -> u64 {
     fingerprint((name, size))
 }
 

@@ -33,7 +33,7 @@ impl Findings {
         self.files.push((after, file.to_owned()));
     }
 
-    pub(super) fn place(&self, line: u64) -> String {
+    pub(super) fn location(&self, line: u64) -> String {
         match self.files[..self.files.partition_point(|(after, _)| *after < line)].last() {
             Some((after, file)) => format!("{file}, entry {}", line - after),
             None => format!("line {line}"),
@@ -41,7 +41,7 @@ impl Findings {
     }
 
     pub(super) fn problem(&mut self, line: u64, why: impl Display) {
-        self.problem_without_line(&format!("{}: {why}", self.place(line)));
+        self.problem_without_line(&format!("{}: {why}", self.location(line)));
     }
 
     pub(super) fn problem_without_line(&mut self, why: &str) {
@@ -67,16 +67,16 @@ impl Findings {
     }
 
     /// Increments the counter `what`, and prints the instance `which`.
-    pub(super) fn mention(&mut self, what: &'static str, which: impl Display) {
+    pub(super) fn count_and_print(&mut self, what: &'static str, which: impl Display) {
         self.count(what);
         note!("{}", text(&which.to_string()));
     }
 
     /// Reports a line that cannot be skipped, since somebody would get more access.
-    pub(super) fn restricting(&mut self, line: u64) {
+    pub(super) fn unskippable(&mut self, line: u64) {
         self.fatal(&format!(
             "{}: it may restrict somebody, so it cannot be skipped",
-            self.place(line)
+            self.location(line)
         ));
     }
 

@@ -23,8 +23,8 @@ use roost_storage::model::{DeviceId, FileId};
 use serde::{Deserialize, Serialize};
 
 use super::fields::{
-    Fields, Object, Parsed, Partial, data, entire, fields, flag, id, key, list, object, text, time,
-    user, whole, within, word,
+    Fields, Object, Parsed, Partial, data, fields, flag, id, into_partial, key, list, object, text,
+    time, user, whole, within, word,
 };
 use super::files::LocalFile;
 use super::findings::{
@@ -35,7 +35,7 @@ use super::reactions::reactions;
 use super::unreadable::not_json;
 
 /// The year 9999.
-const FOR_EVER_MS: u64 = 253_402_300_799_000;
+const FOREVER_MS: u64 = 253_402_300_799_000;
 pub(super) const STAND_IN_PREFIX: &str = "deleted-";
 const KINDS: &str = "`user`, `relation`, `conversation`, `member` or `message`";
 
@@ -134,7 +134,7 @@ impl Context {
 
     /// Parses a line. Also returns the counter to increment if the line is skipped.
     pub(super) fn parse(&self, line: &str) -> (&'static str, Partial<Line>) {
-        let unreadable = |why| (SKIPPED_LINES, entire(Err(why)));
+        let unreadable = |why| (SKIPPED_LINES, into_partial(Err(why)));
         let shape = || unreadable(format!("a line is an object with one field: {KINDS}"));
         let mut outer = match serde_json::from_str(line) {
             Ok(Object(outer)) => outer,
@@ -174,7 +174,7 @@ impl Context {
         }
     }
 
-    /// A time that has passed, or 0.
+    /// Parses a past timestamp, or 0.
     fn past(&self, json: &str) -> Parsed<u64> {
         match (time(json)?, self.now_ms()) {
             (ms, now_ms) if ms / 100 > now_ms => {
@@ -187,22 +187,21 @@ impl Context {
         }
     }
 
-    /// An address or a file.
+    /// Parses a picture: either a URL or a local file.
     fn picture(&self, f: &mut Fields<'_>) -> (Option<String>, Option<LocalFile>) {
         let read = |json: &str| {
             if json.starts_with('{') {
                 let (file, problems) = LocalFile::parse(json, self);
                 return (Some((None, file)), problems);
             }
-            entire(text(MAX_PICTURE_BYTES)(json).and_then(|address| {
-                match FileId::of_picture(&address) {
-                    Some(_) => {
-                        Err("names a file of some cluster; give an object with its `path`"
-                            .to_owned())
-                    }
+            into_partial(text(MAX_PICTURE_BYTES)(json).and_then(
+                |address| match FileId::of_picture(&address) {
+                    Some(_) => Err(
+                        "names a file of some cluster; give an object with its `path`".to_owned(),
+                    ),
                     None => Ok((Some(address), None)),
-                }
-            }))
+                },
+            ))
         };
         f.partial("picture", read).unwrap_or_default()
     }
@@ -233,7 +232,7 @@ impl Context {
             signed_out_devices: f.or_default("signed_out_devices", devices),
             file_quota: f
                 .optional("file_quota", whole)
-                .or_else(|| f.doubts(&["quota"]).then_some(0)),
+                .or_else(|| f.has_suspect_field(&["quota"]).then_some(0)),
             deleted_at_ms: f.or_default("deleted_at_ms", moment),
             stand_in: f.or_default("stand_in", flag)
         });
@@ -244,7 +243,7 @@ impl Context {
             "needs `deleted_at_ms`, and an ID such as deleted-1",
         );
         it.stand_in &= may_stand_in;
-        it.suspended |= f.doubts(&["susp", "delet", "signed_out", "stand_in"]);
+        it.suspended |= f.has_suspect_field(&["susp", "delet", "signed_out", "stand_in"]);
         it.file_quota.take_if(|_| it.deleted_at_ms.is_some());
         UserLine { user: build!(ImportUser { id, profile, restrictions: it }), picture }
     }
@@ -265,12 +264,12 @@ impl Context {
             retention: f.or_default("retention", retention),
             banned: f.users("banned", MAX_BANNED),
         });
-        if terms.is_none() && f.doubts(&["term", "histor"]) {
+        if terms.is_none() && f.has_suspect_field(&["term", "histor"]) {
             it.terms = read_only();
             it.terms.history = Some(Past::Joined);
         }
         // The ban list is unreliable, so only admins may add members.
-        if f.doubts(&["banned", "baned", "bans"]) {
+        if f.has_suspect_field(&["banned", "baned", "bans"]) {
             (it.terms.join, it.terms.add) = (None, Some(Who::Admins));
         }
         f.depends_on(&["reten", "ttl", "delet"]);
@@ -328,11 +327,12 @@ impl Context {
         );
         let [cleared_to, joined_after] =
             ["cleared_to", "joined_after"].map(|name| f.optional(name, id));
-        if f.doubts(&["mute"]) {
-            member.muted_until_ms = Some(FOR_EVER_MS);
+        if f.has_suspect_field(&["mute"]) {
+            member.muted_until_ms = Some(FOREVER_MS);
         }
-        member.left |= f.doubts(&["left", "delet", "remov"]);
-        let (clears_all, joins_last) = (f.doubts(&["clear"]), f.doubts(&["join"]));
+        member.left |= f.has_suspect_field(&["left", "delet", "remov"]);
+        let (clears_all, joins_last) =
+            (f.has_suspect_field(&["clear"]), f.has_suspect_field(&["join"]));
         MemberLine { member, read, read_at_ms, cleared_to, joined_after, clears_all, joins_last }
     }
 
@@ -399,7 +399,7 @@ fn relation(f: &mut Fields<'_>) -> ImportRelation {
         asked: f.or_default("asked", flag),
         text: f.optional("text", text(MAX_GREETING_BYTES)),
         remark: f.optional("remark", text(MAX_NAME_BYTES)),
-        blocked: f.or_default("blocked", flag) || f.doubts(&["block"]),
+        blocked: f.or_default("blocked", flag) || f.has_suspect_field(&["block"]),
     });
     f.check(it.user != it.other || it.user.is_empty(), "other", "is the user itself");
     f.refuse_if_bad("other");

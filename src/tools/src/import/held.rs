@@ -33,7 +33,7 @@ pub(super) async fn status(listing: &Listing) -> anyhow::Result<()> {
         .await
 }
 
-pub(super) fn described(it: &ImportState) -> String {
+pub(super) fn describe(it: &ImportState) -> String {
     match (&it.key, &it.users[..]) {
         (Some(key), _) => name(key).to_string(),
         (None, []) => it.id.clone(),
@@ -52,7 +52,7 @@ pub(super) fn is_unplanned(it: &ImportState, planned: &HashSet<u64>, prefix: &st
 }
 
 /// Reports and counts the unfinished imports whose ID fingerprints are not in `planned`.
-pub(super) async fn left_behind(
+pub(super) async fn report_unplanned(
     nodes: &Nodes,
     planned: &HashSet<u64>,
     prefix: &str,
@@ -62,13 +62,9 @@ pub(super) async fn left_behind(
     let visit = |it: ImportState| {
         if is_unplanned(&it, planned, prefix) {
             count += 1;
-            findings.mention(
+            findings.count_and_print(
                 "conversations left held",
-                format_args!(
-                    "left held: {}, with {} messages",
-                    described(&it),
-                    number(it.messages)
-                ),
+                format_args!("left held: {}, with {} messages", describe(&it), number(it.messages)),
             );
         }
     };
@@ -159,7 +155,7 @@ impl Cancel {
         }
         for it in &chosen {
             nodes.cancel(&it.id, None).await?;
-            say!("the import of {} is cancelled", described(it));
+            say!("the import of {} is cancelled", describe(it));
         }
         let Some(unknown) = wanted.first() else { return Ok(()) };
         let why = format!(

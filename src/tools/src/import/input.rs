@@ -20,7 +20,7 @@ use crate::lines::{self, Lines};
 use crate::progress::Progress;
 
 /// Capacity of the cache of user IDs already passed to the sorter.
-const REMEMBERED_USERS: usize = 100_000;
+const USER_CACHE_CAPACITY: usize = 100_000;
 
 #[derive(Clone, Copy)]
 pub(super) enum Section {
@@ -66,14 +66,14 @@ fn tiebreaker(id: &str) -> (u8, &str) {
     }
 }
 
-fn leave_out(findings: &mut Findings, line: u64, text: &str, kind: &'static str) {
+fn skip_line(findings: &mut Findings, line: u64, text: &str, kind: &'static str) {
     findings.count(kind);
     if kind == SKIPPED_MESSAGES {
         findings.refused_at_ms.extend(message_time(text));
     }
     // The users of a direct conversation join without a line.
     if [SKIPPED_LINES, SKIPPED_MEMBERS].contains(&kind) && may_restrict(text) {
-        findings.restricting(line);
+        findings.unskippable(line);
     }
 }
 
@@ -94,7 +94,7 @@ impl Input {
     /// Reads a file, or standard input.
     pub(super) fn read(&mut self, path: &Path, findings: &mut Findings) -> anyhow::Result<()> {
         let unreadable = || format!("cannot read {}", path.display());
-        let (head, input) = lines::begun(lines::open(path)?).with_context(unreadable)?;
+        let (head, input) = lines::peek_header(lines::open(path)?).with_context(unreadable)?;
         ensure!(
             head != b"PK\x03\x04",
             "this is a ZIP file; for a Slack export, use `roost import slack`"
@@ -123,7 +123,7 @@ impl Input {
                         number,
                         "it is not UTF-8; in MySQL, use the character set utf8mb4",
                     );
-                    leave_out(findings, number, &String::from_utf8_lossy(&line), SKIPPED_LINES);
+                    skip_line(findings, number, &String::from_utf8_lossy(&line), SKIPPED_LINES);
                 }
             }
             is_empty = false;
@@ -146,7 +146,7 @@ impl Input {
             findings.add(SKIPPED_FIELDS, problems.len() as u64);
         }
         match parsed {
-            None => leave_out(findings, line, text, kind),
+            None => skip_line(findings, line, text, kind),
             Some(Line::User(it)) => {
                 self.name([&it.user.id])?;
                 self.sorter
@@ -220,7 +220,7 @@ impl Input {
     }
 
     fn name<'a>(&mut self, users: impl IntoIterator<Item = &'a String>) -> anyhow::Result<()> {
-        if self.named.len() >= REMEMBERED_USERS {
+        if self.named.len() >= USER_CACHE_CAPACITY {
             self.named.clear();
         }
         for user in users {

@@ -25,7 +25,7 @@ pub(super) async fn relations(
     findings: &mut Findings,
 ) -> anyhow::Result<()> {
     if is_strict {
-        mention_other_users(nodes, plan, findings).await?;
+        report_other_users(nodes, plan, findings).await?;
     }
     if !is_strict && plan.counts.users + plan.counts.relations == 0
         || plan.related.read(0).next::<String>()?.is_none()
@@ -50,7 +50,9 @@ pub(super) async fn relations(
         true => findings.problem_without_line(&format!(
             "{it}; if that is wrong, remove it with `set_relation` in the HTTP API"
         )),
-        false => findings.mention("imported relations that the input lacks, which stay", it),
+        false => {
+            findings.count_and_print("imported relations that the input lacks, which stay", it)
+        }
     };
     let mut users = plan.related.read(0);
     while let Some(user) = users.next::<String>()? {
@@ -71,7 +73,7 @@ pub(super) async fn relations(
 }
 
 /// Reports users who have imported relations but do not appear in the input.
-async fn mention_other_users(
+async fn report_other_users(
     nodes: &Nodes,
     plan: &Plan,
     findings: &mut Findings,
@@ -88,7 +90,7 @@ async fn mention_other_users(
                 if facts.has_relations
                     && nodes.filtered_relations(user, true).await?.iter().any(is_set)
                 {
-                    findings.mention(
+                    findings.count_and_print(
                         "users that the input lacks, whose imported relations stay",
                         format_args!("not in the input: the relations of {}", name(user)),
                     );
@@ -121,9 +123,9 @@ pub(super) async fn remarks(
         if !differs(&stored) {
             continue;
         }
-        findings.mention(
+        findings.count_and_print(
             "remarks left out, since the user has another",
-            format!("{}: {} keeps another `remark`", findings.place(line), name(&user)),
+            format!("{}: {} keeps another `remark`", findings.location(line), name(&user)),
         );
         if reloads && differs(&nodes.filtered_relations(&user, true).await?) {
             findings.problem(
@@ -152,11 +154,11 @@ pub(super) async fn conversations(
             && it.unused
             && prefix.is_some_and(|prefix| held::is_unplanned(&it, planned, prefix))
         {
-            findings.mention(
+            findings.count_and_print(
                 "imported conversations that the input lacks, which stay",
                 format_args!(
                     "not in the input: {}; if it is a mistake, use `roost import cancel {}`",
-                    held::described(&it),
+                    held::describe(&it),
                     it.id
                 ),
             );
@@ -177,7 +179,7 @@ pub(super) async fn conversations(
             if is_same_conversation(nodes, plan, &head, other).await? {
                 findings.problem(
                     head.line,
-                    format_args!("conversation {} was imported with another user, as {}; delete that (`roost import cancel`, unless it is in use), or use --prefix if it is another system's", name(&head.id), held::described(other)),
+                    format_args!("conversation {} was imported with another user, as {}; delete that (`roost import cancel`, unless it is in use), or use --prefix if it is another system's", name(&head.id), held::describe(other)),
                 );
             }
         }

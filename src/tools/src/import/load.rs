@@ -28,12 +28,12 @@ const REQUEST_BYTES: u64 = 256 * 1024;
 const MEMBER_WEIGHT: usize = MAX_STEP_MESSAGES / MAX_STEP_MEMBERS;
 const REACTIONS_PER_WEIGHT: usize = MAX_STEP_REACTIONS / MAX_STEP_MESSAGES;
 /// Maximum time to batch records, since uploaded files expire unless a message references them.
-const GATHERING: Duration = Duration::from_secs(5);
+const MAX_BATCH_DELAY: Duration = Duration::from_secs(5);
 
 /// A conversation's import position changed unexpectedly.
 #[derive(Debug, thiserror::Error)]
 #[error("another import has changed a conversation")]
-struct Moved;
+struct PositionChanged;
 
 /// Loads all pending records. Returns `false` if a conversation's import changed concurrently.
 pub(super) async fn all(
@@ -64,7 +64,9 @@ pub(super) async fn all(
     };
     let loaded = loader.load(plan, pending).await;
     loader.progress.finish();
-    loaded.map(|()| true).or_else(|why| if why.is::<Moved>() { Ok(false) } else { Err(why) })
+    loaded
+        .map(|()| true)
+        .or_else(|why| if why.is::<PositionChanged>() { Ok(false) } else { Err(why) })
 }
 
 struct Loader<'a> {
@@ -149,7 +151,7 @@ impl Loader<'_> {
         let mut body = plan.bodies.read(at.offset);
         while at.messages < head.messages {
             let PlannedMessage { hash, mut message, files, .. } = body.expect()?;
-            for (index, file) in LocalFile::placed(&files) {
+            for (index, file) in LocalFile::indexed(&files) {
                 let owner = self.uploader(file.owner.as_ref().unwrap_or(&message.sender)).await?;
                 let id = file.upload(&self.nodes.api, self.folder, &owner, index).await?;
                 message.files.push(id.to_string());
@@ -228,7 +230,7 @@ impl Loader<'_> {
         if users.len() + relations.len() + conversations.len() == MAX_IMPORT_ENTRIES
             || self.weight + weight > MAX_STEP_MESSAGES
             || self.bytes + bytes > REQUEST_BYTES
-            || self.began.elapsed() > GATHERING
+            || self.began.elapsed() > MAX_BATCH_DELAY
         {
             self.send().await?;
         }
@@ -248,7 +250,7 @@ impl Loader<'_> {
                 }
         });
         if reached.count() < request.conversations.len() {
-            return Err(Moved.into());
+            return Err(PositionChanged.into());
         }
         if let Some(time) = Duration::from_secs(self.weight as u64).checked_div(self.options.rate) {
             sleep_until(self.began + time).await;

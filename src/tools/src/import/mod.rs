@@ -245,7 +245,7 @@ impl Options {
                 say!("to import: {summary}");
             }
             findings.verdict(self.skip_invalid)?;
-            if pending.loses_much() && !self.allow_loss {
+            if pending.exceeds_loss_limit() && !self.allow_loss {
                 let [lost, loaded] = [pending.lost, pending.loaded].map(number);
                 held::confirm(
                     &format!("{lost} of {loaded} imported messages, which the input lacks"),

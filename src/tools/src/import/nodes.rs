@@ -29,8 +29,8 @@ use crate::survey;
 use crate::target::Target;
 
 /// Timeouts for one attempt on one node, and for a call including its retries.
-const ATTEMPT: Duration = Duration::from_secs(20);
-const OUTAGE: Duration = Duration::from_secs(120);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) struct Nodes {
     pub(super) api: Api,
@@ -41,8 +41,10 @@ impl Nodes {
     /// A data directory names only its own node, so without `--addr` the other members are added.
     pub(super) async fn connect(target: &Target) -> anyhow::Result<Self> {
         let (mut addresses, access) = (target.addresses()?, target.access()?);
-        let mut nodes =
-            Self { api: Api::new(&addresses, &access)?.waiting(ATTEMPT), node: Cell::new(0) };
+        let mut nodes = Self {
+            api: Api::new(&addresses, &access)?.waiting(ATTEMPT_TIMEOUT),
+            node: Cell::new(0),
+        };
         // Fail early if the nodes are too old or the token is not an administrator's.
         nodes.space_for(0).await?;
         if target.addr.is_empty() {
@@ -51,7 +53,7 @@ impl Nodes {
                     addresses.push(member.address);
                 }
             }
-            nodes.api = Api::new(&addresses, &access)?.waiting(ATTEMPT);
+            nodes.api = Api::new(&addresses, &access)?.waiting(ATTEMPT_TIMEOUT);
         }
         Ok(nodes)
     }
@@ -62,8 +64,10 @@ impl Nodes {
         path: &str,
         body: Option<Bytes>,
     ) -> Result<T, ApiError> {
-        let answer =
-            self.api.call(self.node.get(), method, path, body, Instant::now() + OUTAGE).await?;
+        let answer = self
+            .api
+            .call(self.node.get(), method, path, body, Instant::now() + RETRY_TIMEOUT)
+            .await?;
         self.node.set(answer.node);
         self.api.decode(&answer)
     }
@@ -76,7 +80,7 @@ impl Nodes {
         Ok(self.call(Method::POST, path, Some(serde_json::to_vec(body)?.into())).await?)
     }
 
-    /// A full page of a list.
+    /// Fetches one page of a list, at the maximum page size.
     pub(super) async fn page<T: DeserializeOwned>(
         &self,
         path: &str,
@@ -97,9 +101,9 @@ impl Nodes {
             let is_older = why.downcast_ref().is_some_and(ApiError::is_not_found);
             if is_older { why.context("upgrade all nodes to this version first") } else { why }
         })?;
-        let is_whole = facts.users.len() == lookup.users.len()
+        let is_complete = facts.users.len() == lookup.users.len()
             && facts.conversations.len() == lookup.conversations.len();
-        ensure!(is_whole, "invalid response from the node");
+        ensure!(is_complete, "invalid response from the node");
         Ok(facts)
     }
 
@@ -194,7 +198,7 @@ impl Nodes {
     /// The users with restrictions. It waits for deletions in progress, whose users are still named in conversations.
     pub(super) async fn restricted_users(&self) -> anyhow::Result<BTreeSet<String>> {
         let (mut all, mut after, deadline) =
-            (BTreeSet::new(), Some(String::new()), Instant::now() + OUTAGE);
+            (BTreeSet::new(), Some(String::new()), Instant::now() + RETRY_TIMEOUT);
         while after.is_some() {
             let page =
                 self.look_up(build!(ImportLookup { restricted_after: after.clone() })).await?;

@@ -10,7 +10,7 @@ use roost_api::imports::{
 use roost_protocol::build;
 use roost_protocol::current::Profile;
 
-use super::files::{LocalFile, likeness};
+use super::files::{LocalFile, name_size_hash};
 use super::findings::{
     Findings, SKIPPED_CONVERSATIONS, SKIPPED_MEMBERS, SKIPPED_MESSAGES, SKIPPED_USERS,
 };
@@ -88,7 +88,7 @@ pub(super) async fn find(
             pending.loaded += state.messages;
             is_cutover |= !replace::is_from_release(&state);
             if state.erased && !options.reimport_deleted {
-                findings.mention(
+                findings.count_and_print(
                     "conversations deleted since their import, left out",
                     format_args!(
                         "{id} was deleted after its import; only --reimport-deleted brings it back"
@@ -118,14 +118,14 @@ pub(super) async fn find(
                 continue;
             }
             if options.hold && replace::waits_for_cutover(&state) {
-                findings.mention(
+                findings.count_and_print(
                     "empty groups that only the cutover fills",
                     format_args!("not held: {id}, which exists"),
                 );
                 continue;
             }
             if head.expired > 0 && !options.allow_expired {
-                let (place, count) = (findings.place(head.line), number(head.expired));
+                let (place, count) = (findings.location(head.line), number(head.expired));
                 findings.fatal(&format!("{place}: `retention` of {id} would delete {count} messages; confirm with --allow-expired"));
             }
             findings.add("messages that their conversation's retention deletes", head.expired);
@@ -151,8 +151,8 @@ pub(super) async fn find(
         leftovers::relations(nodes, plan, (false, options.reload), findings).await?;
         leftovers::conversations(nodes, plan, &named, options.reload.then_some(prefix), findings)
             .await?;
-        pending.left_held =
-            held::left_behind(nodes, &finished, prefix, findings).await? * u64::from(is_cutover);
+        pending.left_held = held::report_unplanned(nodes, &finished, prefix, findings).await?
+            * u64::from(is_cutover);
     }
     pending.check_space(nodes, findings).await?;
     pending.users.flush()?;
@@ -185,10 +185,10 @@ async fn without_uploaded(
     loop {
         let page: FilesPage =
             nodes.page(FILES_PATH, &[("user", Some(user)), ("after", after.as_deref())]).await?;
-        stored.extend(page.files.iter().map(|it| likeness(&it.file.name, it.file.size)));
+        stored.extend(page.files.iter().map(|it| name_size_hash(&it.file.name, it.file.size)));
         after = page.next;
         if after.is_none() {
-            uploads.retain(|_, (likeness, _)| !stored.contains(likeness));
+            uploads.retain(|_, (name_size_hash, _)| !stored.contains(name_size_hash));
             return Ok(());
         }
     }
@@ -196,12 +196,12 @@ async fn without_uploaded(
 
 impl Pending {
     /// Whether the input lacks more than a tenth of what is loaded. In a tiny import that is an ordinary deletion.
-    pub(super) fn loses_much(&self) -> bool {
+    pub(super) fn exceeds_loss_limit(&self) -> bool {
         10 * self.lost > self.loaded && (self.lost >= 10 || 2 * self.lost > self.loaded)
     }
 
     fn charge(&mut self, user: &str, files: &[LocalFile]) {
-        for (index, file) in LocalFile::placed(files) {
+        for (index, file) in LocalFile::indexed(files) {
             self.files
                 .entry(file.owner.as_deref().unwrap_or(user).to_owned())
                 .or_default()
@@ -232,7 +232,7 @@ impl Pending {
                 if suspended && !it.user.restrictions.suspended
                     || file_quota.zip(quota).is_some_and(|(expected, found)| expected != found)
                 {
-                    findings.mention(
+                    findings.count_and_print(
                         "users with other restrictions, which a repeat does not change",
                         format_args!("{id} has another quota or suspension"),
                     );
@@ -261,13 +261,13 @@ impl Pending {
                 } else if has_none || has_profile(nodes, folder, &it, &facts).await? {
                     has_none
                 } else if facts.imported_profile != Some(true) {
-                    findings.mention(
+                    findings.count_and_print(
                         "profiles left out, since the user has set another",
                         format_args!("{id} keeps its own profile"),
                     );
                     false
                 } else if options.reload {
-                    findings.mention(
+                    findings.count_and_print(
                         "profiles to replace",
                         format_args!("to replace: the profile of {id}"),
                     );

@@ -239,13 +239,21 @@ impl Planner<'_> {
     /// Refuses a line whose field is the same as in an earlier one. Returns whether it is accepted.
     pub(super) fn is_first(&mut self, line: u64, field: &str, first: Option<u64>) -> bool {
         let Some(first) = first else { return true };
-        self.findings
-            .problem(line, format!("`{field}` is a duplicate of {}", self.findings.place(first)));
+        self.findings.problem(
+            line,
+            format!("`{field}` is a duplicate of {}", self.findings.location(first)),
+        );
         false
     }
 
     /// Refuses a line that names a deleted user. Returns whether it is accepted.
-    pub(super) fn is_there(&mut self, line: u64, field: &str, user: &str, at_ms: u64) -> bool {
+    pub(super) fn check_not_deleted(
+        &mut self,
+        line: u64,
+        field: &str,
+        user: &str,
+        at_ms: u64,
+    ) -> bool {
         let is_deleted = self.deleted.has(user, at_ms);
         if is_deleted {
             self.findings
@@ -262,9 +270,11 @@ impl Planner<'_> {
             let (id, limits) = (&mut it.user.id, &it.user.restrictions);
             let is_first = self.is_first(line, "id", (previous.1 == *id).then_some(previous.0));
             if !is_first && ![&previous.2, &ImportRestrictions::default()].contains(&limits) {
-                self.findings.restricting(line);
+                self.findings.unskippable(line);
             }
-            if !is_first || limits.deleted_at_ms.is_none() && !self.is_there(line, "id", id, 0) {
+            if !is_first
+                || limits.deleted_at_ms.is_none() && !self.check_not_deleted(line, "id", id, 0)
+            {
                 self.findings.count(SKIPPED_USERS);
                 continue;
             }
@@ -277,7 +287,7 @@ impl Planner<'_> {
                     if self.deleted.stand_ins.get(id).is_some_and(|known| *known != at_ms) =>
                 {
                     let new = format!("{id:.32}-{at_ms:x}");
-                    self.findings.mention(
+                    self.findings.count_and_print(
                         "stand-ins of deleted users, renamed",
                         format_args!("{id} is somebody else here, and becomes {new}"),
                     );
@@ -299,8 +309,8 @@ impl Planner<'_> {
             let is_valid = match it.blocked {
                 true => !self.deleted.has(&it.user, 0) && !self.deleted.has(&it.other, 0),
                 false => {
-                    self.is_there(line, "user", &it.user, 0)
-                        & self.is_there(line, "other", &it.other, 0)
+                    self.check_not_deleted(line, "user", &it.user, 0)
+                        & self.check_not_deleted(line, "other", &it.other, 0)
                 }
             };
             if is_valid {
@@ -324,7 +334,7 @@ impl Planner<'_> {
                 if (new.terms, new.retention, &new.banned)
                     != (old.terms, old.retention, &old.banned)
                 {
-                    self.findings.restricting(line);
+                    self.findings.unskippable(line);
                 }
             }
             if head.is_some()
@@ -333,7 +343,7 @@ impl Planner<'_> {
                     .users
                     .iter()
                     .chain(it.readers.iter().flatten())
-                    .all(|user| self.is_there(line, "users", user, at_ms))
+                    .all(|user| self.check_not_deleted(line, "users", user, at_ms))
             {
                 self.findings.count(SKIPPED_CONVERSATIONS);
                 continue;

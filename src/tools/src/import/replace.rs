@@ -19,7 +19,7 @@ use super::{fingerprint, outline};
 use crate::output::{name, note, number};
 
 /// Maximum IDs listed in one diagnostic.
-const NAMED: usize = 10;
+const MAX_LISTED_IDS: usize = 10;
 
 /// Messages that are read at a time to compare their files.
 const FILE_PAGE: usize = 20;
@@ -89,7 +89,8 @@ impl Surplus {
                         found.messages += 1;
                         found.senders.insert(it.message.sender.clone());
                         found.named.extend(
-                            (found.named.len() <= NAMED).then(|| it.message.client_id.clone()),
+                            (found.named.len() <= MAX_LISTED_IDS)
+                                .then(|| it.message.client_id.clone()),
                         );
                     }
                 }
@@ -140,7 +141,7 @@ impl Surplus {
             old.banned.iter().filter(|it| new.banned.binary_search(it).is_err()).cloned(),
         );
         if self.loses_restrictions(head) {
-            findings.mention(
+            findings.count_and_print(
                 "conversations whose restrictions the input replaces",
                 format_args!(
                     "{} gets the input's bans, mutes, terms and retention",
@@ -165,12 +166,13 @@ impl Surplus {
         ];
         for (remark, what, count, ids) in lists.into_iter().filter(|(_, _, count, _)| *count > 0) {
             let first =
-                Vec::from_iter(ids.iter().take(NAMED).map(|id| name(id).to_string())).join(", ");
+                Vec::from_iter(ids.iter().take(MAX_LISTED_IDS).map(|id| name(id).to_string()))
+                    .join(", ");
             note!(
                 "{} loses {} {what}: {first}{}",
                 name(&head.id),
                 number(count),
-                if ids.len() > NAMED { ", …" } else { "" }
+                if ids.len() > MAX_LISTED_IDS { ", …" } else { "" }
             );
             findings.add(remark, count);
         }
@@ -195,7 +197,7 @@ pub(super) fn waits_for_cutover(state: &ImportState) -> bool {
 }
 
 /// The position from which the import can resume without deleting anything, if there is one.
-fn continued(plan: &Plan, head: &Head, state: &ImportState) -> anyhow::Result<Option<Start>> {
+fn resume_position(plan: &Plan, head: &Head, state: &ImportState) -> anyhow::Result<Option<Start>> {
     let restart = Start { offset: head.offset, ..Start::default() };
     if head.is_loaded(state) && has_outline(head, state) {
         let is_open = state.stage != ImportStage::Held;
@@ -234,7 +236,7 @@ pub(super) async fn has_other_files(
     let picture = head.conversation.picture.as_ref().filter(|_| state.unused);
     if !head.has_files && picture.is_none()
         || state.stage == ImportStage::Absent
-        || continued(plan, head, state)?.is_none()
+        || resume_position(plan, head, state)?.is_none()
     {
         return Ok(false);
     }
@@ -255,7 +257,7 @@ pub(super) async fn has_other_files(
         else {
             continue;
         };
-        for ((index, local), stored) in LocalFile::placed(&files).zip(&found.files) {
+        for ((index, local), stored) in LocalFile::indexed(&files).zip(&found.files) {
             if !local.matches(api, folder, stored, index).await? {
                 return Ok(true);
             }
@@ -309,7 +311,7 @@ pub(super) async fn start(
     reloads: bool,
     findings: &mut Findings,
 ) -> anyhow::Result<Result<Start, &'static str>> {
-    if let Some(start) = continued(plan, head, state)? {
+    if let Some(start) = resume_position(plan, head, state)? {
         return Ok(Ok(start));
     }
     let adopts = state.empty && state.stage != ImportStage::Held;
@@ -346,11 +348,11 @@ pub(super) async fn start(
     }
     let ([held, given], id) = ([state.messages, head.messages].map(number), name(&head.id));
     match adopts {
-        true => findings.mention(
+        true => findings.count_and_print(
             "empty conversations to fill",
             format_args!("to fill: {id}, which gets the input's description and members"),
         ),
-        false => findings.mention(
+        false => findings.count_and_print(
             "conversations to reload",
             format_args!("to reload: {id}, with {given} messages in place of {held}"),
         ),

@@ -22,11 +22,11 @@ use super::plan::{Head, PlannedMessage, Planner};
 struct Watermarks(BTreeMap<u64, u64>);
 
 impl Watermarks {
-    fn want(&mut self, bounds: impl IntoIterator<Item = u64>) {
+    fn register(&mut self, bounds: impl IntoIterator<Item = u64>) {
         self.0.extend(bounds.into_iter().map(|bound| (bound, 0)));
     }
 
-    fn pass(&mut self, value: u64, number: u64) {
+    fn observe(&mut self, value: u64, number: u64) {
         if let Some((_, last)) = self.0.range_mut(value..).next() {
             *last = number;
         }
@@ -34,7 +34,7 @@ impl Watermarks {
 
     /// Takes the running maximum after the last message: a message below one bound is below all
     /// higher ones.
-    fn settle(&mut self) {
+    fn finalize(&mut self) {
         let mut highest = 0;
         for last in self.0.values_mut() {
             highest = highest.max(*last);
@@ -77,7 +77,11 @@ fn keep_newest(numbers: &mut VecDeque<u32>, number: u32, max: usize) {
 }
 
 /// The hash of a message and all earlier ones. Clusters store it, so it must never change.
-fn chained(previous: u128, message: &ImportMessage, files: &[LocalFile]) -> anyhow::Result<u128> {
+fn chain_hash(
+    previous: u128,
+    message: &ImportMessage,
+    files: &[LocalFile],
+) -> anyhow::Result<u128> {
     let hash = Sha256::new().chain_update(previous.to_be_bytes());
     let hash = hash.chain_update(serde_json::to_vec(&(message, files))?).finalize();
     Ok(u128::from_be_bytes(hash[..16].try_into()?))
@@ -168,7 +172,12 @@ impl<'a, 'b> Resolver<'a, 'b> {
             );
             this.planner.progress.add(1);
             if this.planner.is_first(line, "id", repeated.get(&line).copied())
-                & this.planner.is_there(line, "sender", &it.message.sender, it.message.at_ms)
+                & this.planner.check_not_deleted(
+                    line,
+                    "sender",
+                    &it.message.sender,
+                    it.message.at_ms,
+                )
                 & (it.message.system || this.belongs(line, "sender", &it.message.sender))
             {
                 this.message(line, it)?;
@@ -206,7 +215,7 @@ impl<'a, 'b> Resolver<'a, 'b> {
             return self.planner.is_first(line, "user", Some(known.line));
         }
         if !self.belongs(line, "user", &it.user)
-            || !self.planner.is_there(line, "user", &it.user, since_ms)
+            || !self.planner.check_not_deleted(line, "user", &it.user, since_ms)
         {
             return false;
         }
@@ -234,12 +243,12 @@ impl<'a, 'b> Resolver<'a, 'b> {
         if it.joined_at_ms > 0 {
             self.earliest_ms = self.earliest_ms.min(it.joined_at_ms);
         }
-        self.times.want(it.joined_at_ms.checked_sub(1).into_iter().chain(given.read_at_ms));
+        self.times.register(it.joined_at_ms.checked_sub(1).into_iter().chain(given.read_at_ms));
         for id in [&given.read, &given.cleared_to, &given.joined_after].into_iter().flatten() {
             let at_ms = self.refused_at_ms(id);
-            self.times.want(at_ms);
+            self.times.register(at_ms);
         }
-        self.ids.want(
+        self.ids.register(
             given
                 .read
                 .iter()
@@ -278,7 +287,7 @@ impl<'a, 'b> Resolver<'a, 'b> {
         if let Some(known) = self.referred.get_mut(id.as_str()) {
             *known = (number, root.unwrap_or(number));
         }
-        self.follow_positions(&id, &message, number);
+        self.track_positions(&id, &message, number);
 
         let (Planner { plan, findings, deleted, now_ms, .. }, head) =
             (&mut *self.planner, &mut self.head);
@@ -303,18 +312,18 @@ impl<'a, 'b> Resolver<'a, 'b> {
         if message.body.as_ref().is_some_and(|body| body.starts_with("base64:type")) {
             findings.count("bodies that look like MySQL's encoding of a BLOB, kept as text; use TO_BASE64 and `body_base64`");
         }
-        head.hash = chained(head.hash, &message, &files)?;
+        head.hash = chain_hash(head.hash, &message, &files)?;
         head.has_files |= !files.is_empty();
         plan.counts.files += files.len() as u64;
         plan.bodies.push(&PlannedMessage { line, id, hash: head.hash, message, files })
     }
 
     /// Records the data needed to resolve members' positions and unread counts.
-    fn follow_positions(&mut self, id: &str, message: &ImportMessage, number: u32) {
+    fn track_positions(&mut self, id: &str, message: &ImportMessage, number: u32) {
         self.earliest_ms = self.earliest_ms.min(message.at_ms);
-        self.times.pass(message.at_ms, number.into());
+        self.times.observe(message.at_ms, number.into());
         match id.parse() {
-            Ok(id) => self.ids.pass(id, number.into()),
+            Ok(id) => self.ids.observe(id, number.into()),
             Err(_) => self.are_ids_numeric = false,
         }
         if let Some(sender) = self.members.get_mut(message.sender.as_str()) {
@@ -399,8 +408,8 @@ impl<'a, 'b> Resolver<'a, 'b> {
     }
 
     fn finish(mut self) -> anyhow::Result<Head> {
-        self.times.settle();
-        self.ids.settle();
+        self.times.finalize();
+        self.ids.finalize();
         self.head.is_dated = self.earliest_ms < u64::MAX;
         if !self.head.is_dated {
             // The leader's clock may be a little behind.
@@ -465,6 +474,6 @@ mod tests {
         );
         let (message, files): (ImportMessage, Vec<LocalFile>) = serde_json::from_str(json).unwrap();
         let expected = Sha256::digest([&[0; 15][..], &[7], json.as_bytes()].concat());
-        assert_eq!(chained(7, &message, &files).unwrap().to_be_bytes(), expected[..16]);
+        assert_eq!(chain_hash(7, &message, &files).unwrap().to_be_bytes(), expected[..16]);
     }
 }

@@ -51,21 +51,25 @@ impl Spool {
     }
 
     pub(super) fn read(&self, offset: u64) -> Reader<'_> {
-        Reader { input: BufReader::new(At(self.file.get_ref(), offset)), offset, end: self.end }
+        Reader {
+            input: BufReader::new(FileCursor(self.file.get_ref(), offset)),
+            offset,
+            end: self.end,
+        }
     }
 }
 
-/// A file, with a position of its own.
-struct At<'a>(&'a File, u64);
+/// Reads a shared file at an independent offset.
+struct FileCursor<'a>(&'a File, u64);
 
-impl Read for At<'_> {
+impl Read for FileCursor<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         self.0.read_at(buffer, self.1).inspect(|count| self.1 += *count as u64)
     }
 }
 
 pub(super) struct Reader<'a> {
-    input: BufReader<At<'a>>,
+    input: BufReader<FileCursor<'a>>,
     /// The next record's offset.
     pub(super) offset: u64,
     end: u64,

@@ -54,7 +54,8 @@ pub(super) async fn all(
         0
     } else {
         leftovers::conversations(nodes, plan, &planned, Some(&context.prefix), findings).await?;
-        held::left_behind(nodes, &planned, &context.prefix, findings).await? * u64::from(is_cutover)
+        held::report_unplanned(nodes, &planned, &context.prefix, findings).await?
+            * u64::from(is_cutover)
     };
     if let count @ 1.. = findings.problems - skipped + left_held {
         return Err(Failure::new(

@@ -9,7 +9,7 @@
 
 use std::collections::HashMap;
 
-use super::full_size::{Added, Extras};
+use super::full_size::{Extras, FullSizeFields};
 use super::ledger::Ledger;
 use super::trace::Trace;
 
@@ -64,21 +64,20 @@ pub(crate) struct Faults {
     pub(crate) lost: u64,
     /// Messages, reactions and joins that are in a queue more than once.
     pub(crate) duplicated: u64,
-    /// Messages and reactions that stand before one that was earlier.
+    /// Messages and reactions that precede an earlier one.
     pub(crate) out_of_order: u64,
     /// Items of the replay's conversations that nobody sent.
     pub(crate) unexpected: u64,
-    /// Messages with another text, sender, client id, `data`, mentions or reactions than was acknowledged.
+    /// Messages whose text, sender, client ID, `data`, mentions or reactions differ from what was acknowledged.
     pub(crate) altered: u64,
-    /// Places where a queue's sequence is not the next.
+    /// Gaps in a queue's sequence numbers.
     pub(crate) gaps: u64,
     /// Sample descriptions, with only IDs and numbers.
     pub(crate) examples: Vec<String>,
 }
 
 impl Faults {
-    /// Whether nothing is wrong.
-    pub(crate) fn none(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
@@ -101,7 +100,7 @@ struct Progress {
     joined: u32,
     /// The highest sequence so far.
     last: u64,
-    /// A bitmap of the page's entries that were seen.
+    /// A bitmap of the day's acknowledged messages that were seen.
     seen: Vec<u64>,
     /// Which reactions were seen, a bit each, by their message's sequence.
     reacted: HashMap<u64, u64>,
@@ -117,17 +116,17 @@ pub(crate) struct QueueCheck<'a> {
     progress: HashMap<u32, Progress>,
     /// The highest queue sequence so far; none before the first item.
     last: Option<u64>,
-    /// The latest first sending of all messages so far.
+    /// The latest send start time among the messages seen so far.
     latest_start_us: u64,
     items: u64,
     faults: Faults,
 }
 
 impl<'a> QueueCheck<'a> {
-    /// Begins with a user's queue. `prefix` is that of the client ids.
+    /// Starts checking a user's queue. `prefix` is the client ID prefix.
     pub(crate) fn new(trace: &'a Trace, ledger: &'a Ledger, prefix: &'a str, user: u32) -> Self {
         let progress = ledger.days_of(user).iter().map(|day| {
-            let words = ledger.pages[*day as usize].acknowledged.len().div_ceil(64);
+            let words = ledger.day_records[*day as usize].acknowledged.len().div_ceil(64);
             (*day, Progress { seen: vec![0; words], ..Progress::default() })
         });
         let progress = progress.collect();
@@ -145,7 +144,7 @@ impl<'a> QueueCheck<'a> {
         }
     }
 
-    /// Takes the next item.
+    /// Checks the next item.
     pub(crate) fn item(&mut self, item: SeenItem<'_>) {
         self.items += 1;
         let dense = match self.last {
@@ -198,12 +197,13 @@ impl<'a> QueueCheck<'a> {
             if progress.joined == 0 {
                 lost.push((*day, 0));
             }
-            let page = &self.ledger.pages[*day as usize];
+            let page = &self.ledger.day_records[*day as usize];
             for (index, entry) in page.acknowledged.iter().enumerate() {
                 if progress.seen[index / 64] & 1 << (index % 64) == 0 {
                     lost.push((*day, entry.seq));
                 }
-                let added = Added::to(self.trace, *day as usize, entry.say as usize);
+                let added =
+                    FullSizeFields::to(self.trace, *day as usize, entry.message_index as usize);
                 for (index, (by, _)) in added.reactions().enumerate() {
                     let reacted = progress.reacted.get(&entry.seq).copied().unwrap_or(0);
                     if reacted & 1 << index == 0 && added.notifies(self.user, by) {
@@ -215,7 +215,7 @@ impl<'a> QueueCheck<'a> {
         lost.sort_unstable();
         self.faults.lost += lost.len() as u64;
         for (day, seq) in lost.into_iter().take(MAX_EXAMPLES) {
-            let conversation = &self.ledger.pages[day as usize].conversation;
+            let conversation = &self.ledger.day_records[day as usize].conversation;
             match seq {
                 0 => self.example(format_args!("the join to {conversation} is lost")),
                 seq => self.example(format_args!("message {seq} of {conversation} is lost")),
@@ -223,7 +223,7 @@ impl<'a> QueueCheck<'a> {
         }
         self.faults.lost += lost_reactions.len() as u64;
         if let Some((day, seq)) = lost_reactions.into_iter().min() {
-            let conversation = &self.ledger.pages[day as usize].conversation;
+            let conversation = &self.ledger.day_records[day as usize].conversation;
             self.example(format_args!("a reaction to message {seq} of {conversation} is lost"));
         }
         (self.items, self.faults)
@@ -237,12 +237,14 @@ impl<'a> QueueCheck<'a> {
         (sender, body, client_id): (&str, &str, &str),
         extras: Extras<'_>,
     ) {
-        let page = &self.ledger.pages[day as usize];
+        let page = &self.ledger.day_records[day as usize];
         let line = client_id.strip_prefix(self.prefix).and_then(|rest| rest.strip_prefix('-'));
         let line: Option<u64> = line.and_then(|line| line.parse().ok());
         let (Some(index), Some(progress)) = (page.find(seq), self.progress.get_mut(&day)) else {
             // An earlier replay of the same trace may have had a higher limit.
-            let beyond = self.trace.cut.is_some_and(|cut| line.is_some_and(|line| line >= cut));
+            let beyond = self.trace.first_omitted_line.is_some_and(|first_omitted_line| {
+                line.is_some_and(|line| line >= first_omitted_line)
+            });
             if !beyond {
                 self.unexpected(at);
             }
@@ -255,12 +257,13 @@ impl<'a> QueueCheck<'a> {
         progress.last = progress.last.max(seq);
 
         let entry = page.acknowledged[index];
-        let say = &self.trace.days[day as usize].says[entry.say as usize];
-        let same_id = line == Some(say.line);
+        let trace_message = &self.trace.days[day as usize].messages[entry.message_index as usize];
+        let same_id = line == Some(trace_message.line);
         if !same_id
-            || sender != self.trace.users[say.user as usize]
-            || body != self.trace.text(say)
-            || !Added::to(self.trace, day as usize, entry.say as usize).is(extras)
+            || sender != self.trace.users[trace_message.user as usize]
+            || body != self.trace.text(trace_message)
+            || !FullSizeFields::to(self.trace, day as usize, entry.message_index as usize)
+                .matches_extras(extras)
         {
             self.faults.altered += 1;
             self.example(format_args!(
@@ -286,15 +289,19 @@ impl<'a> QueueCheck<'a> {
     }
 
     fn reaction(&mut self, at: u64, day: u32, seq: u64, (user, text): (&str, &str)) {
-        let (trace, page) = (self.trace, &self.ledger.pages[day as usize]);
+        let (trace, page) = (self.trace, &self.ledger.day_records[day as usize]);
         let (Some(index), Some(progress)) = (page.find(seq), self.progress.get_mut(&day)) else {
-            // Beyond a limit the message itself is judged.
-            if trace.cut.is_none() {
+            // Past `--limit`, only the message itself is checked.
+            if trace.first_omitted_line.is_none() {
                 self.unexpected(at);
             }
             return;
         };
-        let added = Added::to(trace, day as usize, page.acknowledged[index].say as usize);
+        let added = FullSizeFields::to(
+            trace,
+            day as usize,
+            page.acknowledged[index].message_index as usize,
+        );
         let is_sent = |(by, sent): (u32, &str)| sent == text && trace.users[by as usize] == user;
         let Some(bit) = added.reactions().position(is_sent).map(|index| 1_u64 << index) else {
             return self.unexpected(at);

@@ -33,12 +33,13 @@ static FILLER: LazyLock<String> = LazyLock::new(|| {
 
 /// The reactions of a message that has them, in the order in which they are sent.
 static REACTIONS: LazyLock<Vec<String>> = LazyLock::new(|| {
-    (0..MAX_REACTIONS).map(|place| format!("{place:_>MAX_REACTION_BYTES$}")).collect()
+    (0..MAX_REACTIONS).map(|position| format!("{position:_>MAX_REACTION_BYTES$}")).collect()
 });
 
 /// Ids of the greatest length, mentioned where a group has too few members.
-static OUTSIDERS: LazyLock<Vec<String>> =
-    LazyLock::new(|| (0..MAX_MENTIONS).map(|place| format!("{place:x>MAX_ID_BYTES$}")).collect());
+static NON_MEMBERS: LazyLock<Vec<String>> = LazyLock::new(|| {
+    (0..MAX_MENTIONS).map(|position| format!("{position:x>MAX_ID_BYTES$}")).collect()
+});
 
 /// The optional fields of a message that was read back.
 #[derive(Debug, Clone, Copy, Default)]
@@ -59,24 +60,24 @@ pub(crate) struct Reaction<'a> {
     count: u32,
 }
 
-/// One message of a trace, with what is added to it.
+/// The extra fields of one trace message.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Added<'a> {
+pub(crate) struct FullSizeFields<'a> {
     trace: &'a Trace,
     day: &'a Day,
-    say: &'a TraceMessage,
+    message: &'a TraceMessage,
 }
 
-impl<'a> Added<'a> {
+impl<'a> FullSizeFields<'a> {
     /// This message's extra fields. Empty unless the trace is replayed at full size.
-    pub(crate) fn to(trace: &'a Trace, day: usize, say: usize) -> Self {
+    pub(crate) fn to(trace: &'a Trace, day: usize, message_index: usize) -> Self {
         let day = &trace.days[day];
-        Self { trace, day, say: &day.says[say] }
+        Self { trace, day, message: &day.messages[message_index] }
     }
 
     /// The one entry of its `data`.
     pub(crate) fn data(self) -> Option<(&'static str, &'static str)> {
-        let start = (self.say.line.wrapping_mul(2_053) % FILLER_STARTS) as usize;
+        let start = (self.message.line.wrapping_mul(2_053) % FILLER_STARTS) as usize;
         let entry = || (DATA_NAME, &FILLER[start..start + MAX_DATA_BYTES - DATA_NAME.len()]);
         self.trace.full_size.then(entry)
     }
@@ -85,7 +86,7 @@ impl<'a> Added<'a> {
     pub(crate) fn mentions(self) -> impl Iterator<Item = &'a str> {
         let members = (0..self.day.members.len()).map(move |index| self.member(index));
         let members = members.map(move |user| self.trace.users[user as usize].as_str());
-        let all = members.chain(OUTSIDERS.iter().map(String::as_str));
+        let all = members.chain(NON_MEMBERS.iter().map(String::as_str));
         all.take(if self.is_hundredth() { MAX_MENTIONS } else { 0 })
     }
 
@@ -98,11 +99,11 @@ impl<'a> Added<'a> {
     /// Whether a member's queue gets an item for a reaction of `by`.
     pub(crate) fn notifies(self, member: u32, by: u32) -> bool {
         self.day.members.len() <= MAX_MEMBERS_TOLD_OF_REACTIONS
-            || [by, self.say.user].contains(&member)
+            || [by, self.message.user].contains(&member)
     }
 
-    /// Whether a message has exactly what was added.
-    pub(crate) fn is(self, found: Extras<'_>) -> bool {
+    /// Whether `found` equals these fields.
+    pub(crate) fn matches_extras(self, found: Extras<'_>) -> bool {
         let data = found.data.into_iter().flatten();
         let reactions = found.reactions.iter().map(|one| (one.text.as_str(), one.count));
         data.map(|(name, value)| (name.as_str(), value.as_str())).eq(self.data())
@@ -111,12 +112,12 @@ impl<'a> Added<'a> {
     }
 
     fn is_hundredth(self) -> bool {
-        self.trace.full_size && self.say.number.is_multiple_of(FULL_SIZE_EVERY)
+        self.trace.full_size && self.message.number.is_multiple_of(FULL_SIZE_EVERY)
     }
 
-    /// The day's members in turn, from another one for each message.
+    /// Picks the day's members round-robin, starting at a different one for each message.
     fn member(self, index: usize) -> u32 {
-        self.day.members[(self.say.number / FULL_SIZE_EVERY + index) % self.day.members.len()]
+        self.day.members[(self.message.number / FULL_SIZE_EVERY + index) % self.day.members.len()]
     }
 }
 
@@ -128,14 +129,18 @@ mod tests {
     fn data_is_at_its_limit_throughout_and_the_rest_on_every_hundredth_message() {
         let text: String = (0..200).map(|n| format!("d\t00:00\tsay\tu{}\thi\n", n % 3)).collect();
         let mut trace = Trace::parse(text.as_bytes(), usize::MAX).unwrap();
-        assert!(Added::to(&trace, 0, 99).is(Extras::default()));
+        assert!(FullSizeFields::to(&trace, 0, 99).matches_extras(Extras::default()));
         trace.full_size = true;
-        for say in 0..200 {
-            let added = Added::to(&trace, 0, say);
+        for message_index in 0..200 {
+            let added = FullSizeFields::to(&trace, 0, message_index);
             let (name, value) = added.data().unwrap();
             assert_eq!(name.len() + value.len(), MAX_DATA_BYTES);
-            assert_ne!(added.data(), Added::to(&trace, 0, (say + 1) % 200).data());
-            let expected = if say % 100 == 99 { (MAX_MENTIONS, MAX_REACTIONS) } else { (0, 0) };
+            assert_ne!(
+                added.data(),
+                FullSizeFields::to(&trace, 0, (message_index + 1) % 200).data()
+            );
+            let expected =
+                if message_index % 100 == 99 { (MAX_MENTIONS, MAX_REACTIONS) } else { (0, 0) };
             assert_eq!((added.mentions().count(), added.reactions().len()), expected);
             assert!(added.mentions().skip(3).all(|user| user.len() == MAX_ID_BYTES));
             assert!(added.reactions().all(|(_, text)| text.len() == MAX_REACTION_BYTES));

@@ -30,7 +30,7 @@ mod report;
 
 use crate::progress::Progress;
 use ledger::Ledger;
-use play::{Played, Player};
+use play::{PlayResult, Player};
 use report::{PlayedReport, Report, percentile_ms};
 use trace::Trace;
 use verify::Reader;
@@ -119,12 +119,12 @@ fn prefix(text: &str) -> Result<String, String> {
 }
 
 impl Replay {
-    /// Plays, checks, reports.
+    /// Replays the trace, verifies the queues and prints the report.
     pub async fn run(self) -> anyhow::Result<()> {
         let mut trace = Trace::read(&self.file, self.limit.unwrap_or(usize::MAX))?;
         if self.full_size {
             trace.full_size = true;
-            // Other contents need other client ids.
+            // Different message contents need different client IDs.
             trace.fingerprint.push_str("full");
         }
         let trace = Arc::new(trace);
@@ -133,21 +133,23 @@ impl Replay {
         }
         let (addresses, access) = (self.target.addresses()?, self.target.access()?);
         let player = Arc::new(self.player(trace.clone(), Api::new(&addresses, &access)?));
-        let (pages, played) = if self.verify_only {
-            (play::expect_all(&player).await?, None)
+        let (day_records, played) = if self.verify_only {
+            (play::expected_records(&player).await?, None)
         } else {
-            let Played { pages, latencies_us, elapsed } = play::play(&player, self.senders).await?;
-            (pages, Some((latencies_us, elapsed)))
+            let PlayResult { day_records, latencies_us, elapsed } =
+                play::play(&player, self.senders).await?;
+            (day_records, Some((latencies_us, elapsed)))
         };
-        let ledger = Arc::new(Ledger::new(&trace, pages));
-        let nodes = verify::settle(&addresses, &access, self.give_up).await?;
+        let ledger = Arc::new(Ledger::new(&trace, day_records));
+        let nodes = verify::wait_for_convergence(&addresses, &access, self.give_up).await?;
 
         let queues_of =
             if self.verify_nodes == VerifyNodes::All { addresses.len() as u64 } else { 1 };
         let references = ledger.references(&trace);
         let users = verify::members(&trace, self.verify_members.unwrap_or(usize::MAX));
         let days = users.iter().flat_map(|user| ledger.days_of(*user));
-        let to_read: usize = days.map(|day| ledger.pages[*day as usize].acknowledged.len()).sum();
+        let to_read: usize =
+            days.map(|day| ledger.day_records[*day as usize].acknowledged.len()).sum();
         let reader = Arc::new(Reader {
             api: player.api.clone(),
             trace: trace.clone(),
@@ -176,7 +178,7 @@ impl Replay {
             read_s: reading.elapsed().as_secs_f64(),
             ok: false,
         };
-        report.ok = report.judge();
+        report.ok = report.is_consistent();
         if self.json {
             pretty_json(&report)?;
         } else {

@@ -24,14 +24,14 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
-use super::full_size::Added;
-use super::ledger::{Acknowledged, Page};
+use super::full_size::FullSizeFields;
+use super::ledger::{Acknowledged, DayRecord};
 use super::trace::{Day, Trace};
 use crate::api::Api;
 use crate::progress::Progress;
 
-/// Members named when a group is made; its owner counts as well.
-const FIRST_MEMBERS: usize = MAX_MEMBERS_PER_COMMAND - 1;
+/// Members listed in a create request. The owner also counts towards the limit.
+const MAX_INITIAL_MEMBERS: usize = MAX_MEMBERS_PER_COMMAND - 1;
 
 /// A trace and its replay options.
 pub(crate) struct Player {
@@ -39,7 +39,7 @@ pub(crate) struct Player {
     pub(crate) trace: Arc<Trace>,
     /// The client ID prefix.
     pub(crate) prefix: Arc<str>,
-    /// How many times faster than the trace's clock; at full speed without.
+    /// The speed-up relative to the trace's clock; `None` for full speed.
     pub(crate) speed: Option<f64>,
     /// How long a message may go without an acknowledgement.
     pub(crate) ack_timeout: Duration,
@@ -53,15 +53,15 @@ pub(crate) struct Player {
     pub(crate) next: AtomicUsize,
     /// Attempts beyond each message's first.
     pub(crate) retries: AtomicU64,
-    /// Messages that were there before this replay, or before a repetition.
+    /// Sends that the server deduplicated, because an earlier replay or attempt had stored them.
     pub(crate) known: AtomicU64,
 }
 
 /// The result of a replay.
 #[derive(Debug)]
-pub(crate) struct Played {
-    /// A page for each day, in the trace's order.
-    pub(crate) pages: Vec<Page>,
+pub(crate) struct PlayResult {
+    /// One record per day, in the trace's order.
+    pub(crate) day_records: Vec<DayRecord>,
     /// From first sending to acknowledgement, in microseconds, ascending.
     pub(crate) latencies_us: Vec<u32>,
     pub(crate) elapsed: Duration,
@@ -71,7 +71,7 @@ pub(crate) struct Played {
 pub(crate) fn order(trace: &Trace, speed: Option<f64>) -> Vec<usize> {
     let mut order: Vec<_> = (0..trace.days.len()).collect();
     if speed.is_none() {
-        order.sort_by_key(|day| std::cmp::Reverse(trace.days[*day].says.len()));
+        order.sort_by_key(|day| std::cmp::Reverse(trace.days[*day].messages.len()));
     }
     order
 }
@@ -80,62 +80,62 @@ pub(crate) fn order(trace: &Trace, speed: Option<f64>) -> Vec<usize> {
 ///
 /// # Errors
 /// A node refused something, or none answered until the player gave up.
-pub(crate) async fn play(player: &Arc<Player>, senders: usize) -> anyhow::Result<Played> {
+pub(crate) async fn play(player: &Arc<Player>, senders: usize) -> anyhow::Result<PlayResult> {
     let mut tasks = JoinSet::new();
     for sender in 0..senders.min(player.trace.days.len()) {
         tasks.spawn(player.clone().send_days(sender));
     }
-    let mut pages = vec![Page::default(); player.trace.days.len()];
+    let mut day_records = vec![DayRecord::default(); player.trace.days.len()];
     let mut latencies_us = Vec::with_capacity(player.trace.messages());
     while let Some(finished) = tasks.join_next().await {
         let (sent, latencies) = finished.context("a sender has stopped")??;
         latencies_us.extend(latencies);
-        for (day, page) in sent {
-            pages[day] = page;
+        for (day, record) in sent {
+            day_records[day] = record;
         }
     }
     player.progress.finish();
     latencies_us.sort_unstable();
-    Ok(Played { pages, latencies_us, elapsed: player.started.elapsed() })
+    Ok(PlayResult { day_records, latencies_us, elapsed: player.started.elapsed() })
 }
 
-/// The pages that a complete, earlier replay must have left: makes (or finds) the groups only.
+/// The records that a complete earlier replay would have produced. Only creates or looks up the groups.
 ///
 /// # Errors
-/// As [`play`].
-pub(crate) async fn expect_all(player: &Player) -> anyhow::Result<Vec<Page>> {
-    let mut pages = Vec::with_capacity(player.trace.days.len());
+/// See [`play`].
+pub(crate) async fn expected_records(player: &Player) -> anyhow::Result<Vec<DayRecord>> {
+    let mut day_records = Vec::with_capacity(player.trace.days.len());
     for (index, day) in player.trace.days.iter().enumerate() {
         let conversation = player.create(0, index).await?;
-        let entry = |say: u32| Acknowledged {
-            seq: u64::from(say) + 1,
-            say,
+        let entry = |message_index: u32| Acknowledged {
+            seq: u64::from(message_index) + 1,
+            message_index,
             started_us: 0,
             acknowledged_us: u64::MAX,
         };
-        let acknowledged = (0..day.says.len() as u32).map(entry).collect();
-        pages.push(Page { conversation, acknowledged });
-        player.progress.add(day.says.len() as u64);
+        let acknowledged = (0..day.messages.len() as u32).map(entry).collect();
+        day_records.push(DayRecord { conversation, acknowledged });
+        player.progress.add(day.messages.len() as u64);
     }
     player.progress.finish();
-    Ok(pages)
+    Ok(day_records)
 }
 
 impl Player {
-    /// One sender: takes day after day until none is left.
+    /// One sender's loop: replays days until none is left.
     async fn send_days(
         self: Arc<Self>,
         sender: usize,
-    ) -> anyhow::Result<(Vec<(usize, Page)>, Vec<u32>)> {
-        let (mut pages, mut latencies) = (Vec::new(), Vec::new());
-        // Which node this sender speaks to; another one when that fails.
+    ) -> anyhow::Result<(Vec<(usize, DayRecord)>, Vec<u32>)> {
+        let (mut day_records, mut latencies) = (Vec::new(), Vec::new());
+        // This sender's current node, which changes on failover.
         let mut node = sender;
         while let Some(day) = self.order.get(self.next.fetch_add(1, Ordering::Relaxed)) {
             let conversation = self.create(node, *day).await?;
-            let page = self.send_day(&mut node, *day, conversation, &mut latencies).await?;
-            pages.push((*day, page));
+            let record = self.send_day(&mut node, *day, conversation, &mut latencies).await?;
+            day_records.push((*day, record));
         }
-        Ok((pages, latencies))
+        Ok((day_records, latencies))
     }
 
     async fn send_day(
@@ -144,23 +144,25 @@ impl Player {
         day: usize,
         conversation: String,
         latencies_us: &mut Vec<u32>,
-    ) -> anyhow::Result<Page> {
-        let says = &self.trace.days[day].says;
+    ) -> anyhow::Result<DayRecord> {
+        let messages = &self.trace.days[day].messages;
         let path = MESSAGES_PATH.fill([&conversation]);
         let begun = Instant::now();
-        let mut acknowledged = Vec::with_capacity(says.len());
-        for (index, say) in says.iter().enumerate() {
+        let mut acknowledged = Vec::with_capacity(messages.len());
+        for (index, trace_message) in messages.iter().enumerate() {
             if let Some(speed) = self.speed {
-                sleep_until(begun + Duration::from_secs_f64(f64::from(say.minute) * 60.0 / speed))
-                    .await;
+                sleep_until(
+                    begun + Duration::from_secs_f64(f64::from(trace_message.minute) * 60.0 / speed),
+                )
+                .await;
             }
-            let client_id = format!("{}-{}", self.prefix, say.line);
-            let sender = &self.trace.users[say.user as usize];
-            let added = Added::to(&self.trace, day, index);
+            let client_id = format!("{}-{}", self.prefix, trace_message.line);
+            let sender = &self.trace.users[trace_message.user as usize];
+            let added = FullSizeFields::to(&self.trace, day, index);
             let json = json(&NewMessage {
                 sender: Some(sender.as_str().into()),
                 client_id: client_id.into(),
-                body: Some(self.trace.text(say).to_owned()),
+                body: Some(self.trace.text(trace_message).to_owned()),
                 data: added
                     .data()
                     .into_iter()
@@ -174,8 +176,8 @@ impl Player {
                 .api
                 .call(*node, Method::POST, &path, Some(json), started + self.ack_timeout)
                 .await;
-            let response =
-                response.with_context(|| format!("line {} was not acknowledged", say.line))?;
+            let response = response
+                .with_context(|| format!("line {} was not acknowledged", trace_message.line))?;
             let sent: Sent = self.api.decode(&response)?;
             let latency = started.elapsed();
 
@@ -189,15 +191,16 @@ impl Player {
             let acknowledged_us = self.micros(started + latency);
             acknowledged.push(Acknowledged {
                 seq: sent.seq,
-                say: index as u32,
+                message_index: index as u32,
                 started_us,
                 acknowledged_us,
             });
             let reacted = self.react(node, &conversation, sent.seq, added).await;
-            reacted
-                .with_context(|| format!("a reaction to line {} was not acknowledged", say.line))?;
+            reacted.with_context(|| {
+                format!("a reaction to line {} was not acknowledged", trace_message.line)
+            })?;
         }
-        Ok(Page { conversation, acknowledged })
+        Ok(DayRecord { conversation, acknowledged })
     }
 
     /// Sends a message's reactions one after the other. Repeating one changes nothing.
@@ -206,7 +209,7 @@ impl Player {
         node: &mut usize,
         conversation: &str,
         seq: u64,
-        added: Added<'_>,
+        added: FullSizeFields<'_>,
     ) -> anyhow::Result<()> {
         for (user, reaction) in added.reactions() {
             let path = REQUESTS_PATH.fill([&self.trace.users[user as usize]]);
@@ -219,7 +222,7 @@ impl Player {
         Ok(())
     }
 
-    /// Makes a day's group, or finds it if an earlier replay made it.
+    /// Creates a day's group, or reuses the one from an earlier replay.
     async fn create(&self, node: usize, index: usize) -> anyhow::Result<String> {
         let day = &self.trace.days[index];
         let created = self.create_group(node, index, day).await;
@@ -232,7 +235,7 @@ impl Player {
         let group = NewConversation {
             owner: Some(owner.into()),
             kind: ConversationKind::Group,
-            members: names.by_ref().take(FIRST_MEMBERS).map(Into::into).collect(),
+            members: names.by_ref().take(MAX_INITIAL_MEMBERS).map(Into::into).collect(),
             name: Some(day.name.as_str().into()),
             retention: None,
             client_id: Some(format!("{}-day-{index}", self.prefix).into()),

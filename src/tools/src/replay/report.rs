@@ -2,32 +2,32 @@
 
 use serde::Serialize;
 
-use super::verify::{Read, Settled};
+use super::verify::{ConvergedState, QueueStats};
 use crate::output::{note, number, say};
 
 /// The outcome of a replay. Times are in seconds unless their name says otherwise.
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
-    /// Groups, one a day.
+    /// Days in the trace. Each becomes one group.
     pub(crate) days: usize,
-    /// Members of at least one group.
+    /// Distinct users across all groups.
     pub(crate) users: usize,
     /// Acknowledged messages.
     pub(crate) messages: u64,
-    /// References that they make, over all queues.
+    /// Queue entries created: one per message and group member.
     pub(crate) references: u64,
     /// Replay statistics; absent if nothing was replayed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) played: Option<PlayedReport>,
     /// The state that the nodes converged on.
-    pub(crate) nodes: Settled,
-    /// Acknowledgements that share a sequence with another one.
+    pub(crate) nodes: ConvergedState,
+    /// Acknowledgements that reuse another message's sequence number; must be 0.
     pub(crate) shared_sequences: u64,
     /// The result of reading the queues.
-    pub(crate) queues: Read,
-    /// How long reading them took.
+    pub(crate) queues: QueueStats,
+    /// The time taken to read the queues.
     pub(crate) read_s: f64,
-    /// Whether everything is as it must be.
+    /// Whether verification passed.
     pub(crate) ok: bool,
 }
 
@@ -36,28 +36,26 @@ pub(crate) struct Report {
 pub(crate) struct PlayedReport {
     /// The duration in seconds.
     pub(crate) elapsed_s: f64,
-    /// Messages a second.
     pub(crate) messages_per_s: f64,
-    /// References a second.
+    /// Queue entries created per second.
     pub(crate) references_per_s: f64,
-    /// Median from sending to acknowledgement, in milliseconds.
+    /// Median send latency.
     pub(crate) p50_ms: f64,
-    /// The 99th percentile from sending to acknowledgement, in milliseconds.
+    /// 99th percentile send latency.
     pub(crate) p99_ms: f64,
-    /// Attempts beyond each message's first.
+    /// Retried send attempts.
     pub(crate) retries: u64,
-    /// Messages that were stored before they were acknowledged to this attempt.
+    /// Sends that the server deduplicated, because an earlier replay or attempt had stored them.
     pub(crate) known: u64,
 }
 
 impl Report {
-    /// Whether everything is as it must be: equal states, and queues that hold exactly what was
-    /// acknowledged.
-    pub(crate) fn judge(&self) -> bool {
-        self.nodes.digest.is_some() && self.shared_sequences == 0 && self.queues.faults.none()
+    /// Whether all nodes have the same state, and the queues hold exactly the acknowledged messages.
+    pub(crate) fn is_consistent(&self) -> bool {
+        self.nodes.digest.is_some() && self.shared_sequences == 0 && self.queues.faults.is_empty()
     }
 
-    /// Prints it for people.
+    /// Prints the report as text.
     pub(crate) fn print(&self) {
         let count = |value: usize| number(value as u64);
         if let Some(played) = &self.played {
@@ -97,7 +95,7 @@ impl Report {
         } else {
             format!("{} of {} dense", number(queues.dense), number(queues.queues))
         };
-        let equal = if queues.faults.none() { "equal" } else { "NOT equal" };
+        let equal = if queues.faults.is_empty() { "equal" } else { "NOT equal" };
         say!(
             "queues: {dense}, {equal} to what was acknowledged; {} items read in {:.1} s",
             number(queues.items),
@@ -124,7 +122,7 @@ impl Report {
     }
 }
 
-/// A percentile of ascending values in microseconds, as milliseconds; 0 for none.
+/// A percentile of sorted microsecond values, in milliseconds; 0 if there are none.
 pub(crate) fn percentile_ms(ascending_us: &[u32], percent: usize) -> f64 {
     let index = (ascending_us.len() * percent / 100).min(ascending_us.len().saturating_sub(1));
     ascending_us.get(index).map_or(0.0, |value| f64::from(*value) / 1_000.0)
@@ -136,7 +134,7 @@ mod tests {
     use super::*;
 
     fn report() -> Report {
-        let nodes = Settled { nodes: 3, applied: 9, digest: Some("aa".into()) };
+        let nodes = ConvergedState { nodes: 3, applied: 9, digest: Some("aa".into()) };
         Report {
             days: 1,
             users: 1,
@@ -145,7 +143,7 @@ mod tests {
             played: None,
             nodes,
             shared_sequences: 0,
-            queues: Read::default(),
+            queues: QueueStats::default(),
             read_s: 0.1,
             ok: true,
         }
@@ -153,11 +151,11 @@ mod tests {
 
     #[test]
     fn anything_wrong_makes_the_whole_wrong() {
-        assert!(report().judge());
+        assert!(report().is_consistent());
         let wrong = |change: fn(&mut Report)| {
             let mut report = report();
             change(&mut report);
-            !report.judge()
+            !report.is_consistent()
         };
         assert!(wrong(|report| report.nodes.digest = None));
         assert!(wrong(|report| report.shared_sequences = 1));

@@ -18,7 +18,7 @@ use sha2::{Digest as _, Sha256};
 use crate::limits::{MAX_TRACE_BYTES, MAX_TRACE_LINE_BYTES};
 use crate::lines::{self, Lines};
 
-/// Hours on a clock face: where a 12-hour clock starts again.
+/// The period of a 12-hour clock.
 const HALF_DAY_MINUTES: i64 = 12 * 60;
 
 /// A trace.
@@ -29,8 +29,8 @@ pub(crate) struct Trace {
     /// The days, in the order of their first message.
     pub(crate) days: Vec<Day>,
     /// The line of the first message beyond the limit, if there is one.
-    pub(crate) cut: Option<u64>,
-    /// Names the content: equal files, equal fingerprint.
+    pub(crate) first_omitted_line: Option<u64>,
+    /// A hash of the file's contents.
     pub(crate) fingerprint: String,
     /// Whether its messages are played with what [`full_size`](super::full_size) adds.
     pub(crate) full_size: bool,
@@ -45,7 +45,7 @@ pub(crate) struct Day {
     /// The speakers, as indexes into the trace's users, in order of first appearance.
     pub(crate) members: Vec<u32>,
     /// The messages in order, up to the limit.
-    pub(crate) says: Vec<TraceMessage>,
+    pub(crate) messages: Vec<TraceMessage>,
 }
 
 /// One message.
@@ -94,19 +94,19 @@ impl Trace {
         let mut trace = parser.trace;
         // Days begin in the order of their first message, so a limit cuts off the last ones, and
         // the others keep their numbers.
-        trace.days.retain(|day| !day.says.is_empty());
+        trace.days.retain(|day| !day.messages.is_empty());
         trace.fingerprint = HEXLOWER.encode(&hash.finalize()[..6]);
         Ok(trace)
     }
 
     /// A message's text.
-    pub(crate) fn text(&self, say: &TraceMessage) -> &str {
-        &self.text[say.start..say.start + say.len as usize]
+    pub(crate) fn text(&self, message: &TraceMessage) -> &str {
+        &self.text[message.start..message.start + message.len as usize]
     }
 
     /// How many messages there are.
     pub(crate) fn messages(&self) -> usize {
-        self.days.iter().map(|day| day.says.len()).sum()
+        self.days.iter().map(|day| day.messages.len()).sum()
     }
 }
 
@@ -160,25 +160,25 @@ impl Parser {
         check_length("user", user, MAX_ID_BYTES)?;
         check_length("text", text, MAX_BODY_BYTES)?;
         let (day, user) = (self.day(day), self.user(user)?);
-        self.say(number, day, clock, user, text);
+        self.add_message(number, day, clock, user, text);
         Ok(())
     }
 
-    fn say(&mut self, line: u64, day: usize, clock: i64, user: u32, text: &str) {
+    fn add_message(&mut self, line: u64, day: usize, clock: i64, user: u32, text: &str) {
         let DayProgress { speakers, last } = &mut self.progress[day];
         let into = &mut self.trace.days[day];
         if speakers.insert(user) {
             into.members.push(user);
         }
-        let minute = last.map_or(0, |(before, minute)| minute + step(before, clock));
+        let minute = last.map_or(0, |(before, minute)| minute + minutes_between(before, clock));
         *last = Some((clock, minute));
         if self.taken == self.limit {
-            self.trace.cut.get_or_insert(line);
+            self.trace.first_omitted_line.get_or_insert(line);
         } else {
             self.taken += 1;
             let start = self.trace.text.len();
             self.trace.text.push_str(text);
-            into.says.push(TraceMessage {
+            into.messages.push(TraceMessage {
                 line,
                 number: self.taken,
                 user,
@@ -195,7 +195,11 @@ impl Parser {
         }
         let index = self.trace.days.len();
         self.days.insert(name.to_owned(), index);
-        self.trace.days.push(Day { name: name.to_owned(), members: Vec::new(), says: Vec::new() });
+        self.trace.days.push(Day {
+            name: name.to_owned(),
+            members: Vec::new(),
+            messages: Vec::new(),
+        });
         self.progress.push(DayProgress::default());
         index
     }
@@ -230,7 +234,7 @@ fn minutes(clock: &str) -> Option<i64> {
 
 /// Minutes between two messages. A clock that goes back has passed noon on a 12-hour clock, or is
 /// off by a little, which counts as no time.
-fn step(before: i64, clock: i64) -> u32 {
+fn minutes_between(before: i64, clock: i64) -> u32 {
     let passed = if clock >= before {
         clock - before
     } else {
@@ -240,7 +244,7 @@ fn step(before: i64, clock: i64) -> u32 {
     if went_back_a_little { 0 } else { passed as u32 }
 }
 
-/// Whether a text reads as an event of its own.
+/// Whether a message's text looks like another trace line.
 fn is_event(text: &str) -> bool {
     let mut columns = text.split('\t').skip(1);
     columns.next().is_some_and(|clock| minutes(clock).is_some())
@@ -272,16 +276,19 @@ mod tests {
         let names: Vec<_> =
             trace.days.iter().map(|day| (day.name.as_str(), day.members.clone())).collect();
         assert_eq!(names, [("2004-11-15", vec![0, 1]), ("2004-11-16", vec![0])]);
-        let texts: Vec<_> =
-            trace.days[0].says.iter().map(|say| (say.line, trace.text(say))).collect();
+        let texts: Vec<_> = trace.days[0]
+            .messages
+            .iter()
+            .map(|message| (message.line, trace.text(message)))
+            .collect();
         assert_eq!(texts, [(1, "hi"), (3, "a\tb"), (6, "again")]);
-        assert_eq!(trace.text(&trace.days[1].says[0]), "");
+        assert_eq!(trace.text(&trace.days[1].messages[0]), "");
     }
 
     #[test]
     fn a_limit_cuts_messages_but_not_members() {
         let trace = parse(SAMPLE, 1).unwrap();
-        assert_eq!((trace.messages(), trace.days.len(), trace.cut), (1, 1, Some(3)));
+        assert_eq!((trace.messages(), trace.days.len(), trace.first_omitted_line), (1, 1, Some(3)));
         assert_eq!(trace.days[0].members, [0, 1]);
         assert_eq!(trace.fingerprint, parse(SAMPLE, 9).unwrap().fingerprint);
     }
@@ -339,15 +346,15 @@ mod tests {
         let unmarked: Vec<u8> = SAMPLE.encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert!(refusal(&unmarked).contains("UTF-16"));
         assert!(refusal(SAMPLE.replacen('\n', "\r", 1).as_bytes()).contains("line endings"));
-        // A text may hold what ends lines elsewhere.
+        // A message may contain characters that other formats treat as line endings.
         assert_eq!(parse("d\t00:00\tsay\tu\ta\rb\n", 9).unwrap().messages(), 1);
     }
 
     #[test]
     fn the_clock_never_goes_back() {
-        assert_eq!(step(10, 12), 2);
-        assert_eq!(step(12 * 60 + 59, 60), 1);
-        assert_eq!(step(100, 98), 0);
+        assert_eq!(minutes_between(10, 12), 2);
+        assert_eq!(minutes_between(12 * 60 + 59, 60), 1);
+        assert_eq!(minutes_between(100, 98), 0);
     }
 
     #[test]

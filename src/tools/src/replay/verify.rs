@@ -32,7 +32,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The state that the nodes converged on.
 #[derive(Debug, Clone, Serialize)]
-pub(crate) struct Settled {
+pub(crate) struct ConvergedState {
     /// The number of nodes queried.
     pub(crate) nodes: usize,
     /// The newest entry that all have applied.
@@ -43,7 +43,7 @@ pub(crate) struct Settled {
 
 /// The result of reading the queues.
 #[derive(Debug, Clone, Default, Serialize)]
-pub(crate) struct Read {
+pub(crate) struct QueueStats {
     /// Queues read; one is counted for each node that it was read from.
     pub(crate) queues: u64,
     /// Queues without a gap.
@@ -54,7 +54,7 @@ pub(crate) struct Read {
     pub(crate) faults: Faults,
 }
 
-/// Everything that a reader needs.
+/// State shared by the tasks that read queues.
 pub(crate) struct Reader {
     pub(crate) api: Api,
     pub(crate) trace: Arc<Trace>,
@@ -73,12 +73,12 @@ pub(crate) struct Reader {
 /// Waits until all nodes have applied the same entries.
 ///
 /// # Errors
-/// They have not after `timeout`; the error says where each stands.
-pub(crate) async fn settle(
+/// On timeout, with each node's applied index.
+pub(crate) async fn wait_for_convergence(
     addresses: &[String],
     access: &Access,
     timeout: Duration,
-) -> anyhow::Result<Settled> {
+) -> anyhow::Result<ConvergedState> {
     let apis: Vec<Api> = addresses
         .iter()
         .map(|address| Api::new(std::slice::from_ref(address), access))
@@ -87,7 +87,7 @@ pub(crate) async fn settle(
     loop {
         let poll_deadline = Instant::now() + Duration::from_secs(5);
         let answers = join_all(apis.iter().map(|api| ask_node(api, poll_deadline))).await;
-        if let Some(error) = answers.iter().find_map(never_settles) {
+        if let Some(error) = answers.iter().find_map(permanent_error) {
             bail!("{error}");
         }
         let statuses: Vec<&NodeStatus> =
@@ -111,13 +111,13 @@ pub(crate) async fn settle(
     }
 }
 
-/// An answer that waiting does not change.
-fn never_settles(answer: &Result<NodeStatus, ApiError>) -> Option<&ApiError> {
+/// The response's error, if retrying cannot fix it.
+fn permanent_error(answer: &Result<NodeStatus, ApiError>) -> Option<&ApiError> {
     answer.as_ref().err().filter(|error| !matches!(error, ApiError::NoAnswer(_)))
 }
 
-/// The common point of all nodes, if they have one.
-fn settled(statuses: &[&NodeStatus]) -> Option<Settled> {
+/// The nodes' state, if all have the same applied index.
+fn settled(statuses: &[&NodeStatus]) -> Option<ConvergedState> {
     let applied = statuses.first()?.applied?;
     let at = |status: &&NodeStatus| {
         let digest = status.digest.as_ref()?;
@@ -127,7 +127,7 @@ fn settled(statuses: &[&NodeStatus]) -> Option<Settled> {
     let digests: Vec<String> = statuses.iter().map(at).collect::<Option<_>>()?;
     let first = digests.first()?.clone();
     let equal = digests.iter().all(|digest| *digest == first);
-    Some(Settled { nodes: statuses.len(), applied, digest: equal.then_some(first) })
+    Some(ConvergedState { nodes: statuses.len(), applied, digest: equal.then_some(first) })
 }
 
 /// The first `max` members of each day, in the order of the trace's users.
@@ -140,12 +140,12 @@ pub(crate) fn members(trace: &Trace, max: usize) -> Vec<u32> {
 ///
 /// # Errors
 /// A queue could not be read: that says nothing about its content.
-pub(crate) async fn read_queues(reader: Arc<Reader>) -> anyhow::Result<Read> {
+pub(crate) async fn read_queues(reader: Arc<Reader>) -> anyhow::Result<QueueStats> {
     let mut tasks = JoinSet::new();
     for _ in 0..READERS {
         tasks.spawn(reader.clone().read_many());
     }
-    let mut sum = Read::default();
+    let mut sum = QueueStats::default();
     while let Some(finished) = tasks.join_next().await {
         let read = finished.context("a reader has stopped")??;
         sum.queues += read.queues;
@@ -158,8 +158,8 @@ pub(crate) async fn read_queues(reader: Arc<Reader>) -> anyhow::Result<Read> {
 }
 
 impl Reader {
-    async fn read_many(self: Arc<Self>) -> anyhow::Result<Read> {
-        let mut sum = Read::default();
+    async fn read_many(self: Arc<Self>) -> anyhow::Result<QueueStats> {
+        let mut sum = QueueStats::default();
         loop {
             let Some(&user) = self.users.get(self.next.fetch_add(1, Ordering::Relaxed)) else {
                 return Ok(sum);

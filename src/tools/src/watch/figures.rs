@@ -5,13 +5,12 @@ use crate::survey::metric;
 /// A sample of a node's metrics, or the difference between two.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(super) struct Sample {
-    /// Commit latency.
-    pub(super) acknowledged: Times,
+    pub(super) commit_latency: Histogram,
     /// Log sync latency.
-    pub(super) synced: Times,
+    pub(super) sync_latency: Histogram,
     /// Resident memory, in bytes.
     pub(super) memory: Option<f64>,
-    /// Open files, and how many may be.
+    /// Open files, and their limit.
     pub(super) files: Option<(f64, f64)>,
     /// Connected devices.
     pub(super) devices: Option<f64>,
@@ -19,16 +18,16 @@ pub(super) struct Sample {
 
 /// A cumulative histogram, with bounds in seconds.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(super) struct Times(Vec<(f64, u64)>);
+pub(super) struct Histogram(Vec<(f64, u64)>);
 
-impl Times {
+impl Histogram {
     /// The number of observations.
     pub(super) fn count(&self) -> u64 {
         self.0.last().map_or(0, |(_, count)| *count)
     }
 
     /// A quantile in seconds, at bucket resolution.
-    pub(super) fn within(&self, share: f64) -> Option<f64> {
+    pub(super) fn quantile(&self, share: f64) -> Option<f64> {
         let requested = (self.count() as f64 * share).ceil() as u64;
         let found = self.0.iter().find(|(_, count)| *count >= requested.max(1))?;
         Some(found.0)
@@ -54,11 +53,11 @@ impl Sample {
                 let (max, count) = line.split_once("\"} ")?;
                 Some((max.parse().ok()?, count.trim().parse().ok()?))
             });
-            Times(counts.collect())
+            Histogram(counts.collect())
         };
         Self {
-            acknowledged: times("roost_acknowledge_seconds"),
-            synced: times("roost_fsync_seconds"),
+            commit_latency: times("roost_acknowledge_seconds"),
+            sync_latency: times("roost_fsync_seconds"),
             memory: value("process_resident_memory_bytes"),
             files: value("process_open_fds").zip(value("process_max_fds")),
             devices: value("roost_devices"),
@@ -67,21 +66,22 @@ impl Sample {
 
     /// The increase since `before`, or since the node's restart.
     pub(super) fn since(&self, before: &Self) -> Self {
-        let added = |now: &Times, then: &Times| match now.count() < then.count() {
+        let added = |now: &Histogram, then: &Histogram| match now.count() < then.count() {
             true => now.clone(),
             false => now.combine(then, u64::saturating_sub),
         };
         Self {
-            acknowledged: added(&self.acknowledged, &before.acknowledged),
-            synced: added(&self.synced, &before.synced),
+            commit_latency: added(&self.commit_latency, &before.commit_latency),
+            sync_latency: added(&self.sync_latency, &before.sync_latency),
             ..Self::default()
         }
     }
 
-    /// Adds another node's.
+    /// Adds another node's histograms.
     pub(super) fn add(&mut self, other: &Self) {
-        self.acknowledged = self.acknowledged.combine(&other.acknowledged, u64::saturating_add);
-        self.synced = self.synced.combine(&other.synced, u64::saturating_add);
+        self.commit_latency =
+            self.commit_latency.combine(&other.commit_latency, u64::saturating_add);
+        self.sync_latency = self.sync_latency.combine(&other.sync_latency, u64::saturating_add);
     }
 }
 
@@ -101,17 +101,20 @@ mod tests {
     #[test]
     fn recent_activity_is_the_difference_of_two_samples() {
         let (before, now) = (sample_with([10, 20, 20]), sample_with([19, 120, 120]));
-        let lately = now.since(&before);
-        assert_eq!(lately.synced.count(), 100);
+        let recent = now.since(&before);
+        assert_eq!(recent.sync_latency.count(), 100);
         assert_eq!(
-            (lately.synced.within(0.05), lately.synced.within(0.99)),
+            (recent.sync_latency.quantile(0.05), recent.sync_latency.quantile(0.99)),
             (Some(0.001), Some(0.002))
         );
         // A restart resets a node's counters.
-        assert_eq!(sample_with([1, 2, 2]).since(&now).synced.count(), 2);
-        let mut both = lately.clone();
-        both.add(&lately);
-        assert_eq!((both.synced.count(), sample_with([0; 3]).synced.within(0.5)), (200, None));
+        assert_eq!(sample_with([1, 2, 2]).since(&now).sync_latency.count(), 2);
+        let mut both = recent.clone();
+        both.add(&recent);
+        assert_eq!(
+            (both.sync_latency.count(), sample_with([0; 3]).sync_latency.quantile(0.5)),
+            (200, None)
+        );
         assert_eq!(now.devices, Some(7.0));
     }
 }

@@ -43,20 +43,20 @@ impl Dashboard {
     /// Adds a sample, taken `since` after the last.
     fn add_sample(&mut self, answers: Vec<Answer>, figures: Vec<Sample>, since: Duration) {
         let is_first = self.figures.is_empty();
-        let mut lately = Sample::default();
+        let mut recent = Sample::default();
         for (answer, now) in answers.iter().zip(&figures) {
             let known = self.answers.iter().position(|known| known.address == answer.address);
             // A new node counts from the next sample on.
             if let Some(before) = known.and_then(|index| self.figures.get(index)) {
-                lately.add(&now.since(before));
+                recent.add(&now.since(before));
             }
         }
         if !is_first {
-            let rate = lately.acknowledged.count() as f64 / since.as_secs_f64().max(0.001);
+            let rate = recent.commit_latency.count() as f64 / since.as_secs_f64().max(0.001);
             self.rates.push_back(rate.round() as u64);
             self.rates.drain(..self.rates.len().saturating_sub(CHART_SAMPLES));
         }
-        (self.answers, self.figures, self.delta) = (answers, figures, lately);
+        (self.answers, self.figures, self.delta) = (answers, figures, recent);
     }
 }
 
@@ -78,7 +78,7 @@ pub(crate) async fn run(addresses: Vec<String>, access: &Access) -> anyhow::Resu
             loop {
                 terminal.draw(|frame| screen::draw(frame, &dashboard))?;
                 match host::run_blocking(move || key(sampled_at + INTERVAL)).await?? {
-                    Action::End => return Ok(()),
+                    Action::Quit => return Ok(()),
                     Action::Draw => {}
                     Action::Refresh => break,
                 }
@@ -93,7 +93,7 @@ pub(crate) async fn run(addresses: Vec<String>, access: &Access) -> anyhow::Resu
 
 /// The dashboard's next action.
 enum Action {
-    End,
+    Quit,
     /// The terminal was resized.
     Draw,
     /// The next refresh is due.
@@ -105,12 +105,12 @@ fn key(until: Instant) -> std::io::Result<Action> {
     while event::poll(until.saturating_duration_since(Instant::now()))? {
         match event::read()? {
             Event::Key(KeyEvent { code: KeyCode::Char('q') | KeyCode::Esc, .. }) => {
-                return Ok(Action::End);
+                return Ok(Action::Quit);
             }
             Event::Key(KeyEvent { code: KeyCode::Char('c'), modifiers, .. })
                 if modifiers.contains(KeyModifiers::CONTROL) =>
             {
-                return Ok(Action::End);
+                return Ok(Action::Quit);
             }
             Event::Resize(..) => return Ok(Action::Draw),
             _ => {}

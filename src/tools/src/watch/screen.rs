@@ -29,11 +29,11 @@ const COLUMNS: [(&str, u16); 10] = [
 ];
 
 pub(super) fn draw(frame: &mut Frame<'_>, dashboard: &Dashboard) {
-    let mut troubles = problems(&dashboard.answers);
-    let urgent = troubles.len() + unhealthy(&dashboard.answers);
-    troubles.extend(notices(&dashboard.answers));
+    let mut found_problems = problems(&dashboard.answers);
+    let urgent = found_problems.len() + unhealthy(&dashboard.answers);
+    found_problems.extend(notices(&dashboard.answers));
     let nodes = u16::try_from(dashboard.answers.len()).unwrap_or(u16::MAX);
-    let [head, table, curve, help, foot] = Layout::vertical([
+    let [head, table, chart, help, foot] = Layout::vertical([
         Constraint::Length(2),
         Constraint::Length(nodes.saturating_add(3)),
         Constraint::Length(7),
@@ -43,30 +43,31 @@ pub(super) fn draw(frame: &mut Frame<'_>, dashboard: &Dashboard) {
     .areas(frame.area());
 
     let verdict = match urgent {
-        0 if troubles.is_empty() => " All is well ".black().on_green(),
+        0 if found_problems.is_empty() => " All is well ".black().on_green(),
         0 => " See the warnings ".black().on_yellow(),
         _ => " Needs attention ".white().on_red(),
     };
-    let heading = Line::from(vec!["roost ".bold(), verdict.bold(), "  ".into(), held(dashboard)]);
-    frame.render_widget(heading, head);
+    let title_line =
+        Line::from(vec!["roost ".bold(), verdict.bold(), "  ".into(), stored_totals(dashboard)]);
+    frame.render_widget(title_line, head);
     draw_nodes(frame, table, dashboard);
-    draw_curve(frame, curve, dashboard);
+    draw_chart(frame, chart, dashboard);
 
-    let lines = troubles.iter().flat_map(|problem| {
+    let lines = found_problems.iter().flat_map(|problem| {
         let what = name(&problem.what).into_owned();
         [Line::from(what.red()), Line::from(format!("  → {}", name(&problem.remedy)))]
     });
-    let lines = match troubles.is_empty() {
+    let lines = match found_problems.is_empty() {
         true => vec![Line::from("Nothing: all nodes answer, serve, and have the same state.")],
         false => lines.collect(),
     };
-    let to_do = Paragraph::new(Text::from(lines)).wrap(Wrap { trim: false });
-    frame.render_widget(to_do.block(Block::bordered().title(" What to do ")), help);
+    let remedies = Paragraph::new(Text::from(lines)).wrap(Wrap { trim: false });
+    frame.render_widget(remedies.block(Block::bordered().title(" What to do ")), help);
     frame.render_widget("q to quit".dim(), foot);
 }
 
 /// Stored totals, from the node that has the most.
-fn held(dashboard: &Dashboard) -> Span<'static> {
+fn stored_totals(dashboard: &Dashboard) -> Span<'static> {
     let newest = statuses(&dashboard.answers).max_by_key(|status| status.applied);
     let Some(status) = newest else { return Span::default() };
     let devices: f64 = dashboard.figures.iter().filter_map(|figures| figures.devices).sum();
@@ -99,7 +100,7 @@ fn row(answer: &Answer, figures: &Sample, newest: u64) -> Row<'static> {
     let memory =
         figures.memory.map_or_else(String::new, |bytes| format!("{:.0} MiB", bytes / 1048576.0));
     let files = figures.files.map_or_else(String::new, |(open, max)| format!("{open:.0}/{max:.0}"));
-    // As the others see it, in seconds: the one that differs most from anybody.
+    // The largest clock offset between this node and any peer.
     let ahead =
         status.peers.values().filter_map(|peer| peer.clock_ahead_ms).max_by_key(|ms| ms.abs());
     let clock = ahead.map_or_else(String::new, |ms| format!("±{:.1} s", ms.abs() as f64 / 1e3));
@@ -111,36 +112,36 @@ fn row(answer: &Answer, figures: &Sample, newest: u64) -> Row<'static> {
         Cell::from(text).style(if is_bad { Style::new().fg(Color::Red) } else { Style::new() })
     };
     let role = name(&status.role).into_owned();
-    let scarce = disk_usage(status).is_some_and(|space| space.is_scarce());
-    let crowded = figures.files.is_some_and(|(open, max)| open > max * 0.9);
+    let low_disk = disk_usage(status).is_some_and(|space| space.is_scarce());
+    let near_file_limit = figures.files.is_some_and(|(open, max)| open > max * 0.9);
     Row::new([
         id.into(),
         address.into(),
         if role == "leader" { Cell::from(role).bold() } else { role.into() },
         number(behind).into(),
-        marked(disk, scarce),
+        marked(disk, low_disk),
         memory.into(),
-        marked(files, crowded),
+        marked(files, near_file_limit),
         clock.into(),
         marked(reaches, cut),
         build.into(),
     ])
 }
 
-fn draw_curve(frame: &mut Frame<'_>, area: Rect, dashboard: &Dashboard) {
+fn draw_chart(frame: &mut Frame<'_>, area: Rect, dashboard: &Dashboard) {
     let rate = dashboard.rates.back().copied().unwrap_or(0);
     let time = |seconds: Option<f64>| match seconds {
         None => "-".to_owned(),
         Some(seconds) if seconds.is_infinite() => "over 8 s".to_owned(),
         Some(seconds) => format!("{:.1?}", Duration::from_secs_f64(seconds)),
     };
-    let Sample { acknowledged, synced, .. } = &dashboard.delta;
+    let Sample { commit_latency, sync_latency, .. } = &dashboard.delta;
     let title = format!(
         " {} changes a second, half acknowledged within {}, 99 % within {}; 99 % of fsyncs take {} ",
         number(rate),
-        time(acknowledged.within(0.5)),
-        time(acknowledged.within(0.99)),
-        time(synced.within(0.99)),
+        time(commit_latency.quantile(0.5)),
+        time(commit_latency.quantile(0.99)),
+        time(sync_latency.quantile(0.99)),
     );
     let block = Block::bordered().title(title);
     let width = usize::from(area.width.saturating_sub(2));
@@ -169,12 +170,15 @@ mod tests {
     fn the_screen_shows_health_and_remedies() {
         let members = ["a:1", "a:2", "a:3"];
         let three = || [1, 2, 3].map(|node| answer(members[node as usize - 1], node, members));
-        let well = shown(three().into());
-        assert!(well.contains("All is well") && well.contains("Nothing: all nodes"), "{well}");
+        let healthy = shown(three().into());
+        assert!(
+            healthy.contains("All is well") && healthy.contains("Nothing: all nodes"),
+            "{healthy}"
+        );
         let [first, second, _] = three();
         let third = Answer { silent: Some(3), ..silence("a:3") };
-        let hurt = shown(vec![first, second, third]);
-        assert!(hurt.contains("Needs attention"), "{hurt}");
-        assert!(hurt.contains("roost node replace 3"), "{hurt}");
+        let degraded = shown(vec![first, second, third]);
+        assert!(degraded.contains("Needs attention"), "{degraded}");
+        assert!(degraded.contains("roost node replace 3"), "{degraded}");
     }
 }

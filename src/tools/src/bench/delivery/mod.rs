@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::usage::tenth;
+use super::usage::round_to_tenth;
 
 mod ledger;
 mod device;
@@ -182,8 +182,8 @@ pub async fn run<D: Device, C>(
         "group": plan.group.unwrap_or(2),
         "senders": plan.all_senders(),
         "ack_delay_ms": plan.ack_delay.as_millis(),
-        "deliveries_per_s": tenth(latency.count as f64 / seconds),
-        "acks_per_s": tenth(counts.acks as f64 / seconds),
+        "deliveries_per_s": round_to_tenth(latency.count as f64 / seconds),
+        "acks_per_s": round_to_tenth(counts.acks as f64 / seconds),
         "items_per_frame": (items_per_frame * 100.0).round() / 100.0,
         "send_to_arrival": latency,
         "overloaded": counts.overloaded,

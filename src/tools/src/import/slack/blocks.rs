@@ -3,10 +3,10 @@
 
 use serde_json::Value;
 
-use super::entry::{each, text};
+use super::entry::{elements, text};
 
 /// The fields whose strings are shown, in reading order. Other strings are IDs, styles and the addresses of icons.
-const SHOWN: [&str; 22] = [
+const VISIBLE_FIELDS: [&str; 22] = [
     "pretext",
     "author_name",
     "author_subname",
@@ -31,17 +31,17 @@ const SHOWN: [&str; 22] = [
     "footer",
 ];
 /// Shown only after a click.
-const HIDDEN: [&str; 3] = ["confirm", "style", "workflow"];
+const HIDDEN_FIELDS: [&str; 3] = ["confirm", "style", "workflow"];
 
 /// Appends a line for each text.
-pub(super) fn gather(value: &Value, lines: &mut Vec<String>) {
+pub(super) fn collect_text(value: &Value, lines: &mut Vec<String>) {
     let Some(object) = value.as_object() else {
-        return each(value).for_each(|it| gather(it, lines));
+        return elements(value).for_each(|it| collect_text(it, lines));
     };
     let (kind, before) = (text(&value["type"]).unwrap_or_default(), lines.len());
     match kind {
         "rich_text_section" | "rich_text_quote" | "rich_text_preformatted" => {
-            lines.push(each(&value["elements"]).map(inline).collect());
+            lines.push(elements(&value["elements"]).map(inline).collect());
         }
         "plain_text" | "raw_text" | "markdown" => {
             lines.extend(text(&value["text"]).map(|it| it.replace('<', "&lt;")));
@@ -49,25 +49,27 @@ pub(super) fn gather(value: &Value, lines: &mut Vec<String>) {
         _ => {
             // The value of a button or an option is the app's own data.
             let has_label = object.contains_key("text");
-            for field in
-                SHOWN.iter().filter(|name| **name != "value" || !has_label).map(|name| &value[name])
+            for field in VISIBLE_FIELDS
+                .iter()
+                .filter(|name| **name != "value" || !has_label)
+                .map(|name| &value[name])
             {
                 match field {
                     Value::String(text) if !text.is_empty() => lines.push(text.clone()),
                     Value::Number(number) => lines.push(number.to_string()),
-                    nested => gather(nested, lines),
+                    nested => collect_text(nested, lines),
                 }
             }
             // A shared message has its text once more as blocks.
             let is_other = |name: &str| {
-                !SHOWN.contains(&name)
-                    && !HIDDEN.contains(&name)
+                !VISIBLE_FIELDS.contains(&name)
+                    && !HIDDEN_FIELDS.contains(&name)
                     && (name != "message_blocks" || text(&value["text"]).is_none())
             };
             object
                 .iter()
                 .filter(|(name, _)| is_other(name))
-                .for_each(|(_, nested)| gather(nested, lines));
+                .for_each(|(_, nested)| collect_text(nested, lines));
         }
     }
     if lines.len() == before {

@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use roost_storage::limits::{MAX_MENTIONS, MAX_REACTION_BYTES, MAX_REACTIONS};
 use serde_json::{Value, json};
 
-use super::blocks::gather;
+use super::blocks::collect_text;
 use super::markup;
 use crate::import::findings::Findings;
 
 /// The subtypes that somebody wrote. All others, such as `channel_join`, are Slack's own notices.
-const WRITTEN: [&str; 8] = [
+const USER_SUBTYPES: [&str; 8] = [
     "bot_message",
     "me_message",
     "file_share",
@@ -27,7 +27,7 @@ pub(super) fn text(value: &Value) -> Option<&str> {
 }
 
 /// The elements of a list, if it is one.
-pub(super) fn each(value: &Value) -> impl Iterator<Item = &Value> {
+pub(super) fn elements(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
@@ -46,10 +46,10 @@ pub(super) fn message(
     let (own, mut texts, mut mentions) = (text(&it["text"]), Vec::<String>::new(), Vec::new());
     // A user's rich text repeats the text. An app's text may be only a summary for notifications.
     let is_app = text(&it["bot_id"]).is_some();
-    for block in
-        each(&it["blocks"]).filter(|block| own.is_none() || is_app || block["type"] != "rich_text")
+    for block in elements(&it["blocks"])
+        .filter(|block| own.is_none() || is_app || block["type"] != "rich_text")
     {
-        gather(block, &mut texts);
+        collect_text(block, &mut texts);
     }
     if let Some(own) = own {
         let bare = |text: &str| {
@@ -57,8 +57,8 @@ pub(super) fn message(
                 .replace(|it: char| it.is_whitespace() || "*_~`>".contains(it), "")
         };
         if !texts.is_empty() {
-            let said = bare(own);
-            let is_repeated = said == bare(&texts.concat());
+            let own_text = bare(own);
+            let is_repeated = own_text == bare(&texts.concat());
             texts.retain(|part| {
                 !is_repeated && !own.lines().chain([own]).any(|line| bare(line) == bare(part))
             });
@@ -67,15 +67,15 @@ pub(super) fn message(
     }
     // A bot's attachments and forwarded messages are content. Others only preview links.
     let are_content = texts.is_empty() || is_app;
-    for one in each(&it["attachments"]) {
+    for one in elements(&it["attachments"]) {
         match are_content || one["is_share"] == true {
-            true => gather(one, &mut texts),
+            true => collect_text(one, &mut texts),
             false => findings.count("Slack previews of links, left out"),
         }
     }
     let mut body = markup::plain(&texts.join("\n"), names, &mut mentions);
     mentions.truncate(MAX_MENTIONS);
-    for file in each(&it["files"]).chain(it.get("file").filter(|file| file.is_object())) {
+    for file in elements(&it["files"]).chain(it.get("file").filter(|file| file.is_object())) {
         findings.count("Slack files kept as links, since an export has no bytes");
         // The query of a private address is an access token.
         let link =
@@ -87,7 +87,7 @@ pub(super) fn message(
         }
     }
     let mut reactions = Vec::new();
-    for one in each(&it["reactions"]) {
+    for one in elements(&it["reactions"]) {
         let reaction =
             text(&one["name"]).map(markup::reaction).filter(|it| it.len() <= MAX_REACTION_BYTES);
         match reaction.filter(|_| reactions.len() < MAX_REACTIONS && one["users"].is_array()) {
@@ -99,7 +99,7 @@ pub(super) fn message(
     }
     let sender = [&it["user"], &it["comment"]["user"], &it["bot_id"]].into_iter().find_map(text);
     let is_system =
-        sender.is_none() || text(&it["subtype"]).is_some_and(|it| !WRITTEN.contains(&it));
+        sender.is_none() || text(&it["subtype"]).is_some_and(|it| !USER_SUBTYPES.contains(&it));
     json!({
         "id": it["ts"],
         "sender": sender,
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_body_has_what_the_text_alone_lacks() {
-        let section = |said: &str| json!({ "type": "section", "text": { "text": said } });
+        let section = |own_text: &str| json!({ "type": "section", "text": { "text": own_text } });
         let rich = json!({ "type": "rich_text", "elements": [{ "text": "a & b" }] });
         let shared = json!({ "is_share": true, "fallback": "bob: hi" });
         let ticket = json!({ "fallback": "New", "title": "T7", "fields": [{ "title": "Rank", "value": 1 }], "blocks": [section("late")] });

@@ -19,8 +19,8 @@ use serde_json::{Value, json};
 use unicode_normalization::UnicodeNormalization as _;
 use zip::ZipArchive;
 
-use self::entry::{each, millis, text};
-use super::fields::whole_characters;
+use self::entry::{elements, millis, text};
+use super::fields::replace_lone_surrogates;
 use super::findings::Findings;
 use crate::limits::MAX_SLACK_FILE_BYTES;
 
@@ -123,7 +123,7 @@ impl Slack<'_, '_> {
             serde_json::from_str(json.trim_start_matches('\u{feff}')).with_context(unreadable)?;
         for entry in entries {
             self.number += 1;
-            match serde_json::from_str(&whole_characters(entry.get())) {
+            match serde_json::from_str(&replace_lone_surrogates(entry.get())) {
                 Ok(entry) => take(self, &entry)?,
                 Err(why) => self.findings.problem(self.number, format_args!("invalid JSON: {why}")),
             }
@@ -141,7 +141,7 @@ impl Slack<'_, '_> {
     }
 
     /// Returns whether the ID is new. An organization's export lists some in several workspaces.
-    fn learn(&mut self, id: &str, name: Option<&str>) -> bool {
+    fn register_name(&mut self, id: &str, name: Option<&str>) -> bool {
         !self.names.contains_key(id)
             && self.names.insert(id.to_owned(), name.unwrap_or(id).to_owned()).is_none()
     }
@@ -152,7 +152,7 @@ impl Slack<'_, '_> {
             .into_iter()
             .find_map(text);
         let picture = text(&profile["image_192"]).filter(|url| url.len() <= MAX_PICTURE_BYTES);
-        if text(&it["id"]).is_some_and(|id| !self.learn(id, name)) {
+        if text(&it["id"]).is_some_and(|id| !self.register_name(id, name)) {
             return Ok(());
         }
         self.emit("user", json!({ "id": it["id"], "name": name, "picture": picture }))
@@ -161,7 +161,7 @@ impl Slack<'_, '_> {
     fn conversation(&mut self, list: &str, it: &Value) -> anyhow::Result<()> {
         let ((root, list), id, name) =
             (split(list), text(&it["id"]).unwrap_or_default(), text(&it["name"]));
-        let mut members: Vec<Value> = each(&it["members"]).cloned().collect();
+        let mut members: Vec<Value> = elements(&it["members"]).cloned().collect();
         members.sort_by(|a, b| a.as_str().cmp(&b.as_str()));
         members.dedup();
         let is_direct = list == "dms.json" && matches!(members.len(), 1 | 2);
@@ -172,9 +172,10 @@ impl Slack<'_, '_> {
             self.folders.insert(format!("{root}{folder}/"), (id.to_owned(), users.clone()));
         }
         self.pins.extend(
-            each(&it["pins"]).filter_map(|pin| Some((id.to_owned(), text(&pin["id"])?.to_owned()))),
+            elements(&it["pins"])
+                .filter_map(|pin| Some((id.to_owned(), text(&pin["id"])?.to_owned()))),
         );
-        if !self.learn(id, name) {
+        if !self.register_name(id, name) {
             return Ok(());
         }
         let mut line = json!({ "id": id, "kind": "direct", "users": users, "created_at_ms": millis(&it["created"]) });
@@ -241,7 +242,9 @@ impl Slack<'_, '_> {
                 [&it["user_profile"]["real_name"], &it["bot_profile"]["name"], &it["username"]]
                     .into_iter()
                     .find_map(text);
-            if name.is_some() && text(&line["sender"]).is_some_and(|id| self.learn(id, name)) {
+            if name.is_some()
+                && text(&line["sender"]).is_some_and(|id| self.register_name(id, name))
+            {
                 self.emit("user", json!({ "id": line["sender"], "name": name }))?;
             }
             if !users.is_empty() && !users.contains(&line["sender"]) {
@@ -251,7 +254,7 @@ impl Slack<'_, '_> {
                 true => "Slack entries that are system messages",
                 false => "Slack entries that are messages",
             });
-            let is_pinned = each(&it["pinned_to"]).any(|id| *id == conversation);
+            let is_pinned = elements(&it["pinned_to"]).any(|id| *id == conversation);
             line["pinned"] =
                 (is_pinned || self.pins.contains(&(conversation.clone(), ts.to_owned()))).into();
             line["conversation"] = conversation.into();
