@@ -73,11 +73,11 @@ fn a_backup_that_was_cut_or_changed_is_refused_before_anything_is_written() {
     let backups = TempDir::new().unwrap();
     node.lines(&["backup", backups.path().to_str().unwrap()]);
     let file = only_file(&backups);
-    let whole = fs::read(&file).unwrap();
+    let intact = fs::read(&file).unwrap();
     let path = file.to_str().unwrap();
-    let mut changed = whole.clone();
-    changed[whole.len() / 2] ^= 1;
-    for broken in [&whole[..whole.len() - 1], &whole[..10], &changed[..], &b"no backup"[..]] {
+    let mut changed = intact.clone();
+    changed[intact.len() / 2] ^= 1;
+    for broken in [&intact[..intact.len() - 1], &intact[..10], &changed[..], &b"no backup"[..]] {
         fs::write(&file, broken).unwrap();
         for command in [&["backup", "verify", path][..], &["restore", path]] {
             let folder = TempDir::new().unwrap();
@@ -89,7 +89,7 @@ fn a_backup_that_was_cut_or_changed_is_refused_before_anything_is_written() {
 }
 
 /// A time for `--until` between past and future writes. It is not before this backup's timestamp, which is rounded up.
-fn a_moment_after(backup: &str) -> String {
+fn timestamp_after(backup: &str) -> String {
     let now = || humantime::format_rfc3339_millis(SystemTime::now()).to_string();
     let (second, _) = backup.strip_prefix("roost-").unwrap().split_once('Z').unwrap();
     eventually("the backup's second has come", || now().replace(':', "").as_str() >= second);
@@ -107,7 +107,7 @@ fn a_new_cluster_begins_at_any_moment_that_was_saved() {
     send(&node, "one");
     assert!(save().contains(".backup ("), "there is nothing that it could follow");
     send(&node, "two");
-    let between = a_moment_after(&names(backups.path())[0]);
+    let between = timestamp_after(&names(backups.path())[0]);
     send(&node, "three");
     assert!(save().contains(".log ("));
     send(&node, "four");
@@ -134,14 +134,14 @@ fn a_new_cluster_begins_at_any_moment_that_was_saved() {
     assert_eq!(fs::read_dir(new.path()).unwrap().count(), 0, "nothing was written");
 }
 
-/// A new cluster out of a file or a folder.
+/// Restores a new cluster from a backup file or folder.
 pub(crate) fn restore(from: &Path) -> Node {
     let new = TempDir::new().unwrap();
     stdout(new.path(), &["restore", from.to_str().unwrap()]);
     Node::start_in(new)
 }
 
-/// Both `verify` and `restore` refuse it for this reason, and leave nothing behind.
+/// Asserts that `verify` and `restore` both reject the backup with `reason`, and leave nothing behind.
 fn assert_refused(what: &Path, reason: &str) {
     for command in [&["backup", "verify"][..], &["restore"]] {
         let folder = TempDir::new().unwrap();
@@ -156,7 +156,7 @@ fn assert_refused(what: &Path, reason: &str) {
 #[test]
 fn files_of_two_histories_are_never_spliced() {
     let save = |node: &Node, to: &TempDir| {
-        // Names have the time in seconds, and this test goes by their order.
+        // File names have one-second resolution, and this test relies on their order.
         let second = || std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
         let began = second();
         eventually("the next second", || second() > began);

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::node::Node;
 
 /// A run of half a second among few users.
-const SHORT: [&str; 9] = [
+const SHORT_RUN_ARGS: [&str; 9] = [
     "bench",
     "--json",
     "--users=60",
@@ -18,7 +18,7 @@ const SHORT: [&str; 9] = [
 ];
 
 fn bench(node: &Node, arguments: &[&str]) -> Value {
-    let lines = node.lines(&[&SHORT[..], arguments].concat());
+    let lines = node.lines(&[&SHORT_RUN_ARGS[..], arguments].concat());
     assert_eq!(lines.len(), 1, "{lines:?}");
     serde_json::from_str(&lines[0]).unwrap()
 }

@@ -18,7 +18,7 @@ fn schedule(node: &Node, changes: &[&str]) -> String {
 }
 
 /// The value of one line of `roost backup schedule`.
-fn shown(node: &Node, label: &str) -> String {
+fn schedule_field(node: &Node, label: &str) -> String {
     let all = schedule(node, &[]);
     let value = all.lines().find_map(|line| line.strip_prefix(label)).unwrap_or_default();
     value.split(',').next().unwrap().to_owned()
@@ -26,13 +26,13 @@ fn shown(node: &Node, label: &str) -> String {
 
 /// Changes the schedule, which makes the leader visit the destination, and waits for a new file under this label.
 pub(crate) fn next_file(node: &Node, label: &str, changes: &[&str]) -> String {
-    let before = shown(node, label);
+    let before = schedule_field(node, label);
     schedule(node, changes);
     eventually(label, || {
-        let now = shown(node, label);
+        let now = schedule_field(node, label);
         now != before && now.starts_with("roost-")
     });
-    shown(node, label)
+    schedule_field(node, label)
 }
 
 fn list(node: &Node, location: &Path) -> Vec<Value> {
@@ -40,13 +40,13 @@ fn list(node: &Node, location: &Path) -> Vec<Value> {
     serde_json::from_str(&listed.join("\n")).unwrap()
 }
 
-/// An invitation, with the port that the node got in place of 0.
+/// Creates an invitation, replacing port 0 with the node's actual port.
 pub(crate) fn invite(node: &Node) -> String {
     let command = node.lines(&["node", "invite"]).remove(0);
     format!("{}/{}", node.address(), command.split_once('/').unwrap().1)
 }
 
-/// A node's whole answer to a request.
+/// Makes an HTTP request, and returns the raw response.
 pub(crate) fn http(node: &Node, request: &str, token: &str, body: &str) -> String {
     let address = node.address();
     let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), String::new());
@@ -89,7 +89,7 @@ fn a_cluster_prunes_only_its_own_older_chains() {
     next_file(&node, "last log: ", &["log=2h"]);
     assert_eq!(node.lines(&["backup", "list"]).len(), 4, "a heading and three clusters");
 
-    let (new, cluster) = (TempDir::new().unwrap(), shown(&node, "cluster: "));
+    let (new, cluster) = (TempDir::new().unwrap(), schedule_field(&node, "cluster: "));
     let why = failure(&run(new.path(), &["restore", folder]));
     assert!(why.contains("several clusters") && why.contains(&cluster), "{why}");
     stdout(new.path(), &["restore", folder, "--cluster", &cluster]);
@@ -139,7 +139,7 @@ fn a_copy_of_a_data_folder_leaves_the_originals_backups_alone() {
     let before = names(location.path());
     next_file(&copy, "last: ", &["paused=no"]);
     assert_eq!(names(location.path()).len(), before.len() + 1);
-    assert_ne!(shown(&copy, "cluster: "), shown(&node, "cluster: "));
+    assert_ne!(schedule_field(&copy, "cluster: "), schedule_field(&node, "cluster: "));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use crate::node::Node;
 use crate::process::{eventually, failure, roost, run};
 
-/// A trace of two days, and the file that it is in.
+/// Writes a two-day trace, and returns its path.
 fn trace(folder: &Path) -> String {
     let path = folder.join("chat.tsv");
     let mut text = String::new();

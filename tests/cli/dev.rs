@@ -40,7 +40,7 @@ impl Dev {
     }
 
     /// The statuses of the nodes that respond.
-    fn answering(&self) -> Vec<Value> {
+    fn responding_nodes(&self) -> Vec<Value> {
         let output = self.run(&["status", "--json"]);
         let all: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_default();
         if all.iter().any(|n| !n["role"].is_string()) || all.is_empty() {
@@ -72,7 +72,7 @@ impl Dev {
 #[test]
 fn a_cluster_survives_its_nodes_and_its_supervisor_and_continues_with_its_data() {
     let mut dev = Dev::start(TempDir::new().unwrap(), free_ports(PORTS));
-    assert_eq!(dev.answering().len(), 3);
+    assert_eq!(dev.responding_nodes().len(), 3);
     dev.stdout(&["send", "--as", "alice", "--to", "bob", "one"]);
     dev.stdout(&["token", "alice"]);
 
@@ -94,7 +94,7 @@ fn a_cluster_survives_its_nodes_and_its_supervisor_and_continues_with_its_data()
     signal(before[0], Signal::KILL).unwrap();
     eventually("the node is started again", || {
         let now = dev.children();
-        now.len() == 3 && !now.contains(&before[0]) && dev.answering().len() == 3
+        now.len() == 3 && !now.contains(&before[0]) && dev.responding_nodes().len() == 3
     });
     dev.stdout(&["send", "--as", "alice", "--to", "bob", "two"]);
 

@@ -34,11 +34,11 @@ impl Node {
 
     /// Starts a node with extra settings.
     pub(crate) fn start_with(folder: TempDir, settings: &[&str]) -> Self {
-        Self::start_by(roost(folder.path()), folder, settings)
+        Self::start_with_command(roost(folder.path()), folder, settings)
     }
 
     /// Starts a node from a command, which may set environment variables.
-    pub(crate) fn start_by(command: Command, folder: TempDir, settings: &[&str]) -> Self {
+    pub(crate) fn start_with_command(command: Command, folder: TempDir, settings: &[&str]) -> Self {
         Self::start_logging(command, folder, "error", settings)
     }
 

@@ -26,7 +26,7 @@ async fn a_node_whose_clients_want_all_files_keeps_its_log() {
     let (folder, script) =
         (tempfile::tempdir().unwrap(), format!("ulimit -n {FILES}; exec \"$0\" \"$@\""));
     shell.args(["-c", &script, env!("CARGO_BIN_EXE_roost")]).current_dir(folder.path());
-    let mut node = Node::start_by(shell, folder, &[]);
+    let mut node = Node::start_with_command(shell, folder, &[]);
     let address: SocketAddr = node.address().parse().unwrap();
     let mut clients = Vec::new();
     for _ in 0..CLIENTS {

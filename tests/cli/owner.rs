@@ -11,22 +11,23 @@ use crate::chains::invite;
 use crate::node::Node;
 use crate::process::stdout;
 
-const SERVICE: u32 = 65_534;
+const SERVICE_UID: u32 = 65_534;
 
 /// A folder of root's, with an empty data folder of the service user in it.
 fn machine() -> TempDir {
     let folder = TempDir::new().unwrap();
     let data = folder.path().join("roost-data");
     fs::create_dir(&data).unwrap();
-    chown(data, Some(SERVICE), Some(SERVICE)).unwrap();
+    chown(data, Some(SERVICE_UID), Some(SERVICE_UID)).unwrap();
     folder
 }
 
 /// The paths under `path` that the service user does not own.
-fn foreign(path: &Path) -> Vec<PathBuf> {
-    let is_foreign = path.metadata().is_ok_and(|it| (it.uid(), it.gid()) != (SERVICE, SERVICE));
+fn wrongly_owned(path: &Path) -> Vec<PathBuf> {
+    let is_foreign =
+        path.metadata().is_ok_and(|it| (it.uid(), it.gid()) != (SERVICE_UID, SERVICE_UID));
     let below =
-        fs::read_dir(path).into_iter().flatten().flat_map(|it| foreign(&it.unwrap().path()));
+        fs::read_dir(path).into_iter().flatten().flat_map(|it| wrongly_owned(&it.unwrap().path()));
     below.chain(is_foreign.then(|| path.to_owned())).collect()
 }
 
@@ -43,7 +44,11 @@ fn root_leaves_only_files_of_the_folders_owner() {
     stdout(joined.path(), &["join", &invitation, "--no-start"]);
     let first = node.stop();
     stdout(first.path(), &["check", "--stopped"]);
-    assert_eq!(foreign(&location), Vec::<std::path::PathBuf>::new(), "the schedule can prune it");
+    assert_eq!(
+        wrongly_owned(&location),
+        Vec::<std::path::PathBuf>::new(),
+        "the schedule can prune it"
+    );
 
     // Only root can read these, and a file names the data folder.
     let (new, key) = (machine(), backups.path().join("key"));
@@ -54,7 +59,10 @@ fn root_leaves_only_files_of_the_folders_owner() {
         ["restore", "new", "--backup-key", "key", "--with-keys", "--config", "roost.toml"];
     stdout(backups.path(), &restore);
     for machine in [&first, &joined, &new] {
-        assert_eq!(foreign(&machine.path().join("roost-data")), Vec::<std::path::PathBuf>::new());
+        assert_eq!(
+            wrongly_owned(&machine.path().join("roost-data")),
+            Vec::<std::path::PathBuf>::new()
+        );
     }
     assert_eq!(read(&Node::start_in(new)).len(), 1);
 }

@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 pub(crate) use roost_launcher::eventually;
 
-/// `roost` in a folder.
+/// A `roost` command that runs in `folder`.
 pub(crate) fn roost(folder: &Path) -> Command {
     let mut command = roost_launcher::command(env!("CARGO_BIN_EXE_roost"));
     command.current_dir(folder);
@@ -17,15 +17,14 @@ pub(crate) fn run(folder: &Path, arguments: &[&str]) -> Output {
     roost(folder).args(arguments).output().unwrap()
 }
 
-/// Runs a command that must succeed; returns what it says on stdout.
+/// Runs a command that must succeed, and returns its stdout.
 pub(crate) fn stdout(folder: &Path, arguments: &[&str]) -> String {
     let output = run(folder, arguments);
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// The one line in which a command says why it failed. Exit codes tell causes apart; 2 is that the
-/// command line was wrong.
+/// A failed command's error line. The exit code identifies the cause; 2 means a usage error.
 pub(crate) fn failure(output: &Output) -> String {
     assert!(matches!(output.status.code(), Some(1 | 3..=8)), "{output:?}");
     let text = String::from_utf8(output.stderr.clone()).unwrap();

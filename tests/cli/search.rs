@@ -11,7 +11,7 @@ use crate::node::Node;
 use crate::process::{eventually, roost, stdout};
 
 /// The texts that a search of the complete index prints.
-fn found(node: &Node, arguments: &[&str]) -> Vec<String> {
+fn search_texts(node: &Node, arguments: &[&str]) -> Vec<String> {
     let mut printed = String::new();
     eventually("the result is complete", || {
         let output = node.run(&[&["search"], arguments].concat());
@@ -33,12 +33,12 @@ fn messages_are_found_after_a_kill_and_no_query_is_logged() {
     assert!(node.failure(&["search", "zqplan"]).contains("roost search enable"));
     node.lines(&["search", "enable", "--wait"]);
     send(&node, "plan b");
-    assert_eq!(found(&node, &["--as", "bob", "北京", "pla*"]), ["去北京 plan"]);
-    assert_eq!(found(&node, &["plan", "--limit", "1", "--since", "1h"]), ["plan b"]);
+    assert_eq!(search_texts(&node, &["--as", "bob", "北京", "pla*"]), ["去北京 plan"]);
+    assert_eq!(search_texts(&node, &["plan", "--limit", "1", "--since", "1h"]), ["plan b"]);
     for nothing in
         [&["--as", "eve", "plan"][..], &["--as", "bob", "zqword"], &["plan", "--from", "bob"]]
     {
-        assert_eq!(found(&node, nothing), [""; 0]);
+        assert_eq!(search_texts(&node, nothing), [""; 0]);
     }
     assert!(node.failure(&["search", "--as", "bob", "zqword", "z*"]).contains("longer"));
     let hit: Value = serde_json::from_str(&node.lines(&["search", "北京", "--json"])[0]).unwrap();
@@ -54,7 +54,7 @@ fn messages_are_found_after_a_kill_and_no_query_is_logged() {
             && !log.contains("北京")
     );
     let node = Node::start_in(folder);
-    assert_eq!(found(&node, &["plan"]), ["plan b", "去北京 plan"]);
+    assert_eq!(search_texts(&node, &["plan"]), ["plan b", "去北京 plan"]);
     assert!(node.lines(&["search", "rebuild", "--wait"])[1].contains("ready"));
     assert!(node.lines(&["search", "disable", "--wait"])[1].contains("off"));
 }
@@ -75,12 +75,12 @@ fn a_restored_cluster_finds_its_own_messages_even_with_the_lost_clusters_index()
     let node = Node::start_in(new);
     // It gets the lost message's sequence.
     send(&node, "word new");
-    assert_eq!(found(&node, &["word"]), ["word new", "word saved"]);
+    assert_eq!(search_texts(&node, &["word"]), ["word new", "word saved"]);
 
     let new = node.stop();
     fs::remove_dir_all(index(&new)).unwrap();
     fs::rename(index(&lost), index(&new)).unwrap();
     let node = Node::start_in(new);
-    assert_eq!(found(&node, &["word"]), ["word new", "word saved"]);
+    assert_eq!(search_texts(&node, &["word"]), ["word new", "word saved"]);
     assert!(!roost_search::stored_terms(&index(&node.stop())).unwrap().contains("lost"));
 }

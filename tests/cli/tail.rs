@@ -15,7 +15,7 @@ fn send(node: &Node, sender: &str, texts: &[&str]) {
     }
 }
 
-/// Runs `roost tail` of bob's queue in a shell, with what follows it there.
+/// Runs `roost tail --as bob` in a shell, followed by `rest`.
 fn shell(node: &Node, rest: &str) -> Output {
     let mut command = roost_launcher::command("sh");
     let script = format!("\"$0\" tail --as bob {rest}");

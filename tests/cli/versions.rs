@@ -2,7 +2,7 @@
 
 #[test]
 fn every_manifest_and_the_table_of_releases_have_the_programs_version() {
-    let places = [
+    let manifests = [
         ("package.json", r#""version": "V""#),
         ("sdk/js/package.json", r#""version": "V""#),
         ("sdk/python/pyproject.toml", r#"version = "V""#),
@@ -10,7 +10,7 @@ fn every_manifest_and_the_table_of_releases_have_the_programs_version() {
         ("sdk/dart/pubspec.yaml", "version: V\n"),
         ("docs/releases.md", "| V |"),
     ];
-    for (path, pattern) in places {
+    for (path, pattern) in manifests {
         let text =
             std::fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap();
         assert!(text.contains(&pattern.replace('V', env!("CARGO_PKG_VERSION"))), "{path}");

@@ -16,7 +16,7 @@ use crate::support::{DEADLINE, TestNode, eventually};
 const DOMAIN: &str = "chat.example.test";
 const EXPIRY: &str = "roost_certificate_expiry_timestamp_seconds{source=\"acme\"}";
 
-fn using(authority: &Authority) -> impl FnOnce(&mut roost::edge::EdgeOptions) {
+fn acme_options(authority: &Authority) -> impl FnOnce(&mut roost::edge::EdgeOptions) {
     let directory = authority.directory();
     move |edge| (edge.acme_domains, edge.acme_directory) = (vec![DOMAIN.to_owned()], directory)
 }
@@ -25,7 +25,7 @@ async fn restart(node: TestNode, authority: &Authority) -> TestNode {
     let status = node.node.cluster().status();
     let peer = status.nodes[&status.node].peer_addr.parse().unwrap();
     let (data, keys) = node.stop().await;
-    let node = TestNode::start_on(data, keys, peer, BTreeMap::new(), using(authority)).await;
+    let node = TestNode::start_on(data, keys, peer, BTreeMap::new(), acme_options(authority)).await;
     node.ready().await;
     node
 }
@@ -44,14 +44,14 @@ async fn await_trusted(node: &TestNode, authority: &Authority) {
 }
 
 async fn warnings(node: &TestNode) -> Value {
-    node.administer("GET", "/v1/cluster", None).await["warnings"].take()
+    node.admin_request("GET", "/v1/cluster", None).await["warnings"].take()
 }
 
 async fn await_warning(node: &TestNode, words: &str) {
     eventually(words, async || warnings(node).await.to_string().contains(words)).await;
 }
 
-/// Sets or removes a setting; whether the cluster took that.
+/// Sets or removes a setting. Returns whether the cluster accepted the change.
 async fn set_metadata(node: &TestNode, name: &str, value: Option<Bytes>) -> bool {
     // A `Note` command sets or removes the metadata record with the key `about`.
     let command = Command::Note { about: MetadataKey::Setting(name.parse().unwrap()), value };
@@ -61,8 +61,8 @@ async fn set_metadata(node: &TestNode, name: &str, value: Option<Bytes>) -> bool
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_order_outlasts_a_failed_download_a_restart_and_failed_writes() {
     let authority = Authority::start().await;
-    authority.ledger().fault = Fault::NoDownload;
-    let node = TestNode::start_with(using(&authority)).await;
+    authority.state().fault = Fault::NoDownload;
+    let node = TestNode::start_with(acme_options(&authority)).await;
     await_warning(&node, "502").await;
     assert_eq!(warnings(&node).await[0]["unhealthy"], true);
     assert_eq!(node.metric(EXPIRY).await, 0.0);
@@ -71,7 +71,7 @@ async fn one_order_outlasts_a_failed_download_a_restart_and_failed_writes() {
     while set_metadata(&node, &format!("filler-{fillers}"), Some("1".into())).await {
         fillers += 1;
     }
-    authority.ledger().fault = Fault::None;
+    authority.state().fault = Fault::None;
     let node = restart(node, &authority).await;
     await_warning(&node, "cannot be stored").await;
     for filler in 0..fillers {
@@ -83,14 +83,14 @@ async fn one_order_outlasts_a_failed_download_a_restart_and_failed_writes() {
     let node = restart(node, &authority).await;
     await_trusted(&node, &authority).await;
     assert_eq!(warnings(&node).await, serde_json::json!([]));
-    assert_eq!(authority.ledger().orders, 1);
+    assert_eq!(authority.state().orders, 1);
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_directory_gets_an_order_and_only_a_working_certificate_replaces_the_old_one() {
     let staging = Authority::start().await;
-    let mut node = TestNode::start_with(using(&staging)).await;
+    let mut node = TestNode::start_with(acme_options(&staging)).await;
     await_trusted(&node, &staging).await;
     for (fault, cause) in [
         (Fault::Expired, "it expired on 2001"),
@@ -99,21 +99,21 @@ async fn another_directory_gets_an_order_and_only_a_working_certificate_replaces
         (Fault::RateLimit, "too many"),
     ] {
         let broken = Authority::start().await;
-        broken.ledger().fault = fault;
+        broken.state().fault = fault;
         node = restart(node, &broken).await;
         await_warning(&node, cause).await;
         if fault == Fault::RateLimit {
-            // The pause is the cluster's, so neither a restart nor another leader shortens it.
+            // The backoff is replicated, so neither a restart nor a leader change shortens it.
             node = restart(node, &broken).await;
             await_warning(&node, "the next attempt is at").await;
         }
         await_trusted(&node, &staging).await;
-        assert_eq!(broken.ledger().orders, 1, "{cause}");
+        assert_eq!(broken.state().orders, 1, "{cause}");
     }
     let production = Authority::start().await;
     let node = restart(node, &production).await;
     await_trusted(&node, &production).await;
-    assert_eq!((staging.ledger().orders, production.ledger().orders), (1, 1));
+    assert_eq!((staging.state().orders, production.state().orders), (1, 1));
     node.stop().await;
 }
 
@@ -140,7 +140,7 @@ async fn an_older_versions_certificate_stays_until_the_directory_changes() {
     let left = || node.node.cluster().store().view(|view| view.metadata(&proofs)).unwrap();
     eventually("the leader finds nothing to order, and cleans up", async || left().is_none()).await;
     eventually("it is served", async || node.metric(EXPIRY).await > 2e9).await;
-    assert_eq!(staging.ledger().orders, 0);
+    assert_eq!(staging.state().orders, 0);
 
     let node = restart(node, &production).await;
     await_trusted(&node, &production).await;

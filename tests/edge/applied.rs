@@ -72,7 +72,7 @@ async fn a_backend_reads_its_own_writes_at_a_follower() {
     let group = node.http("POST", "/v1/conversations", Some(&token), Some(group)).await.1;
     let messages =
         format!("/v1/conversations/{}/messages", group["conversation"].as_str().unwrap());
-    let start = node.administer("GET", "/v1/events", None).await;
+    let start = node.admin_request("GET", "/v1/events", None).await;
     let feed = format!("/v1/events?limit=100&after={}", start["next"].as_str().unwrap());
     for n in 0..60 {
         let body = format!("message {n}.");

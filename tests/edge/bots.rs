@@ -12,10 +12,10 @@ use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use crate::events::until_taken;
+use crate::events::wait_for_webhooks;
 use crate::support::{TestNode, bodies, eventually};
 
-/// A webhook's receiver, with the events of the calls that it took.
+/// A mock webhook receiver, which records the events of accepted calls.
 pub(crate) struct Hook {
     pub(crate) url: String,
     events: Arc<Mutex<Vec<Value>>>,
@@ -27,23 +27,25 @@ impl Hook {
         node: &TestNode,
         name: &str,
         mut settings: Value,
-        answer: fn(&[Value]) -> (u16, String),
+        respond: fn(&[Value]) -> (u16, String),
     ) -> Self {
         let events = Arc::new(Mutex::new(Vec::new()));
-        let taken = Arc::clone(&events);
-        let hear = move |Json(call): Json<Value>| async move {
+        let recorded = Arc::clone(&events);
+        let handler = move |Json(call): Json<Value>| async move {
             let events = call["events"].as_array().unwrap();
-            let (status, body) = answer(events);
-            taken.lock().extend(events.iter().filter(|_| status == 200).cloned());
+            let (status, body) = respond(events);
+            recorded.lock().extend(events.iter().filter(|_| status == 200).cloned());
             (StatusCode::from_u16(status).unwrap(), [("retry-after", "1800")], body)
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
-        tokio::spawn(async { axum::serve(listener, Router::new().route("/", post(hear))).await });
+        tokio::spawn(async {
+            axum::serve(listener, Router::new().route("/", post(handler))).await
+        });
         settings["url"] = url.clone().into();
         let path = format!("/v1/webhooks/{name}");
-        let (status, made) = node.http("PUT", &path, Some(&node.admin()), Some(settings)).await;
-        assert!(status < 300, "{made}");
+        let (status, created) = node.http("PUT", &path, Some(&node.admin()), Some(settings)).await;
+        assert!(status < 300, "{created}");
         Self { url, events }
     }
 
@@ -58,31 +60,31 @@ impl Hook {
 }
 
 /// Waits until the newest state machine version is active.
-pub(crate) async fn upgraded(node: &TestNode) {
+pub(crate) async fn wait_for_newest_version(node: &TestNode) {
     eventually("the newest rules", async || {
         node.node.cluster().store().active_version() == NEWEST_VERSION
     })
     .await;
 }
 
-/// Carries out an operation in a user's name.
+/// Runs an operation on behalf of a user.
 pub(crate) async fn ask(node: &TestNode, user: &str, operation: &str, fields: Value) -> Value {
     let path = format!("/v1/users/{user}/requests");
-    node.administer("POST", &path, Some(json!({ operation: fields }))).await
+    node.admin_request("POST", &path, Some(json!({ operation: fields }))).await
 }
 
-async fn say(node: &TestNode, to: &str, body: &str) {
+async fn send_message(node: &TestNode, to: &str, body: &str) {
     let id = rand::random::<u64>().to_string();
     ask(node, "alice", "send", json!({ "to": to, "client_id": id, "body": body })).await;
 }
 
 async fn status(node: &TestNode) -> Value {
-    node.administer("GET", "/v1/webhooks", None).await["webhooks"][0].take()
+    node.admin_request("GET", "/v1/webhooks", None).await["webhooks"][0].take()
 }
 
 /// What bots have sent to Alice.
 async fn replies(node: &TestNode) -> Vec<Value> {
-    let queue = node.administer("GET", "/v1/users/alice/queue?limit=500", None).await;
+    let queue = node.admin_request("GET", "/v1/users/alice/queue?limit=500", None).await;
     let is_reply =
         |item: &&Value| item["kind"] == "message" && item["message"]["sender"] != "alice";
     queue["items"].as_array().unwrap().iter().filter(is_reply).cloned().collect()
@@ -99,7 +101,7 @@ fn echo(events: &[Value]) -> (u16, String) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_bot_continues_after_a_bad_answer_and_a_replay_sends_only_the_missing_replies() {
     let node = TestNode::start().await;
-    upgraded(&node).await;
+    wait_for_newest_version(&node).await;
     let faulty = |events: &[Value]| {
         let reply = match bodies(events)[0] {
             "long" => json!({ "to": "alice", "body": "x".repeat(70_000) }),
@@ -116,8 +118,8 @@ async fn a_bot_continues_after_a_bad_answer_and_a_replay_sends_only_the_missing_
     };
     let first = Hook::set(&node, "bot", json!({ "user": "bot" }), faulty).await;
     for body in ["one", "long", "huge", "two", "three", "null", "stranger", "html", "four"] {
-        say(&node, "bot", body).await;
-        until_taken(&node).await;
+        send_message(&node, "bot", body).await;
+        wait_for_webhooks(&node).await;
     }
     let sent = replies(&node).await;
     assert_eq!(bodies(&sent), ["one", "two", "three", "four"]);
@@ -133,7 +135,7 @@ async fn a_bot_continues_after_a_bad_answer_and_a_replay_sends_only_the_missing_
     for round in 1..=2 {
         let replay = Some(json!({}));
         node.http("POST", "/v1/webhooks/bot/replay", Some(&node.admin()), replay).await;
-        until_taken(&node).await;
+        wait_for_webhooks(&node).await;
         assert_eq!(repaired.message_ids(), vec![first.message_ids(); round].concat());
         assert_eq!(
             bodies(&replies(&node).await)[4..],
@@ -146,7 +148,7 @@ async fn a_bot_continues_after_a_bad_answer_and_a_replay_sends_only_the_missing_
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_bots_stop_answering_each_other_and_their_events_have_different_ids() {
     let node = TestNode::start().await;
-    upgraded(&node).await;
+    wait_for_newest_version(&node).await;
     let group = json!({ "kind": "group", "members": ["one", "two"], "client_id": "g" });
     let group = ask(&node, "alice", "create_conversation", group).await["conversation"].take();
     let one = Hook::set(&node, "one", json!({ "user": "one", "max_bot_chain": 4 }), echo).await;
@@ -165,7 +167,7 @@ async fn two_bots_stop_answering_each_other_and_their_events_have_different_ids(
         let count = replies(&node).await.len() - before;
         assert!((4..=9).contains(&count), "{count}");
     }
-    let shown = node.administer("GET", "/v1/webhooks", None).await;
+    let shown = node.admin_request("GET", "/v1/webhooks", None).await;
     assert_eq!(shown["webhooks"][0]["max_bot_chain"], 4);
     assert!(shown.to_string().contains("`max_bot_chain` is 4"), "{shown}");
     let ids = [one.message_ids(), two.message_ids()].concat();
@@ -176,7 +178,7 @@ async fn two_bots_stop_answering_each_other_and_their_events_have_different_ids(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_call_that_is_too_large_is_split_and_a_receiver_can_ask_for_a_pause() {
     let node = TestNode::start().await;
-    upgraded(&node).await;
+    wait_for_newest_version(&node).await;
     let limited = |events: &[Value]| match bodies(events) {
         all if all.contains(&"busy") => (429, String::new()),
         all if all.concat().len() > 25 => (413, String::new()),
@@ -191,22 +193,22 @@ async fn a_call_that_is_too_large_is_split_and_a_receiver_can_ask_for_a_pause() 
     }
     let messages: Vec<String> = (0..9).map(|n| format!("{n:010}")).collect();
     for (n, body) in messages.iter().enumerate() {
-        say(&node, "bot", body).await;
+        send_message(&node, "bot", body).await;
         if n == 4 {
-            say(&node, "bot", &"x".repeat(26)).await;
+            send_message(&node, "bot", &"x".repeat(26)).await;
         }
     }
     for (name, settings) in settings {
         hooks.push(Hook::set(&node, name, settings, limited).await);
     }
-    until_taken(&node).await;
+    wait_for_webhooks(&node).await;
     assert_eq!(bodies(&hooks[0].events())[..messages.len()], messages);
     assert_eq!(bodies(&replies(&node).await), messages);
     let dropped = status(&node).await["dropped"].take();
     assert!(dropped["count"] == 1 && dropped["last"].to_string().contains("413"), "{dropped}");
 
     let asked_ms = unix_ms();
-    say(&node, "bot", "busy").await;
+    send_message(&node, "bot", "busy").await;
     eventually("the call fails", async || status(&node).await["next_try_ms"].is_u64()).await;
     assert!(status(&node).await["next_try_ms"].as_u64() >= Some(asked_ms + 1_800_000));
     node.node.shutdown().await;

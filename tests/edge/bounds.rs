@@ -22,17 +22,17 @@ async fn an_overloaded_node_reports_it_and_keeps_accepted_writes() {
     let node = TestNode::start_with(|edge| edge.max_commands = 4).await;
     let mut alice = node.websocket().await;
     alice.connect(&node.token("alice"), "phone", json!({ "window": 0 })).await;
-    let mut open: Vec<u64> = (0..200).collect();
+    let mut pending: Vec<u64> = (0..200).collect();
     let (mut id, mut refused) = (10, 0);
     let deadline = Instant::now() + DEADLINE;
-    while !open.is_empty() {
+    while !pending.is_empty() {
         assert!(Instant::now() < deadline, "the node does not recover");
-        for n in &open {
+        for n in &pending {
             let request = json!({ "id": id + n, "send": send(*n, &n.to_string()) });
             alice.send(Message::text(request.to_string())).await;
         }
         let mut again = Vec::new();
-        for _ in open {
+        for _ in pending {
             let response = alice.next().await.expect("an answer before the end");
             let n = response["id"].as_u64().unwrap() - id;
             if response.get("ok").is_none() {
@@ -43,7 +43,7 @@ async fn an_overloaded_node_reports_it_and_keeps_accepted_writes() {
             }
         }
         refused += again.len();
-        open = again;
+        pending = again;
         id += 1_000;
     }
     assert!(refused > 0, "nothing was refused");
@@ -89,11 +89,11 @@ async fn a_silent_client_is_idle_and_one_that_answers_pings_is_not() {
     })
     .await;
     let mut silent = node.client("alice", "phone").await;
-    let mut lively = node.client("bob", "phone").await;
-    // Reading answers pings: this one reads for longer than silence may last, the other does not.
-    let quiet = timeout(silence + Duration::from_secs(1), lively.next()).await;
+    let mut active = node.client("bob", "phone").await;
+    // Reading answers pings. This client reads for longer than the idle timeout; the other does not read.
+    let quiet = timeout(silence + Duration::from_secs(1), active.next()).await;
     assert!(quiet.is_err(), "{quiet:?}");
-    assert!(lively.ask(2, "ping", json!({})).await.get("ok").is_some());
+    assert!(active.ask(2, "ping", json!({})).await.get("ok").is_some());
     assert_eq!(silent.end().await, ("idle".to_owned(), 4004));
     node.node.shutdown().await;
 }

@@ -48,13 +48,13 @@ async fn a_full_budget_refuses_http_writes_and_holds_back_a_bot_but_takes_settin
         let (status, refused) = node.http(method, path, Some(&node.backend_token()), body).await;
         assert_eq!((status, code(&refused)), (503, "overloaded"), "{method} {path}");
     }
-    node.administer("PUT", "/v1/policies", Some(json!({ "user_rate": 60 }))).await;
+    node.admin_request("PUT", "/v1/policies", Some(json!({ "user_rate": 60 }))).await;
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     let bot = post(async || Json(json!({ "replies": [{ "to": "alice", "body": "ho" }] })));
     tokio::spawn(async move { axum::serve(listener, Router::new().route("/", bot)).await });
-    node.administer("PUT", "/v1/webhooks/bot", Some(json!({ "url": url, "user": "bot" }))).await;
+    node.admin_request("PUT", "/v1/webhooks/bot", Some(json!({ "url": url, "user": "bot" }))).await;
     let send = Command::Send {
         sender: "alice".parse().unwrap(),
         target: Target::User("bot".parse().unwrap()),
@@ -66,7 +66,7 @@ async fn a_full_budget_refuses_http_writes_and_holds_back_a_bot_but_takes_settin
     };
     node.node.cluster().submit(send, Instant::now() + DEADLINE).await.unwrap();
     eventually("the bot's reply waits", async || {
-        let listed = node.administer("GET", "/v1/webhooks", None).await;
+        let listed = node.admin_request("GET", "/v1/webhooks", None).await;
         listed["webhooks"][0]["last_error"].as_str().is_some_and(|why| why.contains("waiting"))
     })
     .await;
@@ -76,7 +76,7 @@ async fn a_full_budget_refuses_http_writes_and_holds_back_a_bot_but_takes_settin
     let (data, keys) = node.stop().await;
     let address = crate::support::free_address();
     let node = TestNode::start_on(data, keys, address, [].into(), |_| {}).await;
-    crate::events::until_taken(&node).await;
+    crate::events::wait_for_webhooks(&node).await;
     assert_eq!(node.node.cluster().store().counts().messages, 2);
     node.node.shutdown().await;
 }

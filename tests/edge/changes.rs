@@ -75,8 +75,8 @@ async fn a_read_after_a_recall_finds_no_body() {
     assert_eq!(alice.ask(3, "recall", recall).await["ok"]["seq"], 2);
     let mut bob = node.client("bob", "phone").await;
     let message = json!({ "seq": 1, "sender": "alice", "at_ms": sent["ok"]["at_ms"] });
-    let gone = json!({ "kind": "recall", "conversation": id, "message": message });
-    assert_eq!(contents(bob.items(2).await), [gone.clone(), gone]);
+    let recalled = json!({ "kind": "recall", "conversation": id, "message": message });
+    assert_eq!(contents(bob.items(2).await), [recalled.clone(), recalled]);
     let history = bob.ask(2, "history", json!({ "conversation": id })).await;
     assert_eq!(history["ok"]["messages"], json!([]));
     let late = json!({ "conversation": id, "seq": 1, "client_id": "3", "body": "again" });

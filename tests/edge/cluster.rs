@@ -20,7 +20,7 @@ pub(crate) struct Cluster {
     peers: BTreeMap<u64, String>,
     keys: TempDir,
     applied: Applied,
-    change: fn(&mut EdgeOptions),
+    configure: fn(&mut EdgeOptions),
 }
 
 impl Cluster {
@@ -30,7 +30,7 @@ impl Cluster {
     }
 
     /// Starts a cluster with custom edge limits and timeouts.
-    pub(crate) async fn start_with(count: u64, change: fn(&mut EdgeOptions)) -> Self {
+    pub(crate) async fn start_with(count: u64, configure: fn(&mut EdgeOptions)) -> Self {
         take_turn(Load::Light);
         let folder = tempfile::tempdir().unwrap();
         let mut addresses = Vec::new();
@@ -40,7 +40,7 @@ impl Cluster {
         let peers: BTreeMap<u64, String> =
             addresses.iter().map(|(id, address)| (*id, address.to_string())).collect();
         let mut cluster =
-            Self { nodes: Vec::new(), peers, keys: folder, applied: Applied::default(), change };
+            Self { nodes: Vec::new(), peers, keys: folder, applied: Applied::default(), configure };
         for (id, address) in addresses {
             cluster.start_node(id, address).await;
         }
@@ -54,13 +54,13 @@ impl Cluster {
         let keys = keys.issue_node(id, &["127.0.0.1".to_owned()]).unwrap();
         let (data, peers) = (tempfile::tempdir().unwrap(), self.peers.clone());
         let address = peer_listen(address);
-        let node = runtime.spawn(TestNode::start_on(data, keys, address, peers, self.change));
+        let node = runtime.spawn(TestNode::start_on(data, keys, address, peers, self.configure));
         let mut node = node.await.unwrap();
         node.applied = Some(self.applied.clone());
         self.nodes.push((node, Some(runtime)));
     }
 
-    /// Starts a node that does not belong to the cluster yet; its peer address.
+    /// Starts a node that is not yet a member, and returns its peer address.
     pub(crate) async fn start_another(&mut self, id: u64) -> String {
         let address = free_address();
         self.peers.insert(id, address.to_string());
@@ -68,7 +68,7 @@ impl Cluster {
         address.to_string()
     }
 
-    /// A node; the first is 0.
+    /// The node at this zero-based index.
     pub(crate) fn node(&self, index: usize) -> &TestNode {
         &self.nodes[index].0
     }

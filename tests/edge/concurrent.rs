@@ -11,15 +11,16 @@ use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 
 use crate::cluster::Cluster;
-use crate::events::until_taken;
-use crate::in_force::receiver;
+use crate::events::wait_for_webhooks;
+use crate::settings_consistency::receiver;
 use crate::support::{TestNode, code, eventually};
 
 /// A token that a node signed with its own key, and that key's name.
-pub(crate) async fn own_token(node: &TestNode) -> (String, String) {
+pub(crate) async fn node_signed_token(node: &TestNode) -> (String, String) {
     let mut found = Default::default();
     eventually("the node signs with its own key", async || {
-        let created = node.administer("POST", "/v1/tokens", Some(json!({ "user": "ann" }))).await;
+        let created =
+            node.admin_request("POST", "/v1/tokens", Some(json!({ "user": "ann" }))).await;
         let token = created["token"].as_str().unwrap().to_owned();
         let kid = jsonwebtoken::decode_header(&token).unwrap().kid.unwrap();
         let is_own = kid != node.keys.token.kid;
@@ -38,9 +39,9 @@ pub(crate) async fn connect(node: &TestNode, token: &str) -> Value {
 async fn keys_that_are_retired_at_once_are_all_retired() {
     let cluster = Cluster::start(3).await;
     let nodes = [0, 1, 2].map(|index| cluster.node(index));
-    let tokens = join_all(nodes.map(own_token)).await;
+    let tokens = join_all(nodes.map(node_signed_token)).await;
     let retire = async |(node, (_, kid)): (&TestNode, &(String, String))| {
-        node.administer("DELETE", &format!("/v1/token-keys/{kid}"), None).await
+        node.admin_request("DELETE", &format!("/v1/token-keys/{kid}"), None).await
     };
     join_all(nodes.into_iter().zip(&tokens).map(retire)).await;
     for node in nodes {
@@ -48,7 +49,7 @@ async fn keys_that_are_retired_at_once_are_all_retired() {
             assert_eq!(code(&connect(node, token).await), "unauthorized", "{kid}");
         }
     }
-    let listed = nodes[0].administer("GET", "/v1/token-keys", None).await;
+    let listed = nodes[0].admin_request("GET", "/v1/token-keys", None).await;
     let valid = listed["keys"].as_array().unwrap().iter().filter(|key| key["retired"] == false);
     assert_eq!(valid.map(|key| &key["kid"]).collect::<Vec<_>>(), [&nodes[0].keys.token.kid]);
 }
@@ -63,16 +64,16 @@ async fn a_new_secret_and_a_new_address_both_hold() {
     ] {
         let set = async |target: usize, name: usize| {
             let request = Some(json!({ "url": format!("{url}/{name}") }));
-            cluster.node(target).administer("PUT", path, request).await
+            cluster.node(target).admin_request("PUT", path, request).await
         };
         let created = join_all([0, 1, 2].map(|target| set(target, 0))).await;
         let secrets = created.iter().filter(|created| created["secret"].is_string());
         assert_eq!(secrets.count(), 1, "one makes it, the others change it: {created:?}");
         let secret_path = format!("{path}/secret");
         for round in 1..20 {
-            let renew = cluster.node((round + 1) % 3).administer("POST", &secret_path, None);
+            let renew = cluster.node((round + 1) % 3).admin_request("POST", &secret_path, None);
             let (_, renewed) = tokio::join!(set(round % 3, round), renew);
-            let shown = cluster.node(0).administer("GET", shown, None).await;
+            let shown = cluster.node(0).admin_request("GET", shown, None).await;
             assert_eq!(shown.pointer(at).unwrap(), &format!("{url}/{round}"));
             let store = cluster.node(0).node.cluster().store();
             let filter = roost_storage::store::MetadataKey::Setting("filter".parse().unwrap());
@@ -112,7 +113,10 @@ async fn of_changes_with_the_same_tag_one_succeeds_and_the_others_fail() {
             let winner = statuses.iter().position(|status| *status == 200).unwrap();
             statuses.sort_unstable();
             assert_eq!(statuses, [200, 412, 412], "{set}");
-            assert_eq!(cluster.node(0).administer("GET", shown, None).await[field], value(winner));
+            assert_eq!(
+                cluster.node(0).admin_request("GET", shown, None).await[field],
+                value(winner)
+            );
         }
     }
 }
@@ -130,15 +134,16 @@ async fn an_old_receiver_that_is_gone_does_not_undo_a_change_of_its_webhook() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let old = format!("http://{}/", listener.local_addr().unwrap());
     tokio::spawn(async move { axum::serve(listener, Router::new().route("/", gone)).await });
-    node.administer("PUT", "/v1/webhooks/shop", Some(json!({ "url": old }))).await;
+    node.admin_request("PUT", "/v1/webhooks/shop", Some(json!({ "url": old }))).await;
     let _alice = node.client("alice", "phone").await;
     calls.recv().await.unwrap();
     let (new, received) = receiver().await;
-    node.administer("PUT", "/v1/webhooks/shop", Some(json!({ "url": format!("{new}/new") }))).await;
+    node.admin_request("PUT", "/v1/webhooks/shop", Some(json!({ "url": format!("{new}/new") })))
+        .await;
     answer.add_permits(1);
-    until_taken(&node).await;
+    wait_for_webhooks(&node).await;
     assert!(!received.lock().is_empty());
-    let listed = node.administer("GET", "/v1/webhooks", None).await;
+    let listed = node.admin_request("GET", "/v1/webhooks", None).await;
     assert_eq!(listed["webhooks"][0]["paused"], Value::Null);
     node.node.shutdown().await;
 }

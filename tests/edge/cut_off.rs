@@ -5,13 +5,14 @@ use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 
 use crate::cluster::Cluster;
-use crate::events::begin;
+use crate::events::feed_cursor;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
 /// Checks that an idle session, a long poll and an event stream all end after `fault`, each with the advice to retry.
 async fn assert_all_end<T>(node: &TestNode, fault: impl Future<Output = T>) -> T {
     let mut idle = node.client("alice", "phone").await;
-    let (token, path) = (node.backend_token(), format!("/v1/events?after={}", begin(node).await));
+    let (token, path) =
+        (node.backend_token(), format!("/v1/events?after={}", feed_cursor(node).await));
     let mut request = format!("ws://{}{path}", node.address()).into_client_request().unwrap();
     request.headers_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
     let mut stream = JsonClient::from_socket(connect_async(request).await.unwrap().0);
@@ -35,11 +36,11 @@ async fn a_voter_without_a_quorum_serves_only_administration_until_it_has_one() 
     let node = cluster.node(0);
     let paused = assert_all_end(node, cluster.pause(1)).await;
 
-    // During an election, a client that says where it is would be admitted.
+    // During an election, a client that gives its queue position would be admitted.
     let (mut client, token) = (node.websocket().await, node.token("alice"));
     let refused = client.connect(&token, "phone", json!({ "after": 0 })).await;
     assert_eq!((code(&refused), &refused["error"]["retry"]), ("not_available", &json!(true)));
-    let status = node.administer("GET", "/v1/cluster", None).await;
+    let status = node.admin_request("GET", "/v1/cluster", None).await;
     assert_eq!(status["warnings"][0]["code"], "voter_not_serving", "{status}");
     assert_eq!(node.http("GET", "/healthz", None, None).await.0, 200);
 
@@ -54,6 +55,6 @@ async fn a_removed_node_ends_the_waits_for_its_feed() {
     let cluster = Cluster::start(3).await;
     let index = cluster.follower();
     let path = format!("/v1/cluster/nodes/{}", index + 1);
-    let removal = cluster.node((index + 1) % 3).administer("DELETE", &path, None);
+    let removal = cluster.node((index + 1) % 3).admin_request("DELETE", &path, None);
     Box::pin(assert_all_end(cluster.node(index), removal)).await;
 }

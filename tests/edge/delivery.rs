@@ -24,7 +24,7 @@ struct Received {
 
 impl Received {
     /// Takes the next envelope, and acknowledges a push without waiting.
-    async fn take(&mut self, reader: &mut JsonClient) {
+    async fn read_next(&mut self, reader: &mut JsonClient) {
         let envelope = reader.next().await.unwrap();
         if let Some(id) = envelope["id"].as_u64() {
             assert_eq!(self.unanswered.remove(0), id);
@@ -38,12 +38,12 @@ impl Received {
     }
 
     /// Reads up to the message with this body.
-    async fn up_to(reader: &mut JsonClient, last: &str) -> Self {
-        let mut got = Self::default();
-        while bodies(&got.items).last() != Some(&last) {
-            got.take(reader).await;
+    async fn read_until(reader: &mut JsonClient, last: &str) -> Self {
+        let mut received = Self::default();
+        while bodies(&received.items).last() != Some(&last) {
+            received.read_next(reader).await;
         }
-        got
+        received
     }
 }
 
@@ -67,12 +67,12 @@ async fn a_busy_group_gets_each_message_once_and_each_acknowledgement_is_answere
         }
     };
     let reading = join_all(readers.iter_mut().map(async |reader| {
-        let mut got = Received::up_to(reader, "30").await;
-        assert!(seqs(&got.items).into_iter().eq(1..=got.items.len() as u64));
-        assert_eq!(bodies(&got.items), (1..=30).map(|n| n.to_string()).collect::<Vec<_>>());
+        let mut received = Received::read_until(reader, "30").await;
+        assert!(seqs(&received.items).into_iter().eq(1..=received.items.len() as u64));
+        assert_eq!(bodies(&received.items), (1..=30).map(|n| n.to_string()).collect::<Vec<_>>());
         // Nothing follows the last one, so only a timer can release it.
-        while !got.unanswered.is_empty() {
-            got.take(reader).await;
+        while !received.unanswered.is_empty() {
+            received.read_next(reader).await;
         }
     }));
     tokio::join!(sending, reading);
@@ -84,10 +84,10 @@ async fn an_acknowledgement_counts_although_its_client_leaves_at_once() {
     let node = TestNode::start().await;
     let (mut sender, group, readers) = group(&node).await;
     let leaving = join_all(readers.into_iter().map(async |mut reader| {
-        let got = Received::up_to(&mut reader, "1").await;
+        let received = Received::read_until(&mut reader, "1").await;
         reader.socket.close(None).await.unwrap();
         while reader.next().await.is_some() {}
-        got.items.len()
+        received.items.len()
     }));
     let ((), tails) = tokio::join!(send(&mut sender, &group, 1), leaving);
     for (n, tail) in tails.into_iter().enumerate() {

@@ -21,8 +21,8 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use crate::cluster::Cluster;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
-/// Waits until the node has activated a version with the feed.
-pub(crate) async fn begin(node: &TestNode) -> String {
+/// Waits until the event feed is available, and returns its current cursor.
+pub(crate) async fn feed_cursor(node: &TestNode) -> String {
     let page = eventually("there is a feed", async || {
         let (status, page) =
             node.http("GET", "/v1/events", Some(&node.backend_token()), None).await;
@@ -41,7 +41,7 @@ async fn events(node: &TestNode, query: &str) -> (Vec<Value>, String) {
 }
 
 /// Waits until all webhooks have caught up.
-pub(crate) async fn until_taken(node: &TestNode) {
+pub(crate) async fn wait_for_webhooks(node: &TestNode) {
     eventually("the webhooks have taken everything", async || {
         let (_, listed) = node.http("GET", "/v1/webhooks", Some(&node.admin()), None).await;
         listed["webhooks"].as_array().is_some_and(|all| all.iter().all(|hook| hook["lag"] == 0))
@@ -53,7 +53,7 @@ fn kinds(events: &[Value]) -> Vec<&str> {
     events.iter().map(|event| event["kind"].as_str().unwrap()).collect()
 }
 
-async fn say(client: &mut JsonClient, number: u64) -> Value {
+async fn send_numbered(client: &mut JsonClient, number: u64) -> Value {
     let message =
         json!({ "to": "bob", "client_id": format!("c{number}"), "body": format!("{number}") });
     client.ask(10 + number, "send", message).await["ok"].take()
@@ -62,9 +62,9 @@ async fn say(client: &mut JsonClient, number: u64) -> Value {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_backend_receives_everything_and_waits_for_more() {
     let node = TestNode::start().await;
-    let position = begin(&node).await;
+    let position = feed_cursor(&node).await;
     let mut alice = node.client("alice", "phone").await;
-    let sent = say(&mut alice, 1).await;
+    let sent = send_numbered(&mut alice, 1).await;
     let edit =
         json!({ "conversation": sent["conversation"], "seq": 1, "client_id": "e", "body": "one" });
     alice.ask(3, "edit", edit).await;
@@ -89,13 +89,13 @@ async fn a_backend_receives_everything_and_waits_for_more() {
 
     let query = format!("after={next}&wait=60s&kinds=message");
     let waiting = events(&node, &query);
-    let speaking = async {
+    let sending = async {
         // Events outside its filter do not end the wait.
         let recall = json!({ "conversation": sent["conversation"], "seq": 1, "client_id": "r" });
         assert!(alice.ask(4, "recall", recall).await["ok"].is_object());
-        say(&mut alice, 2).await
+        send_numbered(&mut alice, 2).await
     };
-    let ((found, _), _) = tokio::join!(waiting, speaking);
+    let ((found, _), _) = tokio::join!(waiting, sending);
     assert_eq!(found[0]["message"]["body"], "2");
     for wrong in ["after=7", "kinds=nonsense", "wait=soon", "limit=501"] {
         let path = format!("/v1/events?{wrong}");
@@ -109,7 +109,7 @@ async fn a_backend_receives_everything_and_waits_for_more() {
 async fn a_node_that_is_one_entry_behind_does_not_move_a_cursor_back() {
     let node = TestNode::start().await;
     // A cursor ends with its event's number. Another node gives this one while it applies the next entry.
-    let mut bytes = URL_SAFE_NO_PAD.decode(begin(&node).await).unwrap();
+    let mut bytes = URL_SAFE_NO_PAD.decode(feed_cursor(&node).await).unwrap();
     let ahead = u64::from_be_bytes(bytes[16..].try_into().unwrap()) + 1;
     bytes[16..].copy_from_slice(&ahead.to_be_bytes());
     let (found, next) = events(&node, &format!("after={}", URL_SAFE_NO_PAD.encode(&bytes))).await;
@@ -121,7 +121,7 @@ async fn a_node_that_is_one_entry_behind_does_not_move_a_cursor_back() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_feed_comes_over_a_websocket_as_things_happen() {
     let node = TestNode::start_with(|options| options.idle_timeout = Duration::from_secs(3)).await;
-    let position = begin(&node).await;
+    let position = feed_cursor(&node).await;
     let follow = async |query: &str, token: &str| {
         let url = format!("ws://{}/v1/events?{query}", node.address());
         let mut request = url.into_client_request().unwrap();
@@ -130,7 +130,7 @@ async fn the_feed_comes_over_a_websocket_as_things_happen() {
         connect_async(request).await.map(|(socket, _)| JsonClient::from_socket(socket))
     };
     let mut alice = node.client("alice", "phone").await;
-    say(&mut alice, 1).await;
+    send_numbered(&mut alice, 1).await;
     let query = format!("after={position}&kinds=message&limit=1");
     let mut feed = follow(&query, &node.backend_token()).await.unwrap();
     let mut position = String::new();
@@ -138,14 +138,14 @@ async fn the_feed_comes_over_a_websocket_as_things_happen() {
         let page = feed.next().await.unwrap();
         assert_eq!(page["events"][0]["message"]["body"], number.to_string(), "{page}");
         page["next"].as_str().unwrap().clone_into(&mut position);
-        say(&mut alice, number + 1).await;
+        send_numbered(&mut alice, number + 1).await;
     }
     drop(feed);
     let mut feed =
         follow(&format!("after={position}&kinds=message"), &node.backend_token()).await.unwrap();
     assert_eq!(feed.next().await.unwrap()["events"][0]["message"]["body"], "4");
     assert_eq!(node.http("DELETE", "/v1/feed", Some(&node.admin()), None).await.0, 200);
-    say(&mut alice, 5).await;
+    send_numbered(&mut alice, 5).await;
     let mut last = Value::Null;
     while last["error"].is_null() {
         last = feed.next().await.unwrap();
@@ -171,7 +171,7 @@ async fn the_feed_comes_over_a_websocket_as_things_happen() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_expired_cursor_gets_a_position_to_restart_from() {
     let node = TestNode::start().await;
-    let position = begin(&node).await;
+    let position = feed_cursor(&node).await;
     let kept = Some(json!({ "ms": 3_600_000, "events": 10 }));
     assert_eq!(node.http("PUT", "/v1/feed", Some(&node.admin()), kept).await.0, 200);
     let mut alice = node.client("alice", "phone").await;
@@ -198,13 +198,13 @@ async fn an_expired_cursor_gets_a_position_to_restart_from() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_new_feeds_cursor_works_at_every_node() {
     let cluster = Cluster::start(3).await;
-    begin(cluster.node(0)).await;
+    feed_cursor(cluster.node(0)).await;
     let rounds = async {
         for round in 0..60 {
             let node = cluster.node(round % 3);
             let ended = node.http("DELETE", "/v1/feed", Some(&node.admin()), None).await;
             assert_eq!(ended.0, 200);
-            let position = begin(node).await;
+            let position = feed_cursor(node).await;
             let path = format!("/v1/events?after={position}");
             let others = [1, 2].map(|other| {
                 let node = cluster.node((round + other) % 3);
@@ -242,7 +242,7 @@ async fn a_new_feeds_cursor_works_at_every_node() {
 struct Receiver {
     verify: Mutex<Option<Webhook>>,
     calls: Mutex<u64>,
-    taken: Mutex<Vec<Value>>,
+    accepted: Mutex<Vec<Value>>,
 }
 
 async fn take(
@@ -260,27 +260,27 @@ async fn take(
         return StatusCode::UNAUTHORIZED;
     }
     let call: Value = serde_json::from_str(&body).unwrap();
-    receiver.taken.lock().extend(call["events"].as_array().unwrap().iter().cloned());
+    receiver.accepted.lock().extend(call["events"].as_array().unwrap().iter().cloned());
     // Processed but reported as failed, so it is retried.
     if calls.is_multiple_of(5) { StatusCode::BAD_GATEWAY } else { StatusCode::NO_CONTENT }
 }
 
 impl Receiver {
-    /// The bodies of the messages, each once, in the order in which they came first.
+    /// The distinct message bodies, in order of first arrival.
     fn bodies(&self) -> Vec<String> {
         let mut seen = std::collections::HashSet::new();
-        let taken = self.taken.lock();
+        let accepted = self.accepted.lock();
         let first =
-            taken.iter().filter(|event| seen.insert(event["id"].as_str().unwrap().to_owned()));
+            accepted.iter().filter(|event| seen.insert(event["id"].as_str().unwrap().to_owned()));
         first.filter_map(|event| Some(event["message"]["body"].as_str()?.to_owned())).collect()
     }
 }
 
-/// Three nodes, the first of which leads and calls a receiver, and the receiver's secret.
-async fn calling(receiver: MethodRouter, mut webhook: Value) -> (Cluster, String) {
+/// Starts three nodes with a webhook to `receiver`, and makes the first the leader. Also returns the webhook's secret.
+async fn cluster_with_webhook(receiver: MethodRouter, mut webhook: Value) -> (Cluster, String) {
     let cluster = Cluster::start(3).await;
     let node = cluster.node(2);
-    begin(node).await;
+    feed_cursor(node).await;
     let lead = Some(json!({ "node": 1 }));
     node.http("POST", "/v1/cluster/leader", Some(&node.admin()), lead).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -294,7 +294,7 @@ async fn calling(receiver: MethodRouter, mut webhook: Value) -> (Cluster, String
 }
 
 /// Alice sends Bob numbered messages while the leader is killed. Returns the conversation and the bodies.
-async fn count_without_the_leader(cluster: &mut Cluster, messages: u64) -> (String, Vec<String>) {
+async fn send_during_failover(cluster: &mut Cluster, messages: u64) -> (String, Vec<String>) {
     let mut alice = cluster.node(2).client("alice", "phone").await;
     let mut conversation = String::new();
     for number in 0..messages {
@@ -302,7 +302,7 @@ async fn count_without_the_leader(cluster: &mut Cluster, messages: u64) -> (Stri
             cluster.kill(0);
         }
         conversation = eventually("a leader is found", async || {
-            let sent = say(&mut alice, number).await;
+            let sent = send_numbered(&mut alice, number).await;
             sent["seq"].is_u64().then(|| sent["conversation"].as_str().unwrap().to_owned())
         })
         .await;
@@ -314,11 +314,13 @@ async fn count_without_the_leader(cluster: &mut Cluster, messages: u64) -> (Stri
 async fn a_webhook_gets_everything_in_order_though_receiver_and_leader_fail() {
     const MESSAGES: u64 = 300;
     let receiver = Arc::new(Receiver::default());
-    let (mut cluster, secret) =
-        calling(post(take).with_state(Arc::clone(&receiver)), json!({ "kinds": ["message"] }))
-            .await;
+    let (mut cluster, secret) = cluster_with_webhook(
+        post(take).with_state(Arc::clone(&receiver)),
+        json!({ "kinds": ["message"] }),
+    )
+    .await;
     *receiver.verify.lock() = Some(Webhook::new(&secret).unwrap());
-    let (_, expected) = count_without_the_leader(&mut cluster, MESSAGES).await;
+    let (_, expected) = send_during_failover(&mut cluster, MESSAGES).await;
     eventually("all messages arrive", async || {
         let count = receiver.bodies().len();
         (count >= expected.len()).then_some(()).ok_or(count)
@@ -334,7 +336,7 @@ async fn a_webhook_gets_everything_in_order_though_receiver_and_leader_fail() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_webhook_that_cannot_be_called_says_why_and_harms_nobody() {
     let node = TestNode::start().await;
-    begin(&node).await;
+    feed_cursor(&node).await;
     let admin = node.admin();
     let set = async |url: &str| {
         node.http("PUT", "/v1/webhooks/shop", Some(&admin), Some(json!({ "url": url }))).await
@@ -346,7 +348,7 @@ async fn a_webhook_that_cannot_be_called_says_why_and_harms_nobody() {
     let nobody = crate::support::free_address();
     assert_eq!(set(&format!("http://{nobody}/")).await.0, 201);
     let mut alice = node.client("alice", "phone").await;
-    assert_eq!(say(&mut alice, 1).await["seq"], 1);
+    assert_eq!(send_numbered(&mut alice, 1).await["seq"], 1);
     let failing = eventually("the webhook fails", async || {
         let (_, listed) = node.http("GET", "/v1/webhooks", Some(&admin), None).await;
         let webhook = listed["webhooks"][0].clone();
@@ -388,8 +390,9 @@ async fn repeat(State(calls): State<Arc<Mutex<u64>>>, body: String) -> (StatusCo
 async fn a_bot_answers_each_message_once_and_never_itself() {
     const MESSAGES: u64 = 40;
     let (mut cluster, _) =
-        calling(post(repeat).with_state(Arc::default()), json!({ "user": "bob" })).await;
-    let (conversation, expected) = count_without_the_leader(&mut cluster, MESSAGES).await;
+        cluster_with_webhook(post(repeat).with_state(Arc::default()), json!({ "user": "bob" }))
+            .await;
+    let (conversation, expected) = send_during_failover(&mut cluster, MESSAGES).await;
     let path = format!("/v1/conversations/{conversation}/messages?limit=500");
     let answers = async || -> Vec<String> {
         let node = cluster.node(2);
@@ -404,7 +407,8 @@ async fn a_bot_answers_each_message_once_and_never_itself() {
         (answers.len() >= MESSAGES as usize).then_some(()).ok_or(answers)
     })
     .await;
-    // Its own replies are in its queue too: all that could make it answer again has been dealt with.
-    until_taken(cluster.node(2)).await;
+    // The bot's own replies are in its queue too, so by now it has processed everything that could trigger another
+    // reply.
+    wait_for_webhooks(cluster.node(2)).await;
     assert_eq!(answers().await, expected);
 }

@@ -20,30 +20,30 @@ use crate::support::{JsonClient, TestNode, code, eventually};
 #[derive(Default)]
 struct MockFilter {
     verify: Mutex<Option<Webhook>>,
-    asked: Mutex<Vec<Value>>,
+    calls: Mutex<Vec<Value>>,
 }
 
-async fn judge(
+async fn handle_call(
     State(filter): State<Arc<MockFilter>>,
     headers: HeaderMap,
     body: String,
 ) -> (StatusCode, Json<Value>) {
     filter.verify.lock().as_ref().unwrap().verify(body.as_bytes(), &headers).unwrap();
-    let asked: Value = serde_json::from_str(&body).unwrap();
-    filter.asked.lock().push(asked.clone());
-    let texts = ["body", "name", "text", "reaction"].map(|field| asked[field].as_str());
+    let call: Value = serde_json::from_str(&body).unwrap();
+    filter.calls.lock().push(call.clone());
+    let texts = ["body", "name", "text", "reaction"].map(|field| call[field].as_str());
     let body = texts.into_iter().flatten().next().unwrap_or_default();
     let (status, response) = match body.split(' ').next().unwrap() {
         "slow" => {
-            // Answered only after a later message was asked about.
-            while !filter.asked.lock().iter().any(|asked| asked["body"] == "last") {
+            // Responds only after the filter was called for a later message.
+            while !filter.calls.lock().iter().any(|call| call["body"] == "last") {
                 tokio::time::sleep(std::time::Duration::from_millis(5)).await;
             }
             (200, json!({}))
         }
         // Rewritten, but only after a second attempt has passed and a later message was asked about.
-        "fickle" if filter.asked.lock().len() == 1 => {
-            while filter.asked.lock().len() < 3 {
+        "fickle" if filter.calls.lock().len() == 1 => {
+            while filter.calls.lock().len() < 3 {
                 tokio::time::sleep(std::time::Duration::from_millis(5)).await;
             }
             (200, json!({ "body": "****" }))
@@ -64,22 +64,23 @@ async fn judge(
 async fn listen(filter: &Arc<MockFilter>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/filter", listener.local_addr().unwrap());
-    let routes = Router::new().route("/filter", post(self::judge)).with_state(Arc::clone(filter));
+    let routes =
+        Router::new().route("/filter", post(self::handle_call)).with_state(Arc::clone(filter));
     tokio::spawn(async move { axum::serve(listener, routes).await });
     url
 }
 
-async fn set(node: &TestNode, filter: &MockFilter, mut request: Value) {
+async fn set_filter(node: &TestNode, filter: &MockFilter, mut request: Value) {
     // The longest timeout, or a slow machine would let messages pass unfiltered.
     request.as_object_mut().unwrap().entry("timeout_ms").or_insert(json!(5_000));
     if let Some(secret) =
-        node.administer("PUT", "/v1/filter", Some(request)).await["secret"].as_str()
+        node.admin_request("PUT", "/v1/filter", Some(request)).await["secret"].as_str()
     {
         *filter.verify.lock() = Some(Webhook::new(secret).unwrap());
     }
 }
 
-async fn say(client: &mut JsonClient, id: u64, body: &str) -> Value {
+async fn send_message(client: &mut JsonClient, id: u64, body: &str) -> Value {
     let message = json!({ "to": "bob", "client_id": format!("c{id}"), "body": body });
     client.ask(id, "send", message).await
 }
@@ -89,31 +90,31 @@ async fn a_message_passes_is_changed_or_refused_before_it_is_stored() {
     let node = TestNode::start().await;
     let filter = Arc::new(MockFilter::default());
     let url = listen(&filter).await;
-    set(&node, &filter, json!({ "url": url })).await;
+    set_filter(&node, &filter, json!({ "url": url })).await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
 
-    let passed = say(&mut alice, 10, "hi").await;
+    let passed = send_message(&mut alice, 10, "hi").await;
     let conversation = passed["ok"]["conversation"].as_str().unwrap().to_owned();
     assert_eq!(passed["ok"]["seq"], 1);
-    assert_eq!(say(&mut alice, 11, "damn it").await["ok"]["seq"], 2);
-    let refused = say(&mut alice, 12, "spam").await;
+    assert_eq!(send_message(&mut alice, 11, "damn it").await["ok"]["seq"], 2);
+    let refused = send_message(&mut alice, 12, "spam").await;
     assert_eq!(code(&refused), "forbidden");
     assert_eq!(refused["error"]["message"], "no advertisements, please");
-    assert_eq!(code(&say(&mut alice, 13, "blocked").await), "blocked");
+    assert_eq!(code(&send_message(&mut alice, 13, "blocked").await), "blocked");
     // A retry gets the same response without calling the filter.
-    let asked = filter.asked.lock().len();
+    let calls = filter.calls.lock().len();
     let again = json!({ "to": "bob", "client_id": "c11", "body": "damn it" });
     let again = alice.ask(14, "send", again).await;
     assert_eq!((&again["ok"]["seq"], &again["ok"]["duplicate"]), (&json!(2), &json!(true)));
-    assert_eq!(filter.asked.lock().len(), asked);
+    assert_eq!(filter.calls.lock().len(), calls);
     let edit = json!({ "conversation": conversation, "seq": 1, "client_id": "e", "body": "damn" });
     assert!(alice.ask(15, "edit", edit).await["ok"].is_object());
     let received = bob.items(3).await;
     let kinds: Vec<_> = received.iter().map(|item| item["kind"].as_str().unwrap()).collect();
     assert_eq!(kinds, ["message", "message", "edit"]);
     assert!(received[1..].iter().all(|item| item["message"]["body"] == "****"), "{received:?}");
-    let filter_requests = filter.asked.lock().clone();
+    let filter_requests = filter.calls.lock().clone();
     assert_eq!(
         (&filter_requests[0]["kind"], &filter_requests[0]["sender"]),
         (&json!("message"), &json!("alice"))
@@ -131,10 +132,10 @@ async fn a_message_passes_is_changed_or_refused_before_it_is_stored() {
     let path = format!("/v1/conversations/{conversation}/messages");
     let message = |name: &str| Some(json!({ "sender": "bob", "client_id": name, "body": "spam" }));
     assert_eq!(node.http("POST", &path, Some(&node.backend_token()), message("1")).await.0, 201);
-    set(&node, &filter, json!({ "url": url, "back_ends": true })).await;
+    set_filter(&node, &filter, json!({ "url": url, "back_ends": true })).await;
     assert_eq!(node.http("POST", &path, Some(&node.backend_token()), message("2")).await.0, 403);
     assert_eq!(node.http("DELETE", "/v1/filter", Some(&node.admin()), None).await.0, 200);
-    assert!(say(&mut alice, 16, "spam").await["ok"].is_object());
+    assert!(send_message(&mut alice, 16, "spam").await["ok"].is_object());
     assert_eq!(node.http("GET", "/v1/filter", Some(&node.admin()), None).await.0, 404);
     node.node.shutdown().await;
 }
@@ -144,7 +145,7 @@ async fn a_users_messages_stay_ordered_despite_a_slow_filter() {
     let node = TestNode::start().await;
     let filter = Arc::new(MockFilter::default());
     let url = listen(&filter).await;
-    set(&node, &filter, json!({ "url": url })).await;
+    set_filter(&node, &filter, json!({ "url": url })).await;
     let mut alice = node.client("alice", "phone").await;
     for (id, body) in (20..).zip(["slow", "hi", "slow", "spam", "last"]) {
         let message = json!({ "to": "bob", "client_id": format!("c{id}"), "body": body });
@@ -167,20 +168,20 @@ async fn a_filter_that_is_down_holds_nobody_up_and_its_rule_holds() {
     let node = TestNode::start().await;
     let filter = Arc::new(MockFilter::default());
     let url = listen(&filter).await;
-    set(&node, &filter, json!({ "url": url, "otherwise": "refuse" })).await;
+    set_filter(&node, &filter, json!({ "url": url, "otherwise": "refuse" })).await;
     let mut alice = node.client("alice", "phone").await;
-    assert_eq!(code(&say(&mut alice, 9, "garbled").await), "not_available");
-    let refused = say(&mut alice, 10, "down").await;
+    assert_eq!(code(&send_message(&mut alice, 9, "garbled").await), "not_available");
+    let refused = send_message(&mut alice, 10, "down").await;
     assert_eq!((code(&refused), &refused["error"]["retry"]), ("not_available", &json!(true)));
 
-    set(&node, &filter, json!({ "url": url, "timeout_ms": 200 })).await;
+    set_filter(&node, &filter, json!({ "url": url, "timeout_ms": 200 })).await;
     let (mut id, mut shown) = (10, Value::Null);
     eventually("a message passes unasked while the filter rests", async || {
         id += 1;
-        assert!(say(&mut alice, id, "hang").await["ok"].is_object());
-        shown = node.administer("GET", "/v1/filter", None).await;
+        assert!(send_message(&mut alice, id, "hang").await["ok"].is_object());
+        shown = node.admin_request("GET", "/v1/filter", None).await;
         let was_asked =
-            filter.asked.lock().iter().any(|asked| asked["client_id"] == format!("c{id}"));
+            filter.calls.lock().iter().any(|call| call["client_id"] == format!("c{id}"));
         shown["resting"] == true && !was_asked
     })
     .await;
@@ -200,22 +201,23 @@ async fn the_filter_sees_all_that_a_user_shows_to_others() {
     let node = TestNode::start().await;
     let filter = Arc::new(MockFilter::default());
     let url = listen(&filter).await;
-    set(&node, &filter, json!({ "url": url })).await;
+    set_filter(&node, &filter, json!({ "url": url })).await;
     let mut alice = node.client("alice", "phone").await;
-    let made = json!({ "kind": "group", "members": ["bob"], "client_id": "g", "name": "spam" });
-    let id = ask(&mut alice, 10, "create_conversation", made).await["ok"]["conversation"].clone();
-    assert!(filter.asked.lock().is_empty(), "it did not ask for names");
+    let creation = json!({ "kind": "group", "members": ["bob"], "client_id": "g", "name": "spam" });
+    let id =
+        ask(&mut alice, 10, "create_conversation", creation).await["ok"]["conversation"].clone();
+    assert!(filter.calls.lock().is_empty(), "it did not ask for names");
     let mut message = json!({
         "conversation": id, "client_id": "m", "body": "hi", "data": { "caption": "buy" },
         "mentions": ["bob"], "silent": true,
     });
     assert!(ask(&mut alice, 20, "send", message.clone()).await["ok"].is_object());
     (message["kind"], message["sender"]) = (json!("message"), json!("alice"));
-    assert_eq!(filter.asked.lock().pop(), Some(message));
+    assert_eq!(filter.calls.lock().pop(), Some(message));
 
     let kinds = json!(["profile", "conversation", "relation", "reaction"]);
-    set(&node, &filter, json!({ "url": url, "kinds": kinds })).await;
-    assert_eq!(node.administer("GET", "/v1/filter", None).await["kinds"], kinds);
+    set_filter(&node, &filter, json!({ "url": url, "kinds": kinds })).await;
+    assert_eq!(node.admin_request("GET", "/v1/filter", None).await["kinds"], kinds);
     let (picture, data) = ("https://a.example/b.png", json!({ "about": "me" }));
     let described = json!({ "conversation": id, "picture": picture, "data": data });
     let created = json!({ "kind": "group", "members": ["bob"], "client_id": "h" });
@@ -234,16 +236,16 @@ async fn the_filter_sees_all_that_a_user_shows_to_others() {
                 is_refused,
                 "{operation}: {response}"
             );
-            let asked = filter.asked.lock().pop().unwrap();
-            assert_eq!((&asked["kind"], &asked["sender"]), (&json!(kind), &json!("alice")));
+            let call = filter.calls.lock().pop().unwrap();
+            assert_eq!((&call["kind"], &call["sender"]), (&json!(kind), &json!("alice")));
             for shown in [field, "picture", "data", "conversation"] {
-                assert_eq!(asked[shown], fields[shown], "{operation}: {asked}");
+                assert_eq!(call[shown], fields[shown], "{operation}: {call}");
             }
         }
     }
     let private = json!({ "user": "bob", "remark": "spam" });
     assert!(alice.ask(40, "set_relation", private).await["ok"].is_object());
-    assert!(filter.asked.lock().is_empty());
+    assert!(filter.calls.lock().is_empty());
     node.node.shutdown().await;
 }
 
@@ -251,19 +253,19 @@ async fn the_filter_sees_all_that_a_user_shows_to_others() {
 async fn a_rewritten_attempt_is_a_duplicate_of_an_overlapping_one_that_passed() {
     let node = TestNode::start().await;
     let filter = Arc::new(MockFilter::default());
-    set(&node, &filter, json!({ "url": listen(&filter).await })).await;
+    set_filter(&node, &filter, json!({ "url": listen(&filter).await })).await;
     let (mut phone, mut web) =
         (node.client("alice", "phone").await, node.client("alice", "web").await);
     let overtake = async {
-        while filter.asked.lock().is_empty() {
+        while filter.calls.lock().is_empty() {
             tokio::time::sleep(std::time::Duration::from_millis(5)).await;
         }
-        assert_eq!(say(&mut web, 10, "fickle").await["ok"]["duplicate"], false);
-        say(&mut web, 11, "hi").await
+        assert_eq!(send_message(&mut web, 10, "fickle").await["ok"]["duplicate"], false);
+        send_message(&mut web, 11, "hi").await
     };
-    let (first, _) = tokio::join!(say(&mut phone, 10, "fickle"), overtake);
+    let (first, _) = tokio::join!(send_message(&mut phone, 10, "fickle"), overtake);
     assert!(first["ok"]["seq"] == 1 && first["ok"]["duplicate"] == true, "{first}");
-    assert_eq!(code(&say(&mut phone, 10, "damn").await), "client_id_reused");
+    assert_eq!(code(&send_message(&mut phone, 10, "damn").await), "client_id_reused");
     node.node.shutdown().await;
 }
 
@@ -289,10 +291,10 @@ async fn a_connection_that_the_filter_closes_as_it_is_used_again_lets_nothing_pa
             });
         }
     });
-    node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
+    node.admin_request("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
     let refused = async |user: &str, id| {
         assert_eq!(
-            code(&say(&mut node.client(user, "phone").await, id, "spam").await),
+            code(&send_message(&mut node.client(user, "phone").await, id, "spam").await),
             "forbidden"
         );
     };

@@ -15,13 +15,13 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::time::timeout;
 
-use crate::concurrent::own_token;
+use crate::concurrent::node_signed_token;
 use crate::support::{DEADLINE, TestNode, bodies, code};
 
-/// Begins to install a node's own state, and returns what lets that finish.
+/// Starts installing a snapshot of the node's own state, and returns a closure that lets the install finish.
 ///
-/// `None` if the node applied an entry of its own after the export. It is then of no further use: its store is behind its
-/// log, which no real snapshot causes, and the next entry stops it.
+/// `None` if the node applied another entry after the export. The node is then unusable: its store is behind its log,
+/// which no real snapshot causes, and the next entry stops it.
 fn begin_install(node: &TestNode) -> Option<impl FnOnce() + use<>> {
     let store = node.node.cluster().store().clone();
     store.checkpoint().unwrap();
@@ -30,17 +30,17 @@ fn begin_install(node: &TestNode) -> Option<impl FnOnce() + use<>> {
     fs::copy(node.data().join(&snapshot.path), node.data().join(&received)).unwrap();
 
     // An install waits for the queries under way, so this one holds it up.
-    let (query_started, when_query_started) = mpsc::channel();
-    let (go_on, on_report) = mpsc::channel();
+    let (query_started, started) = mpsc::channel();
+    let (resume, resumed) = mpsc::channel();
     let scanned = store.clone();
     let query = thread::spawn(move || {
         scanned.view(|_| {
             query_started.send(()).unwrap();
-            on_report.recv().unwrap();
+            resumed.recv().unwrap();
             Ok(())
         })
     });
-    when_query_started.recv().unwrap();
+    started.recv().unwrap();
     let replaced = store.clone();
     let install = thread::spawn(move || replaced.import_snapshot(&received));
     let deadline = Instant::now() + DEADLINE;
@@ -49,7 +49,7 @@ fn begin_install(node: &TestNode) -> Option<impl FnOnce() + use<>> {
         thread::yield_now();
     }
     let finish = move || {
-        go_on.send(()).unwrap();
+        resume.send(()).unwrap();
         query.join().unwrap().unwrap();
         install.join().unwrap().unwrap();
     };
@@ -66,7 +66,7 @@ async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
     let (node, mut alice, sent, finish) = loop {
         let node = TestNode::start().await;
         // A new node publishes its keys in entries of its own.
-        own_token(&node).await;
+        node_signed_token(&node).await;
         let mut alice = node.client("alice", "app").await;
         let message = json!({ "to": "bob", "client_id": "1", "body": "before" });
         let sent = alice.ask(2, "send", message).await;
@@ -114,7 +114,7 @@ async fn reads_are_refused_at_once_while_a_snapshot_is_installed() {
 }
 
 /// Sessions that get no apply notifications, so that every change reaches them as if by snapshot.
-fn unobserved(node: &TestNode) -> (LocalEdge, Arc<Hub>) {
+fn edge_without_notifications(node: &TestNode) -> (LocalEdge, Arc<Hub>) {
     let auth = Auth::load(&node.keys.token, &[] as &[&Path], &[] as &[&Path]).unwrap();
     let (hub, options) = (Hub::new(), EdgeOptions::on(node.address()));
     (LocalEdge::new(node.node.cluster().clone(), Arc::clone(&hub), auth, options), hub)
@@ -152,12 +152,12 @@ impl Device {
 }
 
 /// Makes a change that ends the connection of Alice's phone, but not that of `other`'s laptop.
-async fn ends_with_the_install(method: &str, path: &str, other: &str) {
+async fn assert_install_disconnects(method: &str, path: &str, other: &str) {
     let node = TestNode::start().await;
-    let (edge, hub) = unobserved(&node);
+    let (edge, hub) = edge_without_notifications(&node);
     let mut phone = Device::connect(&edge, &node.token("alice"), "phone").await;
     let mut laptop = Device::connect(&edge, &node.token(other), "laptop").await;
-    node.administer(method, path, None).await;
+    node.admin_request(method, path, None).await;
     phone.ask("ping", json!({})).await;
     hub.state_replaced();
     assert_eq!(phone.next().await["closing"]["code"], "unauthorized");
@@ -167,10 +167,10 @@ async fn ends_with_the_install(method: &str, path: &str, other: &str) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_device_that_the_installed_state_does_not_have_is_disconnected() {
-    ends_with_the_install("DELETE", "/v1/users/alice/devices/phone", "alice").await;
+    assert_install_disconnects("DELETE", "/v1/users/alice/devices/phone", "alice").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_suspension_that_arrives_in_a_snapshot_ends_the_connection() {
-    ends_with_the_install("PUT", "/v1/users/alice/suspension", "bob").await;
+    assert_install_disconnects("PUT", "/v1/users/alice/suspension", "bob").await;
 }

@@ -8,10 +8,10 @@ use tokio::time::timeout;
 
 use crate::support::{DEADLINE, TestNode, eventually, free_address};
 
-/// Nobody can ask for the status while this one hangs. That is the alert for a node that is down.
+/// While this job hangs, the status cannot be requested. The node-down alert covers that case.
 const LISTENER: &str = "http_listener";
 /// These end when their work is done.
-const FINITE: [&str; 2] = ["bootstrap", "reclaim"];
+const ONE_SHOT_JOBS: [&str; 2] = ["bootstrap", "reclaim"];
 
 /// A node that also has the jobs of a webhook and of search.
 async fn node() -> TestNode {
@@ -20,7 +20,7 @@ async fn node() -> TestNode {
     let (status, response) =
         node.http("PUT", "/v1/webhooks/crm", Some(&node.admin()), Some(webhook)).await;
     assert!(status < 300, "{response}");
-    node.administer("PUT", "/v1/search/settings", Some(json!({ "enabled": true }))).await;
+    node.admin_request("PUT", "/v1/search/settings", Some(json!({ "enabled": true }))).await;
     let jobs = node.node.cluster().jobs();
     eventually("their jobs run", async || jobs.has("webhook:crm") && jobs.has("search_merge"))
         .await;
@@ -29,23 +29,24 @@ async fn node() -> TestNode {
 
 fn names(node: &TestNode, are_critical: bool) -> BTreeSet<String> {
     let jobs = node.node.cluster().jobs().status().into_iter();
-    let chosen = jobs.filter(|it| it.is_critical == are_critical && !FINITE.contains(&&*it.name));
+    let chosen =
+        jobs.filter(|it| it.is_critical == are_critical && !ONE_SHOT_JOBS.contains(&&*it.name));
     chosen.map(|it| it.name).collect()
 }
 
 /// Whether the status, which `roost status` and the console show, has this warning about the job.
-async fn warns(node: &TestNode, code: &str, job: &str) -> bool {
-    let status = node.administer("GET", "/v1/cluster", None).await;
+async fn has_warning(node: &TestNode, code: &str, job: &str) -> bool {
+    let status = node.admin_request("GET", "/v1/cluster", None).await;
     let mut warnings = status["warnings"].as_array().into_iter().flatten();
     warnings.any(|it| it["code"] == code && it["name"] == job)
 }
 
-async fn is_reported(node: &TestNode, code: &str, job: &str) {
-    eventually(&format!("{code}: {job}"), async || warns(node, code, job).await).await;
+async fn wait_for_warning(node: &TestNode, code: &str, job: &str) {
+    eventually(&format!("{code}: {job}"), async || has_warning(node, code, job).await).await;
     assert!(node.metric(&format!("roost_job_unhealthy{{name=\"{job}\"}}")).await > 0.0, "{job}");
 }
 
-async fn delivers(node: &TestNode) {
+async fn assert_delivers(node: &TestNode) {
     node.ready().await;
     let (mut alice, mut bob) =
         (node.client("alice", "phone").await, node.client("bob", "phone").await);
@@ -60,11 +61,11 @@ async fn each_job_that_hangs_is_reported_until_it_resumes() {
     assert!(all.len() > 50, "{all:?}");
     for job in all.iter().filter(|job| *job != LISTENER) {
         jobs.inject(job, Some(Injected::Hang));
-        is_reported(&node, "job_overdue", job).await;
+        wait_for_warning(&node, "job_overdue", job).await;
         jobs.inject(job, None);
-        eventually(job, async || !warns(&node, "job_overdue", job).await).await;
+        eventually(job, async || !has_warning(&node, "job_overdue", job).await).await;
     }
-    Box::pin(delivers(&node)).await;
+    Box::pin(assert_delivers(&node)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -73,10 +74,10 @@ async fn each_job_that_keeps_panicking_is_restarted_and_reported() {
     let jobs = node.node.cluster().jobs();
     for job in names(&node, false) {
         jobs.inject(&job, Some(Injected::Panic));
-        is_reported(&node, "job_failing", &job).await;
+        wait_for_warning(&node, "job_failing", &job).await;
         jobs.inject(&job, None);
     }
-    Box::pin(delivers(&node)).await;
+    Box::pin(assert_delivers(&node)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -10,9 +10,9 @@ use roost_storage::store::MetadataKey;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::bots::{Hook, ask, upgraded};
+use crate::bots::{Hook, ask, wait_for_newest_version};
 use crate::cluster::Cluster;
-use crate::events::until_taken;
+use crate::events::wait_for_webhooks;
 use crate::support::{DEADLINE, NEVER, TestNode, bodies, eventually, seqs};
 
 /// Enough for a stream in any build.
@@ -23,7 +23,7 @@ fn member(n: usize) -> String {
 }
 
 /// Waits until the leader has no step left to propose for any stream.
-async fn settled(node: &TestNode) {
+async fn wait_for_stream_steps(node: &TestNode) {
     // A follower may not have applied the write that makes them due.
     node.node.cluster().read_barrier(Instant::now() + DEADLINE).await.unwrap();
     let store = node.node.cluster().store();
@@ -31,9 +31,9 @@ async fn settled(node: &TestNode) {
     eventually("conversions and deletions have ended", is_idle).await;
 }
 
-/// A converted group of Alice and many others.
+/// Creates a group of Alice and many others, and waits for its conversion to a shared stream.
 pub(crate) async fn large_group(node: &TestNode) -> String {
-    upgraded(node).await;
+    wait_for_newest_version(node).await;
     let group = json!({ "kind": "group", "members": [], "client_id": "large" });
     let group = ask(node, "alice", "create_conversation", group).await["conversation"].take();
     let members: Vec<String> = (0..MEMBERS).map(member).collect();
@@ -41,11 +41,11 @@ pub(crate) async fn large_group(node: &TestNode) -> String {
         ask(node, "alice", "add_members", json!({ "conversation": group, "members": members }))
             .await;
     }
-    settled(node).await;
+    wait_for_stream_steps(node).await;
     group.as_str().unwrap().to_owned()
 }
 
-async fn say(node: &TestNode, mut target: Value, body: &str) {
+async fn send_message(node: &TestNode, mut target: Value, body: &str) {
     (target["client_id"], target["body"]) = (body.into(), body.into());
     ask(node, "alice", "send", target).await;
 }
@@ -61,7 +61,7 @@ async fn sessions_and_bots_at_a_follower_are_woken_by_a_stream() {
     let node = cluster.node(cluster.follower());
     let mut early = node.client("early", "phone").await;
     let group = large_group(node).await;
-    let there = || json!({ "conversation": group });
+    let to_group = || json!({ "conversation": group });
     ask(
         node,
         "alice",
@@ -87,10 +87,10 @@ async fn sessions_and_bots_at_a_follower_are_woken_by_a_stream() {
     late.connect(&node.token(&converted), "phone", json!({ "after": before })).await;
     assert_eq!(early.items(1).await[0]["kind"], "member");
 
-    say(node, there(), "one").await;
+    send_message(node, to_group(), "one").await;
     assert_eq!(bodies(&late.items(1).await), ["one"]);
-    say(node, json!({ "to": converted }), "direct").await;
-    say(node, there(), "two").await;
+    send_message(node, json!({ "to": converted }), "direct").await;
+    send_message(node, to_group(), "two").await;
     let items = late.items(3).await;
     assert_eq!(bodies(&items), ["direct", "two", "heard"]);
     assert_eq!(seqs(&items), [before + 2, before + 3, before + 4]);
@@ -98,11 +98,11 @@ async fn sessions_and_bots_at_a_follower_are_woken_by_a_stream() {
     assert_eq!(late.ask(5, "ack", json!({ "seq": before + 4 })).await["ok"]["cursor"], before + 4);
     assert_eq!(late.ask(6, "unread", json!({})).await["ok"]["unread"], 4);
 
-    node.administer("DELETE", &format!("/v1/conversations/{group}"), None).await;
+    node.admin_request("DELETE", &format!("/v1/conversations/{group}"), None).await;
     let removed = late.items(1).await.remove(0);
     assert_eq!((&removed["user"], &removed["change"]), (&json!(converted), &json!("removed")));
     assert_eq!(early.ask(5, "conversations", json!({})).await["ok"]["conversations"], json!([]));
-    settled(node).await;
+    wait_for_stream_steps(node).await;
     assert_eq!((subscribed(&converted), tail(node, &converted)), (vec![], before + 5));
 }
 
@@ -127,9 +127,9 @@ async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outla
     let hook =
         Hook::set(node, "push", json!({ "kinds": ["push"] }), |_| (200, String::new())).await;
     for body in ["one", "two", "three"] {
-        say(node, json!({ "conversation": group }), body).await;
+        send_message(node, json!({ "conversation": group }), body).await;
     }
-    say(node, json!({ "to": "bob" }), "direct").await;
+    send_message(node, json!({ "to": "bob" }), "direct").await;
 
     let bobs = || hook.events().iter().position(|event| event["user"] == "bob");
     eventually("Bob is notified", async || bobs().is_some()).await;
@@ -139,6 +139,6 @@ async fn a_direct_message_is_notified_ahead_of_a_large_group_whose_backlog_outla
     cluster.kill(leader as usize - 1);
     let ids = || hook.events().iter().map(|it| it["id"].to_string()).collect::<BTreeSet<_>>();
     eventually("all are notified", async || ids().len() == all).await;
-    until_taken(cluster.node(index)).await;
+    wait_for_webhooks(cluster.node(index)).await;
     assert_eq!(ids().len(), all);
 }

@@ -65,7 +65,7 @@ async fn a_profile_at_every_limit_is_stored_and_read_on_every_transport() {
     assert!(ann.ask(10, "set_profile", profile()).await["ok"].is_object());
     let read = ann.ask(11, "profiles", json!({ "users": ["ann"] })).await;
     assert_eq!(read["ok"]["ann"], profile());
-    let export = node.administer("GET", "/v1/users/ann/export", None).await;
+    let export = node.admin_request("GET", "/v1/users/ann/export", None).await;
     let first = export.as_str().unwrap().lines().next().unwrap();
     assert_eq!(serde_json::from_str::<Value>(first).unwrap()["profile"], profile());
 
@@ -81,7 +81,7 @@ async fn a_profile_at_every_limit_is_stored_and_read_on_every_transport() {
     let users: Vec<String> = (0..MAX_PROFILES / 2).map(|number| format!("u{number}")).collect();
     for user in &users {
         let path = format!("/v1/users/{user}/requests");
-        node.administer("POST", &path, Some(json!({ "set_profile": profile() }))).await;
+        node.admin_request("POST", &path, Some(json!({ "set_profile": profile() }))).await;
     }
     let read = ann.ask(12, "profiles", json!({ "users": users[..PROFILES_THAT_FIT] })).await;
     assert_eq!(read["ok"].as_object().unwrap().len(), PROFILES_THAT_FIT);
@@ -126,22 +126,23 @@ async fn fields_at_their_limits_are_accepted_together() {
     message.as_object_mut().unwrap().remove("conversation");
     (message["sender"], message["client_id"]) = (id(0).into(), id(3).into());
     let path = format!("/v1/conversations/{}/messages", group.as_str().unwrap());
-    node.administer("POST", &path, Some(message)).await;
+    node.admin_request("POST", &path, Some(message)).await;
 
     let push = json!({ "token": escapes(MAX_PUSH_TOKEN_BYTES), "service": id(0) });
     let mut bob = node.client("bob", "phone").await;
     assert!(bob.ask(10, "set_push", push.clone()).await["ok"].is_object());
-    let devices = node.administer("GET", "/v1/users/bob/devices", None).await;
+    let devices = node.admin_request("GET", "/v1/users/bob/devices", None).await;
     assert_eq!(devices["devices"][0]["push"], push);
 
     let url = receiver(json!({ "body": "filtered" }).to_string()).await;
     let kinds = ["message"; MAX_WEBHOOK_KINDS];
     let hook = json!({ "url": url, "user": id(0), "kinds": kinds, "paused": true });
-    node.administer("PUT", &format!("/v1/webhooks/{}", "w".repeat(MAX_ID_BYTES)), Some(hook)).await;
+    node.admin_request("PUT", &format!("/v1/webhooks/{}", "w".repeat(MAX_ID_BYTES)), Some(hook))
+        .await;
     let kinds = ["profile", "conversation", "relation", "reaction"];
-    node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "kinds": kinds }))).await;
-    node.administer("POST", "/v1/filter/secret", None).await;
-    assert_eq!(node.administer("GET", "/v1/filter", None).await["url"], url);
+    node.admin_request("PUT", "/v1/filter", Some(json!({ "url": url, "kinds": kinds }))).await;
+    node.admin_request("POST", "/v1/filter/secret", None).await;
+    assert_eq!(node.admin_request("GET", "/v1/filter", None).await["url"], url);
     bob.ask(11, "send", json!({ "to": "bob", "client_id": "1", "body": "hi" })).await;
     assert_eq!(bob.items(1).await[0]["message"]["body"], "filtered");
 }
@@ -215,7 +216,7 @@ async fn a_refusal_names_the_field_and_quotes_only_an_excerpt() {
 async fn a_long_reason_of_the_filter_is_cut() {
     let node = start().await;
     let url = receiver(json!({ "refuse": "é".repeat(750_000) }).to_string()).await;
-    node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
+    node.admin_request("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
     let mut ann = node.client("ann", "phone").await;
     let refused = ann.ask(10, "send", json!({ "to": "bob", "client_id": "1", "body": "" })).await;
     assert_eq!(code(&refused), "forbidden");
@@ -232,6 +233,6 @@ async fn an_export_is_streamed_despite_an_unknown_parameter() {
     // Only a body that was collected first has a length.
     assert_eq!(response.content_length(), None);
     assert!(response.text().await.unwrap().contains(r#""kind":"end""#));
-    let policies = node.administer("GET", "/v1/policies?format=jsonl", None).await;
+    let policies = node.admin_request("GET", "/v1/policies?format=jsonl", None).await;
     assert_eq!(policies["warnings"], json!(["`format` is unknown and was ignored"]));
 }

@@ -4,7 +4,7 @@
 
 mod support;
 mod applied;
-mod described;
+mod openapi_check;
 mod public_paths;
 mod malformed;
 mod cluster;
@@ -27,7 +27,7 @@ mod readers;
 mod refusals;
 mod rights;
 mod policies;
-mod in_force;
+mod settings_consistency;
 mod concurrent;
 mod budget;
 mod token_keys;

@@ -9,7 +9,7 @@ use serde_json::json;
 /// Clients of each transport.
 const CLIENTS: u64 = 1_000;
 /// Clients that connect at a time.
-const AT_A_TIME: usize = 64;
+const CONCURRENT_CONNECTS: usize = 64;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_thousand_idle_clients_are_all_still_served() {
@@ -17,7 +17,7 @@ async fn two_thousand_idle_clients_are_all_still_served() {
     let node = &started;
     let websockets = stream::iter(0..CLIENTS)
         .map(|n| async move { node.client(&format!("w{n}"), "phone").await })
-        .buffer_unordered(AT_A_TIME);
+        .buffer_unordered(CONCURRENT_CONNECTS);
     let mut websockets: Vec<_> = websockets.collect().await;
     let endpoint = &TestNode::endpoint(&node.keys);
     let quic = stream::iter(0..CLIENTS)
@@ -26,7 +26,7 @@ async fn two_thousand_idle_clients_are_all_still_served() {
             client.connect(node, &format!("q{n}")).await;
             client
         })
-        .buffer_unordered(AT_A_TIME);
+        .buffer_unordered(CONCURRENT_CONNECTS);
     let mut quic: Vec<_> = quic.collect().await;
 
     assert_eq!(node.metric(r#"roost_sessions{transport="websocket"}"#).await, CLIENTS as f64);

@@ -15,7 +15,7 @@ pub(crate) async fn ask(client: &mut JsonClient, id: u64, operation: &str, field
 }
 
 /// Runs a request as a backend on behalf of a user.
-async fn act(node: &TestNode, user: &str, request: Value) -> (u16, Value) {
+async fn request_as(node: &TestNode, user: &str, request: Value) -> (u16, Value) {
     let path = format!("/v1/users/{user}/requests");
     node.http("POST", &path, Some(&node.backend_token()), Some(request)).await
 }
@@ -59,7 +59,7 @@ async fn messages_answer_mention_and_are_reacted_to() {
 
     let react = |on: bool| json!({ "conversation": conversation, "seq": 2, "reaction": "\u{1f44d}", "on": on });
     assert!(alice.ask(15, "react", react(true)).await["ok"].is_object());
-    assert_eq!(act(cluster.node(2), "bob", json!({ "react": react(true) })).await.0, 200);
+    assert_eq!(request_as(cluster.node(2), "bob", json!({ "react": react(true) })).await.0, 200);
     let received: Vec<Value> = alice.items(2).await;
     let expected = json!({ "seq": 2, "user": "bob", "text": "\u{1f44d}", "on": true, "count": 2 });
     assert_eq!((&received[1]["kind"], &received[1]["reaction"]), (&json!("reaction"), &expected));
@@ -69,7 +69,7 @@ async fn messages_answer_mention_and_are_reacted_to() {
     assert!(alice.ask(17, "react", react(false)).await["ok"].is_object());
     let shown = alice.ask(18, "history", history).await["ok"]["messages"][0].clone();
     assert_eq!(shown["reactions"], json!([{ "text": "\u{1f44d}", "count": 1 }]));
-    assert_eq!(act(cluster.node(1), "bob", json!({ "react": react(false) })).await.0, 200);
+    assert_eq!(request_as(cluster.node(1), "bob", json!({ "react": react(false) })).await.0, 200);
     alice.items(2).await;
     let shown = alice.ask(20, "history", json!({ "conversation": conversation })).await;
     assert_eq!(shown["ok"]["messages"][1]["reactions"], Value::Null);
@@ -81,12 +81,12 @@ async fn messages_answer_mention_and_are_reacted_to() {
 async fn what_is_too_much_is_refused_by_its_name() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
-    let people: Vec<String> = (0..10_000).map(|n| format!("user-{n}")).collect();
-    let novel = "x".repeat(3_000);
+    let users: Vec<String> = (0..10_000).map(|n| format!("user-{n}")).collect();
+    let long_text = "x".repeat(3_000);
     let request = |field: &str, value: Value| json!({ "to": "bob", "client_id": "1", "body": "hi", field: value });
     for (id, field, value) in [
-        (10, "mentions", json!(people[..51])),
-        (11, "data", json!({ "novel": novel })),
+        (10, "mentions", json!(users[..51])),
+        (11, "data", json!({ "novel": long_text })),
         (12, "data", json!({ "number": 7 })),
         (13, "reply_to", json!("first")),
     ] {
@@ -97,7 +97,7 @@ async fn what_is_too_much_is_refused_by_its_name() {
     let nothing = ask(&mut alice, 100, "send", request("reply_to", json!(1))).await;
     assert_eq!(code(&nothing), "not_found");
     assert!(alice.ask(14, "conversations", json!({})).await["ok"]["conversations"][0].is_null());
-    let reaction = json!({ "conversation": "g", "seq": 1, "reaction": novel });
+    let reaction = json!({ "conversation": "g", "seq": 1, "reaction": long_text });
     assert_eq!(code(&alice.ask(15, "react", reaction).await), "too_large");
 }
 
@@ -105,16 +105,16 @@ async fn what_is_too_much_is_refused_by_its_name() {
 async fn a_backend_does_in_a_users_name_what_the_user_could() {
     let node = TestNode::start().await;
     let sent = json!({ "send": { "to": "bob", "client_id": "1", "body": "hi" } });
-    let (status, sent) = act(&node, "alice", sent).await;
+    let (status, sent) = request_as(&node, "alice", sent).await;
     assert_eq!((status, &sent["seq"]), (200, &json!(1)), "{sent}");
     let target = json!({ "conversation": sent["conversation"], "seq": 1 });
-    assert_eq!(act(&node, "bob", json!({ "read": target })).await.1["seq"], 1);
+    assert_eq!(request_as(&node, "bob", json!({ "read": target })).await.1["seq"], 1);
     let mut edit = target.clone();
     (edit["client_id"], edit["body"]) = ("2".into(), "ho".into());
-    assert_eq!(code(&act(&node, "bob", json!({ "edit": edit })).await.1), "forbidden");
-    assert_eq!(act(&node, "alice", json!({ "edit": edit })).await.0, 200);
+    assert_eq!(code(&request_as(&node, "bob", json!({ "edit": edit })).await.1), "forbidden");
+    assert_eq!(request_as(&node, "alice", json!({ "edit": edit })).await.0, 200);
     let page = json!({ "history": { "conversation": sent["conversation"] } });
-    let (_, page) = act(&node, "bob", page.clone()).await;
+    let (_, page) = request_as(&node, "bob", page.clone()).await;
     assert_eq!(page["messages"][0]["body"], "ho");
     for (request, refused) in [
         (json!({ "ack": { "seq": 1 } }), "bad_request"),
@@ -122,7 +122,7 @@ async fn a_backend_does_in_a_users_name_what_the_user_could() {
         (json!({}), "bad_request"),
         (json!({ "history": { "conversation": "g-9-9" } }), "not_found"),
     ] {
-        let (status, response) = act(&node, "bob", request.clone()).await;
+        let (status, response) = request_as(&node, "bob", request.clone()).await;
         assert!(status >= 400 && code(&response) == refused, "{request}: {response}");
     }
 }

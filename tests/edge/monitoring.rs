@@ -6,7 +6,7 @@ use std::fs;
 use crate::support::TestNode;
 
 /// Metrics that appear only with peers, webhooks, requests or a certificate.
-const LATER: [&str; 10] = [
+const CONDITIONAL_METRICS: [&str; 10] = [
     "roost_push_credentials_rejected",
     "roost_wechat_callbacks_total",
     "roost_wechat_credentials_rejected",
@@ -20,7 +20,7 @@ const LATER: [&str; 10] = [
 ];
 
 /// The metrics that a text names.
-fn named(text: &str) -> BTreeSet<&str> {
+fn metric_names(text: &str) -> BTreeSet<&str> {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
     words.filter(|word| word.starts_with("roost_") || word.starts_with("process_")).collect()
 }
@@ -30,20 +30,20 @@ async fn alerts_and_dashboard_use_the_metrics_that_a_node_exports() {
     let node = TestNode::start().await;
     node.ready().await;
     let (_, output) = node.http("GET", "/metrics", None, None).await;
-    let output = named(output.as_str().expect("a text")).into_iter().map(str::to_owned);
+    let output = metric_names(output.as_str().expect("a text")).into_iter().map(str::to_owned);
     let output: BTreeSet<String> = output.collect();
     for file in ["alerts.yml", "grafana.json"] {
         let path = format!("{}/monitoring/{file}", env!("CARGO_MANIFEST_DIR"));
         let text = fs::read_to_string(path).unwrap();
-        let asked = named(&text);
-        assert!(asked.len() > 10, "{file}");
+        let queried = metric_names(&text);
+        assert!(queried.len() > 10, "{file}");
         assert!(!text.contains("[1m]"), "{file}: Prometheus scrapes once a minute by default");
-        for name in asked {
+        for name in queried {
             // A histogram without a value yet has no counts either.
             let family =
                 ["_bucket", "_count", "_sum"].iter().find_map(|end| name.strip_suffix(end));
-            let is_notified = output.contains(family.unwrap_or(name)) || output.contains(name);
-            assert!(is_notified || LATER.contains(&name), "{file}: {name}");
+            let is_exported = output.contains(family.unwrap_or(name)) || output.contains(name);
+            assert!(is_exported || CONDITIONAL_METRICS.contains(&name), "{file}: {name}");
         }
     }
     node.stop().await;
@@ -62,7 +62,7 @@ async fn a_new_cluster_that_is_ready_takes_every_request() {
             let send = serde_json::json!({
                 "send": { "to": "bob", "client_id": index.to_string(), "body": "hi", "mentions": ["bob"] },
             });
-            node.administer("POST", "/v1/users/ann/requests", Some(send)).await;
+            node.admin_request("POST", "/v1/users/ann/requests", Some(send)).await;
             let (_, metrics) = node.http("GET", "/metrics", None, None).await;
             let metrics = metrics.as_str().unwrap();
             let peers =

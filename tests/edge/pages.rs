@@ -25,7 +25,7 @@ fn header<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
 }
 
 /// Redeems the secret in a link's URL fragment, as the page does.
-async fn open(node: &TestNode, url: &str) -> (u16, Value) {
+async fn redeem_link(node: &TestNode, url: &str) -> (u16, Value) {
     let (_, secret) = url.split_once("#k=").expect("a link with a secret");
     node.http("POST", "/v1/session", None, Some(json!({ "secret": secret }))).await
 }
@@ -70,10 +70,10 @@ async fn a_link_signs_in_two_people_of_its_own_once() {
     assert_eq!(status, 201);
     assert!(url.starts_with(&format!("http://{}/#k=", node.address())), "{url}");
 
-    let (status, session) = open(&node, url).await;
+    let (status, session) = redeem_link(&node, url).await;
     assert_eq!((status, &session["page"], &session["dev"]), (200, &json!("chat"), &json!(false)));
     assert_eq!(session["nodes"], json!([node.address().to_string()]));
-    let (status, refused) = open(&node, url).await;
+    let (status, refused) = redeem_link(&node, url).await;
     assert_eq!((status, code(&refused)), (401, "unauthorized"));
 
     let person =
@@ -102,7 +102,7 @@ async fn a_link_to_the_console_signs_in_who_asked_for_it() {
     let (_, link) = node.http("POST", "/v1/links", Some(&node.admin()), request.clone()).await;
     let url = link["url"].as_str().unwrap();
     assert!(url.contains("/console#k="), "{url}");
-    let (_, session) = open(&node, url).await;
+    let (_, session) = redeem_link(&node, url).await;
     assert_eq!((&session["page"], &session["user"]), (&json!("console"), &json!("root")));
     let token = session["token"].as_str().unwrap();
     assert_eq!(node.http("GET", "/v1/cluster", Some(token), None).await.0, 200);
@@ -114,10 +114,10 @@ async fn a_link_to_the_console_signs_in_who_asked_for_it() {
 async fn a_phone_continues_as_the_same_person_where_it_can_reach_the_node() {
     let node = TestNode::start_with(|edge| edge.listen.set_ip([0, 0, 0, 0].into())).await;
     let (_, link) = node.http("POST", "/v1/links", Some(&node.admin()), Some(json!({}))).await;
-    let (_, session) = open(&node, link["url"].as_str().unwrap()).await;
+    let (_, session) = redeem_link(&node, link["url"].as_str().unwrap()).await;
     let (user, token) = (&session["people"][1]["user"], session["people"][1]["token"].as_str());
 
-    // As it is asked for through the network, or through a proxy.
+    // Simulates a request from another machine, or through a proxy.
     let phone = Client::new()
         .post(format!("http://{}/v1/links/phone", node.address()))
         .bearer_auth(token.unwrap())
@@ -127,7 +127,7 @@ async fn a_phone_continues_as_the_same_person_where_it_can_reach_the_node() {
     let url = phone["url"].as_str().unwrap();
     assert!(url.starts_with("https://chat.example/#k="), "{url}");
     assert!(phone["qr"].as_str().unwrap().contains("<svg"), "{phone}");
-    let (_, there) = open(&node, url).await;
+    let (_, there) = redeem_link(&node, url).await;
     assert_eq!(there["people"].as_array().unwrap().len(), 1);
     assert_eq!(&there["people"][0]["user"], user);
     assert!(there["expires_at_ms"].as_u64() <= session["expires_at_ms"].as_u64());
@@ -139,7 +139,7 @@ async fn a_phone_continues_as_the_same_person_where_it_can_reach_the_node() {
 
     let alone = TestNode::start().await;
     let (_, link) = alone.http("POST", "/v1/links", Some(&alone.admin()), Some(json!({}))).await;
-    let (_, session) = open(&alone, link["url"].as_str().unwrap()).await;
+    let (_, session) = redeem_link(&alone, link["url"].as_str().unwrap()).await;
     let token = session["people"][0]["token"].as_str().unwrap();
     assert_eq!(alone.http("POST", "/v1/links/phone", Some(token), None).await.0, 404);
     alone.node.shutdown().await;

@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use crate::bots::{ask, upgraded};
-use crate::push::reachable;
+use crate::bots::{ask, wait_for_newest_version};
+use crate::push::connect_with_push_token;
 use crate::support::TestNode;
 
 async fn logout_key(node: &TestNode, user: &str, device: &str) -> Value {
@@ -21,7 +21,7 @@ async fn logout(node: &TestNode, key: &Value) -> (u16, Option<bool>) {
 
 /// Each device's push token.
 async fn tokens(node: &TestNode, user: &str) -> Value {
-    let listed = node.administer("GET", &format!("/v1/users/{user}/devices"), None).await;
+    let listed = node.admin_request("GET", &format!("/v1/users/{user}/devices"), None).await;
     let devices = listed["devices"].as_array().unwrap().iter();
     devices.map(|it| (it["id"].as_str().unwrap(), it["push"]["token"].clone())).collect()
 }
@@ -29,21 +29,21 @@ async fn tokens(node: &TestNode, user: &str) -> Value {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_logout_key_removes_only_the_registration_that_it_names() {
     let (node, foreign) = (TestNode::start().await, TestNode::start().await);
-    upgraded(&node).await;
-    upgraded(&foreign).await;
+    wait_for_newest_version(&node).await;
+    wait_for_newest_version(&foreign).await;
     assert_eq!(logout(&node, &json!("")).await, (403, None));
     let key = logout_key(&node, "ann", "phone").await;
     assert_eq!(logout_key(&node, "ann", "phone").await, key);
     assert_eq!(logout(&node, &logout_key(&foreign, "ann", "phone").await).await, (403, None));
-    let mut phone = reachable(&node, "ann", "phone", "a").await;
-    reachable(&node, "ann", "tablet", "b").await;
+    let mut phone = connect_with_push_token(&node, "ann", "phone", "a").await;
+    connect_with_push_token(&node, "ann", "tablet", "b").await;
 
     let (first, second) = tokio::join!(logout(&node, &key), logout(&node, &key));
     assert_eq!((first.min(second), first.max(second)), ((200, Some(false)), (200, Some(true))));
     assert_eq!(phone.end().await.0, "unauthorized");
     assert_eq!(tokens(&node, "ann").await, json!({ "tablet": "b" }));
 
-    reachable(&node, "ann", "phone", "a").await;
+    connect_with_push_token(&node, "ann", "phone", "a").await;
     assert_eq!(logout(&node, &key).await, (200, Some(false)));
     assert_eq!(tokens(&node, "ann").await, json!({ "phone": "a", "tablet": "b" }));
 }
@@ -51,9 +51,9 @@ async fn a_logout_key_removes_only_the_registration_that_it_names() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_push_token_belongs_to_the_newest_device_of_each_account() {
     let node = TestNode::start().await;
-    upgraded(&node).await;
+    wait_for_newest_version(&node).await;
     for (user, device) in [("ann", "c"), ("ann", "b"), ("ann", "a"), ("work", "a")] {
-        reachable(&node, user, device, "t").await;
+        connect_with_push_token(&node, user, device, "t").await;
     }
     assert_eq!(tokens(&node, "ann").await, json!({ "a": "t", "b": null, "c": null }));
     // A late logout of an earlier login leaves the present one alone.
@@ -87,7 +87,7 @@ async fn a_device_past_its_max_backlog_gets_no_pushes() {
 async fn a_summary_reports_its_activity_and_its_next_expiry() {
     const HOUR_MS: u64 = 3_600_000;
     let node = TestNode::start().await;
-    upgraded(&node).await;
+    wait_for_newest_version(&node).await;
     let group = json!({ "kind": "group", "members": ["ann"], "client_id": "g" });
     let id = ask(&node, "bob", "create_conversation", group).await["conversation"].take();
     let call = async |user, operation, mut fields: Value| {

@@ -7,11 +7,11 @@ use tokio::time::sleep;
 
 use crate::support::{JsonClient, TestNode, code};
 
-async fn set(node: &TestNode, request: Value) {
-    node.administer("PUT", "/v1/policies", Some(request)).await;
+async fn set_policies(node: &TestNode, request: Value) {
+    node.admin_request("PUT", "/v1/policies", Some(request)).await;
 }
 
-async fn write(client: &mut JsonClient, id: u64, to: &str) -> Value {
+async fn send_text(client: &mut JsonClient, id: u64, to: &str) -> Value {
     let message = json!({ "to": to, "client_id": format!("c{id}"), "body": "hi" });
     client.ask(id, "send", message).await
 }
@@ -21,13 +21,14 @@ async fn strangers_are_refused_and_existing_conversations_continue() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
-    assert!(write(&mut alice, 10, "bob").await["ok"].is_object());
-    set(&node, json!({ "direct": "contacts", "add": "shared", "presence": "contacts" })).await;
+    assert!(send_text(&mut alice, 10, "bob").await["ok"].is_object());
+    set_policies(&node, json!({ "direct": "contacts", "add": "shared", "presence": "contacts" }))
+        .await;
     let shown = node.http("GET", "/v1/policies", Some(&node.admin()), None).await.1;
     assert_eq!((&shown["direct"], &shown["groups"]), (&json!("contacts"), &json!("anyone")));
 
-    assert!(write(&mut alice, 11, "bob").await["ok"].is_object());
-    assert_eq!(code(&write(&mut alice, 12, "carol").await), "forbidden");
+    assert!(send_text(&mut alice, 11, "bob").await["ok"].is_object());
+    assert_eq!(code(&send_text(&mut alice, 12, "carol").await), "forbidden");
     let group = |members: &[&str]| json!({ "kind": "group", "members": members, "client_id": "g" });
     assert_eq!(code(&alice.ask(13, "create_conversation", group(&["carol"])).await), "forbidden");
     let created = alice.ask(14, "create_conversation", group(&["bob"])).await["ok"].clone();
@@ -47,14 +48,14 @@ async fn strangers_are_refused_and_existing_conversations_continue() {
     let (status, _) =
         node.http("POST", "/v1/conversations", Some(&node.backend_token()), Some(request)).await;
     assert_eq!(status, 201);
-    assert!(write(&mut alice, 20, "carol").await["ok"].is_object());
+    assert!(send_text(&mut alice, 20, "carol").await["ok"].is_object());
 
-    set(&node, json!({ "groups": "back_end", "profiles": "back_end" })).await;
+    set_policies(&node, json!({ "groups": "back_end", "profiles": "back_end" })).await;
     assert_eq!(code(&alice.ask(23, "set_profile", json!({ "name": "A" })).await), "forbidden");
     let mut request = group(&["bob"]);
     request["client_id"] = json!("g2");
     assert_eq!(code(&alice.ask(21, "create_conversation", request).await), "forbidden");
-    assert!(write(&mut alice, 22, "dave").await["ok"].is_object());
+    assert!(send_text(&mut alice, 22, "dave").await["ok"].is_object());
     for wrong in [json!({ "groups": "contacts" }), json!({ "user_rate": 0 })] {
         let response = node.http("PUT", "/v1/policies", Some(&node.admin()), Some(wrong)).await;
         assert_eq!((response.0, code(&response.1)), (400, "bad_request"));
@@ -67,11 +68,11 @@ async fn a_rate_limited_client_gets_a_retry_delay() {
     let mut alice = node.client("alice", "phone").await;
     let mut laptop = node.client("alice", "laptop").await;
     let mut bob = node.client("bob", "phone").await;
-    set(&node, json!({ "user_rate": 60 })).await;
+    set_policies(&node, json!({ "user_rate": 60 })).await;
     let mut sent = 0;
     let refused = loop {
         let client = if sent % 2 == 0 { &mut alice } else { &mut laptop };
-        let response = write(client, 100 + sent, "bob").await;
+        let response = send_text(client, 100 + sent, "bob").await;
         if response["ok"].is_null() {
             break response["error"].clone();
         }
@@ -82,10 +83,10 @@ async fn a_rate_limited_client_gets_a_retry_delay() {
     assert_eq!((&refused["code"], &refused["retry"]), (&json!("rate_limited"), &json!(true)));
     let wait_ms = refused["retry_after_ms"].as_u64().unwrap();
     assert!((1..=1_001).contains(&wait_ms), "{refused}");
-    assert!(write(&mut bob, 10, "alice").await["ok"].is_object(), "others go on");
+    assert!(send_text(&mut bob, 10, "alice").await["ok"].is_object(), "others go on");
     assert!(alice.ask(11, "conversations", json!({})).await["ok"].is_object(), "so do reads");
     sleep(Duration::from_millis(wait_ms)).await;
-    assert!(write(&mut alice, 12, "bob").await["ok"].is_object());
+    assert!(send_text(&mut alice, 12, "bob").await["ok"].is_object());
     let (status, _) = node
         .http(
             "POST",

@@ -18,7 +18,7 @@ async fn devices(client: &mut JsonClient, user: &str) -> Vec<Value> {
     response["ok"][user].as_array().unwrap_or_else(|| panic!("no devices: {response}")).clone()
 }
 
-fn news(user: &str, device: &str, online: bool) -> Value {
+fn presence_push(user: &str, device: &str, online: bool) -> Value {
     json!({ "user": user, "device": device, "kind": "app", "online": online })
 }
 
@@ -36,7 +36,7 @@ async fn typing_is_shown_to_the_other_members_who_are_online() {
     let typing = json!({ "conversation": group });
     let response = alice.ask(2, "typing", typing.clone()).await;
     assert_eq!(response, json!({ "id": 2, "ok": {} }));
-    assert_eq!(bob.push_of("typing").await, json!({ "conversation": group, "user": "alice" }));
+    assert_eq!(bob.next_push_of("typing").await, json!({ "conversation": group, "user": "alice" }));
     assert_eq!(code(&mallory.ask(2, "typing", typing.clone()).await), "not_a_member");
     let nowhere = json!({ "conversation": "g-none" });
     assert_eq!(code(&mallory.ask(3, "typing", nowhere).await), "not_found");
@@ -44,7 +44,7 @@ async fn typing_is_shown_to_the_other_members_who_are_online() {
     // Bob's indicator follows alice's, so any wrongly delivered one would arrive first.
     assert_eq!(bob.ask(2, "typing", typing).await["ok"], json!({}));
     for client in [&mut alice, &mut laptop] {
-        assert_eq!(client.push_of("typing").await["user"], "bob");
+        assert_eq!(client.next_push_of("typing").await["user"], "bob");
     }
     assert!(puller.ask(2, "ping", json!({})).await.get("ok").is_some());
     assert_eq!(puller.pushed("typing"), 0, "with a window of 0 nothing is pushed");
@@ -62,12 +62,12 @@ async fn frequent_typing_requests_succeed_but_are_throttled() {
         let response = alice.ask(id, "typing", json!({ "conversation": group })).await;
         assert_eq!(response["ok"], json!({}));
     }
-    let moments = started.elapsed().as_millis() / 500 + 1;
+    let max_pushes = started.elapsed().as_millis() / 500 + 1;
     assert_eq!(bob.ask(2, "typing", json!({ "conversation": group })).await["ok"], json!({}));
-    assert_eq!(alice.push_of("typing").await["user"], "bob");
+    assert_eq!(alice.next_push_of("typing").await["user"], "bob");
     // Bob's response follows all of alice's typing indicators.
     let shown = bob.pushed("typing") as u128;
-    assert!((1..=moments).contains(&shown), "{shown} times in {moments} moments");
+    assert!((1..=max_pushes).contains(&shown), "{shown} times in {max_pushes} moments");
     node.node.shutdown().await;
 }
 
@@ -87,13 +87,13 @@ async fn presence_lists_online_devices_and_then_pushes_changes() {
     assert!(bob[0]["since_ms"].as_u64() > Some(1_700_000_000_000), "{response}");
 
     let carol = node.client("carol", "phone").await;
-    assert_eq!(alice.push_of("presence").await, news("carol", "phone", true));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("carol", "phone", true));
     let laptop = node.client("bob", "laptop").await;
-    assert_eq!(alice.push_of("presence").await, news("bob", "laptop", true));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("bob", "laptop", true));
     drop(carol);
-    assert_eq!(alice.push_of("presence").await, news("carol", "phone", false));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("carol", "phone", false));
     drop(laptop);
-    assert_eq!(alice.push_of("presence").await, news("bob", "laptop", false));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("bob", "laptop", false));
     node.node.shutdown().await;
 }
 
@@ -110,7 +110,7 @@ async fn a_device_that_comes_back_at_once_was_never_gone() {
     }
     // Disconnects are reported in order, so bob's would have come first.
     drop(carol);
-    assert_eq!(alice.push_of("presence").await, news("carol", "phone", false));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("carol", "phone", false));
     assert_eq!(devices(&mut alice, "bob").await.len(), 1);
     node.node.shutdown().await;
 }
@@ -127,7 +127,7 @@ async fn official_accounts_and_mini_programs_are_neither_online_nor_offline() {
         assert!(devices(&mut alice, "shop").await.is_empty());
     }
     let _app = node.client("shop", "till").await;
-    assert_eq!(alice.push_of("presence").await, news("shop", "till", true));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("shop", "till", true));
     node.node.shutdown().await;
 }
 
@@ -147,12 +147,12 @@ async fn watches_add_up_within_a_bound_and_end_with_a_request_for_nobody() {
     }
     assert_eq!(code(&alice.ask(11, "presence", named(5_000)).await), "too_large");
     let _first = node.client("u0", "phone").await;
-    assert_eq!(alice.push_of("presence").await["user"], "u0");
+    assert_eq!(alice.next_push_of("presence").await["user"], "u0");
     assert_eq!(alice.ask(12, "presence", json!({ "users": [] })).await["ok"], json!({}));
     assert!(devices(&mut alice, "u5000").await.is_empty());
     let _other = node.client("u1", "phone").await;
     let _watched = node.client("u5000", "phone").await;
-    assert_eq!(alice.push_of("presence").await["user"], "u5000");
+    assert_eq!(alice.next_push_of("presence").await["user"], "u5000");
     node.node.shutdown().await;
 }
 
@@ -163,19 +163,19 @@ async fn typing_and_presence_reach_clients_of_other_nodes() {
     let mut bob = cluster.node(1).client("bob", "phone").await;
     let group = group(&mut alice, &["bob", "carol"]).await;
     alice.ask(2, "typing", json!({ "conversation": group })).await;
-    assert_eq!(bob.push_of("typing").await["user"], "alice");
+    assert_eq!(bob.next_push_of("typing").await["user"], "alice");
 
     let response = alice.ask(3, "presence", json!({ "users": ["bob", "carol"] })).await;
     assert_eq!(response["ok"]["bob"][0]["device"], "phone");
     assert_eq!(response["ok"]["carol"], json!([]));
     let carol = cluster.node(2).client("carol", "phone").await;
-    assert_eq!(alice.push_of("presence").await, news("carol", "phone", true));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("carol", "phone", true));
 
-    // Bob moves, then carol leaves: bob would have been missed before her.
+    // Bob moves to another node, then carol leaves. A wrong offline push for bob would arrive before hers.
     let _moved = cluster.node(2).client("bob", "phone").await;
     assert_eq!(bob.end().await.0, "replaced");
     drop(carol);
-    assert_eq!(alice.push_of("presence").await, news("carol", "phone", false));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("carol", "phone", false));
     assert_eq!(devices(&mut alice, "bob").await.len(), 1);
 }
 
@@ -189,8 +189,8 @@ async fn the_users_of_a_node_that_dies_go_offline_and_nobody_waits_long_for_it()
     assert_eq!(devices(&mut alice, "bob").await.len(), 1);
     cluster.kill(1);
     assert_eq!(devices(&mut alice, "carol").await.len(), 1);
-    assert_eq!(alice.push_of("presence").await, news("bob", "phone", false));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("bob", "phone", false));
     assert!(devices(&mut alice, "bob").await.is_empty());
     let _back = cluster.node(2).client("bob", "phone").await;
-    assert_eq!(alice.push_of("presence").await, news("bob", "phone", true));
+    assert_eq!(alice.next_push_of("presence").await, presence_push("bob", "phone", true));
 }

@@ -17,7 +17,7 @@ fn key() -> SigningKey {
     SigningKey::new(ClusterKeys::open_or_create(folder.path()).unwrap().token()).unwrap()
 }
 
-fn set_of(key: &SigningKey) -> String {
+fn jwks(key: &SigningKey) -> String {
     let key = json!({ "kty": "OKP", "crv": "Ed25519", "kid": key.kid(), "x": key.public_x() });
     json!({ "keys": [key] }).to_string()
 }
@@ -25,7 +25,7 @@ fn set_of(key: &SigningKey) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten() {
     let [old, new] = [key(), key()];
-    let published = Arc::new(Mutex::new(set_of(&old)));
+    let published = Arc::new(Mutex::new(jwks(&old)));
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/jwks", listener.local_addr().unwrap());
     let shown = Arc::clone(&published);
@@ -45,7 +45,7 @@ async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten() {
     };
     accepted(&old).await;
     assert_eq!(status(&new).await, 401);
-    *published.lock().unwrap() = set_of(&new);
+    *published.lock().unwrap() = jwks(&new);
     assert_eq!(status(&new).await, 200, "the first token with a new key waits for the fetch");
     assert_eq!(status(&old).await, 401);
     provider.abort();

@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-use crate::bots::{Hook, ask, upgraded};
+use crate::bots::{Hook, ask, wait_for_newest_version};
 use crate::cluster::Cluster;
-use crate::events::until_taken;
+use crate::events::wait_for_webhooks;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
-pub(crate) async fn reachable(
+pub(crate) async fn connect_with_push_token(
     node: &TestNode,
     user: &str,
     device: &str,
@@ -25,7 +25,7 @@ async fn group(node: &TestNode, members: &[&str]) -> Value {
     ask(node, "alice", "create_conversation", group).await["conversation"].take()
 }
 
-async fn say(node: &TestNode, user: &str, conversation: &Value, mut more: Value) {
+async fn send_message(node: &TestNode, user: &str, conversation: &Value, mut more: Value) {
     more["conversation"] = conversation.clone();
     more["client_id"] = rand::random::<u64>().to_string().into();
     more["body"] = "lunch?".into();
@@ -41,15 +41,15 @@ fn event_fields(hook: &Hook, user: &str, field: &str) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_notification_reaches_the_right_devices_and_no_others() {
     let node = TestNode::start().await;
-    upgraded(&node).await;
+    wait_for_newest_version(&node).await;
     let policies = json!({ "push_tokens": "exclusive", "blocks": "strict" });
-    node.administer("PUT", "/v1/policies", Some(policies)).await;
-    let _sleeping = reachable(&node, "bob", "phone", "bob").await;
-    let mut tablet = reachable(&node, "bob", "tablet", "tablet").await;
+    node.admin_request("PUT", "/v1/policies", Some(policies)).await;
+    let _sleeping = connect_with_push_token(&node, "bob", "phone", "bob").await;
+    let mut tablet = connect_with_push_token(&node, "bob", "tablet", "tablet").await;
     let members = ["bob", "quiet", "named", "blocker", "suspended", "former", "present", "gone"];
     for user in members.iter().skip(1).chain(&["alice"]) {
         let token = if *user == "present" { "former" } else { user };
-        drop(reachable(&node, user, "phone", token).await);
+        drop(connect_with_push_token(&node, user, "phone", token).await);
     }
     let group = group(&node, &members).await;
     let off = |mentions| json!({ "conversation": group, "on": false, "mentions": mentions });
@@ -60,16 +60,17 @@ async fn a_notification_reaches_the_right_devices_and_no_others() {
         assert_eq!(own["mentions_only"].as_bool(), mentions.then_some(true));
         let one = ask(&node, user, "conversation", json!({ "conversation": group })).await;
         assert_eq!(&one["conversation"], own);
-        let listed = node.administer("GET", &format!("/v1/users/{user}/conversations"), None).await;
+        let listed =
+            node.admin_request("GET", &format!("/v1/users/{user}/conversations"), None).await;
         assert_eq!(&listed["conversations"][0], own);
     }
     ask(&node, "alice", "set_profile", json!({ "name": "Alice" })).await;
     ask(&node, "blocker", "set_relation", json!({ "user": "alice", "blocked": true })).await;
-    node.administer("PUT", "/v1/users/suspended/suspension", None).await;
-    // The push service knows the token no more.
-    node.administer("DELETE", "/v1/users/gone/devices/phone/push", None).await;
+    node.admin_request("PUT", "/v1/users/suspended/suspension", None).await;
+    // Simulates a token that the push service has invalidated.
+    node.admin_request("DELETE", "/v1/users/gone/devices/phone/push", None).await;
     for (user, token) in [("gone", None), ("former", None), ("present", Some("former"))] {
-        let shown = node.administer("GET", &format!("/v1/users/{user}/devices"), None).await;
+        let shown = node.admin_request("GET", &format!("/v1/users/{user}/devices"), None).await;
         assert_eq!(shown["devices"][0]["push"]["token"].as_str(), token, "{user}");
     }
     // This receiver takes two notifications at a time.
@@ -83,11 +84,11 @@ async fn a_notification_reaches_the_right_devices_and_no_others() {
     }
 
     for more in [json!({}), json!({ "mentions": ["quiet", "named"] })] {
-        say(&node, "alice", &group, more).await;
+        send_message(&node, "alice", &group, more).await;
     }
     let tail = node.node.cluster().store().queue_bounds(&"bob".parse().unwrap()).unwrap().tail;
     assert!(tablet.ask(3, "ack", json!({ "seq": tail })).await["ok"].is_object());
-    until_taken(&node).await;
+    wait_for_webhooks(&node).await;
     let events = hook.events();
     let all = events.iter().map(|it| format!("{} {} {}", it["user"], it["seq"], it["mentioned"]));
     assert_eq!(
@@ -110,23 +111,23 @@ async fn a_notified_device_gets_badge_updates_under_any_leader() {
     let mut cluster = Cluster::start(3).await;
     let index = cluster.follower();
     let node = cluster.node(index);
-    upgraded(node).await;
+    wait_for_newest_version(node).await;
     let taken = |_: &[Value]| (200, String::new());
     let hook = Hook::set(node, "push", json!({ "kinds": ["push"] }), taken).await;
     let ways = ["read", "answer", "recall", "leave", "clear", "expire", "delete"];
     let mut groups = Vec::new();
     for way in ways {
-        drop(reachable(node, way, "phone", way).await);
+        drop(connect_with_push_token(node, way, "phone", way).await);
         groups.push(group(node, &[way]).await);
-        say(node, "alice", groups.last().unwrap(), json!({})).await;
+        send_message(node, "alice", groups.last().unwrap(), json!({})).await;
     }
-    say(node, "alice", &groups[0], json!({})).await;
+    send_message(node, "alice", &groups[0], json!({})).await;
     // A device that was not notified has nothing to withdraw.
-    drop(reachable(node, "prompt", "phone", "prompt").await);
+    drop(connect_with_push_token(node, "prompt", "phone", "prompt").await);
     let prompt = group(node, &["prompt"]).await;
-    say(node, "alice", &prompt, json!({})).await;
+    send_message(node, "alice", &prompt, json!({})).await;
     ask(node, "prompt", "read", json!({ "conversation": prompt, "seq": 1 })).await;
-    until_taken(node).await;
+    wait_for_webhooks(node).await;
     // The first has a badge of 1 if it left before the second message came.
     let notified = event_fields(&hook, "read", "badge");
     assert!(notified == [2, 2] || notified == [1, 2], "{notified:?}");
@@ -143,15 +144,19 @@ async fn a_notified_device_gets_badge_updates_under_any_leader() {
         fields
     };
     ask(node, "read", "read", at(0, json!({ "seq": 1 }))).await;
-    say(node, "answer", &groups[1], json!({})).await;
+    send_message(node, "answer", &groups[1], json!({})).await;
     ask(node, "alice", "recall", at(2, json!({ "seq": 1, "client_id": "r" }))).await;
     ask(node, "leave", "leave", at(3, json!({}))).await;
     ask(node, "clear", "arrange", at(4, json!({ "cleared_to": 1 }))).await;
     ask(node, "alice", "set_retention", at(5, json!({ "retention": { "ttl_ms": 1 } }))).await;
-    node.administer("DELETE", &format!("/v1/conversations/{}", groups[6].as_str().unwrap()), None)
-        .await;
+    node.admin_request(
+        "DELETE",
+        &format!("/v1/conversations/{}", groups[6].as_str().unwrap()),
+        None,
+    )
+    .await;
     for (way, group) in ways.into_iter().zip(&groups) {
-        // Whoever answers has read its own message too.
+        // Replying marks the sender's own message as read too.
         let read = json!(if way == "answer" { 2 } else { 1 });
         eventually(way, async || event_fields(&hook, way, "withdrawn").last() == Some(&read)).await;
         assert_eq!(

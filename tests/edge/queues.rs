@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::support::{JsonClient, TestNode, code, eventually, seqs};
 
 /// Sets queue limits, once a new cluster has activated the required version.
-async fn keep(node: &TestNode, path: &str, request: Value) {
+async fn set_limits(node: &TestNode, path: &str, request: Value) {
     eventually("the setting is accepted", async || {
         node.http("PUT", path, Some(&node.admin()), Some(request.clone())).await
             == (200, request.clone())
@@ -15,7 +15,7 @@ async fn keep(node: &TestNode, path: &str, request: Value) {
     .await;
 }
 
-async fn begins_at(node: &TestNode, user: &str, head: u64) {
+async fn wait_for_head(node: &TestNode, user: &str, head: u64) {
     let path = format!("/v1/users/{user}/queue?limit=1");
     eventually("the queue is trimmed", async || {
         node.http("GET", &path, Some(&node.backend_token()), None).await.1["head"] == head
@@ -23,7 +23,7 @@ async fn begins_at(node: &TestNode, user: &str, head: u64) {
     .await;
 }
 
-async fn write(client: &mut JsonClient, ids: std::ops::Range<u64>) {
+async fn send_text(client: &mut JsonClient, ids: std::ops::Range<u64>) {
     for id in ids {
         let message = json!({ "to": "bob", "client_id": format!("c{id}"), "body": "hi" });
         assert!(client.ask(id, "send", message).await["ok"].is_object());
@@ -36,19 +36,22 @@ async fn a_long_absent_device_learns_how_much_it_missed() {
     let mut alice = node.client("alice", "phone").await;
     let mut slow = node.websocket().await;
     slow.connect(&node.token("bob"), "watch", json!({ "window": 2 })).await;
-    write(&mut alice, 100..130).await;
+    send_text(&mut alice, 100..130).await;
     assert_eq!(seqs(&slow.items(2).await), [1, 2]);
-    keep(&node, "/v1/users/alice/queue", json!({ "items": 25, "ms": null })).await;
-    keep(&node, "/v1/queues", json!({ "items": 10, "ms": null })).await;
-    begins_at(&node, "bob", 21).await;
-    begins_at(&node, "alice", 6).await;
+    set_limits(&node, "/v1/users/alice/queue", json!({ "items": 25, "ms": null })).await;
+    set_limits(&node, "/v1/queues", json!({ "items": 10, "ms": null })).await;
+    wait_for_head(&node, "bob", 21).await;
+    wait_for_head(&node, "alice", 6).await;
     assert_eq!(slow.end().await, ("too_slow".to_owned(), 4004));
 
     let mut bob = node.websocket().await;
     let received =
         bob.connect(&node.token("bob"), "watch", json!({ "after": 2 })).await["ok"].clone();
-    let say = |name: &str| received[name].clone();
-    assert_eq!((say("head"), say("resumed"), say("missed")), (json!(21), json!(false), json!(18)));
+    let field = |name: &str| received[name].clone();
+    assert_eq!(
+        (field("head"), field("resumed"), field("missed")),
+        (json!(21), json!(false), json!(18))
+    );
     assert_eq!(seqs(&bob.items(10).await), (21..=30).collect::<Vec<_>>());
     let mut again = node.websocket().await;
     let received =
@@ -60,8 +63,8 @@ async fn a_long_absent_device_learns_how_much_it_missed() {
         async move { node.http("GET", &path, Some(&node.admin()), None).await.1["items"].clone() }
     };
     assert_eq!((items_of("alice").await, items_of("bob").await), (json!(25), json!(10)));
-    let gone = node.http("DELETE", "/v1/users/alice/queue", Some(&node.admin()), None).await;
-    assert_eq!(gone, (200, json!({ "deleted": true })));
+    let removed = node.http("DELETE", "/v1/users/alice/queue", Some(&node.admin()), None).await;
+    assert_eq!(removed, (200, json!({ "deleted": true })));
     assert_eq!(items_of("alice").await, 10);
     let wrong = json!({ "items": 0 });
     let wrong = node.http("PUT", "/v1/queues", Some(&node.admin()), Some(wrong)).await;

@@ -14,7 +14,7 @@ struct Fixture<'a> {
 }
 
 /// A page's counts and users, or the error's code.
-fn brief(response: &Value) -> Value {
+fn summarize(response: &Value) -> Value {
     if response["error"].is_object() {
         return json!(code(response));
     }
@@ -52,11 +52,11 @@ impl<'a> Fixture<'a> {
 
     /// A user's result, which must be equal on all three paths.
     async fn seen_by(&self, user: &str, seq: u64, unread: bool) -> Value {
-        let by_route = brief(&self.get(seq, &format!("user={user}&unread={unread}")).await);
+        let by_route = summarize(&self.get(seq, &format!("user={user}&unread={unread}")).await);
         let fields = json!({ "conversation": self.id, "seq": seq, "unread": unread });
-        assert_eq!(brief(&self.request(user, json!({ "readers": fields })).await), by_route);
+        assert_eq!(summarize(&self.request(user, json!({ "readers": fields })).await), by_route);
         let mut client = self.node.client(user, "phone").await;
-        assert_eq!(brief(&client.ask(2, "readers", fields).await), by_route);
+        assert_eq!(summarize(&client.ask(2, "readers", fields).await), by_route);
         by_route
     }
 }
@@ -77,7 +77,7 @@ async fn every_node_shows_a_read_at_once() {
         let elsewhere = Fixture { node: third, id: fixture.id.clone() };
         let pages = tokio::join!(at_own, ann.ask(2, "readers", fields), elsewhere.get(1, ""));
         for page in <[Value; 3]>::from(pages) {
-            assert_eq!(brief(&page), json!([n + 1, 8 - n, members[..=n]]));
+            assert_eq!(summarize(&page), json!([n + 1, 8 - n, members[..=n]]));
         }
     }
 }
@@ -107,15 +107,15 @@ async fn only_current_members_who_received_the_message_count() {
     assert_eq!(fixture.seen_by("b", 1, false).await, "not_a_member");
     fixture.act("ann", "add_members", json!({ "members": ["b"] })).await;
     assert_eq!(fixture.seen_by("ann", 1, true).await, json!([4, 4, ["h", "i", "j", "k"]]));
-    node.administer("DELETE", "/v1/users/c", None).await;
+    node.admin_request("DELETE", "/v1/users/c", None).await;
     eventually("the deleted user is no reader", async || {
-        brief(&fixture.get(1, "").await) == json!([3, 4, ["d", "e", "f"]])
+        summarize(&fixture.get(1, "").await) == json!([3, 4, ["d", "e", "f"]])
     })
     .await;
 
     fixture.act("ann", "recall", json!({ "seq": 1, "client_id": "r" })).await;
     fixture.act("ann", "send", json!({ "client_id": "s", "body": "x", "ttl_ms": 200 })).await;
-    eventually("the message expires", async || brief(&fixture.get(3, "").await) == "not_found")
+    eventually("the message expires", async || summarize(&fixture.get(3, "").await) == "not_found")
         .await;
     for seq in [0, 1, 3, 4, u64::MAX] {
         assert_eq!(fixture.seen_by("ann", seq, false).await, "not_found", "{seq}");
@@ -133,12 +133,12 @@ async fn a_strict_block_looks_like_not_having_read() {
     }
     group.request("bob", json!({ "set_relation": { "user": "ann", "blocked": true } })).await;
     assert_eq!(direct.seen_by("ann", 1, false).await, json!([1, 0, ["bob"]]));
-    node.administer("PUT", "/v1/policies", Some(json!({ "blocks": "strict" }))).await;
+    node.admin_request("PUT", "/v1/policies", Some(json!({ "blocks": "strict" }))).await;
     assert_eq!(direct.seen_by("ann", 1, true).await, json!([0, 1, ["bob"]]));
     assert_eq!(group.seen_by("ann", 1, false).await, json!([1, 2, ["cy"]]));
     assert_eq!(group.seen_by("ann", 1, true).await, json!([1, 2, ["bob", "di"]]));
     assert_eq!(group.seen_by("di", 1, false).await, json!([2, 1, ["bob", "cy"]]));
-    assert_eq!(brief(&group.get(1, "").await), json!([2, 1, ["bob", "cy"]]));
+    assert_eq!(summarize(&group.get(1, "").await), json!([2, 1, ["bob", "cy"]]));
     node.node.shutdown().await;
 }
 
@@ -158,16 +158,16 @@ async fn pages_keep_their_limits_and_skip_nobody_while_members_read() {
     }
     fields["after"] = first["next"].clone();
     let last = ann.ask(3, "readers", fields).await["ok"].take();
-    assert_eq!(brief(&last), json!([3, MAX_PAGE, members[MAX_PAGE..MAX_PAGE + 2]]));
+    assert_eq!(summarize(&last), json!([3, MAX_PAGE, members[MAX_PAGE..MAX_PAGE + 2]]));
     assert_eq!((&last["more"], &last["next"]), (&json!(false), &Value::Null));
 
     let long = format!("after={}0", members[0]);
     for query in ["limit=0", "limit=501", "unread=maybe", "user=", &long] {
-        assert_eq!(brief(&fixture.get(1, query).await), "bad_request", "{query}");
+        assert_eq!(summarize(&fixture.get(1, query).await), "bad_request", "{query}");
     }
     let path = format!("/v1/conversations/{}/messages/1/readers", fixture.id);
     assert_eq!(node.http("GET", &path, Some(&node.token("ann")), None).await.0, 403);
-    node.administer("DELETE", &format!("/v1/conversations/{}", fixture.id), None).await;
+    node.admin_request("DELETE", &format!("/v1/conversations/{}", fixture.id), None).await;
     assert_eq!(fixture.seen_by("ann", 1, false).await, "not_found");
     node.node.shutdown().await;
 }

@@ -24,7 +24,7 @@ states! {
     Banned,
     Member,
     Muted,
-    /// The mute's time has passed.
+    /// The mute has expired.
     Unmuted,
     /// In a direct conversation with alice, who blocks the user.
     Blocked,
@@ -40,47 +40,47 @@ states! {
     Cleared,
     Admin,
     /// An admin who acts on another admin.
-    Rival,
+    AdminOnAdmin,
     Owner,
 }
 
 /// The permission that an operation requires.
 #[derive(Clone, Copy)]
-enum Needs {
+enum Requirement {
     /// Nothing: it concerns the user alone.
     Nothing,
-    /// That alice does not block the user.
-    Welcome,
+    /// Alice must not have blocked the user.
+    NotBlocked,
     Membership,
-    /// That the message is visible.
+    /// The message must be visible.
     Visible,
     Writing,
-    /// To write, and that the message is visible.
+    /// Write permission, and the message must be visible.
     Replying,
     Editing,
     Reacting,
     Pinning,
     /// The conversation's permissions (`terms`) must let members change it.
     Changing,
-    /// To be the owner or an admin.
-    Running,
+    /// The user must be the owner or an admin.
+    AdminRole,
     /// The previous requirement, and a higher role than the other member.
-    Outranking,
-    Owning,
+    HigherRole,
+    OwnerRole,
     Leaving,
-    /// To be a member already, since the conversation is not open.
+    /// Existing membership, since the conversation is not open.
     Joining,
-    /// A received message of another user, which the first is not.
+    /// The message must be another user's, which the first message is not.
     Reporting,
-    /// To write, and a message that is streaming, which the first is not.
+    /// Write permission and a streaming message, which the first message is not.
     Streaming,
     /// Search must be enabled, and here it is not.
-    Index,
+    SearchEnabled,
 }
 
 /// An operation's fields, and what it needs. The user wrote the first message, and zoe is another member.
-fn operation(kind: Kind) -> (Value, Needs) {
-    use Needs::*;
+fn operation(kind: Kind) -> (Value, Requirement) {
+    use Requirement::*;
     match kind {
         Kind::Pull => (json!({ "after": 0 }), Nothing),
         Kind::Ack => (json!({ "seq": 0 }), Nothing),
@@ -92,9 +92,9 @@ fn operation(kind: Kind) -> (Value, Needs) {
         | Kind::SetProfile
         | Kind::SetPush => (json!({}), Nothing),
         Kind::Presence | Kind::Profiles => (json!({ "users": ["alice"] }), Nothing),
-        Kind::SetRelation => (json!({ "user": "alice", "contact": true }), Welcome),
+        Kind::SetRelation => (json!({ "user": "alice", "contact": true }), NotBlocked),
         Kind::CreateConversation => {
-            (json!({ "kind": "group", "members": ["alice"], "client_id": "new" }), Welcome)
+            (json!({ "kind": "group", "members": ["alice"], "client_id": "new" }), NotBlocked)
         }
         Kind::History | Kind::Members | Kind::Conversation | Kind::Arrange => {
             (json!({}), Membership)
@@ -111,23 +111,23 @@ fn operation(kind: Kind) -> (Value, Needs) {
         Kind::Pin => (json!({ "seq": 1 }), Pinning),
         Kind::AddMembers => (json!({ "members": ["yan"] }), Changing),
         Kind::ChangeConversation => (json!({ "name": "Mine" }), Changing),
-        Kind::SetRetention => (json!({ "retention": "forever" }), Running),
-        Kind::RemoveMembers => (json!({ "members": ["zoe"] }), Outranking),
-        Kind::Mute | Kind::Ban => (json!({ "user": "zoe" }), Outranking),
-        Kind::SetRole => (json!({ "user": "zoe", "role": "member" }), Owning),
+        Kind::SetRetention => (json!({ "retention": "forever" }), AdminRole),
+        Kind::RemoveMembers => (json!({ "members": ["zoe"] }), HigherRole),
+        Kind::Mute | Kind::Ban => (json!({ "user": "zoe" }), HigherRole),
+        Kind::SetRole => (json!({ "user": "zoe", "role": "member" }), OwnerRole),
         Kind::Leave => (json!({}), Leaving),
         Kind::Join => (json!({}), Joining),
         Kind::Report => (json!({ "seq": 1 }), Reporting),
         Kind::Partial => (json!({ "seq": 1 }), Visible),
         Kind::Signal => (json!({ "type": "offer" }), Writing),
         Kind::Append => (json!({ "seq": 1, "offset": 0, "body": "" }), Streaming),
-        Kind::Search => (json!({ "text": "hi" }), Index),
+        Kind::Search => (json!({ "text": "hi" }), SearchEnabled),
         other => panic!("{other:?} has no request"),
     }
 }
 
 /// The expected result for each permission and user state.
-fn expected(needs: Needs, state: State) -> &'static str {
+fn expected(needs: Requirement, state: State) -> &'static str {
     const OK: &str = "ok";
     const OUT: &str = "not_a_member";
     const NO: &str = "forbidden";
@@ -145,33 +145,33 @@ fn expected(needs: Needs, state: State) -> &'static str {
         State::Restricted => 7,
         State::Newcomer | State::Cleared => 8,
         State::Admin => 9,
-        State::Rival => 10,
+        State::AdminOnAdmin => 10,
         State::Owner => 11,
     };
     #[rustfmt::skip]
     let row = match needs {
         //                    0    1    2   3   4    5   6   7   8    9   10  11
-        Needs::Nothing =>    [OK,  OK,  OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
-        Needs::Welcome =>    [OK,  OK,  OK, OK, BLK, OK, OK, OK, OK,  OK, OK, OK],
-        Needs::Membership => [OUT, OUT, OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
-        Needs::Visible =>    [OUT, OUT, OK, OK, OK,  OK, OK, OK, HID, OK, OK, OK],
-        Needs::Writing =>    [OUT, OUT, OK, NO, BLK, NO, NO, OK, OK,  OK, OK, OK],
-        Needs::Replying =>   [OUT, OUT, OK, NO, BLK, NO, NO, OK, HID, OK, OK, OK],
-        Needs::Editing =>    [OUT, OUT, OK, NO, BLK, OK, NO, OK, HID, OK, OK, OK],
-        Needs::Reacting =>   [OUT, OUT, OK, NO, BLK, OK, OK, OK, HID, OK, OK, OK],
-        Needs::Pinning =>    [OUT, OUT, OK, NO, NO,  OK, OK, NO, HID, OK, OK, OK],
-        Needs::Changing =>   [OUT, OUT, OK, NO, NO,  OK, OK, NO, OK,  OK, OK, OK],
-        Needs::Running =>    [OUT, OUT, NO, NO, BLK, NO, NO, NO, NO,  OK, OK, OK],
-        Needs::Outranking => [OUT, OUT, NO, NO, NO,  NO, NO, NO, NO,  OK, NO, OK],
-        Needs::Owning =>     [OUT, OUT, NO, NO, NO,  NO, NO, NO, NO,  NO, NO, OK],
+        Requirement::Nothing =>    [OK,  OK,  OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
+        Requirement::NotBlocked =>    [OK,  OK,  OK, OK, BLK, OK, OK, OK, OK,  OK, OK, OK],
+        Requirement::Membership => [OUT, OUT, OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
+        Requirement::Visible =>    [OUT, OUT, OK, OK, OK,  OK, OK, OK, HID, OK, OK, OK],
+        Requirement::Writing =>    [OUT, OUT, OK, NO, BLK, NO, NO, OK, OK,  OK, OK, OK],
+        Requirement::Replying =>   [OUT, OUT, OK, NO, BLK, NO, NO, OK, HID, OK, OK, OK],
+        Requirement::Editing =>    [OUT, OUT, OK, NO, BLK, OK, NO, OK, HID, OK, OK, OK],
+        Requirement::Reacting =>   [OUT, OUT, OK, NO, BLK, OK, OK, OK, HID, OK, OK, OK],
+        Requirement::Pinning =>    [OUT, OUT, OK, NO, NO,  OK, OK, NO, HID, OK, OK, OK],
+        Requirement::Changing =>   [OUT, OUT, OK, NO, NO,  OK, OK, NO, OK,  OK, OK, OK],
+        Requirement::AdminRole =>    [OUT, OUT, NO, NO, BLK, NO, NO, NO, NO,  OK, OK, OK],
+        Requirement::HigherRole => [OUT, OUT, NO, NO, NO,  NO, NO, NO, NO,  OK, NO, OK],
+        Requirement::OwnerRole =>     [OUT, OUT, NO, NO, NO,  NO, NO, NO, NO,  NO, NO, OK],
         // Leaving again succeeds.
-        Needs::Leaving =>    [OUT, OK,  OK, OK, NO,  OK, OK, OK, OK,  OK, OK, OK],
-        Needs::Joining =>    [NO,  NO,  OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
-        Needs::Streaming =>  [OUT, OUT, BAD, NO, BLK, NO, NO, BAD, HID, BAD, BAD, BAD],
-        // Who has joined again received the message during the earlier stay.
-        Needs::Reporting if state == State::Newcomer => [BAD; 12],
-        Needs::Reporting =>  [OUT, BAD, BAD, BAD, BAD, BAD, BAD, BAD, HID, BAD, BAD, BAD],
-        Needs::Index =>      [NO; 12],
+        Requirement::Leaving =>    [OUT, OK,  OK, OK, NO,  OK, OK, OK, OK,  OK, OK, OK],
+        Requirement::Joining =>    [NO,  NO,  OK, OK, OK,  OK, OK, OK, OK,  OK, OK, OK],
+        Requirement::Streaming =>  [OUT, OUT, BAD, NO, BLK, NO, NO, BAD, HID, BAD, BAD, BAD],
+        // A user who rejoined received the message during the earlier membership.
+        Requirement::Reporting if state == State::Newcomer => [BAD; 12],
+        Requirement::Reporting =>  [OUT, BAD, BAD, BAD, BAD, BAD, BAD, BAD, HID, BAD, BAD, BAD],
+        Requirement::SearchEnabled =>      [NO; 12],
     };
     row[column]
 }
@@ -251,11 +251,11 @@ async fn set_up(node: &TestNode, user: &str, state: State) -> String {
         }
         State::Cleared => drop(here(user, Kind::Arrange, json!({ "cleared_to": 1 })).await),
         State::Admin => drop(role(user, "admin").await),
-        State::Rival => drop((role(user, "admin").await, role("zoe", "admin").await)),
+        State::AdminOnAdmin => drop((role(user, "admin").await, role("zoe", "admin").await)),
         State::Owner => drop(role(user, "owner").await),
     }
     let edits = if state == State::Frozen { "writers" } else { "senders" };
-    node.administer("PUT", "/v1/policies", Some(json!({ "edits": edits }))).await;
+    node.admin_request("PUT", "/v1/policies", Some(json!({ "edits": edits }))).await;
     id.as_str().unwrap().to_owned()
 }
 
@@ -276,7 +276,7 @@ async fn every_operation_refuses_who_may_not() {
             let all = operations()
                 .into_iter()
                 .map(|kind| (kind, request(kind, &conversation), operation(kind).1));
-            let all = [(Kind::Send, reply, Needs::Replying)].into_iter().chain(all);
+            let all = [(Kind::Send, reply, Requirement::Replying)].into_iter().chain(all);
             for (id, (kind, fields, needs)) in (1_000..).zip(all) {
                 let devices_own = [Kind::Ack, Kind::Ping, Kind::Presence, Kind::SetPush];
                 let expected = match kind == Kind::Connect || by_http && devices_own.contains(&kind)

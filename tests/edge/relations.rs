@@ -19,7 +19,7 @@ async fn group(client: &mut JsonClient, members: &[&str]) -> String {
     created["ok"]["conversation"].as_str().unwrap_or_else(|| panic!("{created}")).to_owned()
 }
 
-async fn done(client: &mut JsonClient, id: u64, operation: &str, fields: Value) {
+async fn expect_ok(client: &mut JsonClient, id: u64, operation: &str, fields: Value) {
     let response = client.ask(id, operation, fields).await;
     assert!(response["ok"].is_object(), "{response}");
 }
@@ -34,9 +34,9 @@ async fn a_contact_request_is_sent_and_accepted() {
     let items = bob.items(1).await;
     let expected = json!({ "user": "alice", "contact": "asks", "text": "It's me" });
     assert_eq!((&items[0]["kind"], &items[0]["relation"]), (&json!("relation"), &expected));
-    done(&mut bob, 10, "set_relation", json!({ "user": "alice", "contact": true })).await;
+    expect_ok(&mut bob, 10, "set_relation", json!({ "user": "alice", "contact": true })).await;
     let remark = json!({ "user": "alice", "remark": "Al" });
-    done(&mut bob, 11, "set_relation", remark).await;
+    expect_ok(&mut bob, 11, "set_relation", remark).await;
     let expected = json!({ "user": "alice", "contact": "yes", "remark": "Al" });
     assert_eq!(relation(&mut bob, "alice").await, expected);
     let items = alice.items(2).await;
@@ -63,9 +63,9 @@ async fn a_block_holds_for_messages_groups_typing_and_presence() {
 
     let block = json!({ "user": "bob", "blocked": true });
     assert!(ask(&mut alice, 100, "set_relation", block).await["ok"].is_object());
-    // To him she is away from then on.
-    let gone = json!({ "user": "alice", "device": "phone", "kind": "app", "online": false });
-    assert_eq!(bob.push_of("presence").await, gone);
+    // From now on, bob sees her as offline.
+    let offline = json!({ "user": "alice", "device": "phone", "kind": "app", "online": false });
+    assert_eq!(bob.next_push_of("presence").await, offline);
     let seen = bob.ask(11, "presence", json!({ "users": ["alice"] })).await["ok"].clone();
     assert_eq!(seen, json!({ "alice": [] }));
     let direct = &sent["conversation"];
@@ -82,8 +82,8 @@ async fn a_block_holds_for_messages_groups_typing_and_presence() {
     }
     assert_eq!(relation(&mut bob, "alice").await, Value::Null, "he is not told");
     let free = json!({ "user": "bob", "blocked": false });
-    done(&mut alice, 12, "set_relation", free).await;
-    done(&mut bob, 40, "send", message("3")).await;
+    expect_ok(&mut alice, 12, "set_relation", free).await;
+    expect_ok(&mut bob, 40, "send", message("3")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -103,8 +103,8 @@ async fn members_are_muted_and_banned_by_who_runs_a_group() {
     assert_eq!(code(&bob.ask(11, "mute", bobs(json!({}))).await), "forbidden");
     let shown = bob.ask(12, "conversation", json!({ "conversation": group })).await["ok"].clone();
     assert_eq!(shown["conversation"]["muted_until_ms"], 8_640_000_000_000_000_u64);
-    done(&mut alice, 13, "mute", bobs(json!({ "on": false }))).await;
-    done(&mut bob, 14, "send", message("2")).await;
+    expect_ok(&mut alice, 13, "mute", bobs(json!({ "on": false }))).await;
+    expect_ok(&mut bob, 14, "send", message("2")).await;
 
     let (token, path) = (node.backend_token(), format!("/v1/conversations/{group}"));
     let call = async |method: &str, rest: &str, body: Option<Value>| {
@@ -120,9 +120,9 @@ async fn members_are_muted_and_banned_by_who_runs_a_group() {
     assert_eq!(code(&alice.ask(17, "add_members", add.clone()).await), "forbidden");
     let shown = alice.ask(18, "conversation", json!({ "conversation": group })).await;
     assert_eq!(shown["ok"]["banned"], json!(["bob"]));
-    done(&mut alice, 19, "ban", bobs(json!({ "on": false }))).await;
-    done(&mut alice, 20, "add_members", add).await;
-    done(&mut bob, 21, "send", message("5")).await;
+    expect_ok(&mut alice, 19, "ban", bobs(json!({ "on": false }))).await;
+    expect_ok(&mut alice, 20, "add_members", add).await;
+    expect_ok(&mut bob, 21, "send", message("5")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -135,9 +135,14 @@ async fn newcomers_see_what_the_conversation_lets_them() {
     let terms = json!({ "history": "joined", "write": "admins" });
     let change = json!({ "conversation": group, "terms": terms });
     assert!(ask(&mut alice, 101, "change_conversation", change).await["ok"].is_object());
-    done(&mut alice, 10, "add_members", json!({ "conversation": group, "members": ["carol"] }))
-        .await;
-    done(&mut alice, 11, "send", message("new")).await;
+    expect_ok(
+        &mut alice,
+        10,
+        "add_members",
+        json!({ "conversation": group, "members": ["carol"] }),
+    )
+    .await;
+    expect_ok(&mut alice, 11, "send", message("new")).await;
     let mut carol = node.client("carol", "phone").await;
     let seen = carol.ask(12, "history", json!({ "conversation": group })).await["ok"].clone();
     assert_eq!(bodies(&messages(&seen)), ["new"]);
@@ -178,7 +183,7 @@ async fn a_member_arranges_its_conversations_for_all_of_its_devices() {
         shown["ok"]["conversation"].clone()
     };
     assert_eq!(alice.ask(10, "unread", json!({})).await["ok"]["unread"], 1);
-    done(&mut alice, 11, "read", json!({ "conversation": group, "seq": 1 })).await;
+    expect_ok(&mut alice, 11, "read", json!({ "conversation": group, "seq": 1 })).await;
     assert_eq!(alice.ask(12, "unread", json!({})).await["ok"]["unread"], 0);
     let request = arrange(json!({ "pinned": true, "hidden": true, "unread": true }));
     assert!(ask(&mut alice, 100, "arrange", request).await["ok"].is_object());
@@ -187,10 +192,10 @@ async fn a_member_arranges_its_conversations_for_all_of_its_devices() {
     let flags = |now: &Value| ["pinned", "hidden", "marked_unread"].map(|one| now[one] == true);
     assert_eq!(flags(&now), [true; 3], "{now}");
     // Opening it takes the mark away; the next message brings it back into the list.
-    done(&mut laptop, 13, "read", json!({ "conversation": group, "seq": 1 })).await;
-    done(&mut bob, 14, "send", message("2")).await;
+    expect_ok(&mut laptop, 13, "read", json!({ "conversation": group, "seq": 1 })).await;
+    expect_ok(&mut bob, 14, "send", message("2")).await;
     assert_eq!(flags(&shown(&mut alice).await), [true, false, false]);
-    done(&mut alice, 15, "arrange", arrange(json!({ "cleared_to": 2 }))).await;
+    expect_ok(&mut alice, 15, "arrange", arrange(json!({ "cleared_to": 2 }))).await;
     let now = shown(&mut laptop).await;
     assert_eq!(
         (&now["cleared_to"], &now["last"], &now["unread"]),
@@ -214,7 +219,7 @@ async fn messages_are_pinned_and_one_sees_who_reacts() {
     for (id, client) in [(10, &mut alice), (11, &mut bob)] {
         let mut react = target.clone();
         react["reaction"] = json!("+1");
-        done(client, id, "react", react).await;
+        expect_ok(client, id, "react", react).await;
     }
     let shown = alice.ask(12, "conversation", target.clone()).await["ok"]["conversation"].clone();
     assert_eq!(shown["pins"], json!([1]));

@@ -25,10 +25,10 @@ use crate::support::{DEADLINE, TestNode, bodies, free_address, seqs};
 
 const TRANSPORTS: [Transport; 2] = [Transport::Quic, Transport::WebSocketJson];
 /// Far below the time that a request may wait for an index.
-const CONCURRENCY: Duration = Duration::from_secs(5);
+const PROMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A node and, later, its restored replacement at the same address.
-struct World {
+struct Fixture {
     address: std::net::SocketAddr,
     backup: TempDir,
     node: TestNode,
@@ -36,17 +36,17 @@ struct World {
     mark: Option<String>,
 }
 
-impl World {
+impl Fixture {
     /// Starts a node on which bob has five items and acknowledged three. `marks` enables resume tokens.
     async fn new(marks: bool) -> Self {
         let node = TestNode::start().await;
         if marks {
             // `Rules` activates a state machine version.
-            order(&node, Command::Rules { version: 2 }).await;
+            submit_command(&node, Command::Rules { version: 2 }).await;
             // `Life` begins a new epoch.
-            order(&node, Command::Life { id: 1 }).await;
+            submit_command(&node, Command::Life { id: 1 }).await;
         }
-        write(&node, "before", 1..=5).await;
+        send_text(&node, "before", 1..=5).await;
         let mut bob = node.client("bob", "phone").await;
         bob.ask(2, "ack", json!({ "seq": 3 })).await;
         let page = bob.ask(3, "pull", json!({ "after": 3 })).await;
@@ -66,7 +66,7 @@ impl World {
         let (_, keys) = self.node.stop().await;
         let node = start(self.backup, keys, self.address).await;
         if marks {
-            order(&node, Command::Life { id: 2 }).await;
+            submit_command(&node, Command::Life { id: 2 }).await;
         }
         node
     }
@@ -94,12 +94,12 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-async fn order(node: &TestNode, command: Command) {
+async fn submit_command(node: &TestNode, command: Command) {
     node.node.cluster().submit(command, Instant::now() + DEADLINE).await.unwrap();
 }
 
 /// Alice writes to bob.
-async fn write(node: &TestNode, what: &str, numbers: std::ops::RangeInclusive<u64>) {
+async fn send_text(node: &TestNode, what: &str, numbers: std::ops::RangeInclusive<u64>) {
     let mut alice = node.client("alice", "phone").await;
     for n in numbers {
         let message = json!({ "to": "bob", "client_id": format!("{what} {n}"), "body": format!("{what} {n}") });
@@ -115,7 +115,10 @@ fn options(node: &TestNode, transport: Transport) -> ConnectOptions {
 }
 
 async fn open(options: &ConnectOptions) -> (Connection, Pushes) {
-    timeout(CONCURRENCY, Connection::open(options)).await.expect("nothing is waited for").unwrap()
+    timeout(PROMPT_TIMEOUT, Connection::open(options))
+        .await
+        .expect("nothing is waited for")
+        .unwrap()
 }
 
 fn body(item: &Item) -> &str {
@@ -141,18 +144,18 @@ async fn pushed(pushes: &mut Pushes, count: usize) -> (Vec<Item>, ItemsPush) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_with_a_mark_starts_over_and_then_continues() {
     for transport in TRANSPORTS {
-        let world = World::new(true).await;
-        write(&world.node, "lost", 6..=9).await;
-        let (bob, mut pushes) = open(&options(&world.node, transport)).await;
+        let fixture = Fixture::new(true).await;
+        send_text(&fixture.node, "lost", 6..=9).await;
+        let (bob, mut pushes) = open(&options(&fixture.node, transport)).await;
         let (items, push) = pushed(&mut pushes, 6).await;
         assert_eq!((items[0].seq, push.tail), (4, 9));
-        let mut ahead = options(&world.node, transport);
+        let mut ahead = options(&fixture.node, transport);
         (ahead.after, ahead.applied, ahead.mark) = (Some(9), Some(push.applied), push.mark);
         assert!(ahead.mark.is_some());
         drop(bob);
 
-        let node = world.restore(true).await;
-        write(&node, "new", 6..=7).await;
+        let node = fixture.restore(true).await;
+        send_text(&node, "new", 6..=7).await;
         let (bob, mut pushes) = open(&ahead).await;
         let notice = bob.connected();
         assert_eq!(
@@ -165,7 +168,7 @@ async fn a_client_with_a_mark_starts_over_and_then_continues() {
         drop(bob);
 
         // The new items' resume token belongs to this cluster, so nothing is redelivered.
-        write(&node, "new", 8..=8).await;
+        send_text(&node, "new", 8..=8).await;
         (ahead.after, ahead.mark) = (Some(7), push.mark);
         let (bob, mut pushes) = open(&ahead).await;
         assert!(bob.connected().resumed && !bob.connected().restored);
@@ -176,10 +179,10 @@ async fn a_client_with_a_mark_starts_over_and_then_continues() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_mark_of_the_time_before_the_backup_continues_as_if_nothing_had_been() {
-    let world = World::new(true).await;
-    let mark = world.mark.clone().expect("it gives marks");
-    let node = world.restore(true).await;
-    write(&node, "new", 6..=6).await;
+    let fixture = Fixture::new(true).await;
+    let mark = fixture.mark.clone().expect("it gives marks");
+    let node = fixture.restore(true).await;
+    send_text(&node, "new", 6..=6).await;
     let mut options = options(&node, Transport::Quic);
     (options.after, options.mark) = (Some(5), Some(mark.into()));
     let (bob, mut pushes) = open(&options).await;
@@ -189,12 +192,12 @@ async fn a_mark_of_the_time_before_the_backup_continues_as_if_nothing_had_been()
 }
 
 /// Mimics a client of the first release: it accepts only consecutive items, and jumps only forward, to a reported head.
-struct Released {
+struct LegacyClient {
     newest: u64,
     got: Vec<String>,
 }
 
-impl Released {
+impl LegacyClient {
     async fn follow(&mut self, node: &TestNode, transport: Transport, applied: u64, count: usize) {
         let mut options = options(node, transport);
         (options.after, options.applied) = (Some(self.newest), Some(applied));
@@ -220,22 +223,22 @@ impl Released {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_without_marks_gets_what_is_new_in_order_and_once() {
     for (transport, marks) in [(Transport::Quic, false), (Transport::WebSocketJson, true)] {
-        let world = World::new(marks).await;
-        write(&world.node, "lost", 6..=9).await;
-        let applied = world.node.node.cluster().applied();
-        let node = world.restore(marks).await;
-        write(&node, "new", 6..=7).await;
+        let fixture = Fixture::new(marks).await;
+        send_text(&fixture.node, "lost", 6..=9).await;
+        let applied = fixture.node.node.cluster().applied();
+        let node = fixture.restore(marks).await;
+        send_text(&node, "new", 6..=7).await;
 
-        let mut bob = Released { newest: 9, got: Vec::new() };
+        let mut bob = LegacyClient { newest: 9, got: Vec::new() };
         bob.follow(&node, transport, applied, 4).await;
         assert_eq!(bob.got, ["before 4", "before 5", "new 6", "new 7"], "{transport:?}");
-        write(&node, "new", 8..=12).await;
+        send_text(&node, "new", 8..=12).await;
         bob.follow(&node, transport, applied, 5).await;
         assert_eq!(bob.got[4..], ["new 8", "new 9", "new 10", "new 11", "new 12"]);
 
-        // It ended before it had stored any of that, and by now the queue is longer than it ever was.
-        write(&node, "new", 13..=13).await;
-        let mut again = Released { newest: 9, got: Vec::new() };
+        // The client exited before storing any of that, and the queue has since grown past its old tail.
+        send_text(&node, "new", 13..=13).await;
+        let mut again = LegacyClient { newest: 9, got: Vec::new() };
         again.follow(&node, transport, 0, 1).await;
         assert_eq!(again.got, ["new 13"], "{transport:?}: after what it had acknowledged");
         node.node.shutdown().await;
@@ -244,23 +247,23 @@ async fn a_client_without_marks_gets_what_is_new_in_order_and_once() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lasting_clients_live_through_a_restore() {
-    let world = World::new(true).await;
+    let fixture = Fixture::new(true).await;
     let mut clients = Vec::new();
     for (index, transport) in TRANSPORTS.into_iter().enumerate() {
-        let endpoints = vec![Endpoint::from(world.address)];
-        let token = world.node.token("bob");
+        let endpoints = vec![Endpoint::from(fixture.address)];
+        let token = fixture.node.token("bob");
         let mut options =
             ClientOptions::new(endpoints, Trust::Insecure, token, &format!("device {index}"));
         options.transport = transport;
         options.max_backoff = Duration::from_millis(200);
         clients.push(Client::connect(options).await.unwrap());
     }
-    write(&world.node, "lost", 6..=9).await;
+    send_text(&fixture.node, "lost", 6..=9).await;
     for (_, items) in &mut clients {
         assert_eq!(next(items, 9).await.last().unwrap(), "lost 9");
     }
-    let node = world.restore(true).await;
-    write(&node, "new", 6..=6).await;
+    let node = fixture.restore(true).await;
+    send_text(&node, "new", 6..=6).await;
     for (client, items) in &mut clients {
         let notice = timeout(DEADLINE, items.next()).await.expect("news in time");
         assert_eq!(notice, Some(Delivery::Skipped { after: 9, head: 1 }));
@@ -291,13 +294,13 @@ pub(crate) async fn next(items: &mut Items, count: usize) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_asked_with_a_position_of_before_is_answered_at_once() {
-    let world = World::new(true).await;
-    write(&world.node, "lost", 6..=9).await;
-    let admin = world.node.admin();
+    let fixture = Fixture::new(true).await;
+    send_text(&fixture.node, "lost", 6..=9).await;
+    let admin = fixture.node.admin();
     let path = "/v1/users/bob/queue?after=9";
-    let (_, page) = world.node.http("GET", path, Some(&admin), None).await;
+    let (_, page) = fixture.node.http("GET", path, Some(&admin), None).await;
     let (mark, applied) = (page["mark"].as_str().unwrap().to_owned(), page["applied"].as_u64());
-    let node = world.restore(true).await;
+    let node = fixture.restore(true).await;
 
     let (bob, _pushes) = open(&options(&node, Transport::Quic)).await;
     let asked = async {
@@ -307,7 +310,7 @@ async fn what_is_asked_with_a_position_of_before_is_answered_at_once() {
         let all = Conversations { applied, ..Conversations::default() };
         assert_eq!(bob.conversations(all).await.unwrap().conversations.len(), 1);
     };
-    timeout(CONCURRENCY, asked).await.expect("nothing is waited for");
+    timeout(PROMPT_TIMEOUT, asked).await.expect("nothing is waited for");
 
     for (mark, expected) in [(mark.as_str(), &[1, 2, 3, 4, 5][..]), ("", &[1, 2, 3, 4, 5])] {
         let path = format!("/v1/users/bob/queue?after=4&mark={mark}");

@@ -7,7 +7,7 @@ use crate::messages::ask;
 use crate::support::{JsonClient, TestNode, bodies, code, eventually};
 
 /// The messages that a member can still see.
-async fn shown(client: &mut JsonClient, id: u64, conversation: &Value) -> Vec<String> {
+async fn visible_bodies(client: &mut JsonClient, id: u64, conversation: &Value) -> Vec<String> {
     let page = client.ask(id, "history", json!({ "conversation": conversation })).await;
     let messages = page["ok"]["messages"].as_array().unwrap();
     messages.iter().map(|message| message["body"].as_str().unwrap().to_owned()).collect()
@@ -31,7 +31,7 @@ async fn what_all_devices_have_is_gone() {
         assert!(client.ask(id, "ack", json!({ "seq": 2 })).await["ok"].is_object());
     }
     assert_eq!(bodies(&tablet.items(2).await[1..]), ["for a moment"]);
-    // Two other messages are released one after the other, so a whole search has run in between.
+    // Two other messages are purged one after the other, so a full retention scan has run in between.
     let mut carol = cluster.node(0).client("carol", "phone").await;
     let request =
         json!({ "kind": "group", "members": [], "client_id": "g", "retention": "until_delivered" });
@@ -44,15 +44,19 @@ async fn what_all_devices_have_is_gone() {
         let message = json!({ "conversation": other, "client_id": seq.to_string(), "body": "x" });
         assert!(carol.ask(3, "send", message).await["ok"].is_object());
         assert!(carol.ask(4, "ack", json!({ "seq": seq })).await["ok"].is_object());
-        eventually("it is released", async || shown(&mut carol, 5, &other).await.is_empty()).await;
+        eventually("it is released", async || {
+            visible_bodies(&mut carol, 5, &other).await.is_empty()
+        })
+        .await;
     }
     assert_eq!(
-        shown(&mut alice, 101, &group).await,
+        visible_bodies(&mut alice, 101, &group).await,
         ["for a moment"],
         "the tablet may lose it yet"
     );
     tablet.ask(22, "ack", json!({ "seq": 2 })).await;
-    eventually("it is released", async || shown(&mut alice, 200, &group).await.is_empty()).await;
+    eventually("it is released", async || visible_bodies(&mut alice, 200, &group).await.is_empty())
+        .await;
     let listed = phone.ask(30, "conversations", json!({})).await["ok"]["conversations"][0].clone();
     assert_eq!((&listed["retention"], &listed["unread"]), (&json!("until_delivered"), &json!(0)));
     // A device that connects later still gets the item.
@@ -68,13 +72,15 @@ async fn the_lifetime_can_be_changed_over_both_interfaces() {
     let sent = json!({ "to": "bob", "client_id": "1", "body": "hi" });
     let direct = alice.ask(10, "send", sent).await["ok"]["conversation"].clone();
     bob.items(1).await;
-    let kept = |ttl_ms: u64| json!({ "conversation": direct, "retention": { "ttl_ms": ttl_ms } });
-    assert!(ask(&mut bob, 100, "set_retention", kept(60_000)).await["ok"].is_object());
+    let with_ttl =
+        |ttl_ms: u64| json!({ "conversation": direct, "retention": { "ttl_ms": ttl_ms } });
+    assert!(ask(&mut bob, 100, "set_retention", with_ttl(60_000)).await["ok"].is_object());
     assert_eq!(bob.items(1).await[0]["kind"], "conversation");
-    assert_eq!(shown(&mut alice, 11, &direct).await, ["hi"]);
-    assert!(alice.ask(12, "set_retention", kept(1)).await["ok"].is_object());
-    eventually("it is gone", async || shown(&mut alice, 13, &direct).await.is_empty()).await;
-    assert_eq!(code(&alice.ask(14, "set_retention", kept(0)).await), "bad_request");
+    assert_eq!(visible_bodies(&mut alice, 11, &direct).await, ["hi"]);
+    assert!(alice.ask(12, "set_retention", with_ttl(1)).await["ok"].is_object());
+    eventually("it is gone", async || visible_bodies(&mut alice, 13, &direct).await.is_empty())
+        .await;
+    assert_eq!(code(&alice.ask(14, "set_retention", with_ttl(0)).await), "bad_request");
 
     let path = format!("/v1/conversations/{}", direct.as_str().unwrap());
     let put = async |body: Value| {
@@ -84,7 +90,7 @@ async fn the_lifetime_can_be_changed_over_both_interfaces() {
     assert_eq!(put(json!({ "retention": "forever" })).await.0, 200);
     let found = node.http("GET", &path, Some(&node.backend_token()), None).await.1;
     assert_eq!(found["retention"], "forever");
-    assert_eq!(shown(&mut alice, 15, &direct).await, [""; 0], "it does not come back");
+    assert_eq!(visible_bodies(&mut alice, 15, &direct).await, [""; 0], "it does not come back");
     let (status, why) = put(json!({ "retention": "for_ever" })).await;
     assert_eq!((status, code(&why)), (400, "bad_request"));
     assert!(why["error"]["message"].as_str().unwrap().contains("retention"), "{why}");

@@ -6,8 +6,8 @@ use crate::cluster::Cluster;
 use crate::messages::ask;
 use crate::support::{JsonClient, TestNode, code};
 
-/// A request that must succeed; its `ok`.
-async fn done(client: &mut JsonClient, operation: &str, fields: Value) -> Value {
+/// Sends a request that must succeed, and returns its `ok` body.
+async fn expect_ok(client: &mut JsonClient, operation: &str, fields: Value) -> Value {
     let response = ask(client, 500, operation, fields).await;
     assert!(response["ok"].is_object(), "{operation}: {response}");
     response["ok"].clone()
@@ -15,15 +15,15 @@ async fn done(client: &mut JsonClient, operation: &str, fields: Value) -> Value 
 
 async fn group(owner: &mut JsonClient, members: &[&str]) -> Value {
     let request = json!({ "kind": "group", "members": members, "client_id": members.join("-") });
-    done(owner, "create_conversation", request).await["conversation"].clone()
+    expect_ok(owner, "create_conversation", request).await["conversation"].clone()
 }
 
 fn contact(user: &str, on: bool) -> Value {
     json!({ "user": user, "contact": on })
 }
 
-async fn set(node: &TestNode, policies: Value) {
-    node.administer("PUT", "/v1/policies", Some(policies)).await;
+async fn set_policies(node: &TestNode, policies: Value) {
+    node.admin_request("PUT", "/v1/policies", Some(policies)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -35,10 +35,10 @@ async fn an_open_watch_ends_with_the_contact_the_membership_or_the_policy() {
     for name in names {
         let mut watcher = node.client(name, "phone").await;
         if ["former", "friend"].contains(&name) {
-            done(&mut alice, "set_relation", contact(name, true)).await;
-            done(&mut watcher, "set_relation", contact("alice", true)).await;
+            expect_ok(&mut alice, "set_relation", contact(name, true)).await;
+            expect_ok(&mut watcher, "set_relation", contact("alice", true)).await;
         }
-        let seen = done(&mut watcher, "presence", json!({ "users": ["alice"] })).await;
+        let seen = expect_ok(&mut watcher, "presence", json!({ "users": ["alice"] })).await;
         assert_eq!(seen["alice"][0]["device"], "phone");
         watchers.push(watcher);
     }
@@ -46,25 +46,25 @@ async fn an_open_watch_ends_with_the_contact_the_membership_or_the_policy() {
     for name in &names[2..] {
         groups.push(json!({ "conversation": group(&mut alice, &[name]).await }));
     }
-    let gone = json!({ "user": "alice", "device": "phone", "kind": "app", "online": false });
-    set(&node, json!({ "presence": "shared" })).await;
-    assert_eq!(watchers[0].push_of("presence").await, gone);
-    done(&mut alice, "set_relation", contact("former", false)).await;
-    assert_eq!(watchers[1].push_of("presence").await, gone);
+    let offline = json!({ "user": "alice", "device": "phone", "kind": "app", "online": false });
+    set_policies(&node, json!({ "presence": "shared" })).await;
+    assert_eq!(watchers[0].next_push_of("presence").await, offline);
+    expect_ok(&mut alice, "set_relation", contact("former", false)).await;
+    assert_eq!(watchers[1].next_push_of("presence").await, offline);
     // The friend is still a contact without the group.
-    done(&mut watchers[5], "leave", groups[3].clone()).await;
-    done(&mut watchers[2], "leave", groups[0].clone()).await;
-    assert_eq!(watchers[2].push_of("presence").await, gone);
-    done(&mut alice, "leave", groups[1].clone()).await;
-    assert_eq!(watchers[3].push_of("presence").await, gone);
+    expect_ok(&mut watchers[5], "leave", groups[3].clone()).await;
+    expect_ok(&mut watchers[2], "leave", groups[0].clone()).await;
+    assert_eq!(watchers[2].next_push_of("presence").await, offline);
+    expect_ok(&mut alice, "leave", groups[1].clone()).await;
+    assert_eq!(watchers[3].next_push_of("presence").await, offline);
     let path = format!("/v1/conversations/{}", groups[2]["conversation"].as_str().unwrap());
-    node.administer("DELETE", &path, None).await;
-    assert_eq!(watchers[4].push_of("presence").await, gone);
+    node.admin_request("DELETE", &path, None).await;
+    assert_eq!(watchers[4].next_push_of("presence").await, offline);
 
     let _laptop = node.client("alice", "laptop").await;
-    assert_eq!(watchers[5].push_of("presence").await["device"], "laptop");
+    assert_eq!(watchers[5].next_push_of("presence").await["device"], "laptop");
     for watcher in &mut watchers[..5] {
-        done(watcher, "ping", json!({})).await;
+        expect_ok(watcher, "ping", json!({})).await;
         assert_eq!(watcher.pushed("presence"), 0);
     }
     node.node.shutdown().await;
@@ -75,12 +75,16 @@ async fn policies_hold_at_a_follower_in_the_order_of_a_connections_requests() {
     let cluster = Cluster::start(3).await;
     let follower = cluster.node(cluster.follower());
     let mut alice = cluster.node(0).client("alice", "phone").await;
-    done(&mut alice, "set_profile", json!({})).await;
-    set(follower, json!({ "direct": "contacts", "add": "contacts", "presence": "contacts" })).await;
+    expect_ok(&mut alice, "set_profile", json!({})).await;
+    set_policies(
+        follower,
+        json!({ "direct": "contacts", "add": "contacts", "presence": "contacts" }),
+    )
+    .await;
     for n in 0..5 {
         let name = format!("bob{n}");
         let mut bob = follower.client(&name, "phone").await;
-        done(&mut alice, "set_relation", contact(&name, true)).await;
+        expect_ok(&mut alice, "set_relation", contact(&name, true)).await;
         // The requests are pipelined.
         let first = json!({ "to": "alice", "client_id": "1", "body": "hi" });
         let created = |id: &str| json!({ "kind": "group", "members": ["alice"], "client_id": id });
@@ -96,7 +100,7 @@ async fn policies_hold_at_a_follower_in_the_order_of_a_connections_requests() {
             }
         }
         assert_eq!(codes, ["forbidden", "ok", "ok", "ok"]);
-        let seen = done(&mut bob, "presence", json!({ "users": ["alice"] })).await;
+        let seen = expect_ok(&mut bob, "presence", json!({ "users": ["alice"] })).await;
         assert_eq!(seen["alice"][0]["device"], "phone");
         bob.request(14, "set_relation", contact("alice", false)).await;
         bob.request(15, "create_conversation", created("h")).await;
@@ -107,7 +111,10 @@ async fn policies_hold_at_a_follower_in_the_order_of_a_connections_requests() {
             }
         };
         assert_eq!(code(&refused), "forbidden");
-        assert_eq!(done(&mut bob, "create_conversation", created("g")).await["duplicate"], true);
+        assert_eq!(
+            expect_ok(&mut bob, "create_conversation", created("g")).await["duplicate"],
+            true
+        );
     }
 }
 
@@ -119,32 +126,36 @@ async fn a_strict_block_hides_typing_and_read_marks_at_every_node() {
     let mut carol = cluster.node(1).client("carol", "phone").await;
     let group = group(&mut bob, &["alice", "carol"]).await;
     let first = json!({ "to": "alice", "client_id": "1", "body": "hi" });
-    let direct = done(&mut bob, "send", first).await["conversation"].clone();
+    let direct = expect_ok(&mut bob, "send", first).await["conversation"].clone();
     for id in ["2", "3"] {
-        done(&mut bob, "send", json!({ "conversation": group, "client_id": id, "body": "hi" }))
-            .await;
+        expect_ok(
+            &mut bob,
+            "send",
+            json!({ "conversation": group, "client_id": id, "body": "hi" }),
+        )
+        .await;
     }
-    done(&mut alice, "set_relation", json!({ "user": "bob", "blocked": true })).await;
+    expect_ok(&mut alice, "set_relation", json!({ "user": "bob", "blocked": true })).await;
     let read = |conversation: &Value, seq: u64| json!({ "conversation": conversation, "seq": seq });
-    done(&mut alice, "read", read(&group, 1)).await;
-    set(cluster.node(2), json!({ "blocks": "strict" })).await;
-    done(&mut alice, "read", read(&direct, 1)).await;
+    expect_ok(&mut alice, "read", read(&group, 1)).await;
+    set_policies(cluster.node(2), json!({ "blocks": "strict" })).await;
+    expect_ok(&mut alice, "read", read(&direct, 1)).await;
     let node = cluster.node(2);
     let request = Some(json!({ "read": read(&group, 2) }));
     node.http("POST", "/v1/users/alice/requests", Some(&node.backend_token()), request).await;
     for conversation in [&direct, &group] {
-        done(&mut alice, "typing", json!({ "conversation": conversation })).await;
+        expect_ok(&mut alice, "typing", json!({ "conversation": conversation })).await;
     }
-    assert_eq!(carol.push_of("typing").await["user"], "alice");
-    done(&mut carol, "typing", json!({ "conversation": group })).await;
-    assert_eq!(bob.push_of("typing").await["user"], "carol");
+    assert_eq!(carol.next_push_of("typing").await["user"], "alice");
+    expect_ok(&mut carol, "typing", json!({ "conversation": group })).await;
+    assert_eq!(bob.next_push_of("typing").await["user"], "carol");
 
     // By default the blocked user is told, so bob has the first mark.
     for (client, marks, shown) in [(&mut bob, 1, 0), (&mut carol, 2, 2)] {
-        let page = done(client, "pull", json!({ "after": 0, "linearizable": true })).await;
+        let page = expect_ok(client, "pull", json!({ "after": 0, "linearizable": true })).await;
         let items = page["items"].as_array().unwrap();
         assert_eq!(items.iter().filter(|item| item["kind"] == "read").count(), marks);
-        let members = done(client, "members", json!({ "conversation": group })).await;
+        let members = expect_ok(client, "members", json!({ "conversation": group })).await;
         assert_eq!(members["members"][0]["read"], shown);
     }
 }
@@ -154,11 +165,11 @@ async fn read_marks_do_not_use_up_the_rate_limit() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let id = group(&mut alice, &["bob"]).await;
-    set(&node, json!({ "user_rate": 1, "connection_rate": 1 })).await;
+    set_policies(&node, json!({ "user_rate": 1, "connection_rate": 1 })).await;
     let mut codes = Vec::new();
     for n in 0..8 {
         for _ in 0..3 {
-            done(&mut alice, "read", json!({ "conversation": id, "seq": 0 })).await;
+            expect_ok(&mut alice, "read", json!({ "conversation": id, "seq": 0 })).await;
         }
         let message = json!({ "conversation": id, "client_id": n.to_string(), "body": "hi" });
         codes.push(alice.ask(10, "send", message).await["error"]["code"].clone());
@@ -172,10 +183,11 @@ async fn a_backend_recalls_a_message_that_its_sender_has_cleared() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let id = group(&mut alice, &["bob"]).await;
-    done(&mut alice, "send", json!({ "conversation": id, "client_id": "1", "body": "spam" })).await;
-    done(&mut alice, "arrange", json!({ "conversation": id, "cleared_to": 1 })).await;
+    expect_ok(&mut alice, "send", json!({ "conversation": id, "client_id": "1", "body": "spam" }))
+        .await;
+    expect_ok(&mut alice, "arrange", json!({ "conversation": id, "cleared_to": 1 })).await;
     let messages = format!("/v1/conversations/{}/messages", id.as_str().unwrap());
-    node.administer("DELETE", &format!("{messages}/1"), None).await;
-    assert_eq!(node.administer("GET", &messages, None).await["messages"], json!([]));
+    node.admin_request("DELETE", &format!("{messages}/1"), None).await;
+    assert_eq!(node.admin_request("GET", &messages, None).await["messages"], json!([]));
     node.node.shutdown().await;
 }

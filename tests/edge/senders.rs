@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use crate::bots::{ask, upgraded};
+use crate::bots::{ask, wait_for_newest_version};
 use crate::cluster::Cluster;
 use crate::support::eventually;
 
@@ -72,8 +72,8 @@ async fn a_failing_device_delays_nobody_and_is_notified_by_the_next_leader() {
 
     let mut cluster = Cluster::start(3).await;
     let node = cluster.node(cluster.follower());
-    upgraded(node).await;
-    node.administer("PUT", "/v1/push/ios", Some(sender(&url))).await;
+    wait_for_newest_version(node).await;
+    node.admin_request("PUT", "/v1/push/ios", Some(sender(&url))).await;
     for user in [FAILING, DEAD, GOOD] {
         let push = json!({ "token": user, "service": "ios" });
         let set = node.client(user, "phone").await.ask(2, "set_push", push).await;
@@ -89,13 +89,13 @@ async fn a_failing_device_delays_nobody_and_is_notified_by_the_next_leader() {
     }
     eventually("the good device is notified", async || apns.texts(GOOD) == ["lunch"]).await;
     eventually("the dead token is removed", async || {
-        let shown = node.administer("GET", &format!("/v1/users/{DEAD}/devices"), None).await;
+        let shown = node.admin_request("GET", &format!("/v1/users/{DEAD}/devices"), None).await;
         shown["devices"][0]["push"].is_null()
     })
     .await;
-    let tested = node.administer("POST", "/v1/push/ios/test", Some(json!({ "user": FAILING })));
+    let tested = node.admin_request("POST", "/v1/push/ios/test", Some(json!({ "user": FAILING })));
     assert_eq!(tested.await["results"][0]["error"], "the push service returned 503");
-    let shown = node.administer("GET", "/v1/push", None).await;
+    let shown = node.admin_request("GET", "/v1/push", None).await;
     assert!(shown["senders"][0]["name"] == "ios" && !shown.to_string().contains("PRIVATE"));
 
     let recall =
@@ -112,15 +112,15 @@ async fn a_failing_device_delays_nobody_and_is_notified_by_the_next_leader() {
 async fn a_sender_and_a_webhook_of_the_same_name_are_removed_only_by_their_own_routes() {
     let cluster = Cluster::start(3).await;
     let (node, other) = (cluster.node(cluster.follower()), cluster.node(0));
-    upgraded(node).await;
+    wait_for_newest_version(node).await;
     let remove = async |path: &str| other.http("DELETE", path, Some(&other.admin()), None).await.0;
     let (as_sender, as_webhook) = ("/v1/push/ios", "/v1/webhooks/push:ios");
 
-    node.administer("PUT", as_sender, Some(sender("http://127.0.0.1:9"))).await;
+    node.admin_request("PUT", as_sender, Some(sender("http://127.0.0.1:9"))).await;
     assert_eq!(remove(as_webhook).await, 404);
     assert_eq!([remove(as_sender).await, remove(as_sender).await], [200, 404]);
 
-    node.administer("PUT", as_webhook, Some(json!({ "url": "http://127.0.0.1:9" }))).await;
+    node.admin_request("PUT", as_webhook, Some(json!({ "url": "http://127.0.0.1:9" }))).await;
     assert_eq!(remove(as_sender).await, 404);
     assert_eq!([remove(as_webhook).await, remove(as_webhook).await], [200, 404]);
 }

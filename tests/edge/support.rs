@@ -28,9 +28,9 @@ use tokio_tungstenite::tungstenite::handshake::client::Request;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 
 use crate::applied::Applied;
-use crate::described;
+use crate::openapi_check;
 
-/// A timeout that no test reaches, and that so cannot be the cause of what it sees.
+/// A timeout so long that it cannot affect a test.
 pub(crate) const NEVER: Duration = Duration::from_secs(3_600);
 
 /// An in-process node, by default a single-node cluster.
@@ -49,13 +49,13 @@ impl TestNode {
     }
 
     /// Starts a node with custom edge limits and timeouts.
-    pub(crate) async fn start_with(change: impl FnOnce(&mut EdgeOptions)) -> Self {
+    pub(crate) async fn start_with(configure: impl FnOnce(&mut EdgeOptions)) -> Self {
         take_turn(Load::Light);
         let data = tempfile::tempdir().unwrap();
         let cluster_keys = ClusterKeys::open_or_create(&data.path().join("keys")).unwrap();
         let keys = cluster_keys.issue_node(1, &["127.0.0.1".to_owned()]).unwrap();
         let peer_listen = free_address();
-        let node = Self::start_on(data, keys, peer_listen, BTreeMap::new(), change).await;
+        let node = Self::start_on(data, keys, peer_listen, BTreeMap::new(), configure).await;
         node.ready().await;
         node
     }
@@ -66,7 +66,7 @@ impl TestNode {
         keys: NodeKeys,
         peer_listen: SocketAddr,
         peers: BTreeMap<u64, String>,
-        change: impl FnOnce(&mut EdgeOptions),
+        configure: impl FnOnce(&mut EdgeOptions),
     ) -> Self {
         // As `roost serve` does: the usual limit is too low for several nodes.
         roost::open_files::raise_limit();
@@ -75,7 +75,7 @@ impl TestNode {
         // A test whose subject is a timeout sets it.
         (edge.connect_timeout, edge.idle_timeout, edge.write_timeout) = (NEVER, NEVER, NEVER);
         edge.request_timeout = DEADLINE / 2;
-        change(&mut edge);
+        configure(&mut edge);
         // A node that has just stopped may still hold its store and its ports.
         let deadline = Instant::now() + DEADLINE;
         let node = loop {
@@ -148,7 +148,7 @@ impl TestNode {
         .await;
     }
 
-    /// Stops the node; what it leaves goes into [`TestNode::start_on`].
+    /// Stops the node. Pass the result to [`TestNode::start_on`] to restart it.
     pub(crate) async fn stop(self) -> (TempDir, NodeKeys) {
         self.node.shutdown().await;
         (self.data, self.keys)
@@ -238,13 +238,18 @@ impl TestNode {
         let status = response.status().as_u16();
         let text = response.text().await.unwrap();
         let answer = serde_json::from_str(&text).unwrap_or(Value::String(text));
-        described::check(method, path, body.as_ref(), status, &answer);
+        openapi_check::check(method, path, body.as_ref(), status, &answer);
         self.applied.clone().unwrap_or_default().observe(&answer);
         (status, answer)
     }
 
-    /// An administrator's HTTP request that must succeed; its body.
-    pub(crate) async fn administer(&self, method: &str, path: &str, body: Option<Value>) -> Value {
+    /// Makes an admin HTTP request that must succeed, and returns the response body.
+    pub(crate) async fn admin_request(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<Value>,
+    ) -> Value {
         let (status, response) = self.http(method, path, Some(&self.admin()), body).await;
         assert!(status < 300, "{method} {path}: {status} {response}");
         response
@@ -311,13 +316,18 @@ pub(crate) struct JsonClient {
     /// Pushes received while awaiting a reply.
     pushed: Vec<Value>,
     /// Responses that arrived before they were awaited.
-    early: HashMap<u64, Value>,
+    early_responses: HashMap<u64, Value>,
     applied: Applied,
 }
 
 impl JsonClient {
     pub(crate) fn from_socket(socket: WebSocketStream<MaybeTlsStream<TcpStream>>) -> Self {
-        Self { socket, pushed: Vec::new(), early: HashMap::new(), applied: Applied::default() }
+        Self {
+            socket,
+            pushed: Vec::new(),
+            early_responses: HashMap::new(),
+            applied: Applied::default(),
+        }
     }
 
     pub(crate) async fn send(&mut self, message: Message) {
@@ -347,21 +357,23 @@ impl JsonClient {
         self.send(Message::text(request.to_string())).await;
     }
 
-    /// Sends a request, and gives its answer.
+    /// Sends a request, and waits for its response.
     pub(crate) async fn ask(&mut self, id: u64, operation: &str, fields: Value) -> Value {
         self.request(id, operation, fields).await;
         self.answer(id).await
     }
 
-    /// The answer to a request that was sent.
+    /// Waits for the response to an earlier request.
     pub(crate) async fn answer(&mut self, id: u64) -> Value {
         loop {
-            if let Some(answer) = self.early.remove(&id) {
+            if let Some(answer) = self.early_responses.remove(&id) {
                 return answer;
             }
             let envelope = self.next().await.expect("an answer before the end");
             match envelope["id"].as_u64() {
-                Some(id) => assert_eq!(self.early.insert(id, envelope), None, "answered twice"),
+                Some(id) => {
+                    assert_eq!(self.early_responses.insert(id, envelope), None, "answered twice")
+                }
                 None => self.pushed.push(envelope),
             }
         }
@@ -382,8 +394,8 @@ impl JsonClient {
         self.next().await.expect("a push before the end")
     }
 
-    /// The next push of this kind; those of others are passed over.
-    pub(crate) async fn push_of(&mut self, kind: &str) -> Value {
+    /// The next push of this kind, skipping others.
+    pub(crate) async fn next_push_of(&mut self, kind: &str) -> Value {
         loop {
             if let Some(push) = self.push().await.get_mut(kind) {
                 return push.take();
@@ -406,7 +418,7 @@ impl JsonClient {
         items
     }
 
-    /// The closing push's code, and the close frame's number.
+    /// Waits for the connection to close. Returns the `closing` push's code and the WebSocket close code.
     pub(crate) async fn end(&mut self) -> (String, u16) {
         let mut code = String::new();
         loop {

@@ -25,7 +25,7 @@ impl RawClient {
         Self(socket.connect(node.address()).await.unwrap())
     }
 
-    async fn say(&mut self, text: &str) {
+    async fn send_raw(&mut self, text: &str) {
         self.0.write_all(text.as_bytes()).await.unwrap();
     }
 
@@ -74,9 +74,9 @@ async fn clients_that_read_no_answer_keep_nobody_out() {
         edge.write_timeout = Duration::from_secs(8);
     })
     .await;
-    let mut greedy = Vec::new();
+    let mut stalled = Vec::new();
     for _ in 0..4 {
-        greedy.push(RawClient::ask_without_reading(&node).await);
+        stalled.push(RawClient::ask_without_reading(&node).await);
     }
     let (status, refused) = node.http("GET", "/openapi.json", None, None).await;
     assert_eq!((status, code(&refused)), (503, "overloaded"));
@@ -104,15 +104,15 @@ async fn a_request_comes_in_time_or_the_connection_ends() {
     // Proxies connect ahead of their requests.
     let mut early = RawClient::connect(&node).await;
     let mut slow = RawClient::connect(&node).await;
-    slow.say("GET /healthz HTTP/1.1\r\nHo").await;
+    slow.send_raw("GET /healthz HTTP/1.1\r\nHo").await;
     slow.end().await;
-    early.say(HEALTH).await;
+    early.send_raw(HEALTH).await;
     assert!(early.head().await.starts_with("HTTP/1.1 200"));
 
     let mut half = RawClient::connect(&node).await;
     let head = "POST /v1/tokens HTTP/1.1\r\nHost: roost\r\nContent-Type: application/json\r\n";
-    half.say(&format!("{head}Authorization: Bearer {}\r\n", node.admin())).await;
-    half.say("Content-Length: 100\r\n\r\n{").await;
+    half.send_raw(&format!("{head}Authorization: Bearer {}\r\n", node.admin())).await;
+    half.send_raw("Content-Length: 100\r\n\r\n{").await;
     assert!(half.head().await.starts_with("HTTP/1.1 504"));
     half.end().await;
     node.node.shutdown().await;
@@ -130,7 +130,7 @@ async fn an_idle_connection_stays_until_another_client_needs_its_slot() {
     let admitted = async {
         loop {
             let mut client = RawClient::connect(&node).await;
-            client.say(HEALTH).await;
+            client.send_raw(HEALTH).await;
             if !client.head().await.contains("close") {
                 return client;
             }
@@ -140,13 +140,13 @@ async fn an_idle_connection_stays_until_another_client_needs_its_slot() {
     let mut body = vec![0; r#"{"status":"ok"}"#.len()];
     idle.0.read_exact(&mut body).await.unwrap();
     for _ in 0..3 {
-        idle.say(HEALTH).await;
+        idle.send_raw(HEALTH).await;
         let head = idle.head().await;
         assert!(head.starts_with("HTTP/1.1 200") && !head.contains("close"), "{head}");
         idle.0.read_exact(&mut body).await.unwrap();
         // Once this one is closed, the idle one has been silent for longer than a request's head may take.
         let mut slow = RawClient::connect(&node).await;
-        slow.say("GET /healthz HTTP/1.1\r\nHo").await;
+        slow.send_raw("GET /healthz HTTP/1.1\r\nHo").await;
         slow.end().await;
     }
     assert_eq!(node.http("GET", "/openapi.json", None, None).await.0, 200);

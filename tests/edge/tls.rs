@@ -12,7 +12,7 @@ use tokio_tungstenite::{Connector, client_async_tls_with_config};
 use crate::support::{JsonClient, TestNode, bodies};
 
 /// An HTTPS client that trusts only the cluster's CA.
-fn trusting(node: &TestNode) -> reqwest::Client {
+fn https_client(node: &TestNode) -> reqwest::Client {
     let authority = reqwest::Certificate::from_der(&node.keys.ca).unwrap();
     let client = reqwest::Client::builder().add_root_certificate(authority);
     client.tls_built_in_root_certs(false).build().unwrap()
@@ -21,7 +21,7 @@ fn trusting(node: &TestNode) -> reqwest::Client {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn https_websockets_in_tls_and_plain_ones_share_a_port() {
     let node = TestNode::start().await;
-    let https = trusting(&node);
+    let https = https_client(&node);
     let url = format!("https://{}/readyz", node.address());
     assert_eq!(https.get(&url).send().await.unwrap().status(), 200);
     assert!(reqwest::get(&url).await.is_err(), "its authority is the cluster's own");
@@ -75,7 +75,7 @@ async fn the_server_name_selects_the_configured_certificate() {
     let expiry = node.metric("roost_certificate_expiry_timestamp_seconds{source=\"file\"}").await;
     assert_eq!(expiry, rcgen::CertificateParams::default().not_after.unix_timestamp() as f64);
     let by_address = format!("https://{}/healthz", node.address());
-    let cluster = trusting(&node);
+    let cluster = https_client(&node);
     assert_eq!(cluster.get(by_address).send().await.unwrap().status(), 200);
     node.node.shutdown().await;
 }

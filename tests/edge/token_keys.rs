@@ -4,25 +4,25 @@ use futures_util::future::join_all;
 use serde_json::json;
 
 use crate::cluster::Cluster;
-use crate::concurrent::{connect, own_token};
+use crate::concurrent::{connect, node_signed_token};
 use crate::support::{TestNode, code, eventually};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_nodes_key_stays_valid_until_its_retirement_is_asked_for() {
     let cluster = Cluster::start(3).await;
-    let tokens = join_all([0, 1, 2].map(|index| own_token(cluster.node(index)))).await;
+    let tokens = join_all([0, 1, 2].map(|index| node_signed_token(cluster.node(index)))).await;
     let (node, (token, kid)) = (cluster.node(0), &tokens[2]);
-    let removed = node.administer("DELETE", "/v1/cluster/nodes/3", None).await;
+    let removed = node.admin_request("DELETE", "/v1/cluster/nodes/3", None).await;
     assert_eq!(removed["token_keys"], json!([{ "kid": kid, "retired": false }]));
     assert!(connect(node, token).await["ok"].is_object());
-    let removed = node.administer("DELETE", "/v1/cluster/nodes/3?retire_keys=true", None).await;
+    let removed = node.admin_request("DELETE", "/v1/cluster/nodes/3?retire_keys=true", None).await;
     assert_eq!(removed["token_keys"], json!([{ "kid": kid, "retired": true }]));
     assert_eq!(code(&connect(node, token).await), "unauthorized");
 
     // A node that removes itself. The key that all nodes share stays valid.
     let (token, kid) = &tokens[1];
     let path = "/v1/cluster/nodes/2?retire_keys=true";
-    let removed = cluster.node(1).administer("DELETE", path, None).await;
+    let removed = cluster.node(1).admin_request("DELETE", path, None).await;
     assert_eq!(removed["token_keys"], json!([{ "kid": kid, "retired": true }]));
     node.ready().await;
     assert_eq!(code(&connect(node, token).await), "unauthorized");
@@ -36,7 +36,7 @@ async fn a_removed_nodes_key_stays_valid_until_its_retirement_is_asked_for() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_joining_node_never_calls_another_nodes_token_invalid() {
     let mut cluster = Cluster::start(2).await;
-    let (token, _) = own_token(cluster.node(0)).await;
+    let (token, _) = node_signed_token(cluster.node(0)).await;
     let peer_addr = cluster.start_another(3).await;
     let joining = cluster.node(2);
     let refused = connect(joining, &token).await;
@@ -52,7 +52,7 @@ async fn a_joining_node_never_calls_another_nodes_token_invalid() {
         assert_ne!(status, 401);
         status == 403
     });
-    tokio::join!(cluster.node(0).administer("POST", "/v1/cluster/nodes", new), recognized);
+    tokio::join!(cluster.node(0).admin_request("POST", "/v1/cluster/nodes", new), recognized);
     let other = TestNode::start().await;
     let foreign = other.token("ann");
     eventually("another cluster's token is invalid", async || status(&foreign).await == 401).await;

@@ -24,7 +24,7 @@ fn cluster(node: &TestNode) -> Trust {
     Trust::Authority(pem.as_bytes().into())
 }
 
-/// A firewall before a node: UDP is discarded, and TCP passes if it is TLS.
+/// A mock firewall in front of a node. It drops UDP, and forwards TCP only if it is TLS.
 struct Firewall {
     address: SocketAddr,
     connections: Arc<AtomicUsize>,
@@ -32,7 +32,7 @@ struct Firewall {
 }
 
 impl Firewall {
-    async fn before(node: SocketAddr) -> Self {
+    async fn in_front_of(node: SocketAddr) -> Self {
         let address = free_address();
         let (tcp, connections) = (TcpListener::bind(address).await.unwrap(), Arc::default());
         let counted: Arc<AtomicUsize> = Arc::clone(&connections);
@@ -55,13 +55,14 @@ impl Firewall {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn quic_is_used_where_it_works_and_wss_where_it_is_blocked() {
     let node = TestNode::start().await;
-    let firewall = Firewall::before(node.address()).await;
+    let firewall = Firewall::in_front_of(node.address()).await;
     let to = |address: SocketAddr| {
         ConnectOptions::new(address.into(), cluster(&node), node.token("ann"), "a")
     };
-    let mut patient = Wss::default();
-    patient.fallback_after *= 20;
-    let (direct, _pushes) = Connection::open_with(&to(node.address()), &patient).await.unwrap();
+    let mut slow_fallback = Wss::default();
+    slow_fallback.fallback_after *= 20;
+    let (direct, _pushes) =
+        Connection::open_with(&to(node.address()), &slow_fallback).await.unwrap();
     assert_eq!(direct.transport(), Transport::Quic);
 
     let (blocked, _pushes) =
@@ -88,7 +89,7 @@ async fn a_certificate_needs_the_right_authority_and_name() {
     std::fs::write(&file, own.cert.pem() + &own.signing_key.serialize_pem()).unwrap();
     let files = TlsFiles { certificate: file.clone(), key: file };
     let node = TestNode::start_with(|edge| edge.tls = Some(files)).await;
-    let firewall = Firewall::before(node.address()).await;
+    let firewall = Firewall::in_front_of(node.address()).await;
     let private = Trust::Authority(own.cert.pem().as_bytes().into());
     let mut options =
         ConnectOptions::new(node.address().into(), cluster(&node), node.token("ann"), "a");

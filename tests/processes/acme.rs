@@ -14,9 +14,9 @@ use crate::harness::{Cluster, eventually, roost};
 const DOMAIN: &str = "chat.example.org";
 
 /// Processes that end with the test.
-struct Helpers(Vec<Process>);
+struct ChildProcesses(Vec<Process>);
 
-impl Helpers {
+impl ChildProcesses {
     fn start(&mut self, command: &mut Command) {
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         self.0.push(Process::start(command).expect("Debian's pebble is installed"));
@@ -24,7 +24,7 @@ impl Helpers {
 }
 
 /// Makes nodes trust the authority through the system's trust store.
-fn trusting(folder: &Path, certificate: &Path) -> std::path::PathBuf {
+fn wrapper_trusting(folder: &Path, certificate: &Path) -> std::path::PathBuf {
     let script = folder.join("roost");
     let program = roost().get_program().display().to_string();
     let text =
@@ -43,7 +43,7 @@ fn a_cluster_gets_a_certificate_and_all_nodes_show_it() {
     fs::write(path("cert.pem"), own.cert.pem()).unwrap();
     fs::write(path("key.pem"), own.signing_key.serialize_pem()).unwrap();
 
-    let [directory, management, names, looks] = [(); 4].map(|()| free_ports(1));
+    let [directory, management, names, dns_management] = [(); 4].map(|()| free_ports(1));
     let settings = [
         "--acme-domains",
         // More names than are validated at a time, and one as people may type it.
@@ -51,10 +51,10 @@ fn a_cluster_gets_a_certificate_and_all_nodes_show_it() {
         "--acme-directory",
         &format!("https://localhost:{directory}/dir"),
     ];
-    let program = trusting(folder.path(), &path("cert.pem"));
+    let program = wrapper_trusting(folder.path(), &path("cert.pem"));
     let cluster = Cluster::start_program(Some(&program), 3, &settings);
 
-    // It asks one node, whichever leads.
+    // Pebble validates at one fixed node, regardless of which is the leader.
     let configuration = json!({ "pebble": {
         "listenAddress": format!("127.0.0.1:{directory}"),
         "managementListenAddress": format!("127.0.0.1:{management}"),
@@ -62,12 +62,12 @@ fn a_cluster_gets_a_certificate_and_all_nodes_show_it() {
         "httpPort": 1, "tlsPort": cluster.address(1).port(),
     }});
     fs::write(path("pebble.json"), configuration.to_string()).unwrap();
-    let mut helpers = Helpers(Vec::new());
+    let mut helpers = ChildProcesses(Vec::new());
     helpers.start(Command::new("pebble-challtestsrv").args([
         "-dns01",
         &format!("127.0.0.1:{names}"),
         "-management",
-        &format!("127.0.0.1:{looks}"),
+        &format!("127.0.0.1:{dns_management}"),
         "-defaultIPv6=",
         "-http01=",
         "-https01=",
@@ -83,10 +83,11 @@ fn a_cluster_gets_a_certificate_and_all_nodes_show_it() {
             .args(["-strict", "-dnsserver", &format!("127.0.0.1:{names}")]),
     );
 
-    let anybody = reqwest::Client::builder().danger_accept_invalid_certs(true).build().unwrap();
+    let insecure_client =
+        reqwest::Client::builder().danger_accept_invalid_certs(true).build().unwrap();
     let root = eventually("the authority's root", || {
         let url = format!("https://localhost:{management}/roots/0");
-        cluster.run(async { anybody.get(url).send().await.ok()?.bytes().await.ok() })
+        cluster.run(async { insecure_client.get(url).send().await.ok()?.bytes().await.ok() })
     });
     let root = reqwest::Certificate::from_pem(&root).unwrap();
     for node in 0..3 {

@@ -51,7 +51,7 @@ fn ask(cluster: &Cluster, method: &str, path: &str) -> Value {
     })
 }
 
-fn pinning(cluster: &Cluster, node: usize, pem: &str) -> ConnectOptions {
+fn pinned_options(cluster: &Cluster, node: usize, pem: &str) -> ConnectOptions {
     let trust = Trust::Authority(pem.as_bytes().into());
     ConnectOptions { trust, transport: Transport::Quic, ..cluster.options(node, "bob", "phone") }
 }
@@ -63,7 +63,7 @@ fn every_member_gets_the_key_and_a_rotation_waits_for_one_that_is_down() {
     await_all(&cluster, "ca.key", &old_key);
 
     assert!(rotate(&cluster, "start").contains("all nodes trust it"));
-    // As a node that joins now, it lacks the key that invitations need.
+    // Like a newly joined node, it lacks the key that invitations need.
     fs::remove_file(cluster.data(2).join("keys/ca.key")).unwrap();
     await_all(&cluster, "ca.key", &old_key);
     assert!(rotate(&cluster, "cancel").contains("no rotation"));
@@ -82,7 +82,7 @@ fn every_member_gets_the_key_and_a_rotation_waits_for_one_that_is_down() {
     let status = output_text(&cluster.command("status").output().unwrap());
     assert!(status.contains("waiting for node 1 to trust it"), "{status}");
     Sender::new(&cluster, "alice").send(&cluster, "bob", "with the old CA");
-    let options = pinning(&cluster, 1, &both);
+    let options = pinned_options(&cluster, 1, &both);
     let (bob, _pushes) = cluster.run(connected(&options));
 
     cluster.restart(0);
@@ -93,8 +93,8 @@ fn every_member_gets_the_key_and_a_rotation_waits_for_one_that_is_down() {
     await_all(&cluster, "ca.key", &new_key);
     cluster.run(roost_client::Calls::ping(&bob)).expect("its connection stays");
     for node in 0..3 {
-        cluster.run(connected(&pinning(&cluster, node, new)));
-        assert!(cluster.run(Connection::open(&pinning(&cluster, node, &old))).is_err());
+        cluster.run(connected(&pinned_options(&cluster, node, new)));
+        assert!(cluster.run(Connection::open(&pinned_options(&cluster, node, &old))).is_err());
         let mut status = roost();
         let https = format!("https://{}", cluster.address(node));
         status.args(["keys", "rotate-ca", "status", "--addr", &https, "--data"]);
@@ -107,7 +107,7 @@ fn every_member_gets_the_key_and_a_rotation_waits_for_one_that_is_down() {
     let (own, aside) = (cluster.data(2).join("keys"), cluster.folder().join("aside"));
     fs::rename(&own, &aside).unwrap();
     cluster.restart(2);
-    crate::repair::await_words(&cluster, 2, "invalid peer certificate");
+    crate::repair::await_log_text(&cluster, 2, "invalid peer certificate");
     cluster.kill(2);
     fs::rename(aside, own).unwrap();
     cluster.restart(2);
@@ -140,7 +140,7 @@ fn keys_without_the_authority_restore_to_a_node_that_takes_old_tokens_until_they
     cluster.restart(0);
     cluster.await_ready(0);
     let ca = key_file(&cluster, 0, "ca.crt").unwrap();
-    let options = ConnectOptions { token: token.into(), ..pinning(&cluster, 0, &ca) };
+    let options = ConnectOptions { token: token.into(), ..pinned_options(&cluster, 0, &ca) };
     cluster.run(connected(&options));
 
     eventually("its new key is published", || tokens(&cluster)?.1["keys"].get(2).map(drop));

@@ -56,7 +56,7 @@ fn a_node_from_a_later_backup_refuses_its_peers_and_keeps_its_messages() {
     for node in 0..2 {
         eventually("the older copies are refused", || {
             cluster
-                .printed(node)
+                .log_output(node)
                 .contains("runs on an older copy of its data directory")
                 .then_some(())
         });
@@ -71,7 +71,7 @@ fn a_node_from_a_later_backup_refuses_its_peers_and_keeps_its_messages() {
 #[test]
 fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
     let mut cluster = Cluster::start(3, &[]);
-    let succeeds = |command: &mut Command| {
+    let run_ok = |command: &mut Command| {
         let output = command.output().unwrap();
         assert!(output.status.success(), "{}", output_text(&output));
     };
@@ -84,10 +84,10 @@ fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
     Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
     eventually("numbers are retired", || (cluster.status(1)?["rules"].as_u64()? > 1).then_some(()));
     for words in ["node lead 2", "node remove 1", "node remove 3"] {
-        succeeds(&mut at(&cluster, 1, words));
+        run_ok(&mut at(&cluster, 1, words));
     }
     let saved = cluster.folder().join("saved");
-    succeeds(at(&cluster, 1, "backup").arg(&saved));
+    run_ok(at(&cluster, 1, "backup").arg(&saved));
     for node in 0..3 {
         cluster.kill(node);
         fs::remove_dir_all(cluster.data(node)).unwrap();
@@ -95,13 +95,13 @@ fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
 
     let mut restore = roost();
     restore.arg("restore").arg(&saved).arg("--data").arg(cluster.data(0));
-    succeeds(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
+    run_ok(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
     cluster.restart(0);
     cluster.await_ready(0);
     for node in 1..3 {
         cluster.restart(node);
         eventually("it answers", || cluster.status(node));
-        succeeds(&mut at(
+        run_ok(&mut at(
             &cluster,
             0,
             &format!("node add {} {}", node + 1, cluster.peer_address(node)),
@@ -109,23 +109,23 @@ fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
     }
     Sender::new(&cluster, "carol").send(&cluster, "bob", "after");
     assert_eq!(cluster.await_equal_states()["counts"]["messages"], 2);
-    assert!(!cluster.printed(0).rsplit("is ready").next().unwrap().contains("does not belong"));
+    assert!(!cluster.log_output(0).rsplit("is ready").next().unwrap().contains("does not belong"));
 }
 
 #[test]
 fn what_a_lost_history_handed_out_leads_nowhere_however_often_a_backup_is_restored() {
     let mut cluster = Cluster::start(1, &[]);
-    let succeeds = |command: &mut Command| {
+    let run_ok = |command: &mut Command| {
         let output = command.output().unwrap();
         assert!(output.status.success(), "{}", output_text(&output));
     };
     let hook = json!({ "url": "http://127.0.0.1:1/", "paused": true });
-    cluster.administer(0, "PUT", "/v1/webhooks/archive", &hook);
+    cluster.admin_request(0, "PUT", "/v1/webhooks/archive", &hook);
     let saved = cluster.folder().join("saved");
-    succeeds(cluster.command("backup").arg(&saved));
+    run_ok(cluster.command("backup").arg(&saved));
     let mut lost: Vec<(&str, String, Value)> = Vec::new();
     for customer in ["ann", "bob", "cat"] {
-        let ask = |method, path, body| cluster.administer(0, method, path, &body);
+        let ask = |method, path, body| cluster.admin_request(0, method, path, &body);
         let group = ask(
             "POST",
             "/v1/conversations",
@@ -158,13 +158,13 @@ fn what_a_lost_history_handed_out_leads_nowhere_however_often_a_backup_is_restor
             ("POST", "/v1/webhooks/archive/replay".to_owned(), json!({ "after": events["next"] })),
         ]);
         for (method, path, body) in &lost[lost.len() - 3..] {
-            cluster.administer(0, method, path, body);
+            cluster.admin_request(0, method, path, body);
         }
         cluster.kill(0);
         fs::remove_dir_all(cluster.data(0)).unwrap();
         let mut restore = roost();
         restore.arg("restore").arg(&saved).arg("--data").arg(cluster.data(0));
-        succeeds(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
+        run_ok(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
         cluster.restart(0);
         cluster.await_ready(0);
     }

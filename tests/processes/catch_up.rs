@@ -5,20 +5,22 @@ use roost_client::Calls as _;
 use crate::harness::{Cluster, Sender, body_of, connected, eventually};
 
 /// Entries kept behind a checkpoint: few, so that the log is purged soon.
-const KEEP: &str = "50";
+const KEEP_ENTRIES: &str = "50";
 /// The smallest bound there is, so that checkpoints come soon.
-const DIRTY: &str = "16MiB";
+const DIRTY_BYTES: &str = "16MiB";
 const BODY_BYTES: usize = 60 * 1024;
 
 #[test]
 fn a_follower_away_past_the_logs_purge_catches_up_by_a_snapshot() {
-    let mut cluster = Cluster::start(3, &["--log-keep-entries", KEEP, "--dirty-bytes", DIRTY]);
+    let mut cluster =
+        Cluster::start(3, &["--log-keep-entries", KEEP_ENTRIES, "--dirty-bytes", DIRTY_BYTES]);
     let mut alice = Sender::new(&cluster, "alice");
     alice.send(&cluster, "bob", "before");
     let leader = cluster.leader();
-    let away = (leader + 1) % 3;
-    let held = cluster.status(away).expect("the follower runs")["last_log"].as_u64().unwrap_or(0);
-    cluster.kill(away);
+    let lagging = (leader + 1) % 3;
+    let last_index =
+        cluster.status(lagging).expect("the follower runs")["last_log"].as_u64().unwrap_or(0);
+    cluster.kill(lagging);
 
     let body = "x".repeat(BODY_BYTES);
     let mut sent = 1;
@@ -28,16 +30,16 @@ fn a_follower_away_past_the_logs_purge_catches_up_by_a_snapshot() {
             sent += 1;
         }
         let purged = cluster.status(leader)?["purged"].as_u64()?;
-        (purged > held + 1).then_some(())
+        (purged > last_index + 1).then_some(())
     });
-    cluster.restart(away);
-    cluster.await_ready(away);
+    cluster.restart(lagging);
+    cluster.await_ready(lagging);
     alice.send(&cluster, "bob", "after");
     sent += 1;
 
     cluster.await_equal_states();
-    // Read where it was missing, without asking the others.
-    let mut options = cluster.options(away, "bob", "reader");
+    // Read from the node that was behind, without consulting the others.
+    let mut options = cluster.options(lagging, "bob", "reader");
     options.window = Some(0);
     let bodies = cluster.run(async {
         let (bob, _pushes) = connected(&options).await;

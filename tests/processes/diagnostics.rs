@@ -9,7 +9,7 @@ use crate::harness::{Cluster, eventually, roost};
 
 fn await_line(cluster: &Cluster, node: usize, text: &str) {
     eventually(&format!("node {} says {text:?}", node + 1), || {
-        cluster.printed(node).contains(text).then_some(())
+        cluster.log_output(node).contains(text).then_some(())
     });
 }
 
@@ -18,23 +18,23 @@ fn each_cluster_change_is_logged_once() {
     let mut cluster = Cluster::start(3, &["--log", "info,openraft=error"]);
     let leader = cluster.leader();
     let others: Vec<_> = (0..3).filter(|node| *node != leader).collect();
-    let (stays, wiped) = (others[0], others[1]);
-    await_line(&cluster, stays, &format!("the leader is node {}", leader + 1));
+    let (survivor, wiped) = (others[0], others[1]);
+    await_line(&cluster, survivor, &format!("the leader is node {}", leader + 1));
 
     cluster.kill(wiped);
-    await_line(&cluster, stays, &format!("node {} is unreachable", wiped + 1));
+    await_line(&cluster, survivor, &format!("node {} is unreachable", wiped + 1));
     cluster.kill(leader);
-    await_line(&cluster, stays, "quorum lost: this node reaches 1 of 3 nodes");
+    await_line(&cluster, survivor, "quorum lost: this node reaches 1 of 3 nodes");
     cluster.restart(leader);
-    await_line(&cluster, stays, "quorum restored");
-    await_line(&cluster, stays, &format!("node {} is reachable again", leader + 1));
+    await_line(&cluster, survivor, "quorum restored");
+    await_line(&cluster, survivor, &format!("node {} is reachable again", leader + 1));
 
     fs::remove_dir_all(cluster.data(wiped)).unwrap();
     cluster.restart(wiped);
-    let what_to_do = format!("remove node {} from the cluster", wiped + 1);
-    await_line(&cluster, wiped, &what_to_do);
-    await_line(&cluster, stays, &what_to_do);
-    assert_eq!(cluster.printed(stays).matches(&what_to_do).count(), 1);
+    let remedy = format!("remove node {} from the cluster", wiped + 1);
+    await_line(&cluster, wiped, &remedy);
+    await_line(&cluster, survivor, &remedy);
+    assert_eq!(cluster.log_output(survivor).matches(&remedy).count(), 1);
 }
 
 #[test]

@@ -37,10 +37,10 @@ fn erasure(cluster: &Cluster, node: usize, arguments: &[&str]) -> (Option<i32>, 
 #[test]
 fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
     let mut cluster = Cluster::start(3, &[]);
-    cluster.administer(0, "PUT", "/v1/search/settings", &json!({ "enabled": true }));
+    cluster.admin_request(0, "PUT", "/v1/search/settings", &json!({ "enabled": true }));
     let [kept, deleted] = ["team", ERASED[3]].map(|name| {
         let group = json!({ "kind": "group", "owner": "ann", "members": ["bob"], "name": name, "client_id": name.len().to_string() });
-        let created = cluster.administer(0, "POST", "/v1/conversations", &group);
+        let created = cluster.admin_request(0, "POST", "/v1/conversations", &group);
         format!("/v1/conversations/{}", created["conversation"].as_str().unwrap())
     });
     let sends = [
@@ -52,12 +52,12 @@ fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
     ];
     for (number, (to, sender, body)) in sends.into_iter().enumerate() {
         let message = json!({ "sender": sender, "body": body, "client_id": format!("m{number}") });
-        cluster.administer(0, "POST", &format!("{to}/messages"), &message);
+        cluster.admin_request(0, "POST", &format!("{to}/messages"), &message);
     }
     cluster.await_equal_states();
     for node in 0..3 {
         // It writes a checkpoint.
-        cluster.administer(node, "GET", "/v1/check", &Value::Null);
+        cluster.admin_request(node, "GET", "/v1/check", &Value::Null);
         eventually("the text is in the tables and the log", || {
             let parts = parts_with(&cluster, node, ERASED[0]);
             ["engine", "log"].iter().all(|part| parts.contains(*part)).then_some(())
@@ -71,9 +71,9 @@ fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
     std::fs::create_dir_all(&quarantine).unwrap();
     std::fs::write(quarantine.join("table"), ERASED[0]).unwrap();
     cluster.kill(away);
-    cluster.administer(leader, "DELETE", &format!("{kept}/messages/1"), &Value::Null);
-    cluster.administer(leader, "DELETE", "/v1/users/bob?messages=remove", &Value::Null);
-    cluster.administer(leader, "DELETE", &deleted, &Value::Null);
+    cluster.admin_request(leader, "DELETE", &format!("{kept}/messages/1"), &Value::Null);
+    cluster.admin_request(leader, "DELETE", "/v1/users/bob?messages=remove", &Value::Null);
+    cluster.admin_request(leader, "DELETE", &deleted, &Value::Null);
     let (code, output) = erasure(&cluster, leader, &["now", "--wait"]);
     assert!(code == Some(7) && output.contains("no status from"), "{output}");
 
@@ -88,13 +88,13 @@ fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
         assert!(parts_with(&cluster, node, KEPT).contains("engine"));
         assert_eq!(search(&cluster, node)["purge_age_ms"], 0);
     }
-    let before = cluster.administer(leader, "GET", "/v1/erasure", &Value::Null);
+    let before = cluster.admin_request(leader, "GET", "/v1/erasure", &Value::Null);
     assert!(before["erased_before_ms"].as_u64() >= before["requested_ms"].as_u64(), "{before}");
     cluster.kill(leader);
     cluster.restart(leader);
     cluster.await_ready(leader);
     cluster.await_equal_states();
-    assert_eq!(cluster.administer(leader, "GET", "/v1/erasure", &Value::Null), before);
+    assert_eq!(cluster.admin_request(leader, "GET", "/v1/erasure", &Value::Null), before);
 }
 
 #[test]
@@ -108,15 +108,15 @@ fn a_pass_has_the_log_backed_up_early_and_erases_the_names_of_files() {
     let sent = send.arg("--data").arg(cluster.data(0)).output().unwrap();
     let sent: Value = serde_json::from_slice(&sent.stdout).unwrap();
     let schedule = json!({ "to": backups, "every_ms": 86_400_000, "keep": 1, "log_ms": 3_600_000 });
-    cluster.administer(0, "PUT", "/v1/backups", &schedule);
-    eventually("a backup", || cluster.printed(0).contains("created the backup").then_some(()));
+    cluster.admin_request(0, "PUT", "/v1/backups", &schedule);
+    eventually("a backup", || cluster.log_output(0).contains("created the backup").then_some(()));
     assert!(parts_with(&cluster, 0, ERASED[0]).contains("engine"));
 
     let conversation = format!("/v1/conversations/{}", sent["conversation"].as_str().unwrap());
-    cluster.administer(0, "DELETE", &conversation, &Value::Null);
-    cluster.administer(0, "POST", "/v1/erasure", &Value::Null);
+    cluster.admin_request(0, "DELETE", &conversation, &Value::Null);
+    cluster.admin_request(0, "POST", "/v1/erasure", &Value::Null);
     eventually("the pass ends", || {
-        cluster.administer(0, "GET", "/v1/erasure", &Value::Null)["erased_before_ms"].as_u64()
+        cluster.admin_request(0, "GET", "/v1/erasure", &Value::Null)["erased_before_ms"].as_u64()
     });
     assert_eq!(parts_with(&cluster, 0, ERASED[0]), BTreeSet::new());
 }
@@ -127,12 +127,12 @@ fn once_the_clocks_pass_half_the_deadline_expired_text_is_erased_unasked() {
     use std::os::unix::fs::PermissionsExt as _;
     let mut cluster = Cluster::start(1, &[]);
     let group = json!({ "kind": "group", "key": "codes", "members": ["ann"] });
-    let group = cluster.administer(0, "POST", "/v1/conversations", &group);
+    let group = cluster.admin_request(0, "POST", "/v1/conversations", &group);
     let messages =
         format!("/v1/conversations/{}/messages", group["conversation"].as_str().unwrap());
-    cluster.administer(0, "PUT", "/v1/erasure", &json!({ "deadline_ms": 600_000 }));
+    cluster.admin_request(0, "PUT", "/v1/erasure", &json!({ "deadline_ms": 600_000 }));
     let message = json!({ "sender": "ann", "client_id": "1", "body": ERASED[0], "ttl_ms": 1_000 });
-    cluster.administer(0, "POST", &messages, &message);
+    cluster.admin_request(0, "POST", &messages, &message);
     cluster.stop(0);
     assert_eq!(parts_with(&cluster, 0, ERASED[0]).len(), 2);
 
@@ -146,13 +146,13 @@ fn once_the_clocks_pass_half_the_deadline_expired_text_is_erased_unasked() {
     std::fs::set_permissions(&script, std::fs::Permissions::from_mode(0o755)).unwrap();
     cluster.restart_program(0, Some(&script));
     eventually("a pass has finished", || {
-        cluster.printed(0).contains("erased deleted text").then_some(())
+        cluster.log_output(0).contains("erased deleted text").then_some(())
     });
     assert_eq!(parts_with(&cluster, 0, ERASED[0]), BTreeSet::new());
 }
 
 fn search(cluster: &Cluster, node: usize) -> Value {
-    cluster.administer(node, "GET", "/v1/search/status", &Value::Null)
+    cluster.admin_request(node, "GET", "/v1/search/status", &Value::Null)
 }
 
 #[test]

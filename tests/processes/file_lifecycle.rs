@@ -11,8 +11,8 @@ use roost_backups::{Location, Name, Scratch, Source, Unsaved, save_files};
 use serde_json::{Value, json};
 
 use crate::files::{
-    MIB, at, await_on_disk, below, content, header, id_in, parts, recall, request, send_file,
-    start, succeeds,
+    MIB, await_on_disk, content, file_id, header, nested_files, node_command, parts, recall,
+    request, run_ok, send_file, start,
 };
 use crate::harness::{Cluster, eventually, output_text, roost, within_deadline};
 
@@ -31,8 +31,8 @@ fn a_deleted_file_waits_for_its_log_backup_through_a_restart_and_a_new_leader() 
     let mut cluster = start(3, &[]);
     let (saved, leader) = (cluster.folder().join("saved"), cluster.leader());
     let (other, old) = ((leader + 1) % 3, send_file(&cluster, 0, &content(500)));
-    succeeds(
-        at(&cluster, leader, "backup schedule every=1d log=1h")
+    run_ok(
+        node_command(&cluster, leader, "backup schedule every=1d log=1h")
             .arg(format!("to={}", saved.display())),
     );
     eventually("the first backup", || {
@@ -47,39 +47,41 @@ fn a_deleted_file_waits_for_its_log_backup_through_a_restart_and_a_new_leader() 
     recall(&cluster, other, &old);
     eventually("the saved file waits for nothing", || {
         let mut left = (0..3).flat_map(|node| parts(&cluster, node));
-        left.all(|part| !part.to_str().unwrap().contains(id_in(&old))).then_some(())
+        left.all(|part| !part.to_str().unwrap().contains(file_id(&old))).then_some(())
     });
     cluster.kill(other);
     cluster.kill(leader);
     cluster.restart(other);
     await_on_disk(&cluster, other, &[]);
     let data = cluster.folder().join("restored");
-    succeeds(offline(&cluster, "restore", &saved).args(["--until", &moment, "--data"]).arg(&data));
-    assert_eq!(below(&data.join(roost_storage::parts::FOLDER)).len(), 2);
+    run_ok(offline(&cluster, "restore", &saved).args(["--until", &moment, "--data"]).arg(&data));
+    assert_eq!(nested_files(&data.join(roost_storage::parts::FOLDER)).len(), 2);
 }
 
 #[test]
 fn deleted_files_that_pile_up_bring_the_log_backup_forward() {
     let cluster = start(1, &[]);
     let saved = cluster.folder().join("saved");
-    succeeds(
-        at(&cluster, 0, "backup schedule every=1d log=1h").arg(format!("to={}", saved.display())),
+    run_ok(
+        node_command(&cluster, 0, "backup schedule every=1d log=1h")
+            .arg(format!("to={}", saved.display())),
     );
     eventually("the first backup", || {
         get(&cluster, 0, "/v1/backups")["last"]["name"].as_str().map(drop)
     });
     let message = send_file(&cluster, 0, &vec![7; 65 * MIB]);
-    succeeds(at(&cluster, 0, "file remove").arg(id_in(&message)));
+    run_ok(node_command(&cluster, 0, "file remove").arg(file_id(&message)));
     eventually("the parts leave the node", || parts(&cluster, 0).is_empty().then_some(()));
-    assert_eq!(below(&saved).len(), 65);
+    assert_eq!(nested_files(&saved).len(), 65);
 }
 
 #[test]
 fn a_failing_schedule_does_not_fill_the_disk_with_deleted_files() {
     let cluster = start(1, &[]);
     let [saved, away] = ["saved", "away"].map(|name| cluster.folder().join(name));
-    succeeds(
-        at(&cluster, 0, "backup schedule every=1d log=10s").arg(format!("to={}", saved.display())),
+    run_ok(
+        node_command(&cluster, 0, "backup schedule every=1d log=10s")
+            .arg(format!("to={}", saved.display())),
     );
     eventually("the first backup", || {
         get(&cluster, 0, "/v1/backups")["last"]["name"].as_str().map(drop)
@@ -87,7 +89,7 @@ fn a_failing_schedule_does_not_fill_the_disk_with_deleted_files() {
     fs::rename(&saved, &away).unwrap();
     fs::write(&saved, "not a directory").unwrap();
     let message = send_file(&cluster, 0, &vec![7; 65 * MIB]);
-    succeeds(at(&cluster, 0, "file remove").arg(id_in(&message)));
+    run_ok(node_command(&cluster, 0, "file remove").arg(file_id(&message)));
     // The schedule has this long to recover.
     std::thread::sleep(Duration::from_secs(30));
     eventually("the parts leave the node", || parts(&cluster, 0).is_empty().then_some(()));
@@ -98,22 +100,23 @@ fn a_failing_schedule_does_not_fill_the_disk_with_deleted_files() {
         let is_saved = fs::read_dir(&saved)
             .unwrap()
             .any(|it| it.unwrap().file_name().to_str().unwrap().ends_with(".log.files"));
-        (is_saved && at(&cluster, 0, "status").output().unwrap().status.success()).then_some(())
+        (is_saved && node_command(&cluster, 0, "status").output().unwrap().status.success())
+            .then_some(())
     });
-    succeeds(&mut offline(&cluster, "backup verify --all", &saved));
+    run_ok(&mut offline(&cluster, "backup verify --all", &saved));
 }
 
 #[test]
 fn a_backup_is_whole_or_fails() {
     let cluster = start(1, &[]);
     let saved = cluster.folder().join("saved");
-    let backup = |words: &str| succeeds(at(&cluster, 0, words).arg(&saved));
+    let backup = |words: &str| run_ok(node_command(&cluster, 0, words).arg(&saved));
     send_file(&cluster, 0, &content(700));
     backup("backup");
     for (damaged, words) in [(9, "backup"), (700, "backup --repair")] {
-        fs::write(&below(&saved)[0], vec![0; damaged]).unwrap();
+        fs::write(&nested_files(&saved)[0], vec![0; damaged]).unwrap();
         backup(words);
-        succeeds(&mut offline(&cluster, "backup verify", &saved));
+        run_ok(&mut offline(&cluster, "backup verify", &saved));
     }
 
     // Neither an unfinished upload nor a cancelled one leaves a gap.
@@ -130,45 +133,60 @@ fn a_backup_is_whole_or_fails() {
         )
         .unwrap();
         if is_cancelled {
-            succeeds(at(&cluster, 0, "file remove").arg(path.rsplit('/').next().unwrap()));
+            run_ok(node_command(&cluster, 0, "file remove").arg(path.rsplit('/').next().unwrap()));
         }
     }
     assert!(backup("backup --since-last").contains(".log"));
-    assert_eq!(below(&saved).len(), 1);
-    succeeds(&mut offline(&cluster, "backup verify", &saved));
-    succeeds(at(&cluster, 0, "file remove").arg(id_in(&send_file(&cluster, 0, &content(800)))));
+    assert_eq!(nested_files(&saved).len(), 1);
+    run_ok(&mut offline(&cluster, "backup verify", &saved));
+    run_ok(node_command(&cluster, 0, "file remove").arg(file_id(&send_file(
+        &cluster,
+        0,
+        &content(800),
+    ))));
     assert!(backup("backup --since-last").contains(".log"), "a deleted file costs no message");
-    succeeds(&mut offline(&cluster, "backup verify", &saved));
+    run_ok(&mut offline(&cluster, "backup verify", &saved));
 
     let lost = send_file(&cluster, 0, &content(900));
-    assert!(succeeds(&mut at(&cluster, 0, "file list --user alice")).contains(id_in(&lost)));
+    assert!(
+        run_ok(&mut node_command(&cluster, 0, "file list --user alice")).contains(file_id(&lost))
+    );
     fs::remove_file(
-        parts(&cluster, 0).iter().find(|it| it.to_str().unwrap().contains(id_in(&lost))).unwrap(),
+        parts(&cluster, 0).iter().find(|it| it.to_str().unwrap().contains(file_id(&lost))).unwrap(),
     )
     .unwrap();
-    succeeds(at(&cluster, 0, "backup schedule every=1d").arg(format!("to={}", saved.display())));
+    run_ok(
+        node_command(&cluster, 0, "backup schedule every=1d")
+            .arg(format!("to={}", saved.display())),
+    );
     eventually("the alert's metric and the status", || {
         (cluster.status(0)?["backups"]["state"] == "failing").then_some(())
     });
-    for command in
-        [at(&cluster, 0, "backup --since-last").arg(&saved), &mut at(&cluster, 0, "status")]
-    {
+    for command in [
+        node_command(&cluster, 0, "backup --since-last").arg(&saved),
+        &mut node_command(&cluster, 0, "status"),
+    ] {
         let output = command.output().unwrap();
         assert!(
-            !output.status.success() && output_text(&output).contains(id_in(&lost)),
+            !output.status.success() && output_text(&output).contains(file_id(&lost)),
             "{}",
             output_text(&output)
         );
     }
-    succeeds(at(&cluster, 0, "file remove").arg(id_in(&lost)));
+    run_ok(node_command(&cluster, 0, "file remove").arg(file_id(&lost)));
     backup("backup");
 }
 
 #[test]
 fn declared_lengths_reserve_nothing_and_unsent_files_evict_nothing() {
     let cluster = start(1, &["--max-disk", "512MiB"]);
-    cluster.administer(0, "PUT", "/v1/disk", &json!({ "when_full": "evict", "min_age_ms": 1_000 }));
-    assert!(succeeds(&mut at(&cluster, 0, "file quota eve 2GiB")).contains("this user's"));
+    cluster.admin_request(
+        0,
+        "PUT",
+        "/v1/disk",
+        &json!({ "when_full": "evict", "min_age_ms": 1_000 }),
+    );
+    assert!(run_ok(&mut node_command(&cluster, 0, "file quota eve 2GiB")).contains("this user's"));
     let declare = |metadata: &str| {
         let create =
             request(&cluster, 0, Method::POST, "/v1/uploads").header("upload-length", 100 * MIB);
@@ -180,8 +198,8 @@ fn declared_lengths_reserve_nothing_and_unsent_files_evict_nothing() {
     };
     let resumable = declare(",client_id aw==");
     assert!((0..10).all(|_| declare("").is_some()));
-    let (message, piece) = (send_file(&cluster, 0, &content(50 * MIB)), content(8 * MIB));
-    let upload = || request(&cluster, 0, Method::POST, "/v1/files?user=eve").body(piece.clone());
+    let (message, chunk) = (send_file(&cluster, 0, &content(50 * MIB)), content(8 * MIB));
+    let upload = || request(&cluster, 0, Method::POST, "/v1/files?user=eve").body(chunk.clone());
     assert!(
         (0..200).any(|_| header(&cluster, upload(), "content-type").is_none()),
         "the disk never fills"
@@ -190,7 +208,7 @@ fn declared_lengths_reserve_nothing_and_unsent_files_evict_nothing() {
     // A node measures its disk every few seconds.
     std::thread::sleep(Duration::from_secs(8));
     let list = format!("/v1/files?conversation={}", message["conversation"].as_str().unwrap());
-    assert_eq!(get(&cluster, 0, &list)["files"][0]["file"]["id"], id_in(&message));
+    assert_eq!(get(&cluster, 0, &list)["files"][0]["file"]["id"], file_id(&message));
 }
 
 #[test]
@@ -198,7 +216,7 @@ fn backups_and_restores_move_several_parts_at_once() {
     let cluster = start(1, &[]);
     let [saved, copy, data] = ["saved", "copy", "restored"].map(|name| cluster.folder().join(name));
     (0..3).for_each(|_| drop(send_file(&cluster, 0, b"same")));
-    let printed = succeeds(at(&cluster, 0, "backup").arg(&saved));
+    let printed = run_ok(node_command(&cluster, 0, "backup").arg(&saved));
     let path = printed.split(" (").next().unwrap();
     let file = Source::new(path, Path::new(path), || unreachable!()).unwrap();
     let (name, scratch) =

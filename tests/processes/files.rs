@@ -27,14 +27,14 @@ pub(crate) fn content(len: usize) -> Vec<u8> {
     (0..len).map(|at| (at % 251) as u8).collect()
 }
 
-pub(crate) fn succeeds(command: &mut Command) -> String {
+pub(crate) fn run_ok(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{}", output_text(&output));
     String::from_utf8(output.stdout).unwrap()
 }
 
 /// A command that speaks to one node.
-pub(crate) fn at(cluster: &Cluster, node: usize, words: &str) -> Command {
+pub(crate) fn node_command(cluster: &Cluster, node: usize, words: &str) -> Command {
     let mut command = roost();
     command.args(words.split(' ')).arg("--keys").arg(cluster.keys());
     command.args(["--addr", &cluster.address(node).to_string()]);
@@ -75,8 +75,9 @@ pub(crate) fn download(cluster: &Cluster, node: usize, id: &str) -> Option<Vec<u
 pub(crate) fn send_file(cluster: &Cluster, node: usize, bytes: &[u8]) -> Value {
     let path = cluster.folder().join("计划 1.pdf");
     fs::write(&path, bytes).unwrap();
-    let sent =
-        succeeds(at(cluster, node, "send --as alice --to bob --json").arg("--file").arg(&path));
+    let sent = run_ok(
+        node_command(cluster, node, "send --as alice --to bob --json").arg("--file").arg(&path),
+    );
     let sent: Value = serde_json::from_str(&sent).unwrap();
     let path =
         format!("/v1/conversations/{}/messages?limit=1", sent["conversation"].as_str().unwrap());
@@ -86,7 +87,7 @@ pub(crate) fn send_file(cluster: &Cluster, node: usize, bytes: &[u8]) -> Value {
     message
 }
 
-pub(crate) fn id_in(message: &Value) -> &str {
+pub(crate) fn file_id(message: &Value) -> &str {
     message["files"][0]["id"].as_str().unwrap()
 }
 
@@ -100,7 +101,7 @@ pub(crate) fn recall(cluster: &Cluster, node: usize, message: &Value) {
 }
 
 /// The files in the folders of a folder.
-pub(crate) fn below(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn nested_files(folder: &Path) -> Vec<PathBuf> {
     let folders = fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
     let entries = folders.flat_map(|folder| fs::read_dir(folder).into_iter().flatten());
     let mut files: Vec<_> = entries.map(|entry| entry.unwrap().path()).collect();
@@ -109,7 +110,7 @@ pub(crate) fn below(folder: &Path) -> Vec<PathBuf> {
 }
 
 pub(crate) fn parts(cluster: &Cluster, node: usize) -> Vec<PathBuf> {
-    below(&cluster.data(node).join(FOLDER))
+    nested_files(&cluster.data(node).join(FOLDER))
 }
 
 /// Waits until a node's disk has these bytes as its parts, and nothing else.
@@ -159,7 +160,7 @@ fn an_upload_continues_at_another_node_after_its_own_was_killed() {
     assert_eq!(offset_at(&cluster, 0), Some(bytes.len()));
     assert!(download(&cluster, 0, path.rsplit('/').next().unwrap()) == Some(bytes.clone()));
     (0..3).for_each(|node| await_on_disk(&cluster, node, &bytes));
-    let log: u64 = below(&cluster.data(1).join("shards/0"))
+    let log: u64 = nested_files(&cluster.data(1).join("shards/0"))
         .iter()
         .filter(|file| file.is_file())
         .map(|file| {
@@ -181,27 +182,27 @@ fn a_file_survives_corruption_and_the_replacement_of_every_node() {
     (0..3).for_each(|node| await_on_disk(&cluster, node, &bytes));
     fs::write(&parts(&cluster, 0)[0], vec![0; MIB]).unwrap();
     fs::remove_file(&parts(&cluster, 0)[2]).unwrap();
-    assert!(download(&cluster, 0, id_in(&message)) == Some(bytes.clone()));
+    assert!(download(&cluster, 0, file_id(&message)) == Some(bytes.clone()));
     await_on_disk(&cluster, 0, &bytes);
 
     for old in 0..3 {
         let new = cluster.start_another();
         eventually("it answers", || cluster.status(new));
-        succeeds(&mut at(
+        run_ok(&mut node_command(
             &cluster,
             old,
             &format!("node add {} {}", new + 1, cluster.peer_address(new)),
         ));
         assert_eq!(parts(&cluster, new).len(), 3, "it votes without the file");
-        succeeds(&mut at(&cluster, new, &format!("node remove {}", old + 1)));
+        run_ok(&mut node_command(&cluster, new, &format!("node remove {}", old + 1)));
         cluster.kill(old);
     }
-    assert!(download(&cluster, 5, id_in(&message)) == Some(bytes));
+    assert!(download(&cluster, 5, file_id(&message)) == Some(bytes));
 
     // Without any intact copy, the error says so.
     (3..6).for_each(|node| fs::write(&parts(&cluster, node)[0], vec![0; MIB]).unwrap());
-    assert_eq!(download(&cluster, 4, id_in(&message)), None);
-    let check = at(&cluster, 4, "check").output().unwrap();
+    assert_eq!(download(&cluster, 4, file_id(&message)), None);
+    let check = node_command(&cluster, 4, "check").output().unwrap();
     assert!(
         !check.status.success() && output_text(&check).contains("intact copy"),
         "{}",
@@ -226,14 +227,14 @@ fn backups_and_exports_have_the_files() {
     let (first, second) = (content(MIB + 5), content(700));
     let early = send_file(&cluster, 0, &first);
     for _ in 0..2 {
-        succeeds(at(&cluster, 0, "backup --encrypt").arg(&saved));
+        run_ok(node_command(&cluster, 0, "backup --encrypt").arg(&saved));
     }
     let late = send_file(&cluster, 0, &second);
     // Its part outlasts the recall under this hold, and is not restored.
-    cluster.administer(0, "PUT", "/v1/backup/holds/7", &json!({}));
+    cluster.admin_request(0, "PUT", "/v1/backup/holds/7", &json!({}));
     recall(&cluster, 0, &send_file(&cluster, 0, &content(900)));
-    succeeds(at(&cluster, 0, "backup --since-last").arg(&saved));
-    let copies = below(&saved);
+    run_ok(node_command(&cluster, 0, "backup --since-last").arg(&saved));
+    let copies = nested_files(&saved);
     assert_eq!(copies.len(), 4, "each part is saved once: {copies:?}");
     assert!(
         copies
@@ -241,8 +242,8 @@ fn backups_and_exports_have_the_files() {
             .all(|copy| !fs::read(copy).unwrap().windows(200).any(|it| it == &first[..200]))
     );
 
-    succeeds(at(&cluster, 0, "user export alice").arg("--files").arg(&exported));
-    assert!(fs::read(exported.join(format!("{}-计划 1.pdf", id_in(&early)))).unwrap() == first);
+    run_ok(node_command(&cluster, 0, "user export alice").arg("--files").arg(&exported));
+    assert!(fs::read(exported.join(format!("{}-计划 1.pdf", file_id(&early)))).unwrap() == first);
 
     let keys = cluster.keys();
     let offline = |words: &str| {
@@ -250,10 +251,10 @@ fn backups_and_exports_have_the_files() {
         command.args(words.split(' ')).arg(&saved).arg("--keys").arg(&keys);
         command
     };
-    assert!(succeeds(&mut offline("backup verify")).contains("with 2 files"));
+    assert!(run_ok(&mut offline("backup verify")).contains("with 2 files"));
     cluster.kill(0);
     fs::remove_dir_all(cluster.data(0)).unwrap();
-    succeeds(
+    run_ok(
         offline("restore")
             .arg("--data")
             .arg(cluster.data(0))
@@ -261,17 +262,17 @@ fn backups_and_exports_have_the_files() {
     );
     cluster.restart(0);
     cluster.await_ready(0);
-    assert!(download(&cluster, 0, id_in(&early)) == Some(first));
-    assert!(download(&cluster, 0, id_in(&late)) == Some(second));
+    assert!(download(&cluster, 0, file_id(&early)) == Some(first));
+    assert!(download(&cluster, 0, file_id(&late)) == Some(second));
 
-    succeeds(&mut at(&cluster, 0, "check"));
+    run_ok(&mut node_command(&cluster, 0, "check"));
 
-    let is_early = |copy: &&PathBuf| copy.to_str().unwrap().contains(id_in(&early));
+    let is_early = |copy: &&PathBuf| copy.to_str().unwrap().contains(file_id(&early));
     let copy = copies.iter().find(is_early).unwrap();
     fs::write(copy, "corrupt").unwrap();
     let verified = offline("backup verify").output().unwrap();
     assert!(
-        !verified.status.success() && output_text(&verified).contains(id_in(&early)),
+        !verified.status.success() && output_text(&verified).contains(file_id(&early)),
         "{}",
         output_text(&verified)
     );

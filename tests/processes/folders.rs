@@ -6,7 +6,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::harness::{Cluster, Sender, eventually, output_text, roost};
-use crate::repair::{await_voters, await_words};
+use crate::repair::{await_log_text, await_voters};
 
 #[test]
 fn an_older_copy_elects_nobody_and_rejoins_under_a_new_number() {
@@ -27,7 +27,7 @@ fn an_older_copy_elects_nobody_and_rejoins_under_a_new_number() {
     eventually("node 2 has seen the later run", || (bytes() > before + 6).then_some(()));
     cluster.kill(1);
     alice.send(&cluster, "bob", "only on nodes 1 and 3");
-    assert!((0..3).all(|node| !cluster.printed(node).contains("older copy")));
+    assert!((0..3).all(|node| !cluster.log_output(node).contains("older copy")));
     cluster.kill(0);
     cluster.kill(2);
     fs::remove_dir_all(&data).unwrap();
@@ -35,8 +35,8 @@ fn an_older_copy_elects_nobody_and_rejoins_under_a_new_number() {
 
     cluster.restart(1);
     cluster.restart(2);
-    await_words(&cluster, 1, "node 3 runs on an older copy of its data directory");
-    await_words(&cluster, 2, "Requesting a new node ID");
+    await_log_text(&cluster, 1, "node 3 runs on an older copy of its data directory");
+    await_log_text(&cluster, 2, "Requesting a new node ID");
     assert_ne!(cluster.status(1).unwrap()["role"], "leader");
     let status = cluster.command("status").output().unwrap();
     assert!(
@@ -87,7 +87,7 @@ fn a_node_that_lost_its_volume_founds_nothing_and_rejoins_each_time() {
 fn a_setting_forbids_founding() {
     let mut cluster = Cluster::stopped(1, &["--found-cluster", "false"]);
     cluster.restart(0);
-    await_words(&cluster, 0, "this node does not bootstrap a cluster");
+    await_log_text(&cluster, 0, "this node does not bootstrap a cluster");
     let ready = eventually("an answer", || cluster.ask(0, "GET", "/readyz", &Value::Null));
     assert_eq!(ready.0, 503);
 }

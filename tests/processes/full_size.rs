@@ -11,7 +11,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::harness::{Cluster, output_text};
-use crate::programs::{restored, succeeds};
+use crate::programs::{restored, run_ok};
 use crate::trace::{self, Shape};
 
 /// Kills during each trace.
@@ -20,7 +20,7 @@ const KILLS: u64 = 6;
 const POLL: Duration = Duration::from_millis(10);
 
 /// The first messages of a trace.
-struct Part {
+struct TracePrefix {
     file: PathBuf,
     messages: u64,
     /// How many queues of each day are read after the restore. Each holds all messages of its day.
@@ -31,33 +31,36 @@ struct Part {
 fn a_made_up_trace_survives_kills_and_a_restore() {
     let text = trace::generate(&Shape { days: 2, messages_per_day: 900, users: 12 });
     let folder = TempDir::new().unwrap();
-    let part = Part {
+    let part = TracePrefix {
         file: folder.path().join("trace.tsv"),
         messages: trace::messages(&text),
         queues: usize::MAX,
     };
     fs::write(&part.file, text).unwrap();
-    survives(&[part]);
+    assert_survives(&[part]);
 }
 
 #[test]
 #[ignore = "needs the real chat traces, in the folder that ROOST_TRACE_DIR names"]
 fn the_start_of_both_real_traces_survives_kills_and_a_restore() {
-    survives(&[real("ubuntu-irc", 6_000, usize::MAX), real("kdconv", 10_000, 2)]);
+    assert_survives(&[
+        real_trace("ubuntu-irc", 6_000, usize::MAX),
+        real_trace("kdconv", 10_000, 2),
+    ]);
 }
 
 #[test]
 #[ignore = "needs the real chat traces as well, and takes many minutes"]
 fn both_whole_traces_survive_kills_and_a_restore() {
-    survives(&[real("ubuntu-irc", 221_591, 2), real("kdconv", 19_058, 2)]);
+    assert_survives(&[real_trace("ubuntu-irc", 221_591, 2), real_trace("kdconv", 19_058, 2)]);
 }
 
-fn real(name: &str, messages: u64, queues: usize) -> Part {
+fn real_trace(name: &str, messages: u64, queues: usize) -> TracePrefix {
     let folder = std::env::var_os("ROOST_TRACE_DIR").expect("ROOST_TRACE_DIR names a folder");
-    Part { file: PathBuf::from(folder).join(format!("{name}.tsv.gz")), messages, queues }
+    TracePrefix { file: PathBuf::from(folder).join(format!("{name}.tsv.gz")), messages, queues }
 }
 
-fn survives(parts: &[Part]) {
+fn assert_survives(parts: &[TracePrefix]) {
     // Little memory, so that most messages are read from checkpoints.
     let mut cluster =
         Cluster::stopped(3, &["--memory", "256MiB"]).with_default_timeouts().launch(None);
@@ -69,9 +72,9 @@ fn survives(parts: &[Part]) {
         // The progress goes into a file: a pipe that nobody reads would fill.
         let log = cluster.folder().join("replay.log");
         command.stdout(Stdio::piped()).stderr(fs::File::create(&log).unwrap());
-        let mut playing = command.spawn().expect("the binary was built");
-        let in_time = kill_in_turn(&mut cluster, &mut playing, stored, part.messages);
-        let mut output = playing.wait_with_output().unwrap();
+        let mut replay_process = command.spawn().expect("the binary was built");
+        let in_time = kill_in_turn(&mut cluster, &mut replay_process, stored, part.messages);
+        let mut output = replay_process.wait_with_output().unwrap();
         output.stderr = fs::read(log).unwrap();
         assert!(output.status.success(), "{}", output_text(&output));
         check_report("under kills", &String::from_utf8(output.stdout).unwrap(), part);
@@ -82,18 +85,18 @@ fn survives(parts: &[Part]) {
     assert_eq!(cluster.await_equal_states()["counts"]["messages"], stored);
 
     let backups = TempDir::new().unwrap();
-    succeeds(cluster.command("backup").arg(backups.path()));
+    run_ok(cluster.command("backup").arg(backups.path()));
     drop(cluster);
     let cluster = restored(backups.path(), &[]);
     for part in parts {
         let mut command = replay(&cluster, part);
         command.args(["--verify-only", "--verify-members", &part.queues.to_string()]);
-        check_report("restored", &succeeds(&mut command), part);
+        check_report("restored", &run_ok(&mut command), part);
     }
     assert_eq!(cluster.await_equal_states()["counts"]["messages"], stored);
 }
 
-fn replay(cluster: &Cluster, part: &Part) -> Command {
+fn replay(cluster: &Cluster, part: &TracePrefix) -> Command {
     let mut command = cluster.command("replay --full-size --json --give-up 5m");
     command.arg(&part.file).args(["--limit", &part.messages.to_string()]);
     command
@@ -102,13 +105,18 @@ fn replay(cluster: &Cluster, part: &Part) -> Command {
 /// Kills the next node each time another share of the messages is stored, and starts the previous one
 /// again. The replay stalls until that one has caught up, so it cannot outrun the kills. Gives how many
 /// came before the last message.
-fn kill_in_turn(cluster: &mut Cluster, playing: &mut Child, before: u64, messages: u64) -> u64 {
+fn kill_in_turn(
+    cluster: &mut Cluster,
+    replay_process: &mut Child,
+    before: u64,
+    messages: u64,
+) -> u64 {
     let mut down = None;
     let mut in_time = 0;
     for kill in 0..KILLS {
-        let (victim, witness) = (kill as usize % 3, (kill as usize + 1) % 3);
+        let (victim, observer) = (kill as usize % 3, (kill as usize + 1) % 3);
         let expected = before + messages * (kill + 1) / (KILLS + 2);
-        let Some(stored) = await_stored(cluster, witness, expected, playing) else { break };
+        let Some(stored) = await_stored(cluster, observer, expected, replay_process) else { break };
         cluster.kill(victim);
         in_time += u64::from(stored < before + messages);
         if let Some(previous) = down.replace(victim) {
@@ -122,8 +130,13 @@ fn kill_in_turn(cluster: &mut Cluster, playing: &mut Child, before: u64, message
 }
 
 /// Waits until a node has `expected` messages, or the replay has given up.
-fn await_stored(cluster: &Cluster, node: usize, expected: u64, playing: &mut Child) -> Option<u64> {
-    while playing.try_wait().unwrap().is_none() {
+fn await_stored(
+    cluster: &Cluster,
+    node: usize,
+    expected: u64,
+    replay_process: &mut Child,
+) -> Option<u64> {
+    while replay_process.try_wait().unwrap().is_none() {
         let stored = cluster.status(node).and_then(|status| status["counts"]["messages"].as_u64());
         if stored >= Some(expected) {
             return stored;
@@ -133,7 +146,7 @@ fn await_stored(cluster: &Cluster, node: usize, expected: u64, playing: &mut Chi
     None
 }
 
-fn check_report(when: &str, report: &str, part: &Part) {
+fn check_report(when: &str, report: &str, part: &TracePrefix) {
     let report: Value = serde_json::from_str(report).unwrap();
     println!("{}, {when}: {report}", part.file.display());
     assert_eq!(report["ok"], true);

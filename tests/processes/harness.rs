@@ -109,12 +109,12 @@ impl Cluster {
         self.folder.path()
     }
 
-    /// Runs what needs an async runtime.
+    /// Blocks on a future.
     pub(crate) fn run<T>(&self, future: impl Future<Output = T>) -> T {
         self.runtime.block_on(future)
     }
 
-    /// Kills a node as a power cut does; nothing if it is down.
+    /// Kills a node abruptly. Does nothing if it is down.
     pub(crate) fn kill(&mut self, node: usize) {
         self.nodes[node].process = None;
     }
@@ -126,13 +126,13 @@ impl Cluster {
         assert!(ended.success(), "node {} ended with {ended}", node + 1);
     }
 
-    /// Starts a node that is down with another build, or with the one under test, from now on.
+    /// Restarts a stopped node with `program`, or with the build under test if `None`. Later restarts use it too.
     pub(crate) fn restart_program(&mut self, node: usize, program: Option<&Path>) {
         self.nodes[node].program = program.map(Path::to_owned);
         self.restart(node);
     }
 
-    /// Starts a node that is down, on what its disk holds; with the keys of all, unless it has its own.
+    /// Restarts a stopped node on its existing data. It uses the shared keys unless it has its own.
     pub(crate) fn restart(&mut self, node: usize) {
         let number = node + 1;
         let peers: Vec<String> = self
@@ -176,12 +176,12 @@ impl Cluster {
     }
 
     /// Waits for a node to exit. Returns its output.
-    pub(crate) fn await_end(&mut self, node: usize) -> String {
+    pub(crate) fn await_exit(&mut self, node: usize) -> String {
         self.nodes[node].process.take().expect("only a started node ends").await_exit();
         fs::read_to_string(self.log(node)).unwrap()
     }
 
-    /// Asks a node by HTTP, as an administrator; gives status and answer, if there is one.
+    /// Makes an admin HTTP request. Returns the status and the body, or `None` without a response.
     pub(crate) fn ask(
         &self,
         node: usize,
@@ -198,7 +198,13 @@ impl Cluster {
     }
 
     /// Makes an admin request that must succeed, and returns the response.
-    pub(crate) fn administer(&self, node: usize, method: &str, path: &str, body: &Value) -> Value {
+    pub(crate) fn admin_request(
+        &self,
+        node: usize,
+        method: &str,
+        path: &str,
+        body: &Value,
+    ) -> Value {
         let (status, response) = self.ask(node, method, path, body).expect("the node answers");
         assert!(status < 300, "{method} {path}: {status} {response}");
         response
@@ -215,7 +221,7 @@ impl Cluster {
     }
 
     /// What a node has printed so far.
-    pub(crate) fn printed(&self, node: usize) -> String {
+    pub(crate) fn log_output(&self, node: usize) -> String {
         fs::read_to_string(self.log(node)).unwrap_or_default()
     }
 
@@ -265,7 +271,7 @@ impl Cluster {
         text.trim().lines().last().expect("roost token prints a line").to_owned()
     }
 
-    /// How a device of `user` connects to a node.
+    /// The options for connecting a user's device to a node.
     pub(crate) fn options(&self, node: usize, user: &str, device: &str) -> ConnectOptions {
         let authority = fs::read(self.keys().join("ca.crt")).unwrap();
         ConnectOptions::new(
@@ -281,7 +287,7 @@ impl Cluster {
         self.nodes[node].client
     }
 
-    /// A command that speaks to all nodes.
+    /// A `roost` command with the addresses of all nodes.
     pub(crate) fn command(&self, name: &str) -> Command {
         let addresses: Vec<String> =
             self.nodes.iter().map(|node| node.client.to_string()).collect();
@@ -344,11 +350,11 @@ impl Sender {
 
     /// Sends; returns when it is acknowledged.
     pub(crate) fn send(&mut self, cluster: &Cluster, to: &str, body: &str) {
-        cluster.run(self.send_now(to, body));
+        cluster.run(self.send_async(to, body));
     }
 
     /// Sends a message from within an async runtime.
-    pub(crate) async fn send_now(&mut self, to: &str, body: &str) {
+    pub(crate) async fn send_async(&mut self, to: &str, body: &str) {
         self.sent += 1;
         let request = Operation::Send(SendMessage {
             target: Target::User(to.into()),
@@ -359,8 +365,8 @@ impl Sender {
         });
         let deadline = Instant::now() + DEADLINE;
         while let Err(error) = self.attempt(&request).await {
-            let lasting = !error.retry() && !error.outcome_unknown();
-            assert!(!lasting && Instant::now() < deadline, "cannot send: {error}");
+            let permanent = !error.retry() && !error.outcome_unknown();
+            assert!(!permanent && Instant::now() < deadline, "cannot send: {error}");
             self.connection = None;
             tokio::time::sleep(POLL).await;
         }
@@ -405,7 +411,7 @@ pub(crate) async fn within_deadline<T>(what: &str, future: impl Future<Output = 
     }
 }
 
-/// Connects, again and again until the node takes it.
+/// Connects, retrying until the node accepts.
 pub(crate) async fn connected(options: &ConnectOptions) -> (Connection, Pushes) {
     let deadline = Instant::now() + DEADLINE;
     loop {

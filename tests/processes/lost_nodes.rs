@@ -34,7 +34,7 @@ fn await_removed(cluster: &Cluster, node: usize) {
     });
     assert_eq!(cluster.ask(node, "GET", "/readyz", &Value::Null).unwrap().0, 503);
     assert_eq!(cluster.ask(node, "GET", "/healthz", &Value::Null).unwrap().0, 200);
-    assert!(cluster.printed(node).contains("does not belong to this cluster any more"));
+    assert!(cluster.log_output(node).contains("does not belong to this cluster any more"));
     for (method, path) in [("DELETE", "/v1/conversations/g-0-1"), ("GET", "/v1/webhooks")] {
         let (status, refused) = cluster.ask(node, method, path, &Value::Null).unwrap();
         assert_eq!((status, &refused["error"]["code"]), (503, &json!("not_available")), "{path}");
@@ -86,7 +86,7 @@ fn the_one_node_that_is_left_continues_with_all_it_has() {
     cluster.restart(2);
     await_removed(&cluster, 1);
     await_removed(&cluster, 2);
-    assert!(cluster.printed(0).contains("refused a removed node: node 2"));
+    assert!(cluster.log_output(0).contains("refused a removed node: node 2"));
 
     let mut alice = Sender::new(&cluster, "alicia");
     alice.send(&cluster, "bob", "after");

@@ -53,7 +53,7 @@ impl Machines {
 
     /// A command of the page on a machine, after the page's line that names the data folder.
     fn shell(&self, machine: usize, command: &str) -> Command {
-        let mut text = format!("{}\n{command}", command_of_data());
+        let mut text = format!("{}\n{command}", data_folder_command());
         for host in 1..=5 {
             let (there, here) = (format!("10.0.0.{host}:"), format!("127.0.0.{}:", host + 1));
             text = text.replace(&there, &here);
@@ -108,7 +108,7 @@ impl Machines {
         });
     }
 
-    /// Starts a node, and says nothing of whether it is ready.
+    /// Starts a node without waiting for it to be ready.
     fn serve(&self, machine: usize, command: &str) {
         let mut shell = self.shell(machine, command);
         let node = Process::start_logged(&mut shell, &self.path(machine, "log")).unwrap();
@@ -172,7 +172,7 @@ impl Drop for Machines {
     }
 }
 
-fn command_of_data() -> &'static str {
+fn data_folder_command() -> &'static str {
     command("Data directory", "export ROOST_DATA=")
 }
 
@@ -214,15 +214,15 @@ fn three_machines_are_a_cluster_whose_nodes_move_and_are_replaced() {
     machines.run(4, "roost health");
 }
 
-/// Sends through machine 1 while `continues` is set. Returns the number of acknowledged sends.
-fn send_on(machines: &Machines, continues: &AtomicBool) -> usize {
+/// Sends through machine 1 while `keep_running` is set. Returns the number of acknowledged sends.
+fn send_loop(machines: &Machines, keep_running: &AtomicBool) -> usize {
     for number in 0.. {
-        if !continues.load(Ordering::Relaxed) {
+        if !keep_running.load(Ordering::Relaxed) {
             return number;
         }
         let send =
             format!("roost send --as alice --to ben --client-id c{number} 'message {number}'");
-        // It repeats for half a minute what has no clear outcome.
+        // The command retries for 30 seconds while the outcome is unknown.
         let output = machines.shell(1, &send).output().unwrap();
         assert!(output.status.success(), "{}", output_text(&output));
     }
@@ -238,10 +238,10 @@ fn one_node_becomes_three_and_five_and_three_again_while_messages_flow() {
     machines.serve(1, command("Grow a single node", "roost serve --listen"));
     machines.await_sends(1);
 
-    let continues = AtomicBool::new(true);
+    let keep_running = AtomicBool::new(true);
     let sent = thread::scope(|scope| {
-        let sender = scope.spawn(|| send_on(&machines, &continues));
-        let ends = StopGuard(&continues);
+        let sender = scope.spawn(|| send_loop(&machines, &keep_running));
+        let ends = StopGuard(&keep_running);
         for machine in 2..=5 {
             let join = machines.invite(1, "roost node invite", "");
             machines.join(machine, &join);

@@ -71,7 +71,7 @@ fn a_web_page_connects_through_nginx() {
     let without_host = |site: &str| site.replace("proxy_set_header Host $http_host;", "");
     let nginx = Nginx::start(cluster.address(0), without_host);
     assert_eq!(nginx.web_page(), "HTTP/1.1 403");
-    assert!(cluster.printed(0).contains("allowed_origins"), "{}", cluster.printed(0));
+    assert!(cluster.log_output(0).contains("allowed_origins"), "{}", cluster.log_output(0));
 }
 
 #[test]

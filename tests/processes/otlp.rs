@@ -19,7 +19,7 @@ use tokio::runtime::Runtime;
 
 use crate::harness::{Cluster, Sender, eventually};
 
-/// Takes spans, each with its node's number.
+/// A mock OTLP collector, which records each span with its node ID.
 struct Collector {
     address: SocketAddr,
     spans: Arc<Mutex<Vec<(String, Span)>>>,
@@ -31,7 +31,7 @@ fn attribute(all: &[KeyValue], key: &str) -> Option<Value> {
 }
 
 impl Collector {
-    fn answering(status: StatusCode) -> Self {
+    fn with_status(status: StatusCode) -> Self {
         let spans = Arc::new(Mutex::new(Vec::new()));
         let received = Arc::clone(&spans);
         let take = move |body: Bytes| async move {
@@ -67,7 +67,7 @@ impl Collector {
     }
 
     /// Waits for a request's span below which each of three nodes has written and applied an entry.
-    fn await_whole(&self, name: &str) -> Span {
+    fn await_complete_trace(&self, name: &str) -> Span {
         let (request, mut steps) = eventually("a whole trace", || {
             self.named(name).into_iter().find_map(|request| {
                 let mut steps = self.spans.lock().clone();
@@ -92,7 +92,7 @@ impl Collector {
 
 #[test]
 fn a_send_is_one_trace_across_all_nodes() {
-    let collector = Collector::answering(StatusCode::OK);
+    let collector = Collector::with_status(StatusCode::OK);
     let cluster = Cluster::start(3, &[&collector.setting()]);
     Sender::new(&cluster, "alice").send(&cluster, "bob", "a secret");
 
@@ -107,8 +107,8 @@ fn a_send_is_one_trace_across_all_nodes() {
         assert_eq!(cluster.run(async { call.send().await }).unwrap().status(), 200);
     }
 
-    assert!(collector.await_whole("send").parent_span_id.is_empty());
-    let request = collector.await_whole("POST /v1/users/{user}/requests");
+    assert!(collector.await_complete_trace("send").parent_span_id.is_empty());
+    let request = collector.await_complete_trace("POST /v1/users/{user}/requests");
     assert_eq!(collector.named(&request.name).len(), 1);
     assert_eq!((request.trace_id, request.parent_span_id), (vec![0x11; 16], vec![0x33; 8]));
     let all = format!("{:?}", collector.spans.lock());
@@ -117,12 +117,12 @@ fn a_send_is_one_trace_across_all_nodes() {
 
 #[test]
 fn traces_keep_to_their_rate_and_a_collector_that_refuses_them_is_named() {
-    let collector = Collector::answering(StatusCode::UNAUTHORIZED);
+    let collector = Collector::with_status(StatusCode::UNAUTHORIZED);
     let cluster = Cluster::start(1, &[&collector.setting(), "--otlp-rate=1"]);
     let mut alice = Sender::new(&cluster, "alice");
     eventually("the log says it", || {
         alice.send(&cluster, "bob", "hello");
-        cluster.printed(0).contains("to otlp_endpoint: the collector returned 401").then_some(())
+        cluster.log_output(0).contains("to otlp_endpoint: the collector returned 401").then_some(())
     });
     assert!((1..=5).contains(&collector.named("send").len()), "those that may come at once");
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::harness::{Cluster, output_text, roost};
 
 /// Runs a command that must succeed; gives its standard output.
-pub(crate) fn succeeds(command: &mut Command) -> String {
+pub(crate) fn run_ok(command: &mut Command) -> String {
     let output = command.output().unwrap();
     assert!(output.status.success(), "{command:?}: {}", output_text(&output));
     String::from_utf8(output.stdout).unwrap()
@@ -18,6 +18,6 @@ pub(crate) fn restored(backup: &Path, settings: &[&str]) -> Cluster {
     let mut restore = roost();
     restore.arg("restore").arg(backup).args(settings);
     restore.arg("--data").arg(cluster.data(0)).arg("--keys").arg(cluster.keys());
-    succeeds(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
+    run_ok(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
     cluster.launch(None)
 }

@@ -54,7 +54,7 @@ impl Provider {
 }
 
 /// What an administrator's request with this token gets: the status and the error.
-fn administer(cluster: &Cluster, token: &str) -> (u16, Value) {
+fn admin_request(cluster: &Cluster, token: &str) -> (u16, Value) {
     cluster.run(async {
         let url = format!("http://{}/v1/cluster", cluster.address(0));
         let response = reqwest::Client::new().get(url).bearer_auth(token).send().await.unwrap();
@@ -64,7 +64,7 @@ fn administer(cluster: &Cluster, token: &str) -> (u16, Value) {
 
 fn await_status(cluster: &Cluster, token: &str, status: u16) {
     eventually(&format!("the answer is {status}"), || {
-        (administer(cluster, token).0 == status).then_some(())
+        (admin_request(cluster, token).0 == status).then_some(())
     });
 }
 
@@ -75,7 +75,7 @@ fn without_an_issuer_tokens_do_what_they_did_and_the_operator_is_warned() {
     await_status(&cluster, &provider.token("one", "another tenant"), 200);
     let status = cluster.command("status").output().unwrap();
     assert!(status.status.success(), "{}", output_text(&status));
-    for text in [cluster.printed(0), output_text(&status)] {
+    for text in [cluster.log_output(0), output_text(&status)] {
         assert!(
             text.contains("token_issuers") && text.contains("download every message"),
             "{text}"
@@ -83,8 +83,8 @@ fn without_an_issuer_tokens_do_what_they_did_and_the_operator_is_warned() {
     }
     // The node has not noticed the outage when the first token with a new key arrives.
     provider.is_down.store(true, Ordering::Relaxed);
-    assert_eq!(administer(&cluster, &provider.token("two", ISSUER)).0, 503);
-    assert_eq!(administer(&cluster, &provider.token("one", ISSUER)).0, 200);
+    assert_eq!(admin_request(&cluster, &provider.token("two", ISSUER)).0, 503);
+    assert_eq!(admin_request(&cluster, &provider.token("one", ISSUER)).0, 200);
 }
 
 #[test]
@@ -98,12 +98,12 @@ fn clients_wait_out_an_outage_and_then_have_user_rights() {
         ["--token-jwks", &jwks, "--token-issuers", ISSUER, "--outbound-proxy", &provider.url];
     let cluster = Cluster::start(1, &settings);
     let (ours, theirs) = (provider.token("one", ISSUER), provider.token("one", "another tenant"));
-    let (status, error) = administer(&cluster, &ours);
+    let (status, error) = admin_request(&cluster, &ours);
     assert_eq!(
         (status, &error["code"], &error["retry"]),
         (503, &json!("not_available"), &json!(true))
     );
-    assert_eq!(administer(&cluster, &theirs).0, 401);
+    assert_eq!(admin_request(&cluster, &theirs).0, 401);
     let status = cluster.command("status").output().unwrap();
     assert!(
         status.status.code() == Some(7) && output_text(&status).contains("returned 503"),
@@ -119,10 +119,10 @@ fn clients_wait_out_an_outage_and_then_have_user_rights() {
             let mut options = ClientOptions::new(nodes, trust.clone(), ours.clone(), device);
             options.transport = transport;
             let (client, items) = Client::start(options).unwrap();
-            let is_notified = |link: &Link| {
+            let is_reported = |link: &Link| {
                 matches!(link, Link::Connecting(Some(why)) if why.code() == Some(ErrorCode::NotAvailable))
             };
-            within_deadline("the refusal", client.link().wait_for(is_notified)).await.unwrap();
+            within_deadline("the refusal", client.link().wait_for(is_reported)).await.unwrap();
             clients.push((client, items));
         }
         provider.is_down.store(false, Ordering::Relaxed);
@@ -131,8 +131,8 @@ fn clients_wait_out_an_outage_and_then_have_user_rights() {
             within_deadline("the connection", client.link().wait_for(is_up)).await.unwrap();
         }
     });
-    assert_eq!(administer(&cluster, &ours).0, 403);
-    let (status, error) = administer(&cluster, &theirs);
+    assert_eq!(admin_request(&cluster, &ours).0, 403);
+    let (status, error) = admin_request(&cluster, &theirs);
     assert!(status == 401 && error.to_string().contains("token_issuers"), "{status} {error}");
     assert_eq!(cluster.status(0).unwrap()["warnings"], json!([]));
 }

@@ -14,7 +14,7 @@ use roost_launcher::{Load, Process, Signal, free_ports, take_turn};
 use tempfile::TempDir;
 
 use crate::harness::{eventually, roost};
-use crate::programs::succeeds;
+use crate::programs::run_ok;
 
 const README: &str = include_str!("../../README.md");
 const BINARY: &str = "./target/debug/roost";
@@ -78,7 +78,7 @@ impl Reader {
     }
 
     /// Waits until a command that was started prints something.
-    fn sees(&mut self, subcommand: &str, text: &str) {
+    fn await_output(&mut self, subcommand: &str, text: &str) {
         eventually(&format!("{subcommand} prints {text:?}"), || {
             let ended = self.running.iter_mut().find_map(|child| child.try_wait().unwrap());
             assert_eq!(ended, None, "a command has ended");
@@ -103,21 +103,21 @@ impl Reader {
             match subcommand(line) {
                 name @ ("serve" | "dev") => {
                     self.start(line);
-                    self.sees(name, "is ready");
+                    self.await_output(name, "is ready");
                     if name == "serve" && !keeps_serving {
                         self.interrupt();
                     }
                 }
                 "tail" => self.start(line),
                 "send" => {
-                    succeeds(&mut self.shell(line));
-                    self.sees("tail", "hello");
+                    run_ok(&mut self.shell(line));
+                    self.await_output("tail", "hello");
                 }
                 "status" => {
-                    let status = succeeds(&mut self.shell(line));
+                    let status = run_ok(&mut self.shell(line));
                     assert_eq!(status.matches("follower").count(), 2, "{status}");
                 }
-                _ => drop(succeeds(&mut self.shell(line))),
+                _ => drop(run_ok(&mut self.shell(line))),
             }
         }
         self.interrupt();

@@ -5,7 +5,7 @@ use roost_client::{Calls as _, Pushes};
 
 use crate::harness::{Cluster, Sender, body_of, connected, within_deadline};
 
-/// The bodies of the next `count` pushed messages; that no sequence is missing or twice.
+/// The bodies of the next `count` pushed messages. Asserts that no sequence is skipped or repeated.
 async fn next_bodies(pushes: &mut Pushes, last_seq: &mut u64, count: usize) -> Vec<String> {
     let mut bodies = Vec::new();
     while bodies.len() < count {
@@ -59,7 +59,7 @@ fn a_device_gets_what_it_missed_then_what_comes_on_another_node_after_the_leader
         assert_eq!(bob.connected().cursor, acknowledged);
         let mut seq = acknowledged;
         assert_eq!(next_bodies(&mut pushes, &mut seq, 68).await, texts(13..=80));
-        alice.send_now("bob", "message 81").await;
+        alice.send_async("bob", "message 81").await;
         assert_eq!(next_bodies(&mut pushes, &mut seq, 1).await, texts(81..=81));
         bob.ack(seq).await.unwrap();
     });
@@ -70,7 +70,7 @@ fn a_device_gets_what_it_missed_then_what_comes_on_another_node_after_the_leader
     cluster.run(async {
         let (bob, mut pushes) = connected(&options).await;
         let mut seq = bob.connected().cursor;
-        alice.send_now("bob", "message 82").await;
+        alice.send_async("bob", "message 82").await;
         assert_eq!(next_bodies(&mut pushes, &mut seq, 1).await, texts(82..=82));
         // From the beginning, on the node that was away.
         let mut from_the_start = cluster.options(leader, "bob", "tablet");

@@ -198,11 +198,11 @@ fn raw_websocket(
     frame.extend(payload);
     stream.write_all(&frame).unwrap();
     let mut output = Vec::new();
-    let mut piece = [0; 4_096];
+    let mut chunk = [0; 4_096];
     while !contains(&output, b"not_connected") {
-        match stream.read(&mut piece) {
+        match stream.read(&mut chunk) {
             Ok(0) | Err(_) => break,
-            Ok(read) => output.extend(&piece[..read]),
+            Ok(read) => output.extend(&chunk[..read]),
         }
     }
     output

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::harness::{Cluster, eventually, roost};
-use crate::programs::{restored, succeeds};
+use crate::programs::{restored, run_ok};
 
 const RELEASE: &str = "ffa86b3";
 pub(crate) const ENGINES: [&str; 2] = ["fjall", "sled"];
@@ -22,7 +22,7 @@ pub(crate) fn unpack(release: &str, engine: &str) -> TempDir {
     let folder = TempDir::new().unwrap();
     let archive =
         format!("{}/tests/released/data/{release}-{engine}.tar.gz", env!("CARGO_MANIFEST_DIR"));
-    succeeds(Command::new("tar").args(["-xzf", &archive, "-C"]).arg(folder.path()));
+    run_ok(Command::new("tar").args(["-xzf", &archive, "-C"]).arg(folder.path()));
     folder
 }
 
@@ -52,8 +52,8 @@ pub(crate) fn messages(cluster: &Cluster, node: usize, user: &str) -> Vec<Value>
     }
 }
 
-/// Every node has exactly these messages, each with its `data`, in a store that is consistent.
-fn assert_whole(cluster: &Cluster, sent: &[(&str, u64)]) {
+/// Asserts that every node has exactly these messages with their `data`, and passes its integrity check.
+fn assert_intact(cluster: &Cluster, sent: &[(&str, u64)]) {
     let total: u64 = sent.iter().map(|(_, count)| count).sum();
     assert_eq!(cluster.await_equal_states()["counts"]["messages"], total);
     for node in 0..cluster.len() {
@@ -66,13 +66,13 @@ fn assert_whole(cluster: &Cluster, sent: &[(&str, u64)]) {
             }
         }
         assert!(
-            !cluster.printed(node).contains("the store is stopping"),
+            !cluster.log_output(node).contains("the store is stopping"),
             "{}",
-            cluster.printed(node)
+            cluster.log_output(node)
         );
         assert!(!cluster.data(node).join("quarantine").exists(), "it has replaced its store");
     }
-    succeeds(&mut cluster.command("check"));
+    run_ok(&mut cluster.command("check"));
 }
 
 /// Checkpoints and restarts every node.
@@ -87,10 +87,10 @@ fn oversized_segments_are_read_and_the_reaction_in_the_log_is_applied() {
     for engine in ENGINES {
         let mut cluster = start_on(&[&unpack(RELEASE, engine).path().join("node")]);
         let reactions = |cluster: &Cluster| messages(cluster, 0, "bob")[0]["reactions"].clone();
-        assert_whole(&cluster, &ALL);
+        assert_intact(&cluster, &ALL);
         assert_eq!(reactions(&cluster), json!([{ "text": "yes", "count": 1 }]), "{engine}");
         restart_all(&mut cluster);
-        assert_whole(&cluster, &ALL);
+        assert_intact(&cluster, &ALL);
         assert_eq!(reactions(&cluster), json!([{ "text": "yes", "count": 1 }]), "{engine}");
     }
 }
@@ -101,9 +101,9 @@ fn three_nodes_that_stopped_at_a_checkpoint_start_again_with_nothing_lost() {
         let stored = unpack(RELEASE, engine);
         let folders = [1, 2, 3].map(|node| stored.path().join(format!("stopped/node-{node}")));
         let mut cluster = start_on(&folders.each_ref().map(|folder| folder.as_path()));
-        assert_whole(&cluster, &[("bob", 600)]);
+        assert_intact(&cluster, &[("bob", 600)]);
         restart_all(&mut cluster);
-        assert_whole(&cluster, &[("bob", 600)]);
+        assert_intact(&cluster, &[("bob", 600)]);
     }
 }
 
@@ -115,13 +115,13 @@ fn a_backup_with_oversized_segments_is_restored_alone_and_with_the_log_after_it(
         let files: Vec<_> = fs::read_dir(&backups).unwrap().map(|it| it.unwrap().path()).collect();
         assert_eq!(files.len(), 2, "a backup, and a part of the log");
         for file in &files {
-            succeeds(roost().args(["backup", "verify"]).arg(file));
+            run_ok(roost().args(["backup", "verify"]).arg(file));
         }
         let listed = roost().args(["backup", "list", "--json"]).arg(&backups).output().unwrap();
         let listed: serde_json::Value = serde_json::from_slice(&listed.stdout).unwrap();
         assert_eq!((&listed[0]["cluster"], &listed[0]["log_parts"]), (&json!("none"), &json!(1)));
         let backup = files.iter().find(|file| file.extension().is_some_and(|it| it == "backup"));
-        assert_whole(&restored(backup.unwrap(), &["--engine", engine]), &CHECKPOINTED);
-        assert_whole(&restored(&backups, &["--engine", engine]), &ALL);
+        assert_intact(&restored(backup.unwrap(), &["--engine", engine]), &CHECKPOINTED);
+        assert_intact(&restored(&backups, &["--engine", engine]), &ALL);
     }
 }

@@ -16,7 +16,7 @@ use tokio::net::TcpListener;
 
 use crate::files::{content, download, request};
 use crate::harness::{Cluster, DEADLINE, eventually, roost};
-use crate::programs::{restored, succeeds};
+use crate::programs::{restored, run_ok};
 use crate::released_data::{ENGINES, messages, restart_all, unpack};
 
 /// The first release whose data has imports, files in a bucket and messages with a lifetime.
@@ -54,7 +54,7 @@ fn start_with_bucket(stored: &Path) -> Cluster {
     // A file that this process wrote could still be open in another test's child, and would not run.
     let (source, program) = (stored.join("roost.sh"), stored.join("roost"));
     fs::write(&source, script).unwrap();
-    succeeds(Command::new("install").arg(&source).arg(&program));
+    run_ok(Command::new("install").arg(&source).arg(&program));
     cluster.launch(Some(&program))
 }
 
@@ -108,7 +108,7 @@ fn assert_as_recorded(cluster: &Cluster, recording: &Path) {
         assert!(download(cluster, 0, file["id"].as_str().unwrap()) == Some(bytes), "{file}");
     }
     assert!(!cluster.data(0).join("quarantine").exists(), "it has replaced its store");
-    succeeds(&mut cluster.command("check"));
+    run_ok(&mut cluster.command("check"));
 }
 
 fn assert_large_channel_delivers(cluster: &Cluster) {
@@ -125,14 +125,14 @@ fn assert_large_channel_delivers(cluster: &Cluster) {
 /// The held import can be finished, and repeating the finished ones adds nothing.
 fn assert_imports_continue(cluster: &Cluster, stored: &Path) {
     let listed = || {
-        let page = cluster.administer(0, "GET", "/v1/users/jon/conversations", &Value::Null);
+        let page = cluster.admin_request(0, "GET", "/v1/users/jon/conversations", &Value::Null);
         page["conversations"].as_array().unwrap().len()
     };
     assert_eq!(listed(), 2);
     for name in ["first", "second", "held"] {
         let input = stored.join(format!("imports/{name}.jsonl"));
-        succeeds(cluster.command("import").arg(&input));
-        succeeds(cluster.command("import").arg(&input).arg("--verify"));
+        run_ok(cluster.command("import").arg(&input));
+        run_ok(cluster.command("import").arg(&input).arg("--verify"));
     }
     assert_eq!(listed(), 3);
 }
@@ -166,7 +166,7 @@ fn a_killed_nodes_directory_opens_and_is_rewritten_in_the_newest_layout() {
         assert_as_recorded(&cluster, &recording);
         assert_large_channel_delivers(&cluster);
         if release == WITH_IMPORTS {
-            let files = cluster.administer(0, "GET", "/v1/file-store", &Value::Null);
+            let files = cluster.admin_request(0, "GET", "/v1/file-store", &Value::Null);
             assert_eq!(files["bucket_files"], 2, "{files}");
             assert_imports_continue(&cluster, stored.path());
             assert_expired_text_is_erased(&cluster);
@@ -179,7 +179,7 @@ fn full_and_incremental_backups_are_restored_with_their_files() {
     for (release, engine) in recordings() {
         let stored = unpack(release, engine);
         let backups = stored.path().join("backups");
-        let verified = succeeds(roost().args(["backup", "verify"]).arg(&backups));
+        let verified = run_ok(roost().args(["backup", "verify"]).arg(&backups));
         assert!(verified.contains(" files"), "{verified}");
         let mut files = fs::read_dir(&backups).unwrap().map(|it| it.unwrap().path());
         let full = files.find(|file| file.extension().is_some_and(|it| it == "backup")).unwrap();

@@ -13,7 +13,7 @@ use crate::harness::{Cluster, Sender, eventually};
 const SETTINGS: [&str; 4] = ["--log-keep-entries", "50", "--dirty-bytes", "16MiB"];
 const BODY_BYTES: usize = 60 * 1024;
 
-/// The engine's files but those that hold nothing, the largest first.
+/// The engine's files except its empty journals, largest first.
 fn files(engine: &Path) -> Vec<PathBuf> {
     let mut files = Vec::new();
     let mut folders = vec![engine.to_owned()];
@@ -31,7 +31,7 @@ fn files(engine: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// One bit, in the middle of the largest file.
+/// Flips one bit in the middle of the largest file.
 fn flip_a_bit(engine: &Path) {
     let file = &files(engine)[0];
     let mut bytes = fs::read(file).unwrap();
@@ -40,24 +40,24 @@ fn flip_a_bit(engine: &Path) {
     fs::write(file, bytes).unwrap();
 }
 
-fn lose_a_file(engine: &Path) {
+fn delete_largest_file(engine: &Path) {
     fs::remove_file(&files(engine)[0]).unwrap();
 }
 
-fn lose_the_marker(engine: &Path) {
+fn delete_engine_marker(engine: &Path) {
     fs::remove_file(engine.join("ENGINE")).unwrap();
 }
 
-fn lose_all(engine: &Path) {
+fn delete_engine(engine: &Path) {
     fs::remove_dir_all(engine).unwrap();
 }
 
 fn repair_count(cluster: &Cluster, node: usize) -> usize {
-    cluster.printed(node).matches("this node's store has been repaired").count()
+    cluster.log_output(node).matches("this node's store has been repaired").count()
 }
 
 /// Repeats a node's integrity check until it passes.
-fn await_whole(cluster: &Cluster, node: usize) {
+fn await_check_passes(cluster: &Cluster, node: usize) {
     eventually("the node finds its store whole", || {
         let (status, found) = cluster.ask(node, "GET", "/v1/check", &Value::Null)?;
         (status == 200 && found["done"] == true && found["wrong"].is_null()).then_some(())
@@ -76,7 +76,8 @@ fn a_damaged_store_is_replaced_by_a_peers() {
     });
     let victim = (cluster.leader() + 1) % 3;
     let engine = cluster.data(victim).join("shards/0/engine");
-    let damages: [fn(&Path); 4] = [lose_a_file, lose_the_marker, lose_all, flip_a_bit];
+    let damages: [fn(&Path); 4] =
+        [delete_largest_file, delete_engine_marker, delete_engine, flip_a_bit];
     for (before, damage) in damages.into_iter().enumerate() {
         // After a kill, the largest file may be the unused output of a checkpoint or compaction.
         let was_repaired = (0..3).any(|_| {
@@ -86,7 +87,7 @@ fn a_damaged_store_is_replaced_by_a_peers() {
             cluster.restart(victim);
             cluster.await_ready(victim);
             // The check finds damage that startup did not, and the same process repairs it.
-            await_whole(&cluster, victim);
+            await_check_passes(&cluster, victim);
             cluster.await_ready(victim);
             cluster.await_equal_states();
             repair_count(&cluster, victim) > before
@@ -128,7 +129,7 @@ fn systemd_is_notified_of_a_stop_only_when_the_process_ends() {
     };
     cluster.restart_program(victim, Some(&unit));
     cluster.await_ready(victim);
-    await_whole(&cluster, victim);
+    await_check_passes(&cluster, victim);
     cluster.await_ready(victim);
     let during_repair = received();
     assert!(
@@ -151,7 +152,7 @@ fn damage_that_is_met_while_the_log_is_replayed_is_repaired() {
     };
     greet_all(&cluster);
     // That writes a checkpoint, whose records the entries after it need.
-    await_whole(&cluster, victim);
+    await_check_passes(&cluster, victim);
     greet_all(&cluster);
     cluster.kill(victim);
 
@@ -162,7 +163,7 @@ fn damage_that_is_met_while_the_log_is_replayed_is_repaired() {
     (bytes.len() / 4..bytes.len() * 3 / 4).step_by(512).for_each(|index| bytes[index] ^= 1);
     fs::write(table, bytes).unwrap();
     cluster.restart(victim);
-    await_words(&cluster, victim, "found corruption while replaying its log");
+    await_log_text(&cluster, victim, "found corruption while replaying its log");
     cluster.await_ready(victim);
     assert_eq!(repair_count(&cluster, victim), 1);
     cluster.await_equal_states();
@@ -179,21 +180,21 @@ fn a_repair_keeps_the_corrupt_store_and_is_not_repeated_for_the_same_fault() {
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
     alice.send(&cluster, "bob", "before");
-    let engine = log_of_killed(&mut cluster, 2).with_file_name("engine");
+    let engine = kill_and_get_log(&mut cluster, 2).with_file_name("engine");
     fs::write(engine.join("ENGINE"), "evidence").unwrap();
     cluster.restart(2);
     cluster.await_ready(2);
     let [copy] = &quarantined(&cluster, 2)[..] else { panic!("one copy is kept") };
     assert_eq!(fs::read_to_string(copy.join("engine/ENGINE")).unwrap(), "evidence");
-    assert!(cluster.printed(2).contains(copy.to_str().unwrap()), "it says where");
+    assert!(cluster.log_output(2).contains(copy.to_str().unwrap()), "it says where");
 
     cluster.kill(2);
     fs::write(engine.join("ENGINE"), "again").unwrap();
     for starts in 1..=2 {
         cluster.restart(2);
-        let output = cluster.await_end(2);
+        let output = cluster.await_exit(2);
         assert!(output.contains("names no engine") && output.contains("repairs.toml"), "{output}");
-        assert_eq!(cluster.printed(2).matches("the same fault came back").count(), starts);
+        assert_eq!(cluster.log_output(2).matches("the same fault came back").count(), starts);
         assert_eq!(fs::read_to_string(engine.join("ENGINE")).unwrap(), "again");
     }
     alice.send(&cluster, "bob", "the others go on");
@@ -212,21 +213,21 @@ fn repairs_that_another_build_began_on_every_node_hold_up_none() {
     Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
     cluster.await_equal_states();
     for node in 0..3 {
-        await_whole(&cluster, node);
+        await_check_passes(&cluster, node);
     }
     for node in 0..3 {
-        let partial = log_of_killed(&mut cluster, node).with_file_name("neighbour.snap");
+        let partial = kill_and_get_log(&mut cluster, node).with_file_name("neighbour.snap");
         fs::write(partial, "half of a state").unwrap();
         fs::write(cluster.data(node).join("damaged"), "corrupt data: a segment is too large")
             .unwrap();
     }
     // One of them had begun to remove its store.
-    lose_the_marker(&cluster.data(2).join("shards/0/engine"));
+    delete_engine_marker(&cluster.data(2).join("shards/0/engine"));
     (0..3).for_each(|node| cluster.restart(node));
     (0..3).for_each(|node| cluster.await_ready(node));
     assert_eq!(cluster.await_equal_states()["counts"]["messages"], 1);
     for (node, repairs) in [0, 0, 1].into_iter().enumerate() {
-        assert_eq!(cluster.printed(node).matches("repairing it from a peer").count(), repairs);
+        assert_eq!(cluster.log_output(node).matches("repairing it from a peer").count(), repairs);
         for left in ["damaged", "shards/0/neighbour.snap"] {
             assert!(!cluster.data(node).join(left).exists(), "{left}");
         }
@@ -234,7 +235,7 @@ fn repairs_that_another_build_began_on_every_node_hold_up_none() {
 }
 
 /// Kills a node once it has recorded its peers. Returns its log folder.
-fn log_of_killed(cluster: &mut Cluster, node: usize) -> PathBuf {
+fn kill_and_get_log(cluster: &mut Cluster, node: usize) -> PathBuf {
     let data = cluster.data(node);
     eventually("it knows its peers", || data.join("neighbours.toml").exists().then_some(()));
     cluster.kill(node);
@@ -251,8 +252,8 @@ pub(crate) fn await_voters(cluster: &Cluster, node: usize, voters: [&str; 3]) {
     });
 }
 
-pub(crate) fn await_words(cluster: &Cluster, node: usize, words: &str) {
-    eventually(words, || cluster.printed(node).contains(words).then_some(()));
+pub(crate) fn await_log_text(cluster: &Cluster, node: usize, words: &str) {
+    eventually(words, || cluster.log_output(node).contains(words).then_some(()));
 }
 
 #[test]
@@ -262,12 +263,12 @@ fn a_node_without_a_whole_log_rejoins_under_a_new_id() {
     alice.send(&cluster, "bob", "before");
 
     // The first node, which would form a cluster of its own if it took itself for new.
-    let segment = log_of_killed(&mut cluster, 0).join("0000000001.log");
+    let segment = kill_and_get_log(&mut cluster, 0).join("0000000001.log");
     let mut bytes = fs::read(&segment).unwrap();
     bytes[4096 + 8] ^= 1;
     fs::write(segment, &bytes).unwrap();
     cluster.restart(0);
-    await_words(&cluster, 0, "this node continues as node 4");
+    await_log_text(&cluster, 0, "this node continues as node 4");
     cluster.kill(0);
     alice.send(&cluster, "bob", "in the middle");
     cluster.restart(0);
@@ -277,7 +278,7 @@ fn a_node_without_a_whole_log_rejoins_under_a_new_id() {
     assert!(quarantined(&cluster, 0).iter().any(kept), "the corrupt log is kept");
 
     // Once more, and now a peer has to certify it.
-    fs::remove_dir_all(log_of_killed(&mut cluster, 0)).unwrap();
+    fs::remove_dir_all(kill_and_get_log(&mut cluster, 0)).unwrap();
     let own_keys = cluster.data(0).join("keys");
     fs::create_dir(&own_keys).unwrap();
     for name in ["ca.crt", "token.key", "token.pub"] {
@@ -297,16 +298,16 @@ fn a_node_without_a_whole_log_rejoins_under_a_new_id() {
 fn without_the_authority_or_a_majority_of_the_others_nothing_is_given_up() {
     let mut cluster = Cluster::start(3, &[]);
     Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
-    fs::remove_dir_all(log_of_killed(&mut cluster, 2)).unwrap();
-    let (authority, in_the_safe) = (cluster.keys().join("ca.key"), cluster.folder().join("safe"));
-    fs::rename(&authority, &in_the_safe).unwrap();
+    fs::remove_dir_all(kill_and_get_log(&mut cluster, 2)).unwrap();
+    let (authority, hidden_key) = (cluster.keys().join("ca.key"), cluster.folder().join("safe"));
+    fs::rename(&authority, &hidden_key).unwrap();
     cluster.restart(2);
-    await_words(&cluster, 2, "node 1: it has no ca.key; node 2: it has no ca.key");
+    await_log_text(&cluster, 2, "node 1: it has no ca.key; node 2: it has no ca.key");
     await_voters(&cluster, 0, ["1", "2", "3"]);
 
     cluster.kill(1);
-    fs::rename(&in_the_safe, &authority).unwrap();
-    await_words(&cluster, 2, "node 1: no leader is available");
+    fs::rename(&hidden_key, &authority).unwrap();
+    await_log_text(&cluster, 2, "node 1: no leader is available");
     assert!(!cluster.data(2).join("successor.toml").exists());
 
     cluster.restart(1);

@@ -18,8 +18,8 @@ use crate::trace::{self, Shape};
 const KILL_INTERVAL: Duration = Duration::from_secs(2);
 /// This many kills may hit nodes that are still starting. Later ones wait until all are ready: on a slow machine, a
 /// start with a long log takes more than [`KILL_INTERVAL`], and the replay would never progress.
-const HASTY_KILLS: usize = 10;
-/// The least time that the made-up trace takes, so that a fast machine has time for the kills too.
+const RAPID_KILLS: usize = 10;
+/// The synthetic trace's minimum duration, so that the kills happen even on a fast machine.
 const MIN_DURATION: Duration = Duration::from_secs(14);
 /// Timeout of a replay, including faults.
 const REPLAY_DEADLINE: Duration = Duration::from_secs(20 * 60);
@@ -43,8 +43,8 @@ fn a_made_up_trace_arrives_whole_while_nodes_are_killed() {
 #[ignore = "needs the real chat trace, in the folder that ROOST_TRACE_DIR names"]
 fn the_real_trace_arrives_whole_while_nodes_are_killed() {
     let folder = std::env::var_os(TRACE_FOLDER).expect("ROOST_TRACE_DIR names the trace's folder");
-    let packed = fs::File::open(PathBuf::from(folder).join("ubuntu-irc.tsv.gz")).unwrap();
-    let lines = BufReader::new(GzDecoder::new(packed)).lines().take(REAL_LINES);
+    let compressed = fs::File::open(PathBuf::from(folder).join("ubuntu-irc.tsv.gz")).unwrap();
+    let lines = BufReader::new(GzDecoder::new(compressed)).lines().take(REAL_LINES);
     let text: String = lines.map(|line| line.unwrap() + "\n").collect();
     let messages = trace::messages(&text);
     let cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(None);
@@ -54,9 +54,9 @@ fn the_real_trace_arrives_whole_while_nodes_are_killed() {
 }
 
 /// Replays the file while killing nodes, and verifies the result.
-fn replay_under_kills(mut cluster: Cluster, file: &Path, messages: u64, how: &[&str]) {
+fn replay_under_kills(mut cluster: Cluster, file: &Path, messages: u64, extra_args: &[&str]) {
     let mut command = cluster.command("replay");
-    command.arg(file).args(how).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.arg(file).args(extra_args).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut replay = command.spawn().expect("the binary was built");
     let kills = kill_until_done(&mut cluster, &mut replay);
     let output = replay.wait_with_output().unwrap();
@@ -88,7 +88,7 @@ fn kill_until_done(cluster: &mut Cluster, replay: &mut Child) -> Vec<String> {
             panic!("the replay did not end; killed: {}", kills.join(", "));
         }
         kills.push(kill(cluster, kills.len()));
-        if kills.len() > HASTY_KILLS {
+        if kills.len() > RAPID_KILLS {
             (0..cluster.len()).for_each(|node| cluster.await_ready(node));
         }
     }

@@ -25,7 +25,7 @@ fn sites(link: &NarrowLink, settings: &[&str]) -> Cluster {
 
 fn put_behind(cluster: &mut Cluster, node: usize, link: &NarrowLink) {
     let relay = link.to(cluster.peer_address(node));
-    cluster.reach_at(node, relay);
+    cluster.route_through(node, relay);
 }
 
 /// Runs a command that must succeed, and returns its output.
@@ -55,12 +55,12 @@ fn catch_up_join_and_back_up(mebibytes: usize) {
     let mut rng = StdRng::seed_from_u64(1);
     let mut cluster = sites(&link, &settings).launch(None);
     let leader = cluster.leader();
-    let away = if leader == 2 { 1 } else { 2 };
+    let lagging = if leader == 2 { 1 } else { 2 };
     let of = |cluster: &Cluster, node, name: &str| cluster.status(node)?[name].as_u64();
-    let held = of(&cluster, away, "last_log");
-    cluster.kill(away);
+    let last_index = of(&cluster, lagging, "last_log");
+    cluster.kill(lagging);
     let (mut alice, mut bytes) = (Sender::new(&cluster, "alice"), 0);
-    while bytes < mebibytes << 20 || of(&cluster, leader, "purged") <= held {
+    while bytes < mebibytes << 20 || of(&cluster, leader, "purged") <= last_index {
         alice.send(&cluster, "bob", &Alphanumeric.sample_string(&mut rng, BODY_BYTES));
         bytes += BODY_BYTES;
     }
@@ -69,17 +69,17 @@ fn catch_up_join_and_back_up(mebibytes: usize) {
     let narrow = |link: &NarrowLink| link.set(Duration::from_millis(100), 20);
     narrow(&link);
 
-    let (continues, runtime) = (AtomicBool::new(true), tokio::runtime::Runtime::new().unwrap());
+    let (keep_running, runtime) = (AtomicBool::new(true), tokio::runtime::Runtime::new().unwrap());
     let mut carol = Sender::new(&cluster, "carol");
     thread::scope(|scope| {
         scope.spawn(|| {
-            while continues.load(Ordering::Relaxed) {
-                runtime.block_on(carol.send_now("bob", "meanwhile"));
+            while keep_running.load(Ordering::Relaxed) {
+                runtime.block_on(carol.send_async("bob", "meanwhile"));
             }
         });
-        let _ends = StopGuard(&continues);
-        cluster.restart(away);
-        transfer(&cluster, "the snapshot", || of(&cluster, away, "applied") >= stored);
+        let _ends = StopGuard(&keep_running);
+        cluster.restart(lagging);
+        transfer(&cluster, "the snapshot", || of(&cluster, lagging, "applied") >= stored);
 
         // Commands come from a site of their own.
         let inviter = NarrowLink::default();
@@ -138,7 +138,7 @@ fn a_cluster_that_cannot_elect_a_leader_names_the_latency_with_which_it_can() {
         text.split_once("with --peer-latency ")?.1.split_once("ms")?.0.parse().ok()
     };
     for node in 0..3 {
-        assert!(eventually("a warning in the log", || named(&cluster.printed(node))) > 400);
+        assert!(eventually("a warning in the log", || named(&cluster.log_output(node))) > 400);
     }
     let status = output_text(&cluster.command("status").output().unwrap());
     assert!(status.contains("knows no leader") && status.contains("round trip to"), "{status}");
@@ -168,9 +168,9 @@ fn nodes_that_disagree_say_so_and_a_founder_that_avoids_leading_hands_over() {
     let status = eventually("a warning from each node, and another leader", || {
         let output = cluster.command("status --json").output().unwrap();
         let nodes: Vec<Value> = serde_json::from_slice(&output.stdout).ok()?;
-        let is_notified = |node: &Value| node["latency"]["recommended_ms"] == 300;
+        let is_reported = |node: &Value| node["latency"]["recommended_ms"] == 300;
         let is_led = |node: &Value| node["leader"].as_u64() > Some(1);
-        nodes.iter().all(|node| is_notified(node) && is_led(node)).then(|| output_text(&output))
+        nodes.iter().all(|node| is_reported(node) && is_led(node)).then(|| output_text(&output))
     });
     assert!(status.contains("nodes disagree") && status.contains("300ms on node 1"), "{status}");
     let url = format!("http://{}/metrics", cluster.address(1));

@@ -15,7 +15,7 @@ use crate::files::content;
 use crate::harness::{
     Cluster, DEADLINE, Sender, StopGuard, body_of, connected, eventually, output_text,
 };
-use crate::programs::succeeds;
+use crate::programs::run_ok;
 use crate::released_data::messages;
 use crate::replicas::{await_roles, join_program};
 
@@ -87,23 +87,23 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
     let old = released();
     let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(Some(&old));
     let mut alice = Sender::new(&cluster, "alice");
-    let (continues, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
+    let (keep_running, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
     let runtime = Runtime::new().unwrap();
     let mut times = Vec::new();
     std::thread::scope(|scope| {
         let talk = scope.spawn(|| {
             runtime.block_on(async {
                 let mut times = Vec::new();
-                while continues.load(Ordering::Relaxed) {
+                while keep_running.load(Ordering::Relaxed) {
                     let started = Instant::now();
-                    alice.send_now("bob", &times.len().to_string()).await;
+                    alice.send_async("bob", &times.len().to_string()).await;
                     times.push(started.elapsed());
                     sent.fetch_add(1, Ordering::Relaxed);
                 }
                 times
             })
         });
-        let ends = StopGuard(&continues);
+        let ends = StopGuard(&keep_running);
         let leader = cluster.leader();
         let followers: Vec<usize> = (0..3).filter(|node| *node != leader).collect();
         // Upgrade, roll back, and upgrade again.
@@ -145,7 +145,7 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
     // It says why, and harms nothing.
     cluster.stop(0);
     cluster.restart_program(0, Some(&old));
-    let refused = cluster.await_end(0);
+    let refused = cluster.await_exit(0);
     assert!(refused.contains("version"), "{refused}");
     cluster.restart_program(0, None);
     cluster.await_ready(0);
@@ -229,17 +229,17 @@ fn voters_and_a_replica_are_upgraded_under_uploads() {
     let replica = join_program(&mut cluster, Some(&old), "node invite", &["--replica"]);
     backend.nodes.push(cluster.address(replica));
 
-    let (continues, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
+    let (keep_running, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
     let mut under_uploads = |steps: &mut dyn FnMut()| {
-        continues.store(true, Ordering::Relaxed);
+        keep_running.store(true, Ordering::Relaxed);
         std::thread::scope(|scope| {
             scope.spawn(|| {
-                while continues.load(Ordering::Relaxed) {
+                while keep_running.load(Ordering::Relaxed) {
                     backend.send_file(&group, sent.load(Ordering::Relaxed));
                     sent.fetch_add(1, Ordering::Relaxed);
                 }
             });
-            let _ends = StopGuard(&continues);
+            let _ends = StopGuard(&keep_running);
             steps();
         });
     };
@@ -274,6 +274,6 @@ fn voters_and_a_replica_are_upgraded_under_uploads() {
         let (_, open) = cluster.ask(node, "GET", "/v1/reports", &Value::Null).unwrap();
         assert_eq!(open["reports"][0]["reason"], "spam");
     }
-    succeeds(&mut cluster.command("check"));
+    run_ok(&mut cluster.command("check"));
     println!("{sent} files");
 }

@@ -76,7 +76,7 @@ impl Server {
         self.ask(&[], "?uploads").unwrap().matches("<UploadId>").count()
     }
 
-    /// `roost` with this server's variables and no others, so that the library asks nobody else.
+    /// A `roost` command with only this server's `AWS_*` variables, so that the S3 library contacts no other host.
     fn roost(&self, folder: &Path) -> Command {
         let mut command = roost(folder);
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("AWS_")) {
@@ -117,16 +117,16 @@ pub(crate) fn fill(node: &Node, messages: usize, prefix: &str) {
 #[ignore = "needs SeaweedFS's `weed`, from conda-forge"]
 fn transfers_survive_a_bad_network_and_leave_no_unfinished_upload() {
     let (server, folder) = (Server::start(), TempDir::new().unwrap());
-    let node = Node::start_by(server.roost(folder.path()), folder, &[]);
+    let node = Node::start_with_command(server.roost(folder.path()), folder, &[]);
     let (here, relay) = (node.folder.path(), &server.relay);
     fill(&node, MESSAGES, "");
 
     relay.inject(&[
-        ("?uploads", Fault::LoseAnswer),
+        ("?uploads", Fault::LoseResponse),
         ("partNumber=1", Fault::Drop),
         ("partNumber=1", Fault::Answer(500)),
         ("partNumber=2", Fault::Hang),
-        ("?uploadId", Fault::LoseAnswer),
+        ("?uploadId", Fault::LoseResponse),
     ]);
     let output = server.stdout(here, &["backup", "s3://chat/p"]);
     assert!(output.starts_with("s3://chat/p/roost-"), "{output}");
@@ -162,7 +162,7 @@ fn transfers_survive_a_bad_network_and_leave_no_unfinished_upload() {
 #[ignore = "needs SeaweedFS's `weed`, from conda-forge"]
 fn a_schedule_sees_only_its_own_prefix_and_wrong_settings_are_named() {
     let (server, folder) = (Server::start(), TempDir::new().unwrap());
-    let node = Node::start_by(server.roost(folder.path()), folder, &[]);
+    let node = Node::start_with_command(server.roost(folder.path()), folder, &[]);
     let here = node.folder.path();
     let count = |location| server.stdout(here, &["backup", "list", location]).lines().count() - 1;
     for location in ["p", "p", "p/staging", "p/staging", "p2"] {

@@ -19,12 +19,12 @@ pub(crate) enum Fault {
     /// The connection stays open in the middle of the transfer, and carries nothing more.
     Hang,
     /// The server gets the request, and the connection is closed in place of the answer.
-    LoseAnswer,
+    LoseResponse,
     /// The relay answers with this status.
     Answer(u16),
 }
 
-/// Each fault hits the next request whose first line has the text.
+/// Pending faults. Each applies to the next request whose first line contains its text.
 type Script = Arc<Mutex<Vec<(&'static str, Fault)>>>;
 
 pub(crate) struct Relay {
@@ -83,7 +83,7 @@ fn serve(mut client: &TcpStream, server: u16, script: &Script) -> io::Result<()>
     thread::scope(|scope| {
         scope.spawn(|| pump(client, server, fault));
         match fault {
-            Some(Fault::LoseAnswer) => {
+            Some(Fault::LoseResponse) => {
                 let _ = io::copy(&mut { server }, &mut io::sink());
                 client.shutdown(Shutdown::Both)
             }
@@ -93,10 +93,10 @@ fn serve(mut client: &TcpStream, server: u16, script: &Script) -> io::Result<()>
 }
 
 fn pump(mut from: &TcpStream, mut to: &TcpStream, fault: Option<Fault>) -> io::Result<()> {
-    let (mut buffer, mut carried) = (vec![0; STEP.0], 0);
+    let (mut buffer, mut forwarded) = (vec![0; STEP.0], 0);
     while let Ok(read @ 1..) = from.read(&mut buffer) {
-        carried += read;
-        match fault.filter(|_| carried > BREAK_AFTER) {
+        forwarded += read;
+        match fault.filter(|_| forwarded > BREAK_AFTER) {
             Some(Fault::Drop) => break,
             Some(Fault::Hang) => return Ok(()),
             _ if to.write_all(&buffer[..read]).is_err() => break,

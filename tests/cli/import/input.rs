@@ -4,7 +4,7 @@ use std::fs::File;
 
 use serde_json::json;
 
-use super::{HISTORY, has, import, list, start};
+use super::{HISTORY, assert_contains, import, list, start};
 use crate::process::roost;
 
 #[test]
@@ -28,16 +28,16 @@ fn other_spellings_and_orders_read_like_the_clean_form() {
             r#""system":"base64:type16:AQ==","data":[],"files":[{"path":null,"name":null}]"#,
         ),
     ] {
-        has(&text, clean);
+        assert_contains(&text, clean);
         text = text.replace(clean, other);
     }
     let utf16 = |unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect();
     for bytes in [text.clone().into_bytes(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
-        has(&import(&node, bytes, &["--verify"]).unwrap(), "5 members, 5 messages");
+        assert_contains(&import(&node, bytes, &["--verify"]).unwrap(), "5 members, 5 messages");
     }
     let piped = File::open(node.folder.path().join("in.jsonl")).unwrap();
     let output = roost(node.folder.path()).arg("import").stdin(piped).output().unwrap();
-    has(&String::from_utf8_lossy(&output.stdout), "2 conversations were there already");
+    assert_contains(&String::from_utf8_lossy(&output.stdout), "2 conversations were there already");
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn every_problem_is_reported_and_nothing_is_imported() {
     let input = cases.iter().fold(HISTORY.to_owned(), |text, (line, _)| text + line + "\n");
     let output = import(&node, &input, &[]).unwrap_err();
     for (number, (_, cause)) in (HISTORY.lines().count() + 1..).zip(&cases) {
-        has(
+        assert_contains(
             output
                 .lines()
                 .find(|line| line.starts_with(&format!("line {number}: ")))
@@ -99,14 +99,14 @@ fn every_problem_is_reported_and_nothing_is_imported() {
             cause,
         );
     }
-    has(&output, &format!("found {} problems", cases.len()));
-    has(&import(&node, "[\n{}\n]", &[]).unwrap_err(), "line 1: this is a JSON array");
-    has(
+    assert_contains(&output, &format!("found {} problems", cases.len()));
+    assert_contains(&import(&node, "[\n{}\n]", &[]).unwrap_err(), "line 1: this is a JSON array");
+    assert_contains(
         &import(&node, HISTORY.replace("cy joined", "base64:type252:aGk="), &["--check"]).unwrap(),
         "BLOB",
     );
     assert_eq!(list(&node, "bob"), json!([]));
-    has(&import(&node, &input, &["--skip-invalid"]).unwrap(), "messages left out: 8");
+    assert_contains(&import(&node, &input, &["--skip-invalid"]).unwrap(), "messages left out: 8");
     import(&node, &input, &["--skip-invalid", "--verify"]).unwrap();
 }
 
@@ -119,7 +119,10 @@ fn the_documented_lines_pass_a_check_without_a_cluster() {
         String::from_iter(lines.filter(|line| line.starts_with('{'))),
     )
     .unwrap();
-    has(&crate::process::stdout(folder.path(), &["import", "in", "--check"]), "2 conversations");
+    assert_contains(
+        &crate::process::stdout(folder.path(), &["import", "in", "--check"]),
+        "2 conversations",
+    );
 }
 
 #[test]
@@ -129,8 +132,8 @@ fn a_member_who_has_read_up_to_a_skipped_message_still_joins() {
 {"member":{"conversation":"g","user":"bob","read":"b"}}
 {"message":{"conversation":"g","id":"a","sender":"ann","at_ms":1500000000000,"body":"hi"}}
 {"message":{"conversation":"g","id":"b","sender":"ann","at_ms":1500000001000}}"#;
-    has(&import(&node, input, &[]).unwrap_err(), "line 2: `read` names no message");
-    has(&import(&node, input, &["--skip-invalid"]).unwrap(), "1 members, 1 messages");
+    assert_contains(&import(&node, input, &[]).unwrap_err(), "line 2: `read` names no message");
+    assert_contains(&import(&node, input, &["--skip-invalid"]).unwrap(), "1 members, 1 messages");
     assert_eq!(list(&node, "bob")[0]["unread"], 0);
 }
 
@@ -139,8 +142,8 @@ fn a_request_to_somebody_who_blocks_the_user_is_no_difference() {
     let node = start(&[]);
     let asked = r#"{"relation":{"user":"ann","other":"bob","asked":true}}"#;
     let blocked = r#"{"relation":{"user":"bob","other":"ann","blocked":true}}"#;
-    has(&import(&node, asked, &["--verify"]).unwrap_err(), "`asked` differs");
+    assert_contains(&import(&node, asked, &["--verify"]).unwrap_err(), "`asked` differs");
     let both = format!("{asked}\n{blocked}");
     import(&node, &both, &[]).unwrap();
-    has(&import(&node, &both, &["--verify"]).unwrap(), "0 differences");
+    assert_contains(&import(&node, &both, &["--verify"]).unwrap(), "0 differences");
 }

@@ -33,7 +33,7 @@ fn import(node: &Node, input: impl AsRef<[u8]>, flags: &[&str]) -> Result<String
 }
 
 #[track_caller]
-fn has(output: &str, part: &str) {
+fn assert_contains(output: &str, part: &str) {
     assert!(output.contains(part), "{part:?} is not in:\n{output}");
 }
 
@@ -62,12 +62,15 @@ fn column(rows: &Value, field: &str) -> Value {
 #[test]
 fn history_keeps_its_times_and_positions_and_a_repeat_changes_nothing() {
     let node = start(&[]);
-    has(&import(&node, HISTORY, &["--check"]).unwrap(), "to import: 5 messages in 2 conversations");
+    assert_contains(
+        &import(&node, HISTORY, &["--check"]).unwrap(),
+        "to import: 5 messages in 2 conversations",
+    );
     assert_eq!(node.lines(&["user", "list", "--json"]), [""; 0]);
     import(&node, HISTORY, &["--map", "map"]).unwrap();
-    has(&fs::read_to_string(node.folder.path().join("map")).unwrap(), r#""seq":4"#);
+    assert_contains(&fs::read_to_string(node.folder.path().join("map")).unwrap(), r#""seq":4"#);
     let node = Node::start_in(node.stop());
-    has(&import(&node, HISTORY, &["--verify"]).unwrap(), "0 differences");
+    assert_contains(&import(&node, HISTORY, &["--verify"]).unwrap(), "0 differences");
 
     let listed = list(&node, "bob");
     assert_eq!(
@@ -101,7 +104,7 @@ fn history_keeps_its_times_and_positions_and_a_repeat_changes_nothing() {
         &json!({ "recall": { "conversation": listed[0]["id"], "seq": 2, "client_id": "r" } }),
     );
     let before = node.lines(&["export"]);
-    has(&import(&node, HISTORY, &[]).unwrap(), "2 conversations were there already");
+    assert_contains(&import(&node, HISTORY, &[]).unwrap(), "2 conversations were there already");
     assert_eq!(node.lines(&["export"]), before);
     fs::write(node.folder.path().join("a/cat.png"), "woof").unwrap();
     let output = import(&node, HISTORY.replace("noodles", "rice"), &["--verify"]).unwrap_err();
@@ -113,7 +116,7 @@ fn history_keeps_its_times_and_positions_and_a_repeat_changes_nothing() {
         "8: `files`",
         "12: this member is",
     ] {
-        has(&output, part);
+        assert_contains(&output, part);
     }
 }
 
@@ -125,21 +128,24 @@ fn a_held_import_is_invisible_and_is_continued_reloaded_or_cancelled() {
     import(&node, &earlier, &["--hold"]).unwrap();
     import(&node, &earlier, &["--hold", "--verify"]).unwrap();
     assert_eq!((list(&node, "bob"), node.lines(&["export"])), (json!([]), vec![]));
-    has(&node.failure(&["send", "--as", "ann", "--to", "bob", "hi"]), "being imported");
-    has(&node.failure(&["group", "create", "--as", "ann", "--key", "7"]), "being imported");
-    has(&import(&node, HISTORY, &["--hold"]).unwrap(), "held 1 messages");
+    assert_contains(&node.failure(&["send", "--as", "ann", "--to", "bob", "hi"]), "being imported");
+    assert_contains(
+        &node.failure(&["group", "create", "--as", "ann", "--key", "7"]),
+        "being imported",
+    );
+    assert_contains(&import(&node, HISTORY, &["--hold"]).unwrap(), "held 1 messages");
     node.lines(&["import", "cancel", "7"]);
     assert_eq!(node.lines(&["import", "status", "--json"]).len(), 1);
 
     let edited = HISTORY.replace("x/y", "x/z");
-    has(&import(&node, &edited, &[]).unwrap_err(), "use --reload");
+    assert_contains(&import(&node, &edited, &[]).unwrap_err(), "use --reload");
     assert_eq!(list(&node, "bob"), json!([]));
     import(&node, &edited, &["--reload"]).unwrap();
     import(&node, &edited, &["--verify"]).unwrap();
     assert_eq!(column(&list(&node, "bob"), "unread"), json!([1, 1]));
     node.lines(&["send", "--as", "ann", "--to", "bob", "hi"]);
-    has(&node.failure(&["import", "cancel", "8"]), "no import holds");
-    has(&import(&node, HISTORY, &["--reload"]).unwrap_err(), "is in use");
+    assert_contains(&node.failure(&["import", "cancel", "8"]), "no import holds");
+    assert_contains(&import(&node, HISTORY, &["--reload"]).unwrap_err(), "is in use");
 }
 
 #[test]
@@ -147,7 +153,10 @@ fn a_user_who_is_deleted_during_the_hold_does_not_come_back() {
     let node = start(&[]);
     import(&node, HISTORY, &["--hold"]).unwrap();
     node.lines(&["user", "delete", "gone", "--messages", "remove"]);
-    has(&import(&node, HISTORY, &[]).unwrap_err(), "line 7: `sender` names the deleted user gone");
+    assert_contains(
+        &import(&node, HISTORY, &[]).unwrap_err(),
+        "line 7: `sender` names the deleted user gone",
+    );
     import(&node, HISTORY, &["--skip-invalid", "--reload"]).unwrap();
     let mut lines = node.lines(&["export"]);
     let is_deletion = |line: &mut String| line.contains("deleted_at_ms") && line.contains("gone");
@@ -177,8 +186,8 @@ fn an_export_is_the_same_after_an_import_and_merges_with_another_cluster() {
     assert_eq!(second.lines(&["export"]), first.lines(&["export"]));
 
     let chosen = first.lines(&["export", &id, "7"]).join("\n");
-    has(&import(&first, &chosen, &[]).unwrap_err(), "exists already");
-    has(&import(&first, &chosen, &["--prefix", "b-"]).unwrap(), "in 2 conversations");
+    assert_contains(&import(&first, &chosen, &[]).unwrap_err(), "exists already");
+    assert_contains(&import(&first, &chosen, &["--prefix", "b-"]).unwrap(), "in 2 conversations");
 }
 
 #[test]
@@ -220,7 +229,7 @@ fn quotas_disk_space_and_retention_are_checked_beforehand() {
     let cat = fs::File::create(node.folder.path().join("a/cat.png")).unwrap();
     cat.set_len(1 << 29).unwrap();
     let output = import(&node, HISTORY, &["--skip-invalid"]).unwrap_err();
-    has(&output, "raise the setting file_quota");
+    assert_contains(&output, "raise the setting file_quota");
     crate::process::eventually("the node has measured its disk", || {
         import(&node, HISTORY, &["--check"]).unwrap_err().contains("lacks the disk space")
     });
@@ -229,7 +238,10 @@ fn quotas_disk_space_and_retention_are_checked_beforehand() {
     let brief = HISTORY
         .replace(r#""name":"Lunch""#, r#""retention":{"ttl_ms":3600000}"#)
         .replace("1500000090000", &now_ms);
-    has(&import(&node, &brief, &["--skip-invalid"]).unwrap_err(), "would delete 3 messages");
+    assert_contains(
+        &import(&node, &brief, &["--skip-invalid"]).unwrap_err(),
+        "would delete 3 messages",
+    );
     import(&node, &brief, &["--allow-expired"]).unwrap();
     import(&node, &brief, &["--verify"]).unwrap();
     assert_eq!(column(&history(&node, "bob", &list(&node, "bob")[0]), "seq"), json!([4]));
@@ -253,9 +265,9 @@ fn a_partial_dump_does_not_replace_what_is_held() {
     let node = start(&[]);
     import(&node, HISTORY, &["--hold"]).unwrap();
     let first = |lines| String::from_iter(HISTORY.split_inclusive('\n').take(lines));
-    has(&import(&node, first(6), &["--reload"]).unwrap_err(), "--allow-loss");
+    assert_contains(&import(&node, first(6), &["--reload"]).unwrap_err(), "--allow-loss");
     import(&node, HISTORY, &["--hold", "--verify"]).unwrap();
     let output = import(&node, first(7), &["--reload"]).unwrap_err();
-    has(&output, "to reload: 7, with 2 messages in place of 4");
-    has(&output, "still unfinished");
+    assert_contains(&output, "to reload: 7, with 2 messages in place of 4");
+    assert_contains(&output, "still unfinished");
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
-use super::{column, has, history, list, start};
+use super::{assert_contains, column, history, list, start};
 
 fn export() -> Value {
     let (root, created) = ("1600000000.000100", 1_599_000_000);
@@ -51,13 +51,13 @@ fn every_entry_is_imported_or_accounted_for() {
         serde_json::to_writer(&mut zip, content).unwrap();
     }
     zip.finish().unwrap();
-    has(&node.failure(&["import", "slack.zip"]), "roost import slack");
-    has(&node.failure(&["import", "slack", "a"]), "is a directory");
+    assert_contains(&node.failure(&["import", "slack.zip"]), "roost import slack");
+    assert_contains(&node.failure(&["import", "slack", "a"]), "is a directory");
     let output = node.lines(&["import", "slack", "slack.zip"]).join("\n");
     for part in
         ["entries: 10", "are messages: 7", "system messages: 1", "deletion: 1", "repetitions: 1"]
     {
-        has(&output, part);
+        assert_contains(&output, part);
     }
     let printed = node.lines(&["import", "slack", "slack.zip", "--print"]).join("\n");
     super::import(&node, printed, &["--verify"]).unwrap();
@@ -77,5 +77,5 @@ fn every_entry_is_imported_or_accounted_for() {
     assert_eq!(column(&messages, "body"), json!(bodies));
     assert_eq!(column(&messages, "thread"), json!([null, 1, 1, null, null]));
     assert_eq!(messages[0]["edited_at_ms"], 1_600_000_005_000_u64);
-    has(&messages[0]["reactions"].to_string(), "👍");
+    assert_contains(&messages[0]["reactions"].to_string(), "👍");
 }

@@ -31,7 +31,7 @@ pub(super) enum Fault {
 }
 
 #[derive(Default)]
-pub(super) struct Ledger {
+pub(super) struct MockState {
     pub(super) fault: Fault,
     /// Requests for a new order, refused ones too.
     pub(super) orders: usize,
@@ -43,7 +43,7 @@ pub(super) struct Authority {
     base: String,
     /// The root first.
     issuers: Vec<CertifiedIssuer<'static, KeyPair>>,
-    ledger: Mutex<Ledger>,
+    state: Mutex<MockState>,
 }
 
 impl Authority {
@@ -66,8 +66,9 @@ impl Authority {
         }
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let base = format!("http://{}", listener.local_addr().unwrap());
-        let authority = Arc::new(Self { base, issuers, ledger: Mutex::default() });
-        let routes = Router::new().route("/{step}", any(answer)).with_state(Arc::clone(&authority));
+        let authority = Arc::new(Self { base, issuers, state: Mutex::default() });
+        let routes =
+            Router::new().route("/{step}", any(handle_request)).with_state(Arc::clone(&authority));
         tokio::spawn(axum::serve(listener, routes).into_future());
         authority
     }
@@ -80,8 +81,8 @@ impl Authority {
         self.issuers[0].der()
     }
 
-    pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock()
+    pub(super) fn state(&self) -> MutexGuard<'_, MockState> {
+        self.state.lock()
     }
 
     fn issue(&self, request: &[u8], fault: Fault) -> String {
@@ -105,35 +106,35 @@ impl Authority {
     }
 }
 
-async fn answer(
+async fn handle_request(
     State(ca): State<Arc<Authority>>,
     Path(step): Path<String>,
     body: Bytes,
 ) -> Response {
     let url = |step: &str| format!("{}/{step}", ca.base);
     let headers = [("replay-nonce", "nonce".to_owned()), ("location", url("order"))];
-    let mut ledger = ca.ledger();
-    match (step.as_str(), ledger.fault) {
+    let mut state = ca.state();
+    match (step.as_str(), state.fault) {
         ("directory", _) => {
             let directory = json!({ "newNonce": url("nonce"), "newAccount": url("account"), "newOrder": url("new") });
             return Json(directory).into_response();
         }
         ("nonce" | "account", _) => return (headers, Json(json!({}))).into_response(),
         ("new", Fault::RateLimit) => {
-            ledger.orders += 1;
+            state.orders += 1;
             let problem =
                 json!({ "type": "urn:ietf:params:acme:error:rateLimited", "detail": "too many" });
             let later = [("retry-after", "3600")];
             return (StatusCode::TOO_MANY_REQUESTS, later, Json(problem)).into_response();
         }
-        ("new", _) => (ledger.orders, ledger.chain) = (ledger.orders + 1, None),
-        ("finalize", fault) => ledger.chain = Some(ca.issue(&body, fault)),
+        ("new", _) => (state.orders, state.chain) = (state.orders + 1, None),
+        ("finalize", fault) => state.chain = Some(ca.issue(&body, fault)),
         ("chain", Fault::NoDownload) => return StatusCode::BAD_GATEWAY.into_response(),
-        ("chain", _) => return (headers, ledger.chain.clone().unwrap()).into_response(),
+        ("chain", _) => return (headers, state.chain.clone().unwrap()).into_response(),
         _ => {}
     }
     let order = json!({
-        "status": if ledger.chain.is_some() { "valid" } else { "ready" },
+        "status": if state.chain.is_some() { "valid" } else { "ready" },
         "authorizations": [], "finalize": url("finalize"), "certificate": url("chain"),
     });
     (headers, Json(order)).into_response()

@@ -2,23 +2,26 @@
 
 use serde_json::json;
 
-use super::{cluster, delete_user, each, group, history, message, node, recall, refused, say};
+use super::{
+    cluster, delete_user, group, history, message, node, operation_error, pluck, recall,
+    send_message,
+};
 use crate::bots::ask;
 use crate::support::{code, eventually};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thread_pages_both_ways_and_counts_the_replies_that_are_left() {
-    let (cluster, [_, near, far]) = cluster().await;
-    let (node, other) = (cluster.node(near), cluster.node(far));
+    let (cluster, [_, follower_a, follower_b]) = cluster().await;
+    let (node, other) = (cluster.node(follower_a), cluster.node(follower_b));
     let id = group(node, &["ann", "bob", "eve"], json!({})).await;
-    let root = say(node, "ann", &id, json!({})).await;
+    let root = send_message(node, "ann", &id, json!({})).await;
     for user in ["bob", "ann", "eve", "bob"] {
-        say(other, user, &id, json!({ "thread": root })).await;
-        say(node, user, &id, json!({})).await;
+        send_message(other, user, &id, json!({ "thread": root })).await;
+        send_message(node, user, &id, json!({})).await;
     }
-    let replies = async |mut more: serde_json::Value| {
-        more["thread"] = root.into();
-        each(&json!(history(node, "bob", &id, more).await), "seq")
+    let replies = async |mut extra: serde_json::Value| {
+        extra["thread"] = root.into();
+        pluck(&json!(history(node, "bob", &id, extra).await), "seq")
     };
     let counts = async || {
         let first = history(other, "bob", &id, json!({ "before": root + 1, "limit": 1 })).await;
@@ -29,29 +32,29 @@ async fn a_thread_pages_both_ways_and_counts_the_replies_that_are_left() {
     assert_eq!(replies(json!({ "after": 2, "limit": 2 })).await, json!([4, 6]));
     assert_eq!(counts().await, json!([4, 8]));
     assert_eq!(
-        refused(node, "bob", "send", message(&id, json!({ "thread": 2 }))).await,
+        operation_error(node, "bob", "send", message(&id, json!({ "thread": 2 }))).await,
         "bad_request"
     );
     assert_eq!(
-        refused(node, "bob", "send", message(&id, json!({ "thread": 99 }))).await,
+        operation_error(node, "bob", "send", message(&id, json!({ "thread": 99 }))).await,
         "not_found"
     );
 
     recall(node, "bob", &id, 8).await;
     assert_eq!(counts().await, json!([3, 8]));
-    let fleeting = say(node, "ann", &id, json!({ "thread": root, "ttl_ms": 1_000 })).await;
-    eventually("the reply has expired", async || counts().await == json!([3, fleeting])).await;
+    let expiring = send_message(node, "ann", &id, json!({ "thread": root, "ttl_ms": 1_000 })).await;
+    eventually("the reply has expired", async || counts().await == json!([3, expiring])).await;
     delete_user(node, "eve").await;
-    assert_eq!((replies(json!({})).await, counts().await), (json!([2, 4]), json!([2, fleeting])));
+    assert_eq!((replies(json!({})).await, counts().await), (json!([2, 4]), json!([2, expiring])));
 
     recall(node, "ann", &id, root).await;
     assert_eq!(replies(json!({ "after": 0, "limit": 2 })).await, json!([2, 4]));
-    let last = say(node, "bob", &id, json!({ "thread": root })).await;
+    let last = send_message(node, "bob", &id, json!({ "thread": root })).await;
     for seq in [2, 4, last] {
         recall(node, "ann", &id, seq).await;
     }
     assert_eq!(
-        refused(node, "bob", "send", message(&id, json!({ "thread": root }))).await,
+        operation_error(node, "bob", "send", message(&id, json!({ "thread": root }))).await,
         "not_found"
     );
 }
@@ -62,11 +65,11 @@ async fn anyone_but_the_banned_joins_an_open_channel_and_sees_no_hidden_thread()
     let closed = group(&node, &["ann"], json!({})).await;
     let terms = json!({ "join": "anyone", "history": "joined" });
     let id = group(&node, &["ann"], json!({ "kind": "channel", "terms": terms })).await;
-    let root = say(&node, "ann", &id, json!({})).await;
-    say(&node, "ann", &id, json!({ "thread": root })).await;
+    let root = send_message(&node, "ann", &id, json!({})).await;
+    send_message(&node, "ann", &id, json!({ "thread": root })).await;
     let join = |id: &str| json!({ "conversation": id });
-    assert_eq!(refused(&node, "bob", "join", join(&closed)).await, "forbidden");
-    assert_eq!(refused(&node, "bob", "join", join("c-0-999")).await, "not_found");
+    assert_eq!(operation_error(&node, "bob", "join", join(&closed)).await, "forbidden");
+    assert_eq!(operation_error(&node, "bob", "join", join("c-0-999")).await, "not_found");
 
     let mut bob = node.client("bob", "phone").await;
     for request in [2, 3] {
@@ -74,41 +77,41 @@ async fn anyone_but_the_banned_joins_an_open_channel_and_sees_no_hidden_thread()
         assert!(joined["ok"].is_object(), "{joined}");
     }
     let members = ask(&node, "bob", "members", join(&id)).await;
-    assert_eq!(each(&members["members"], "role"), json!(["owner", "member"]));
-    let later = say(&node, "ann", &id, json!({ "thread": root })).await;
+    assert_eq!(pluck(&members["members"], "role"), json!(["owner", "member"]));
+    let later = send_message(&node, "ann", &id, json!({ "thread": root })).await;
     let seen = json!(history(&node, "bob", &id, json!({ "thread": root })).await);
-    assert_eq!(each(&seen, "seq"), json!([later]));
+    assert_eq!(pluck(&seen, "seq"), json!([later]));
     let write = json!({ "terms": { "write": "members" } });
-    node.administer("PATCH", &format!("/v1/conversations/{id}"), Some(write)).await;
-    say(&node, "bob", &id, json!({ "thread": root })).await;
+    node.admin_request("PATCH", &format!("/v1/conversations/{id}"), Some(write)).await;
+    send_message(&node, "bob", &id, json!({ "thread": root })).await;
     assert!(history(&node, "bob", &id, json!({ "before": later })).await.is_empty());
 
-    node.administer("PUT", &format!("/v1/conversations/{id}/banned/bob"), None).await;
+    node.admin_request("PUT", &format!("/v1/conversations/{id}/banned/bob"), None).await;
     assert_eq!(code(&bob.ask(4, "join", join(&id)).await), "forbidden");
     let close = json!({ "terms": { "join": "added" } });
-    node.administer("PATCH", &format!("/v1/conversations/{id}"), Some(close)).await;
-    assert_eq!(refused(&node, "eve", "join", join(&id)).await, "forbidden");
+    node.admin_request("PATCH", &format!("/v1/conversations/{id}"), Some(close)).await;
+    assert_eq!(operation_error(&node, "eve", "join", join(&id)).await, "forbidden");
 
     // Leaving and joining again lifts no mute, and shows no earlier message.
     let id = group(&node, &["ann", "eve"], json!({ "terms": terms })).await;
-    let root = say(&node, "ann", &id, json!({})).await;
+    let root = send_message(&node, "ann", &id, json!({})).await;
     ask(&node, "bob", "join", join(&id)).await;
     assert_eq!(
-        refused(&node, "bob", "send", message(&id, json!({ "thread": root }))).await,
+        operation_error(&node, "bob", "send", message(&id, json!({ "thread": root }))).await,
         "not_found"
     );
-    node.administer("PUT", &format!("/v1/conversations/{id}/members/eve/mute"), Some(json!({})))
+    node.admin_request("PUT", &format!("/v1/conversations/{id}/members/eve/mute"), Some(json!({})))
         .await;
     ask(&node, "eve", "leave", join(&id)).await;
     ask(&node, "eve", "join", join(&id)).await;
-    assert_eq!(refused(&node, "eve", "send", message(&id, json!({}))).await, "forbidden");
+    assert_eq!(operation_error(&node, "eve", "send", message(&id, json!({}))).await, "forbidden");
     node.node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_watched_profile_is_pushed_from_any_node_until_the_watch_ends() {
-    let (cluster, [_, near, far]) = cluster().await;
-    let (node, other) = (cluster.node(near), cluster.node(far));
+    let (cluster, [_, follower_a, follower_b]) = cluster().await;
+    let (node, other) = (cluster.node(follower_a), cluster.node(follower_b));
     let rename = async |user, name| ask(other, user, "set_profile", json!({ "name": name })).await;
     let watch = |users: &[&str]| json!({ "users": users, "watch": true });
     rename("ann", "Ann").await;
@@ -119,17 +122,17 @@ async fn a_watched_profile_is_pushed_from_any_node_until_the_watch_ends() {
     rename("zoe", "Zoe").await;
     rename("eve", "Eve").await;
     assert_eq!(
-        bob.push_of("profile").await,
+        bob.next_push_of("profile").await,
         json!({ "user": "eve", "profile": { "name": "Eve" } })
     );
     delete_user(other, "eve").await;
-    assert_eq!(bob.push_of("profile").await, json!({ "user": "eve", "profile": {} }));
+    assert_eq!(bob.next_push_of("profile").await, json!({ "user": "eve", "profile": {} }));
 
     bob.ask(3, "profiles", watch(&[])).await;
     bob.ask(4, "profiles", watch(&["zoe"])).await;
     rename("ann", "Anna").await;
     rename("zoe", "Zoë").await;
-    assert_eq!(bob.push_of("profile").await["user"], "zoe");
+    assert_eq!(bob.next_push_of("profile").await["user"], "zoe");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -137,7 +140,7 @@ async fn a_reply_in_a_thread_can_leave_the_rest_unread() {
     let node = node().await;
     let id = group(&node, &["ann", "bob"], json!({})).await;
     for _ in 0..3 {
-        say(&node, "ann", &id, json!({ "mentions": ["bob"] })).await;
+        send_message(&node, "ann", &id, json!({ "mentions": ["bob"] })).await;
     }
     let counts = async || {
         let shown = ask(&node, "bob", "conversation", json!({ "conversation": id })).await;
@@ -145,12 +148,12 @@ async fn a_reply_in_a_thread_can_leave_the_rest_unread() {
         json!([shown["conversation"]["unread"], shown["conversation"]["mentions"], total["unread"]])
     };
     let reply = json!({ "sender": "bob", "client_id": "c", "body": "yes", "thread": 1, "keep_unread": true });
-    node.administer("POST", &format!("/v1/conversations/{id}/messages"), Some(reply)).await;
-    let own = say(&node, "bob", &id, json!({ "thread": 1, "keep_unread": true })).await;
+    node.admin_request("POST", &format!("/v1/conversations/{id}/messages"), Some(reply)).await;
+    let own = send_message(&node, "bob", &id, json!({ "thread": 1, "keep_unread": true })).await;
     assert_eq!(counts().await, json!([3, 3, 3]));
     recall(&node, "bob", &id, own).await;
     assert_eq!(counts().await, json!([3, 3, 3]));
-    say(&node, "bob", &id, json!({ "thread": 1 })).await;
+    send_message(&node, "bob", &id, json!({ "thread": 1 })).await;
     assert_eq!(counts().await, json!([0, null, 0]));
     node.node.shutdown().await;
 }

@@ -18,14 +18,14 @@ use tokio::sync::Barrier;
 use tokio::time::{Instant, sleep};
 
 use super::stops::{edit, newest, stop};
-use super::streaming::{begin, piece};
-use super::{cluster, group, history, message, message_fields, node, say, unique};
+use super::streaming::{append_fields, start_stream};
+use super::{cluster, group, history, message, message_fields, node, send_message, unique_id};
 use crate::bots::ask;
 use crate::cluster::Cluster;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
-/// Each conversation's texts that the filter has passed or written, and whether as streaming ones.
-type Passed = Arc<Mutex<BTreeSet<(String, String, bool)>>>;
+/// The texts that the filter approved or produced, as (conversation, text, is streaming).
+type ApprovedTexts = Arc<Mutex<BTreeSet<(String, String, bool)>>>;
 
 fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
@@ -33,11 +33,12 @@ fn text(value: &Value) -> String {
 
 /// Sets a filter that refuses `badword`, refuses `late` in finished texts, and rewrites `damn`. It answers texts
 /// that start with `+` in pairs, and a number with that status.
-async fn set_filter(node: &TestNode) -> Passed {
-    let (passed, pair) = (Passed::default(), Arc::new(Barrier::new(2)));
+async fn set_filter(node: &TestNode) -> ApprovedTexts {
+    let (passed, pair) = (ApprovedTexts::default(), Arc::new(Barrier::new(2)));
     let record = Arc::clone(&passed);
-    let filter = move |Json(asked): Json<Value>| async move {
-        let (body, is_streaming) = (text(&asked["body"]), asked["streaming"] == true);
+    let filter = move |Json(filter_request): Json<Value>| async move {
+        let (body, is_streaming) =
+            (text(&filter_request["body"]), filter_request["streaming"] == true);
         if let Ok(status) = body.parse::<StatusCode>() {
             return Err(status);
         }
@@ -49,7 +50,7 @@ async fn set_filter(node: &TestNode) -> Passed {
             return Ok(Json(json!({ "refuse": "no" })));
         }
         let clean = body.replace("damn", "****");
-        record.lock().insert((text(&asked["conversation"]), clean.clone(), is_streaming));
+        record.lock().insert((text(&filter_request["conversation"]), clean.clone(), is_streaming));
         Ok(Json(if clean == body { json!({}) } else { json!({ "body": clean }) }))
     };
     serve_filter(node, Router::new().route("/", post(filter))).await;
@@ -60,7 +61,7 @@ async fn serve_filter(node: &TestNode, filter: Router) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
     tokio::spawn(async move { axum::serve(listener, filter).await });
-    node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
+    node.admin_request("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -70,19 +71,19 @@ async fn one_user_neither_floods_the_filter_nor_turns_it_off_for_others() {
     set_filter(&node).await;
     let (mut ann, mut bot) =
         (node.client("ann", "phone").await, node.client("bot", "server").await);
-    let (seq, began) = (begin(&node, &id, "").await, Instant::now());
+    let (seq, began) = (start_stream(&node, &id, "").await, Instant::now());
     for offset in 0..25 {
         assert_eq!(
-            bot.ask(2, "append", piece(&id, seq, offset, "x")).await["ok"]["offset"],
+            bot.ask(2, "append", append_fields(&id, seq, offset, "x")).await["ok"]["offset"],
             offset + 1
         );
     }
     assert!(began.elapsed() >= Duration::from_millis(1_500));
-    for (status, rests) in [("429", false), ("500", true)] {
+    for (status, is_bypassed) in [("429", false), ("500", true)] {
         for _ in 0..5 {
             bot.ask(3, "send", message(&id, json!({ "body": status }))).await;
         }
-        assert_eq!(node.administer("GET", "/v1/filter", None).await["resting"], rests);
+        assert_eq!(node.admin_request("GET", "/v1/filter", None).await["resting"], is_bypassed);
         assert_eq!(
             code(&ann.ask(2, "send", message(&id, json!({ "body": "badword" }))).await),
             "forbidden"
@@ -93,17 +94,17 @@ async fn one_user_neither_floods_the_filter_nor_turns_it_off_for_others() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_connections_form_no_text_that_the_filter_has_not_seen() {
-    let (cluster, [leader, near, far]) = cluster().await;
-    let node = cluster.node(near);
+    let (cluster, [leader, follower_a, follower_b]) = cluster().await;
+    let node = cluster.node(follower_a);
     let id = group(node, &["ann", "bot"], json!({})).await;
     set_filter(node).await;
     let mut first = node.client("bot", "first").await;
-    for index in [near, far, leader] {
-        let mut second = cluster.node(index).client("bot", &unique()).await;
-        let seq = begin(node, &id, "").await;
+    for index in [follower_a, follower_b, leader] {
+        let mut second = cluster.node(index).client("bot", &unique_id()).await;
+        let seq = start_stream(node, &id, "").await;
         tokio::join!(
-            first.ask(2, "append", piece(&id, seq, 0, "+xxxxbad")),
-            second.ask(2, "append", piece(&id, seq, 0, "+xxxxxxxword")),
+            first.ask(2, "append", append_fields(&id, seq, 0, "+xxxxbad")),
+            second.ask(2, "append", append_fields(&id, seq, 0, "+xxxxxxxword")),
         );
         let partial = async |at| {
             text(
@@ -111,7 +112,7 @@ async fn two_connections_form_no_text_that_the_filter_has_not_seen() {
                     ["body"],
             )
         };
-        let shown = partial(near).await;
+        let shown = partial(follower_a).await;
         assert!(["+xxxxbad", "+xxxxxxxword"].contains(&shown.as_str()), "{shown}");
         assert_eq!(partial(index).await, shown);
     }
@@ -121,7 +122,7 @@ async fn two_connections_form_no_text_that_the_filter_has_not_seen() {
 async fn a_piece_that_waits_for_the_filter_does_not_pass_a_mute() {
     let node = node().await;
     let id = group(&node, &["ann", "bot"], json!({})).await;
-    let seq = begin(&node, &id, "").await;
+    let seq = start_stream(&node, &id, "").await;
     let gate = Arc::new(Barrier::new(2));
     let waiting = Arc::clone(&gate);
     let filter = move || async move {
@@ -136,7 +137,7 @@ async fn a_piece_that_waits_for_the_filter_does_not_pass_a_mute() {
         ask(&node, "ann", "mute", json!({ "conversation": id, "user": "bot" })).await;
         gate.wait().await;
     };
-    let (answer, ()) = tokio::join!(bot.ask(2, "append", piece(&id, seq, 0, "late")), mute);
+    let (answer, ()) = tokio::join!(bot.ask(2, "append", append_fields(&id, seq, 0, "late")), mute);
     assert_eq!(code(&answer), "forbidden");
     assert_eq!(
         text(&ask(&node, "ann", "partial", message_fields(&id, seq, json!({}))).await["body"]),
@@ -149,14 +150,14 @@ async fn pause(rng: &mut StdRng, max_ms: u64) {
     sleep(Duration::from_millis(rng.random_range(0..max_ms))).await;
 }
 
-/// One connection of a sender, which dies unless it happens to end the message.
+/// One of a sender's connections. It appends at random, and then either finishes the message or disconnects.
 async fn write(mut client: JsonClient, id: &str, mut rng: StdRng) {
     let mut offset = 0;
     for _ in 0..6 {
         pause(&mut rng, 80).await;
         let word =
             *["bad", "word", "xxxword", "da", "mn", "é ", "la", "te"].choose(&mut rng).unwrap();
-        let response = client.ask(2, "append", piece(id, 1, offset, word)).await;
+        let response = client.ask(2, "append", append_fields(id, 1, offset, word)).await;
         offset = response["ok"]["offset"].as_u64().map_or(offset, |it| it as usize);
         if rng.random_bool(0.07) {
             let so_far = text(
@@ -191,14 +192,14 @@ async fn watch(mut client: JsonClient) -> Vec<String> {
     }
 }
 
-/// Reports the message and checks the copy. It may then stop the message, and returns what that left.
+/// Reports the message and checks the report's copy. Sometimes also stops the message, and returns the result.
 async fn moderate(node: &TestNode, user: &str, id: &str, mut rng: StdRng) -> Option<Value> {
     let partial = async || ask(node, user, "partial", message_fields(id, 1, json!({}))).await;
     pause(&mut rng, 600).await;
     let seen = text(&partial().await["body"]);
     ask(node, user, "report", message_fields(id, 1, json!({}))).await;
     let is_streaming = partial().await["streaming"] == true;
-    let all = node.administer("GET", "/v1/reports?limit=500", None).await;
+    let all = node.admin_request("GET", "/v1/reports?limit=500", None).await;
     let copy = &all["reports"]
         .as_array()
         .unwrap()
@@ -224,16 +225,20 @@ async fn moderate(node: &TestNode, user: &str, id: &str, mut rng: StdRng) -> Opt
     (status == 200).then_some(newest(node, id).await)
 }
 
-async fn interleave(cluster: &Cluster, passed: &Passed, seed: u64) -> usize {
+async fn interleave(cluster: &Cluster, passed: &ApprovedTexts, seed: u64) -> usize {
     let (sender, reader) = (format!("sender-{seed}"), format!("reader-{seed}"));
     let (node, mut rng) = (cluster.node(seed as usize % 3), StdRng::seed_from_u64(seed));
     let id = group(node, &[&reader, &sender, "ann"], json!({})).await;
     let (mut writers, mut watchers) = (Vec::new(), Vec::new());
     for node in (0..3).map(|index| cluster.node(index)) {
-        writers.push(write(node.client(&sender, &unique()).await, &id, StdRng::from_rng(&mut rng)));
-        watchers.push(watch(node.client(&reader, &unique()).await));
+        writers.push(write(
+            node.client(&sender, &unique_id()).await,
+            &id,
+            StdRng::from_rng(&mut rng),
+        ));
+        watchers.push(watch(node.client(&reader, &unique_id()).await));
     }
-    say(node, &sender, &id, json!({ "streaming": true, "body": "" })).await;
+    send_message(node, &sender, &id, json!({ "streaming": true, "body": "" })).await;
     let (_, shown, stopped) =
         tokio::join!(join_all(writers), join_all(watchers), moderate(node, &reader, &id, rng));
 
@@ -253,11 +258,14 @@ async fn interleave(cluster: &Cluster, passed: &Passed, seed: u64) -> usize {
     shown.iter().filter(|text| !text.is_empty()).count()
 }
 
-/// Its sender dies after a text that the filter refuses as a finished one.
+/// The sender disconnects after streaming a text that the filter rejects once it is final.
 async fn abandon(node: &TestNode) {
     let id = group(node, &["ann", "bot"], json!({})).await;
-    let seq = begin(node, &id, "").await;
-    node.client("bot", "server").await.ask(2, "append", piece(&id, seq, 0, "too late")).await;
+    let seq = start_stream(node, &id, "").await;
+    node.client("bot", "server")
+        .await
+        .ask(2, "append", append_fields(&id, seq, 0, "too late"))
+        .await;
     eventually("the interruption", async || {
         history(node, "ann", &id, json!({})).await[0]["interrupted"] == true
     })
@@ -267,12 +275,12 @@ async fn abandon(node: &TestNode) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_members_saw_has_passed_the_filter_and_leaves_a_trace_in_any_interleaving() {
-    let (cluster, [_, near, _]) = cluster().await;
-    let passed = set_filter(cluster.node(near)).await;
+    let (cluster, [_, follower_a, _]) = cluster().await;
+    let passed = set_filter(cluster.node(follower_a)).await;
     let cases = (0..32).map(async |seed| {
         sleep(Duration::from_millis(seed * 150)).await;
         Box::pin(interleave(&cluster, &passed, seed)).await
     });
-    let (shown, ()) = tokio::join!(join_all(cases), Box::pin(abandon(cluster.node(near))));
+    let (shown, ()) = tokio::join!(join_all(cases), Box::pin(abandon(cluster.node(follower_a))));
     assert!(shown.iter().sum::<usize>() > 0);
 }

@@ -3,16 +3,17 @@
 use roost_storage::limits::{MAX_BODY_BYTES, MAX_OPEN_REPORTS, MAX_REASON_BYTES};
 use serde_json::{Value, json};
 
-use super::streaming::{begin, piece};
+use super::streaming::{append_fields, start_stream};
 use super::{
-    delete_user, each, group, history, message_fields, node, recall, refusal, refused, say, unique,
+    delete_user, group, history, message_fields, node, operation_error, pluck, recall, refusal,
+    send_message, unique_id,
 };
 use crate::bots::{Hook, ask};
-use crate::events::until_taken;
+use crate::events::wait_for_webhooks;
 use crate::support::{TestNode, eventually};
 
-async fn open(node: &TestNode) -> Value {
-    node.administer("GET", "/v1/reports", None).await["reports"].take()
+async fn open_reports(node: &TestNode) -> Value {
+    node.admin_request("GET", "/v1/reports", None).await["reports"].take()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -20,43 +21,47 @@ async fn a_report_keeps_its_evidence_until_it_is_closed_or_its_reporter_is_delet
     let node = node().await;
     let hook =
         Hook::set(&node, "desk", json!({ "kinds": ["report"] }), |_| (200, String::new())).await;
-    let start = node.administer("GET", "/v1/events", None).await["next"].take();
+    let start = node.admin_request("GET", "/v1/events", None).await["next"].take();
     let id =
         group(&node, &["ann", "bob", "eve"], json!({ "terms": { "history": "joined" } })).await;
-    let seq = say(&node, "eve", &id, json!({ "body": "buy <b>now</b>" })).await;
+    let seq = send_message(&node, "eve", &id, json!({ "body": "buy <b>now</b>" })).await;
     let spam = message_fields(&id, seq, json!({ "reason": "spam" }));
     for user in ["ann", "ann", "bob"] {
         ask(&node, user, "report", spam.clone()).await;
     }
     ask(&node, "eve", "report", json!({ "user": "bob" })).await;
     ask(&node, "ann", "report", json!({ "user": "eve", "reason": "rude" })).await;
-    node.administer("PUT", &format!("/v1/conversations/{id}/members/late"), None).await;
-    assert_eq!(refused(&node, "late", "report", spam.clone()).await, "not_found");
-    assert_eq!(refused(&node, "stranger", "report", spam.clone()).await, "not_a_member");
+    node.admin_request("PUT", &format!("/v1/conversations/{id}/members/late"), None).await;
+    assert_eq!(operation_error(&node, "late", "report", spam.clone()).await, "not_found");
+    assert_eq!(operation_error(&node, "stranger", "report", spam.clone()).await, "not_a_member");
     recall(&node, "eve", &id, seq).await;
 
-    let reports = open(&node).await;
-    assert_eq!(each(&reports, "reporter"), json!(["ann", "bob", "eve", "ann"]));
-    assert_eq!(each(&reports, "user"), json!(["eve", "eve", "bob", "eve"]));
+    let reports = open_reports(&node).await;
+    assert_eq!(pluck(&reports, "reporter"), json!(["ann", "bob", "eve", "ann"]));
+    assert_eq!(pluck(&reports, "user"), json!(["eve", "eve", "bob", "eve"]));
     assert_eq!(reports[0]["message"]["body"], "buy <b>now</b>");
-    until_taken(&node).await;
-    assert_eq!(each(&json!(hook.events()), "report"), reports);
-    let page = node.administer("GET", "/v1/reports?limit=3", None).await;
-    let rest = node.administer("GET", &format!("/v1/reports?after={}", page["next"]), None).await;
+    wait_for_webhooks(&node).await;
+    assert_eq!(pluck(&json!(hook.events()), "report"), reports);
+    let page = node.admin_request("GET", "/v1/reports?limit=3", None).await;
+    let rest =
+        node.admin_request("GET", &format!("/v1/reports?after={}", page["next"]), None).await;
     assert_eq!(rest["reports"], json!([reports[3]]));
 
     let first = format!("/v1/reports/{}", reports[0]["id"]);
-    assert_eq!(node.administer("GET", &first, None).await, reports[0]);
-    node.administer("DELETE", &first, None).await;
+    assert_eq!(node.admin_request("GET", &first, None).await, reports[0]);
+    node.admin_request("DELETE", &first, None).await;
     assert_eq!(refusal(&node, "GET", &first, None).await, "not_found");
     delete_user(&node, "bob").await;
-    assert_eq!(each(&open(&node).await, "id"), json!([reports[2]["id"], reports[3]["id"]]));
+    assert_eq!(
+        pluck(&open_reports(&node).await, "id"),
+        json!([reports[2]["id"], reports[3]["id"]])
+    );
     delete_user(&node, "eve").await;
-    assert_eq!(each(&open(&node).await, "reason"), json!(["rude"]));
+    assert_eq!(pluck(&open_reports(&node).await, "reason"), json!(["rude"]));
     delete_user(&node, "ann").await;
-    assert_eq!(open(&node).await, json!([]));
+    assert_eq!(open_reports(&node).await, json!([]));
     let feed = format!("/v1/events?after={}&limit=500", start.as_str().unwrap());
-    let feed = node.administer("GET", &feed, None).await.to_string();
+    let feed = node.admin_request("GET", &feed, None).await.to_string();
     assert!(feed.contains("recall") && !feed.contains("buy <b>"), "{feed}");
     node.node.shutdown().await;
 }
@@ -68,19 +73,24 @@ async fn reports_are_bounded_and_closing_one_allows_another() {
     group(&node, &Vec::from_iter(users.iter().map(String::as_str)), json!({})).await;
     let report = |user: &str, bytes| json!({ "user": user, "reason": "x".repeat(bytes) });
     assert_eq!(
-        refused(&node, "ann", "report", report("u0", MAX_REASON_BYTES + 1)).await,
+        operation_error(&node, "ann", "report", report("u0", MAX_REASON_BYTES + 1)).await,
         "too_large"
     );
     for fields in [json!({}), json!({ "user": "u0", "conversation": "g-0-1", "seq": 1 })] {
-        assert_eq!(refused(&node, "ann", "report", fields).await, "bad_request");
+        assert_eq!(operation_error(&node, "ann", "report", fields).await, "bad_request");
     }
     let mut ann = node.client("ann", "phone").await;
     for user in &users[1..] {
         let created = ann.ask(2, "report", report(user, MAX_REASON_BYTES)).await;
         assert!(created["ok"].is_object(), "{created}");
     }
-    assert_eq!(refused(&node, "ann", "report", report("u0", 0)).await, "too_large");
-    node.administer("DELETE", &format!("/v1/reports/{}", open(&node).await[0]["id"]), None).await;
+    assert_eq!(operation_error(&node, "ann", "report", report("u0", 0)).await, "too_large");
+    node.admin_request(
+        "DELETE",
+        &format!("/v1/reports/{}", open_reports(&node).await[0]["id"]),
+        None,
+    )
+    .await;
     ask(&node, "ann", "report", report("u0", 0)).await;
     node.node.shutdown().await;
 }
@@ -95,38 +105,39 @@ async fn no_edit_ban_or_deletion_prevents_or_erases_a_report() {
             &node,
             "bot",
             "edit",
-            message_fields(&id, seq, json!({ "client_id": unique(), "body": body })),
+            message_fields(&id, seq, json!({ "client_id": unique_id(), "body": body })),
         )
         .await
     };
-    let streamed = begin(&node, &id, "").await;
-    ask(&node, "bot", "append", piece(&id, streamed, 0, "shown")).await;
+    let streamed = start_stream(&node, &id, "").await;
+    ask(&node, "bot", "append", append_fields(&id, streamed, 0, "shown")).await;
     report(streamed).await;
     edit(streamed, "edited").await;
     report(streamed).await;
     report(streamed).await;
-    let received = say(&node, "bot", &id, json!({ "body": "received" })).await;
-    let replaced = say(&node, "bot", &id, json!({})).await;
-    node.administer("PUT", &format!("/v1/conversations/{id}/banned/bob"), None).await;
+    let received = send_message(&node, "bot", &id, json!({ "body": "received" })).await;
+    let replaced = send_message(&node, "bot", &id, json!({})).await;
+    node.admin_request("PUT", &format!("/v1/conversations/{id}/banned/bob"), None).await;
     edit(replaced, "never shown to bob").await;
     report(received).await;
     report(replaced).await;
-    let later = say(&node, "bot", &id, json!({})).await;
+    let later = send_message(&node, "bot", &id, json!({})).await;
     assert_eq!(
-        refused(&node, "bob", "report", message_fields(&id, later, json!({}))).await,
+        operation_error(&node, "bob", "report", message_fields(&id, later, json!({}))).await,
         "not_a_member"
     );
 
-    node.administer("DELETE", "/v1/users/bot?messages=keep", None).await;
+    node.admin_request("DELETE", "/v1/users/bot?messages=keep", None).await;
     let is_done =
-        async || node.administer("GET", "/v1/users/bot/deletion", None).await["done"] == true;
+        async || node.admin_request("GET", "/v1/users/bot/deletion", None).await["done"] == true;
     eventually("the deletion", is_done).await;
-    let (reports, stored) = (open(&node).await, history(&node, "ann", &id, json!({})).await);
+    let (reports, stored) =
+        (open_reports(&node).await, history(&node, "ann", &id, json!({})).await);
     assert_eq!(
-        each(&each(&reports, "message"), "body"),
+        pluck(&pluck(&reports, "message"), "body"),
         json!(["shown", "edited", "received", ""])
     );
-    assert_eq!(each(&reports, "user"), each(&json!(stored), "sender"));
+    assert_eq!(pluck(&reports, "user"), pluck(&json!(stored), "sender"));
     node.node.shutdown().await;
 }
 
@@ -136,13 +147,13 @@ async fn a_change_just_before_a_report_leaves_the_text_that_the_reporter_saw() {
     let id = group(&node, &["ann", "eve"], json!({})).await;
     let seen = |seq, text: &str| message_fields(&id, seq, json!({ "text": text }));
     for _ in 0..4 {
-        say(&node, "eve", &id, json!({ "body": "threat" })).await;
+        send_message(&node, "eve", &id, json!({ "body": "threat" })).await;
     }
     ask(
         &node,
         "eve",
         "edit",
-        message_fields(&id, 1, json!({ "client_id": unique(), "body": "hi" })),
+        message_fields(&id, 1, json!({ "client_id": unique_id(), "body": "hi" })),
     )
     .await;
     recall(&node, "eve", &id, 2).await;
@@ -154,16 +165,19 @@ async fn a_change_just_before_a_report_leaves_the_text_that_the_reporter_saw() {
     for retry in reports {
         ask(&node, "ann", "report", retry).await;
     }
-    let copies = each(&open(&node).await, "message");
-    assert_eq!(each(&copies, "body"), json!(["hi", "", "threat", "threat"]));
+    let copies = pluck(&open_reports(&node).await, "message");
+    assert_eq!(pluck(&copies, "body"), json!(["hi", "", "threat", "threat"]));
     assert_eq!(
-        each(&each(&copies, "data"), "roost.reporter_text"),
+        pluck(&pluck(&copies, "data"), "roost.reporter_text"),
         json!(["threat", "threat", null, null])
     );
 
     let longest = "x".repeat(MAX_BODY_BYTES);
     ask(&node, "ann", "report", seen(2, &longest)).await;
-    assert_eq!(open(&node).await[4]["message"]["data"]["roost.reporter_text"], longest);
-    assert_eq!(refused(&node, "ann", "report", seen(2, &(longest + "x"))).await, "too_large");
+    assert_eq!(open_reports(&node).await[4]["message"]["data"]["roost.reporter_text"], longest);
+    assert_eq!(
+        operation_error(&node, "ann", "report", seen(2, &(longest + "x"))).await,
+        "too_large"
+    );
     node.node.shutdown().await;
 }

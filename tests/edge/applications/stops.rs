@@ -1,16 +1,19 @@
-//! Tests the ways to end a streaming message (one whose text arrives in pieces): stopping or interrupting it, replacing
+//! Tests the ways to end a streaming message (one whose text arrives in chunks): stopping or interrupting it, replacing
 //! its text, or muting its sender.
 
 use serde_json::{Value, json};
 
-use super::streaming::{begin, piece};
-use super::{cluster, group, history, message_fields, node, refusal, refused, say, unique, with};
+use super::streaming::{append_fields, start_stream};
+use super::{
+    cluster, group, history, merge, message_fields, node, operation_error, refusal, send_message,
+    unique_id,
+};
 use crate::bots::{Hook, ask};
-use crate::events::until_taken;
+use crate::events::wait_for_webhooks;
 use crate::support::{TestNode, code, eventually};
 
 pub(super) fn edit(id: &str, seq: u64, change: Value) -> Value {
-    message_fields(id, seq, with(json!({ "client_id": unique() }), change))
+    message_fields(id, seq, merge(json!({ "client_id": unique_id() }), change))
 }
 
 pub(super) fn stop() -> Value {
@@ -25,43 +28,55 @@ pub(super) async fn newest(node: &TestNode, id: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stop_at_any_node_is_final_and_keeps_the_text() {
-    let (cluster, [_, near, far]) = cluster().await;
-    let (node, other) = (cluster.node(near), cluster.node(far));
+    let (cluster, [_, follower_a, follower_b]) = cluster().await;
+    let (node, other) = (cluster.node(follower_a), cluster.node(follower_b));
     let id = group(node, &["ann", "asker", "bot", "eve"], json!({})).await;
     for stopper in [Some("bot"), Some("ann"), Some("asker"), None] {
-        let question = say(node, "asker", &id, json!({})).await;
-        say(node, "eve", &id, json!({ "thread": question })).await;
+        let question = send_message(node, "asker", &id, json!({})).await;
+        send_message(node, "eve", &id, json!({ "thread": question })).await;
         let notice =
-            json!({ "sender": "eve", "client_id": unique(), "body": "joined", "system": true });
-        node.administer("POST", &format!("/v1/conversations/{id}/messages"), Some(notice)).await;
-        let seq = begin(node, &id, "").await;
+            json!({ "sender": "eve", "client_id": unique_id(), "body": "joined", "system": true });
+        node.admin_request("POST", &format!("/v1/conversations/{id}/messages"), Some(notice)).await;
+        let seq = start_stream(node, &id, "").await;
         let path = format!("/v1/conversations/{id}/messages/{seq}");
-        assert_eq!(refused(other, "eve", "edit", edit(&id, seq, stop())).await, "forbidden");
-        let forged = with(stop(), json!({ "body": "forged" }));
-        assert_eq!(refused(other, "asker", "edit", edit(&id, seq, forged)).await, "forbidden");
-        ask(node, "bot", "append", piece(&id, seq, 0, "so far")).await;
+        assert_eq!(
+            operation_error(other, "eve", "edit", edit(&id, seq, stop())).await,
+            "forbidden"
+        );
+        let forged = merge(stop(), json!({ "body": "forged" }));
+        assert_eq!(
+            operation_error(other, "asker", "edit", edit(&id, seq, forged)).await,
+            "forbidden"
+        );
+        ask(node, "bot", "append", append_fields(&id, seq, 0, "so far")).await;
         for _ in 0..2 {
             match stopper {
                 Some(user) => ask(other, user, "edit", edit(&id, seq, stop())).await,
-                None => other.administer("PATCH", &path, Some(stop())).await,
+                None => other.admin_request("PATCH", &path, Some(stop())).await,
             };
         }
         let whole = json!({ "body": "so far, so good" });
-        assert_eq!(refused(node, "bot", "append", piece(&id, seq, 6, ",")).await, "forbidden");
-        assert_eq!(refused(node, "bot", "edit", edit(&id, seq, whole.clone())).await, "forbidden");
+        assert_eq!(
+            operation_error(node, "bot", "append", append_fields(&id, seq, 6, ",")).await,
+            "forbidden"
+        );
+        assert_eq!(
+            operation_error(node, "bot", "edit", edit(&id, seq, whole.clone())).await,
+            "forbidden"
+        );
         assert_eq!(refusal(node, "PATCH", &path, Some(whole)).await, "forbidden");
         assert_eq!(newest(node, &id).await, json!(["so far", true, false]));
-        other.administer("PATCH", &path, Some(json!({ "body": "[removed]" }))).await;
+        other.admin_request("PATCH", &path, Some(json!({ "body": "[removed]" }))).await;
         assert_eq!(newest(node, &id).await, json!(["[removed]", true, true]));
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_end_that_does_not_continue_the_shown_text_is_an_edit() {
-    let (cluster, [_, near, far]) = cluster().await;
-    let node = cluster.node(near);
+    let (cluster, [_, follower_a, follower_b]) = cluster().await;
+    let node = cluster.node(follower_a);
     let id = group(node, &["ann", "bot"], json!({})).await;
-    let mut elsewhere = cluster.node(far).client("bot", "other").await;
+    let mut elsewhere = cluster.node(follower_b).client("bot", "other").await;
     let interruption = json!({ "interrupted": true });
     for (changes, expected) in [
         (vec![json!({ "body": "pay now" })], json!(["pay now", false, false])),
@@ -70,8 +85,8 @@ async fn an_end_that_does_not_continue_the_shown_text_is_an_edit() {
         (vec![interruption.clone()], json!(["pay", true, false])),
         (vec![interruption, json!({ "body": "hello" })], json!(["hello", false, true])),
     ] {
-        let seq = begin(node, &id, "").await;
-        ask(node, "bot", "append", piece(&id, seq, 0, "pay")).await;
+        let seq = start_stream(node, &id, "").await;
+        ask(node, "bot", "append", append_fields(&id, seq, 0, "pay")).await;
         for request in changes.into_iter().map(|change| edit(&id, seq, change)) {
             let first = elsewhere.ask(2, "edit", request.clone()).await;
             assert_eq!(
@@ -94,8 +109,8 @@ async fn a_leader_that_never_had_the_pieces_takes_them_from_the_other_nodes() {
         (stop(), json!(["pay", true, false])),
     ] {
         let id = group(cluster.node(0), &["ann", "bot"], json!({})).await;
-        let seq = begin(cluster.node(0), &id, "").await;
-        ask(cluster.node(0), "bot", "append", piece(&id, seq, 0, "pay")).await;
+        let seq = start_stream(cluster.node(0), &id, "").await;
+        ask(cluster.node(0), "bot", "append", append_fields(&id, seq, 0, "pay")).await;
         streams.push((id, seq, change, expected));
     }
     let new = json!({ "node": 4, "peer_addr": cluster.start_another(4).await });
@@ -116,16 +131,16 @@ async fn a_leader_that_never_had_the_pieces_takes_them_from_the_other_nodes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_acknowledged_mute_holds_at_another_node() {
-    let (cluster, [leader, _, far]) = cluster().await;
+    let (cluster, [leader, _, follower_b]) = cluster().await;
     let node = cluster.node(leader);
     let id = group(node, &["ann", "bot"], json!({})).await;
     let mut ann = node.client("ann", "phone").await;
-    let mut bot = cluster.node(far).client("bot", "server").await;
+    let mut bot = cluster.node(follower_b).client("bot", "server").await;
     for _ in 0..10 {
-        let seq = begin(node, &id, "").await;
+        let seq = start_stream(node, &id, "").await;
         for (operation, fields) in [
             ("signal", json!({ "conversation": id, "type": "ring" })),
-            ("append", piece(&id, seq, 0, "x")),
+            ("append", append_fields(&id, seq, 0, "x")),
         ] {
             ann.ask(2, "mute", json!({ "conversation": id, "user": "bot" })).await;
             assert_eq!(code(&bot.ask(2, operation, fields).await), "forbidden");
@@ -143,9 +158,9 @@ async fn an_interruption_without_text_notifies_nobody() {
     let kinds = json!({ "kinds": ["push", "preview"] });
     let hook = Hook::set(&node, "push", kinds, |_| (200, String::new())).await;
     for text in ["", "so far"] {
-        let seq = begin(&node, &id, text).await;
+        let seq = start_stream(&node, &id, text).await;
         ask(&node, "bot", "edit", edit(&id, seq, stop())).await;
-        until_taken(&node).await;
+        wait_for_webhooks(&node).await;
     }
     eventually("the notification", async || json!(hook.events()).to_string().contains("so far"))
         .await;

@@ -6,40 +6,43 @@ use roost_protocol::limits::MAX_BODY_BYTES;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
-use super::{cluster, group, history, message, message_fields, node, recall, refused, say, unique};
+use super::{
+    cluster, group, history, message, message_fields, node, operation_error, recall, send_message,
+    unique_id,
+};
 use crate::bots::{Hook, ask};
-use crate::events::until_taken;
+use crate::events::wait_for_webhooks;
 use crate::support::{JsonClient, TestNode, code, eventually};
 
-pub(super) fn piece(id: &str, seq: u64, offset: usize, body: &str) -> Value {
+pub(super) fn append_fields(id: &str, seq: u64, offset: usize, body: &str) -> Value {
     message_fields(id, seq, json!({ "offset": offset, "body": body }))
 }
 
-pub(super) async fn begin(node: &TestNode, id: &str, body: &str) -> u64 {
-    say(node, "bot", id, json!({ "streaming": true, "body": body })).await
+pub(super) async fn start_stream(node: &TestNode, id: &str, body: &str) -> u64 {
+    send_message(node, "bot", id, json!({ "streaming": true, "body": body })).await
 }
 
-/// Appends pushed pieces, which must be contiguous, until the text equals `whole`.
-async fn follow(client: &mut JsonClient, mut text: String, whole: &str) {
-    while text != whole {
-        let piece = client.push_of("piece").await;
+/// Appends pushed pieces, which must be contiguous, until the text equals `expected`.
+async fn read_stream(client: &mut JsonClient, mut text: String, expected: &str) {
+    while text != expected {
+        let piece = client.next_push_of("piece").await;
         let known = text.len() - piece["offset"].as_u64().unwrap() as usize;
         text.push_str(piece["body"].as_str().unwrap().get(known..).unwrap_or_default());
-        assert!(whole.starts_with(&text), "{text}");
+        assert!(expected.starts_with(&text), "{text}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_see_it_grow_and_end_with_one_message_and_one_notification() {
-    let (cluster, [leader, near, far]) = cluster().await;
-    let node = cluster.node(near);
+    let (cluster, [leader, follower_a, follower_b]) = cluster().await;
+    let node = cluster.node(follower_a);
     let id = group(node, &["ann", "bot", "late", "away"], json!({})).await;
     let mut away = node.client("away", "phone").await;
     away.ask(2, "set_push", json!({ "token": "away" })).await;
     drop(away);
     let push = json!({ "kinds": ["push", "preview"] });
     let hook = Hook::set(node, "push", push, |_| (200, String::new())).await;
-    let mut ann = cluster.node(far).client("ann", "phone").await;
+    let mut ann = cluster.node(follower_b).client("ann", "phone").await;
     let mut bot = node.client("bot", "server").await;
 
     let sent = bot.ask(2, "send", message(&id, json!({ "streaming": true, "body": "好" }))).await;
@@ -49,20 +52,20 @@ async fn members_see_it_grow_and_end_with_one_message_and_one_notification() {
         for n in 0..count {
             let (offset, word) = (text.len(), format!(" é{n}"));
             text.push_str(&word);
-            let appended = bot.ask(3, "append", piece(&id, seq, offset, &word)).await;
+            let appended = bot.ask(3, "append", append_fields(&id, seq, offset, &word)).await;
             assert_eq!(appended["ok"]["offset"], text.len(), "{appended}");
         }
     };
     write(&mut text, 300).await;
-    follow(&mut ann, "好".to_owned(), &text).await;
+    read_stream(&mut ann, "好".to_owned(), &text).await;
     let half = text.clone();
 
     let mut late = cluster.node(leader).client("late", "phone").await;
     let so_far = late.ask(2, "partial", message_fields(&id, seq, json!({}))).await["ok"].take();
     assert!(so_far["streaming"] == true && so_far["body"] != "好", "{so_far}");
     write(&mut text, 300).await;
-    follow(&mut ann, half, &text).await;
-    follow(&mut late, so_far["body"].as_str().unwrap().to_owned(), &text).await;
+    read_stream(&mut ann, half, &text).await;
+    read_stream(&mut late, so_far["body"].as_str().unwrap().to_owned(), &text).await;
     // Connections and their last-seen times are all that was logged meanwhile.
     let entries = node.node.cluster().applied() - logged;
     assert!(entries < 30, "{entries} log entries for 600 pieces");
@@ -73,31 +76,34 @@ async fn members_see_it_grow_and_end_with_one_message_and_one_notification() {
         let fields = ["body", "streaming", "interrupted", "edited_at_ms"].map(|it| &stored[0][it]);
         assert_eq!((stored.len(), json!(fields)), (1, json!([text, null, null, null])));
     }
-    assert_eq!(code(&bot.ask(5, "append", piece(&id, seq, text.len(), "!")).await), "bad_request");
+    assert_eq!(
+        code(&bot.ask(5, "append", append_fields(&id, seq, text.len(), "!")).await),
+        "bad_request"
+    );
     eventually("the notification", async || !hook.events().is_empty()).await;
-    until_taken(node).await;
+    wait_for_webhooks(node).await;
     let received = hook.events();
     assert!(received.len() == 1 && received[0].to_string().contains("好 é0 é1"), "{received:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn it_is_interrupted_with_its_text_when_the_bot_dies_with_the_leader() {
-    let (mut cluster, [leader, near, far]) = cluster().await;
+    let (mut cluster, [leader, follower_a, follower_b]) = cluster().await;
     let id = group(cluster.node(leader), &["ann", "bot"], json!({})).await;
     let mut readers = [
-        cluster.node(near).client("ann", "phone").await,
-        cluster.node(far).client("ann", "laptop").await,
+        cluster.node(follower_a).client("ann", "phone").await,
+        cluster.node(follower_b).client("ann", "laptop").await,
     ];
-    let seq = begin(cluster.node(leader), &id, "").await;
-    ask(cluster.node(leader), "bot", "append", piece(&id, seq, 0, "so far")).await;
+    let seq = start_stream(cluster.node(leader), &id, "").await;
+    ask(cluster.node(leader), "bot", "append", append_fields(&id, seq, 0, "so far")).await;
     for reader in &mut readers {
-        follow(reader, String::new(), "so far").await;
+        read_stream(reader, String::new(), "so far").await;
     }
     cluster.kill(leader);
 
-    let node = cluster.node(near);
+    let node = cluster.node(follower_a);
     let path = format!("/v1/conversations/{id}/messages?local=true");
-    let stored = async || node.administer("GET", &path, None).await["messages"][0].take();
+    let stored = async || node.admin_request("GET", &path, None).await["messages"][0].take();
     eventually("the interruption", async || stored().await["interrupted"] == true).await;
     assert_eq!(
         json!([stored().await["body"], stored().await["streaming"]]),
@@ -120,23 +126,24 @@ async fn it_is_interrupted_with_its_text_when_the_bot_dies_with_the_leader() {
 async fn pieces_stop_at_limits_mutes_recalls_and_hidden_history() {
     let node = node().await;
     let id = group(&node, &["ann", "bot"], json!({ "terms": { "history": "joined" } })).await;
-    let seq = begin(&node, &id, "a").await;
+    let seq = start_stream(&node, &id, "a").await;
     let append = async |seq, offset, body: &str| {
-        ask(&node, "bot", "append", piece(&id, seq, offset, body)).await["offset"].take()
+        ask(&node, "bot", "append", append_fields(&id, seq, offset, body)).await["offset"].take()
     };
-    let refusal =
-        async |user, offset| refused(&node, user, "append", piece(&id, seq, offset, "x")).await;
+    let refusal = async |user, offset| {
+        operation_error(&node, user, "append", append_fields(&id, seq, offset, "x")).await
+    };
     assert_eq!(
         [append(seq, 1, "b").await, append(seq, 0, "abc").await, append(seq, 9, "gap").await],
         [2, 3, 3]
     );
     assert_eq!(refusal("ann", 3).await, "forbidden");
     assert_eq!(
-        refused(&node, "eve", "partial", message_fields(&id, seq, json!({}))).await,
+        operation_error(&node, "eve", "partial", message_fields(&id, seq, json!({}))).await,
         "not_a_member"
     );
 
-    node.administer("PUT", &format!("/v1/conversations/{id}/members/eve"), None).await;
+    node.admin_request("PUT", &format!("/v1/conversations/{id}/members/eve"), None).await;
     let mut eve = node.client("eve", "phone").await;
     assert_eq!(
         code(&eve.ask(2, "partial", message_fields(&id, seq, json!({}))).await),
@@ -144,22 +151,22 @@ async fn pieces_stop_at_limits_mutes_recalls_and_hidden_history() {
     );
     assert_eq!(append(seq, 3, &"x".repeat(MAX_BODY_BYTES - 3)).await, MAX_BODY_BYTES);
     assert_eq!(refusal("bot", MAX_BODY_BYTES).await, "too_large");
-    let second = begin(&node, &id, "").await;
+    let second = start_stream(&node, &id, "").await;
     append(second, 0, "for all").await;
-    assert_eq!(eve.push_of("piece").await, piece(&id, second, 0, "for all"));
+    assert_eq!(eve.next_push_of("piece").await, append_fields(&id, second, 0, "for all"));
 
     let mute = format!("/v1/conversations/{id}/members/bot/mute");
-    node.administer("PUT", &mute, Some(json!({}))).await;
+    node.admin_request("PUT", &mute, Some(json!({}))).await;
     assert_eq!(refusal("bot", 0).await, "forbidden");
-    node.administer("DELETE", &mute, None).await;
+    node.admin_request("DELETE", &mute, None).await;
     recall(&node, "bot", &id, seq).await;
     assert_eq!(refusal("bot", 0).await, "not_found");
     assert_eq!(
-        refused(&node, "ann", "partial", message_fields(&id, seq, json!({}))).await,
+        operation_error(&node, "ann", "partial", message_fields(&id, seq, json!({}))).await,
         "not_found"
     );
 
-    let give_up = json!({ "client_id": unique(), "interrupted": true, "body": "for" });
+    let give_up = json!({ "client_id": unique_id(), "interrupted": true, "body": "for" });
     ask(&node, "bot", "edit", message_fields(&id, second, give_up)).await;
     let ended = ask(&node, "eve", "partial", message_fields(&id, second, json!({}))).await;
     assert_eq!(ended, json!({ "body": "for", "streaming": false }));
@@ -183,14 +190,14 @@ async fn no_piece_gets_past_the_filter() {
         async move { axum::serve(listener, Router::new().route("/", post(filter))).await },
     );
     let id = group(&node, &["ann", "bot"], json!({})).await;
-    node.administer("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
+    node.admin_request("PUT", "/v1/filter", Some(json!({ "url": url, "timeout_ms": 5_000 }))).await;
     let mut bot = node.client("bot", "server").await;
     let sent = bot.ask(2, "send", message(&id, json!({ "streaming": true, "body": "sp" }))).await;
     let seq = sent["ok"]["seq"].as_u64().unwrap();
 
-    assert_eq!(code(&bot.ask(3, "append", piece(&id, seq, 2, "am")).await), "forbidden");
-    assert_eq!(bot.ask(4, "append", piece(&id, seq, 2, "in da")).await["ok"]["offset"], 7);
-    assert_eq!(bot.ask(5, "append", piece(&id, seq, 7, "mn")).await["ok"]["offset"], 7);
+    assert_eq!(code(&bot.ask(3, "append", append_fields(&id, seq, 2, "am")).await), "forbidden");
+    assert_eq!(bot.ask(4, "append", append_fields(&id, seq, 2, "in da")).await["ok"]["offset"], 7);
+    assert_eq!(bot.ask(5, "append", append_fields(&id, seq, 7, "mn")).await["ok"]["offset"], 7);
     assert_eq!(
         ask(&node, "ann", "partial", message_fields(&id, seq, json!({}))).await["body"],
         "spin da"

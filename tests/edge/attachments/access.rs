@@ -3,7 +3,9 @@
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{content, parts, request, send, start, status, try_upload, until_empty, upload};
+use super::{
+    content, download_status, parts, request, send, start, try_upload, upload, wait_for_no_parts,
+};
 use crate::bots::ask;
 use crate::support::{TestNode, code, eventually};
 
@@ -19,7 +21,7 @@ pub(super) async fn recall(node: &TestNode, user: &str, mut message: Value) {
 }
 
 /// The error code of a user's send to carol with these files.
-async fn refusal(node: &TestNode, user: &str, files: Value) -> String {
+async fn send_error(node: &TestNode, user: &str, files: Value) -> String {
     let fields = json!({ "to": "carol", "client_id": "refused", "files": files });
     code(&node.client(user, "laptop").await.ask(2, "send", fields).await).to_owned()
 }
@@ -30,17 +32,23 @@ async fn a_forwarded_file_is_stored_once_and_goes_with_its_last_message() {
     let mut bob = node.client("bob", "phone").await;
     let id = upload(&node, "alice").await;
     assert_eq!(
-        [status(&node, "alice", &id, "").await, status(&node, "bob", &id, "").await],
+        [
+            download_status(&node, "alice", &id, "").await,
+            download_status(&node, "bob", &id, "").await
+        ],
         [200, 404]
     );
-    assert_eq!(refusal(&node, "bob", json!([id])).await, "not_found");
+    assert_eq!(send_error(&node, "bob", json!([id])).await, "not_found");
 
     let (first, in_first) =
         send(&node, "alice", json!([id]), json!({ "to": "bob", "body": "look" })).await;
     let file = json!({ "id": id, "name": "a.txt", "content_type": "application/octet-stream", "size": 100 });
     assert_eq!(bob.items(1).await[0]["message"]["files"], json!([file]));
     assert_eq!(
-        [status(&node, "bob", &id, &in_first).await, status(&node, "carol", &id, &in_first).await],
+        [
+            download_status(&node, "bob", &id, &in_first).await,
+            download_status(&node, "carol", &id, &in_first).await
+        ],
         [200, 404]
     );
 
@@ -51,19 +59,22 @@ async fn a_forwarded_file_is_stored_once_and_goes_with_its_last_message() {
 
     let mut forwarded = first.clone();
     forwarded["id"] = id.clone().into();
-    assert_eq!(refusal(&node, "dave", json!([forwarded])).await, "not_found");
+    assert_eq!(send_error(&node, "dave", json!([forwarded])).await, "not_found");
     let (second, in_second) =
         send(&node, "bob", json!([forwarded]), json!({ "to": "carol" })).await;
     recall(&node, "alice", first).await;
     assert_eq!(
-        [status(&node, "bob", &id, &in_first).await, status(&node, "carol", &id, &in_second).await],
+        [
+            download_status(&node, "bob", &id, &in_first).await,
+            download_status(&node, "carol", &id, &in_second).await
+        ],
         [404, 200]
     );
-    assert_eq!(status(&node, "alice", &id, "").await, 404);
+    assert_eq!(download_status(&node, "alice", &id, "").await, 404);
     assert_eq!(parts(&node).len(), 1);
     recall(&node, "bob", second).await;
-    assert_eq!(status(&node, "carol", &id, &in_second).await, 404);
-    until_empty(&node).await;
+    assert_eq!(download_status(&node, "carol", &id, &in_second).await, 404);
+    wait_for_no_parts(&node).await;
     node.node.shutdown().await;
 }
 
@@ -93,7 +104,10 @@ async fn a_signed_url_ends_with_its_readers_membership_or_token() {
     let signed = async |url: &str| {
         reqwest::get(format!("http://{}{url}", node.address())).await.unwrap().status().as_u16()
     };
-    assert_eq!((url_of("carol").await, status(&node, "carol", &id, &query).await), (None, 404));
+    assert_eq!(
+        (url_of("carol").await, download_status(&node, "carol", &id, &query).await),
+        (None, 404)
+    );
 
     let (bobs, daves) = (url_of("bob").await.unwrap(), url_of("dave").await.unwrap());
     assert_eq!([signed(&bobs).await, signed(&daves).await], [200, 200]);
@@ -106,7 +120,7 @@ async fn a_signed_url_ends_with_its_readers_membership_or_token() {
         assert_eq!(signed(&forged).await, 403, "{forged}");
     }
     ask(&node, "bob", "leave", json!({ "conversation": conversation })).await;
-    node.administer("PUT", "/v1/users/dave/suspension", None).await;
+    node.admin_request("PUT", "/v1/users/dave/suspension", None).await;
     assert_eq!([signed(&bobs).await, signed(&daves).await], [404, 403]);
     node.node.shutdown().await;
 }
@@ -116,8 +130,10 @@ async fn access_ends_with_a_messages_lifetime() {
     let node = start().await;
     let id = upload(&node, "alice").await;
     let (_, query) = send(&node, "alice", json!([id]), json!({ "to": "bob", "ttl_ms": 1 })).await;
-    eventually("the file is out of sight", async || status(&node, "bob", &id, &query).await == 404)
-        .await;
+    eventually("the file is out of sight", async || {
+        download_status(&node, "bob", &id, &query).await == 404
+    })
+    .await;
     node.node.shutdown().await;
 }
 
@@ -131,13 +147,14 @@ async fn a_conversations_only_message_releases_its_file_with_a_deletion_or_its_r
             .await;
         ids.push(format!("/v1/conversations/{}", id.as_str().unwrap()));
     }
-    node.administer("DELETE", &ids[0], None).await;
+    node.admin_request("DELETE", &ids[0], None).await;
     let (retention, messages) = (format!("{}/retention", ids[1]), format!("{}/messages", ids[1]));
-    node.administer("PUT", &retention, Some(json!({ "retention": { "ttl_ms": 1_000 } }))).await;
-    let has_ended = async || node.administer("GET", &messages, None).await["messages"] == json!([]);
+    node.admin_request("PUT", &retention, Some(json!({ "retention": { "ttl_ms": 1_000 } }))).await;
+    let has_ended =
+        async || node.admin_request("GET", &messages, None).await["messages"] == json!([]);
     eventually("the message has expired", has_ended).await;
-    node.administer("PUT", &retention, Some(json!({ "retention": "forever" }))).await;
-    until_empty(&node).await;
+    node.admin_request("PUT", &retention, Some(json!({ "retention": "forever" }))).await;
+    wait_for_no_parts(&node).await;
     node.node.shutdown().await;
 }
 
@@ -150,12 +167,12 @@ async fn pictures_hold_their_files_until_they_are_replaced_or_deleted() {
     let change = json!({ "conversation": conversation, "picture": format!("roost-file:{groups}") });
     ask(&node, "alice", "change_conversation", change).await;
     let of_group = format!("conversation={}", conversation.as_str().unwrap());
-    assert_eq!(status(&node, "carol", &own, "profile=alice").await, 200);
-    assert_eq!(status(&node, "carol", &groups, "profile=alice").await, 404);
+    assert_eq!(download_status(&node, "carol", &own, "profile=alice").await, 200);
+    assert_eq!(download_status(&node, "carol", &groups, "profile=alice").await, 404);
     assert_eq!(
         [
-            status(&node, "bob", &groups, &of_group).await,
-            status(&node, "carol", &groups, &of_group).await
+            download_status(&node, "bob", &groups, &of_group).await,
+            download_status(&node, "carol", &groups, &of_group).await
         ],
         [200, 404]
     );
@@ -166,13 +183,13 @@ async fn pictures_hold_their_files_until_they_are_replaced_or_deleted() {
     );
 
     ask(&node, "alice", "set_profile", json!({ "name": "Alice" })).await;
-    node.administer(
+    node.admin_request(
         "DELETE",
         &format!("/v1/conversations/{}", conversation.as_str().unwrap()),
         None,
     )
     .await;
-    until_empty(&node).await;
+    wait_for_no_parts(&node).await;
     node.node.shutdown().await;
 }
 
@@ -189,14 +206,14 @@ async fn a_deleted_user_takes_its_files_along_unless_its_messages_stay() {
         let (id, _unsent) = (upload(&node, user).await, upload(&node, user).await);
         let (_, query) =
             send(&node, user, json!([id]), json!({ "conversation": conversation })).await;
-        node.administer("DELETE", &format!("/v1/users/{user}?messages={messages}"), None).await;
+        node.admin_request("DELETE", &format!("/v1/users/{user}?messages={messages}"), None).await;
         kept.push((id, query));
     }
     eventually("one file is left", async || parts(&node).len() == 1).await;
     assert_eq!(
         [
-            status(&node, "bob", &kept[0].0, &kept[0].1).await,
-            status(&node, "bob", &kept[1].0, &kept[1].1).await
+            download_status(&node, "bob", &kept[0].0, &kept[0].1).await,
+            download_status(&node, "bob", &kept[1].0, &kept[1].1).await
         ],
         [200, 404]
     );
@@ -218,7 +235,7 @@ async fn a_thumbnail_is_read_and_deleted_with_its_file() {
     let response = request(&node, "bob", Method::GET, &path).send().await.unwrap();
     assert_eq!(response.bytes().await.unwrap(), content(100));
     recall(&node, "alice", message).await;
-    until_empty(&node).await;
+    wait_for_no_parts(&node).await;
     node.node.shutdown().await;
 }
 
@@ -236,7 +253,7 @@ async fn a_message_has_at_most_ten_different_files() {
         (json!([{ "id": ids[0], "seq": 1 }]), "bad_request"),
         (json!(["0".repeat(32)]), "not_found"),
     ] {
-        assert_eq!(refusal(&node, "alice", files.clone()).await, expected, "{files}");
+        assert_eq!(send_error(&node, "alice", files.clone()).await, expected, "{files}");
     }
     send(&node, "alice", json!(ids[1..]), json!({ "to": "bob" })).await;
     node.node.shutdown().await;

@@ -8,19 +8,19 @@ use reqwest::{Method, RequestBuilder};
 use roost_storage::parts::FOLDER;
 use serde_json::{Value, json};
 
-use crate::bots::{ask, upgraded};
-use crate::described;
+use crate::bots::{ask, wait_for_newest_version};
+use crate::openapi_check;
 use crate::support::{DEADLINE, TestNode, eventually};
 
-const PART: usize = roost_storage::limits::MAX_PART_BYTES as usize;
+const PART_BYTES: usize = roost_storage::limits::MAX_PART_BYTES as usize;
 
 async fn start() -> TestNode {
     let node = TestNode::start().await;
-    upgraded(&node).await;
+    wait_for_newest_version(&node).await;
     node
 }
 
-/// Bytes in which no part repeats another.
+/// Test data in which every part is different.
 fn content(len: usize) -> Vec<u8> {
     (0..len).map(|at| (at % 251) as u8).collect()
 }
@@ -35,7 +35,7 @@ fn request(node: &TestNode, user: &str, method: Method, path: &str) -> RequestBu
     client.request(method, format!("http://{}{path}", node.address())).bearer_auth(node.token(user))
 }
 
-/// A plain upload; the status and the answer.
+/// Uploads in one request. Returns the status and the response.
 pub(crate) async fn try_upload(
     node: &TestNode,
     user: &str,
@@ -46,18 +46,18 @@ pub(crate) async fn try_upload(
     let upload = request(node, user, Method::POST, &path).header("content-length", bytes.len());
     let response = upload.body(bytes).send().await.unwrap();
     let (status, answer) = (response.status().as_u16(), response.json().await.unwrap());
-    described::check("POST", &path, None, status, &answer);
+    openapi_check::check("POST", &path, None, status, &answer);
     (status, answer)
 }
 
-/// Uploads a small file; its ID.
+/// Uploads a small file, and returns its ID.
 async fn upload(node: &TestNode, user: &str) -> String {
     let (status, response) = try_upload(node, user, "name=a.txt", content(100)).await;
     assert_eq!(status, 201, "{response}");
     response["file"]["id"].as_str().unwrap().to_owned()
 }
 
-/// Sends a message with these files and further fields; the query that names it.
+/// Sends a message with these files and extra fields. Returns a reference to it, as JSON and as a query string.
 async fn send(node: &TestNode, user: &str, files: Value, mut fields: Value) -> (Value, String) {
     (fields["files"], fields["client_id"]) = (files, rand::random::<u64>().to_string().into());
     let sent = ask(node, user, "send", fields).await;
@@ -67,7 +67,7 @@ async fn send(node: &TestNode, user: &str, files: Value, mut fields: Value) -> (
 }
 
 /// The status of a user's download.
-async fn status(node: &TestNode, user: &str, id: &str, query: &str) -> u16 {
+async fn download_status(node: &TestNode, user: &str, id: &str, query: &str) -> u16 {
     let download = request(node, user, Method::GET, &format!("/v1/files/{id}?{query}"));
     download.send().await.unwrap().status().as_u16()
 }
@@ -80,6 +80,6 @@ fn parts(node: &TestNode) -> Vec<String> {
 }
 
 /// Waits until no part is on the node's disk.
-async fn until_empty(node: &TestNode) {
+async fn wait_for_no_parts(node: &TestNode) {
     eventually("the parts leave the disk", async || parts(node).is_empty()).await;
 }

@@ -5,8 +5,11 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-use super::{PART, content, parts, request, start, status, try_upload, until_empty, upload};
-use crate::bots::upgraded;
+use super::{
+    PART_BYTES, content, download_status, parts, request, start, try_upload, upload,
+    wait_for_no_parts,
+};
+use crate::bots::wait_for_newest_version;
 use crate::support::{TestNode, code, eventually};
 
 pub(super) fn header<'a>(response: &'a Response, name: &str) -> &'a str {
@@ -39,7 +42,12 @@ async fn offset(node: &TestNode, path: &str) -> usize {
 }
 
 /// Sends the head of a request as alice, without its body.
-pub(super) async fn begin(node: &TestNode, line: &str, length: usize, headers: &str) -> TcpStream {
+pub(super) async fn send_request_head(
+    node: &TestNode,
+    line: &str,
+    length: usize,
+    headers: &str,
+) -> TcpStream {
     let (mut stream, token) =
         (TcpStream::connect(node.address()).await.unwrap(), node.token("alice"));
     let head = format!(
@@ -58,7 +66,7 @@ pub(super) async fn status_line(stream: &mut TcpStream) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn files_of_every_length_come_back_whole_and_by_range() {
     let node = start().await;
-    for size in [0, 1, PART - 1, PART, 9 * PART + 1] {
+    for size in [0, 1, PART_BYTES - 1, PART_BYTES, 9 * PART_BYTES + 1] {
         let bytes = content(size);
         let (_, answer) = try_upload(&node, "alice", "", bytes.clone()).await;
         let path = format!("/v1/files/{}", answer["file"]["id"].as_str().unwrap());
@@ -69,11 +77,15 @@ async fn files_of_every_length_come_back_whole_and_by_range() {
             (past.status().as_u16(), header(&past, "content-range")),
             (416, &*format!("bytes */{size}"))
         );
-        if size <= PART {
+        if size <= PART_BYTES {
             continue;
         }
-        for (first, last) in [(0, 0), (PART - 1, PART), (PART, 3 * PART - 1), (size - 1, size - 1)]
-        {
+        for (first, last) in [
+            (0, 0),
+            (PART_BYTES - 1, PART_BYTES),
+            (PART_BYTES, 3 * PART_BYTES - 1),
+            (size - 1, size - 1),
+        ] {
             let some = get().header("range", format!("bytes={first}-{last}")).send().await.unwrap();
             assert_eq!(header(&some, "content-range"), format!("bytes {first}-{last}/{size}"));
             assert!(some.bytes().await.unwrap() == bytes[first..=last], "{first}-{last}");
@@ -108,7 +120,7 @@ async fn a_form_is_read_for_its_file_and_html_is_only_an_attachment() {
     for query in ["", "?size=7", "?size=9"] {
         assert_eq!(post(query).await.unwrap().status(), 400, "{query}");
     }
-    until_empty(&node).await;
+    wait_for_no_parts(&node).await;
     let answer: Value = post("?size=8").await.unwrap().json().await.unwrap();
     assert_eq!(answer["file"]["name"], "../页.html");
     let path = format!("/v1/files/{}", answer["file"]["id"].as_str().unwrap());
@@ -132,7 +144,7 @@ async fn a_form_is_read_for_its_file_and_html_is_only_an_attachment() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_resumable_upload_keeps_what_arrived_and_refuses_what_does_not_fit() {
     let node = start().await;
-    let bytes = content(2 * PART + 500);
+    let bytes = content(2 * PART_BYTES + 500);
     let path = create(&node, bytes.len()).await;
     let id = path.rsplit('/').next().unwrap();
     assert_eq!(patch(&node, &path, 0, &bytes[..100_000]).send().await.unwrap().status(), 204);
@@ -162,21 +174,24 @@ async fn a_resumable_upload_keeps_what_arrived_and_refuses_what_does_not_fit() {
         code(&node.client("alice", "phone").await.ask(2, "send", early).await),
         "bad_request"
     );
-    assert_eq!(status(&node, "alice", id, "").await, 404);
+    assert_eq!(download_status(&node, "alice", id, "").await, 404);
 
     let headers = "Tus-Resumable: 1.0.0\r\nUpload-Offset: 100000\r\nContent-Type: application/offset+octet-stream\r\n";
-    let mut broken = begin(&node, &format!("PATCH {path}"), bytes.len() - 100_000, headers).await;
-    broken.write_all(&bytes[100_000..PART + 7]).await.unwrap();
+    let mut broken =
+        send_request_head(&node, &format!("PATCH {path}"), bytes.len() - 100_000, headers).await;
+    broken.write_all(&bytes[100_000..PART_BYTES + 7]).await.unwrap();
     broken.shutdown().await.unwrap();
-    eventually("the bytes that came are kept", async || offset(&node, &path).await == PART + 7)
-        .await;
+    eventually("the bytes that came are kept", async || {
+        offset(&node, &path).await == PART_BYTES + 7
+    })
+    .await;
 
     let last = tus(&node, Method::POST, &path)
         .header("x-http-method-override", "PATCH")
-        .header("upload-offset", PART + 7);
+        .header("upload-offset", PART_BYTES + 7);
     let last = last
         .header("content-type", "application/offset+octet-stream")
-        .body(bytes[PART + 7..].to_vec());
+        .body(bytes[PART_BYTES + 7..].to_vec());
     assert_eq!(header(&last.send().await.unwrap(), "upload-offset"), bytes.len().to_string());
     let file =
         request(&node, "alice", Method::GET, &format!("/v1/files/{id}")).send().await.unwrap();
@@ -184,7 +199,7 @@ async fn a_resumable_upload_keeps_what_arrived_and_refuses_what_does_not_fit() {
     eventually("the shorter versions of parts go", async || parts(&node).len() == 3).await;
     assert_eq!(tus(&node, Method::DELETE, &path).send().await.unwrap().status(), 204);
     assert_eq!(tus(&node, Method::HEAD, &path).send().await.unwrap().status(), 404);
-    until_empty(&node).await;
+    wait_for_no_parts(&node).await;
     node.node.shutdown().await;
 }
 
@@ -194,9 +209,9 @@ async fn a_file_past_a_limit_is_refused_before_its_body_is_read() {
         (edge.max_file_bytes, edge.file_quota_bytes) = (20_000, 30_000);
     })
     .await;
-    upgraded(&node).await;
+    wait_for_newest_version(&node).await;
     assert_eq!(
-        status_line(&mut begin(&node, "POST /v1/files", 20_001, "").await).await,
+        status_line(&mut send_request_head(&node, "POST /v1/files", 20_001, "").await).await,
         "HTTP/1.1 413"
     );
     let name = format!("name={}&client_id=once", "n".repeat(255));
@@ -205,7 +220,7 @@ async fn a_file_past_a_limit_is_refused_before_its_body_is_read() {
     assert_eq!((first.0, &first), (201, &try_upload(&node, "alice", &name, content(20_000)).await));
     assert_eq!(try_upload(&node, "alice", &name, content(1)).await.0, 409);
     assert_eq!(
-        status_line(&mut begin(&node, "POST /v1/files", 10_000, "").await).await,
+        status_line(&mut send_request_head(&node, "POST /v1/files", 10_000, "").await).await,
         "HTTP/1.1 413"
     );
     assert_eq!(try_upload(&node, "bob", "", content(10_000)).await.0, 201);
@@ -218,19 +233,19 @@ async fn a_user_has_eight_transfers_and_those_that_break_leave_nothing() {
     let node = start().await;
     let mut open = Vec::new();
     for _ in 0..8 {
-        open.push(begin(&node, "POST /v1/files", 2 * PART, "").await);
+        open.push(send_request_head(&node, "POST /v1/files", 2 * PART_BYTES, "").await);
     }
-    open[0].write_all(&content(PART + 1)).await.unwrap();
+    open[0].write_all(&content(PART_BYTES + 1)).await.unwrap();
     eventually("all run", async || {
         node.metric("roost_file_transfers").await > 7.5 && !parts(&node).is_empty()
     })
     .await;
-    let mut ninth = begin(&node, "POST /v1/files", 0, "").await;
+    let mut ninth = send_request_head(&node, "POST /v1/files", 0, "").await;
     eventually("it waits", async || node.metric("roost_file_transfers").await > 8.5).await;
     assert_eq!(try_upload(&node, "bob", "", Vec::new()).await.0, 201);
     drop(open);
     assert_eq!(status_line(&mut ninth).await, "HTTP/1.1 201");
-    until_empty(&node).await;
+    wait_for_no_parts(&node).await;
     upload(&node, "alice").await;
     node.node.shutdown().await;
 }

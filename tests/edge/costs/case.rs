@@ -11,7 +11,7 @@ pub(super) enum Dimension {
     Conversations,
     /// The messages of one conversation.
     Messages,
-    /// Those that have expired or were recalled.
+    /// Expired or recalled messages.
     Ended,
     /// The members of one conversation, and their reactions to one message.
     Members,
@@ -35,7 +35,7 @@ impl Dimension {
 /// The `limit` of every page. The test checks that each one is full.
 pub(super) const PAGE: usize = 10;
 
-/// Paths and fields may contain the [variables](super::world::World::variables) of a world, such as `$group`.
+/// Paths and fields may contain fixture [variables](super::world::Fixture::variables), such as `$group`.
 #[derive(Debug, Clone)]
 pub(super) enum Request {
     /// An operation in Ann's session; `connect` opens another one.
@@ -89,7 +89,7 @@ pub(super) fn say(user: &str) -> Request {
 #[derive(Debug, Clone)]
 pub(super) struct Case {
     pub(super) before: Vec<Request>,
-    /// The only one that is measured.
+    /// The measured request.
     pub(super) request: Request,
     pub(super) after: Vec<Request>,
     pub(super) may_grow_with: &'static [Dimension],
@@ -98,7 +98,7 @@ pub(super) struct Case {
 }
 
 impl Request {
-    /// Declares a cost that grows with nothing.
+    /// Declares a constant cost.
     pub(super) fn constant(self) -> Case {
         self.grows_with(&[])
     }

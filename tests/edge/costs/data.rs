@@ -1,8 +1,8 @@
-//! Generates the data set of each test node ("world") in the cost tests.
+//! Generates each fixture's data set for the cost tests.
 //!
 //! Ann and Bea have many conversations and contacts, and many users block them. Ann makes the requests; Bea is removed,
-//! muted and suspended. Bob writes to Ann, and Zoe is her contact. All worlds have the same numbered users, so that more
-//! members or contacts do not also mean more users.
+//! muted and suspended. Bob writes to Ann, and Zoe is her contact. All fixtures have the same numbered users, so that
+//! more members or contacts do not also mean more users.
 
 use futures_util::future::try_join_all;
 use roost_storage::command::{Actor, Attempt, Command, Reply, Revision, Target};
@@ -16,12 +16,12 @@ use roost_storage::store::MetadataKey;
 use tokio::time::Instant;
 
 use super::case::{Dimension, PAGE};
-use super::world::{World, user};
+use super::world::{Fixture, user};
 use crate::support::{DEADLINE, TestNode, eventually};
 
-/// The usual size. The store reads metadata records 64 at a time, so even a short page needs more than that to cost the
-/// same.
-fn usual(dimension: Dimension) -> usize {
+/// The store reads metadata records 64 at a time, so a base size must exceed that for even a short page to have a
+/// constant cost.
+fn base_size(dimension: Dimension) -> usize {
     match dimension {
         Dimension::Conversations | Dimension::Members | Dimension::Contacts => 70,
         Dimension::Messages => 200,
@@ -102,11 +102,11 @@ fn relate(user: &UserId, other: &UserId, blocks: bool) -> Command {
     Command::Relate { user: user.clone(), other: other.clone(), wanted }
 }
 
-/// Fills a world, with ten times the usual size in one dimension or in none.
-pub(super) async fn fill(world: &mut World, larger: Option<Dimension>) {
-    let size = |dimension| usual(dimension) * if larger == Some(dimension) { 10 } else { 1 };
+/// Fills a fixture, optionally with ten times the base size in one dimension.
+pub(super) async fn fill(fixture: &mut Fixture, larger: Option<Dimension>) {
+    let size = |dimension| base_size(dimension) * if larger == Some(dimension) { 10 } else { 1 };
     let users: Vec<_> = (0..size(Dimension::Users)).map(|n| user(&format!("u{n:04}"))).collect();
-    let (node, shown) = (&world.node, size(Dimension::Messages));
+    let (node, shown) = (&fixture.node, size(Dimension::Messages));
     let (ann, bea, zoe) = (user("ann"), user("bea"), user("zoe"));
 
     // Nothing is sent to the archive later, so its newest messages are those that have ended.
@@ -117,12 +117,12 @@ pub(super) async fn fill(world: &mut World, larger: Option<Dimension>) {
     for _ in 0..PAGE {
         create(node, ConversationKind::Group, &[]).await;
     }
-    let oldest_item = world.tail();
+    let oldest_item = fixture.tail();
     let mut ended_item = 0;
     for id in [&group, &archive] {
         let say = |ttl_ms| send(user("bob"), Target::Conversation(id.clone()), ttl_ms);
         submit(node, [say(None)].into_iter().chain((1..shown).map(|_| reply(id))).collect()).await;
-        ended_item = world.tail();
+        ended_item = fixture.tail();
         let ended = (1..=size(Dimension::Ended)).flat_map(|n| match n % 2 {
             // In a thread it would cost one record, until the next scan for expired messages.
             0 => vec![say(Some(1))],
@@ -170,9 +170,9 @@ pub(super) async fn fill(world: &mut World, larger: Option<Dimension>) {
 
     for (name, id) in [("archive", archive), ("group", group), ("channel", channel), ("side", side)]
     {
-        world.variables.insert(name, id.as_str().into());
+        fixture.variables.insert(name, id.as_str().into());
     }
-    world.variables.insert("oldest_item", oldest_item.into());
-    world.variables.insert("ended_item", ended_item.into());
-    world.variables.insert("last_shown", shown.into());
+    fixture.variables.insert("oldest_item", oldest_item.into());
+    fixture.variables.insert("ended_item", ended_item.into());
+    fixture.variables.insert("last_shown", shown.into());
 }

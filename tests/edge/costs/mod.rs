@@ -1,12 +1,15 @@
-//! A request costs what it returns. Every operation, HTTP route and `shared` policy, and a push notification, declares what
-//! its cost may grow with, and must not grow with anything else.
+//! Tests that a request's cost depends only on what it returns. Every operation, HTTP route and `shared` policy, and a
+//! push notification, declares the dimensions that its cost may grow with, and must not grow with any other.
 //!
-//! The cost is the number of records that the node reads, never time. Seven nodes have the same [data], but six of them
-//! ten times as much in one [`Dimension`]. Each request is measured at all of them, before and after a checkpoint.
+//! The cost is the number of records that the node reads, never time. Seven nodes have the same [data], except that six
+//! are ten times larger in one [`Dimension`] each. Each request is measured on all of them, before and after a
+//! checkpoint.
 //!
-//! The first request after a start builds a summary, and may read everything once (`docs/decisions/0009-summaries.md`).
-//! That one does not count. What counts is a request right after a change, and its repetition. Queries of background jobs are
-//! not counted. Their rare log entries are, so a request whose costs differ is measured again, and the least difference counts.
+//! The first request after a start builds a summary, and may read everything once (`docs/decisions/0009-summaries.md`),
+//! so it is not measured. Each request is measured right after a change, and then once more.
+//!
+//! Queries of background jobs are not counted. Their rare log entries are, so a request whose costs differ is measured
+//! again, and the smallest difference counts.
 
 mod case;
 mod data;
@@ -19,12 +22,12 @@ use roost_protocol::current::RequestKind;
 use serde_json::json;
 
 use self::case::{Case, Dimension, Request};
-use self::operations::{SHARED_POLICIES, of_operation, of_policy};
-use self::world::{Cost, World};
-use crate::described::fits;
+use self::operations::{SHARED_POLICIES, operation_cases, policy_cases};
+use self::world::{Cost, Fixture};
+use crate::openapi_check::matches_template;
 use crate::support::{TestNode, eventually};
 
-/// Measurements of a request whose costs differ.
+/// Maximum measurements of a request whose costs differ.
 const MAX_ROUNDS: usize = 8;
 /// Records by which a cost may differ without growing: a binary search takes a few more steps, and a run of ended messages
 /// has a few more blocks. Reading one record for each element of any dimension adds at least 630.
@@ -35,8 +38,8 @@ const TOLERANCE_IN_BACKGROUND: i64 = TOLERANCE + 100;
 
 /// All cases. Those that may grow come last, so that they load nothing for the others after a checkpoint.
 fn cases() -> Vec<Case> {
-    let operations = RequestKind::ALL.iter().flat_map(|kind| of_operation(*kind));
-    let policies = SHARED_POLICIES.into_iter().flat_map(of_policy);
+    let operations = RequestKind::ALL.iter().flat_map(|kind| operation_cases(*kind));
+    let policies = SHARED_POLICIES.into_iter().flat_map(policy_cases);
     let mut cases: Vec<Case> = operations.chain(policies).chain(routes::all()).collect();
     cases.sort_by_key(|case| !case.may_grow_with.is_empty());
     cases
@@ -70,15 +73,15 @@ impl Subject<'_> {
     }
 }
 
-/// A subject's costs in each round: at the usual size, and then at the larger one of each dimension.
+/// A subject's costs in each round: at the base size, and then with each dimension enlarged.
 struct Row<'a> {
     subject: Subject<'a>,
     rounds: Vec<Vec<Cost>>,
 }
 
 impl Row<'_> {
-    /// By how much each of the two costs is higher at the larger size, for each dimension. Only costs of one round compare:
-    /// the requests in between add data, which an export, for one, then reads.
+    /// For each dimension, how much the two costs grow at the larger size. Only costs of the same round are comparable:
+    /// requests in between add data, which an export, for example, then reads.
     fn growth(&self) -> impl Iterator<Item = (Dimension, [i64; 2])> {
         let min = |world: usize, n: usize| {
             let growth =
@@ -93,28 +96,29 @@ impl Row<'_> {
     }
 
     /// Whether the costs that should be equal are. If not, another entry may have been applied at either size.
-    fn is_even(&self) -> bool {
+    fn is_within_tolerance(&self) -> bool {
         let tolerance = self.subject.tolerance();
         self.undeclared().flat_map(|(_, growth)| growth).all(|by| by.abs() <= tolerance)
     }
 }
 
-/// Measures in all worlds, and again where they differ. All get the same requests, so their data stays comparable.
+/// Measures on all fixtures, and repeats where they differ. All get the same requests, so their data stays comparable.
 async fn measure<'a>(
-    worlds: &mut [World],
+    fixtures: &mut [Fixture],
     subjects: &[Subject<'a>],
     is_checkpointed: bool,
 ) -> Vec<Row<'a>> {
     let unknown = |&subject| Row { subject, rounds: Vec::new() };
     let mut rows: Vec<Row<'a>> = subjects.iter().map(unknown).collect();
     for round in 0..MAX_ROUNDS {
-        let mut open: Vec<_> = rows.iter_mut().filter(|row| round == 0 || !row.is_even()).collect();
+        let mut open: Vec<_> =
+            rows.iter_mut().filter(|row| round == 0 || !row.is_within_tolerance()).collect();
         if is_checkpointed && !open.is_empty() {
-            join_all(worlds.iter().map(World::checkpoint)).await;
+            join_all(fixtures.iter().map(Fixture::checkpoint)).await;
         }
         for row in &mut open {
             let subject = row.subject;
-            let measured = worlds.iter_mut().map(async |world| match subject {
+            let measured = fixtures.iter_mut().map(async |world| match subject {
                 Subject::Case(case) => world.measure(case).await,
                 Subject::Notification => world.measure_notification().await,
             });
@@ -124,7 +128,7 @@ async fn measure<'a>(
     rows
 }
 
-fn faults(rows: &[Row<'_>], when: &str) -> Vec<String> {
+fn violations(rows: &[Row<'_>], when: &str) -> Vec<String> {
     let mut faults = Vec::new();
     for row in rows {
         let tolerance = row.subject.tolerance();
@@ -134,7 +138,7 @@ fn faults(rows: &[Row<'_>], when: &str) -> Vec<String> {
             format!("{when}, {name} reads {growth:?} more with more {dimension:?}: {rounds:?}")
         }));
     }
-    // The test must be able to fail: in each dimension, a growth that is declared shows.
+    // Check that the test can fail: each dimension must show at least one declared growth.
     for (n, dimension) in Dimension::ALL.into_iter().enumerate() {
         let declared = rows.iter().filter(|row| row.subject.may_grow_with(dimension));
         let mut growth = declared.filter_map(|row| row.growth().nth(n));
@@ -150,18 +154,19 @@ async fn no_cost_grows_with_what_it_does_not_declare() {
     let cases = cases();
     let cases: Vec<_> = cases.iter().map(Subject::Case).collect();
     let sizes = [None].into_iter().chain(Dimension::ALL.map(Some));
-    let mut worlds = join_all(sizes.map(World::start)).await;
+    let mut fixtures = join_all(sizes.map(Fixture::start)).await;
 
-    let mut before = measure(&mut worlds, &cases, false).await;
+    let mut before = measure(&mut fixtures, &cases, false).await;
     // The webhook runs only for its own measurements, since it reads every event.
-    join_all(worlds.iter_mut().map(World::notify)).await;
-    before.extend(measure(&mut worlds, &[Subject::Notification], false).await);
-    let mut after = measure(&mut worlds, &[Subject::Notification], true).await;
-    join_all(worlds.iter_mut().map(|world| world.set_notifying(false))).await;
-    after.extend(measure(&mut worlds, &cases, true).await);
-    join_all(worlds.into_iter().map(|world| world.node.node.shutdown())).await;
+    join_all(fixtures.iter_mut().map(Fixture::notify)).await;
+    before.extend(measure(&mut fixtures, &[Subject::Notification], false).await);
+    let mut after = measure(&mut fixtures, &[Subject::Notification], true).await;
+    join_all(fixtures.iter_mut().map(|world| world.set_notifying(false))).await;
+    after.extend(measure(&mut fixtures, &cases, true).await);
+    join_all(fixtures.into_iter().map(|world| world.node.node.shutdown())).await;
 
-    let faults = [faults(&before, "before a checkpoint"), faults(&after, "after one")].concat();
+    let faults =
+        [violations(&before, "before a checkpoint"), violations(&after, "after one")].concat();
     assert!(faults.is_empty(), "records [after a change, repeated]:\n{}", faults.join("\n"));
 }
 
@@ -169,31 +174,31 @@ async fn no_cost_grows_with_what_it_does_not_declare() {
 async fn every_operation_route_and_shared_policy_has_a_declaration() {
     let node = TestNode::start().await;
     for kind in RequestKind::ALL {
-        assert!(!of_operation(*kind).is_empty(), "{kind:?} has no case");
+        assert!(!operation_cases(*kind).is_empty(), "{kind:?} has no case");
     }
 
     let cases = cases();
     let is_measured = |route: &str| {
         cases.iter().any(|case| match &case.request {
-            Request::Http(called, _) => fits(route, called.split('?').next().unwrap()),
+            Request::Http(called, _) => matches_template(route, called.split('?').next().unwrap()),
             _ => false,
         })
     };
-    let api = node.administer("GET", "/openapi.json", None).await;
+    let api = node.admin_request("GET", "/openapi.json", None).await;
     let mut not_measured = Vec::new();
     for (path, methods) in api["paths"].as_object().unwrap() {
         let methods = methods.as_object().unwrap().keys();
         let routes = methods.map(|method| format!("{} {path}", method.to_uppercase()));
         not_measured.extend(routes.filter(|route| !is_measured(route)));
     }
-    let mut excused: Vec<_> = routes::NOT_MEASURED.iter().map(|(route, _)| *route).collect();
+    let mut exempt: Vec<_> = routes::NOT_MEASURED.iter().map(|(route, _)| *route).collect();
     not_measured.sort_unstable();
-    excused.sort_unstable();
-    assert_eq!(not_measured, excused, "a route needs either a case or a reason in routes.rs");
+    exempt.sort_unstable();
+    assert_eq!(not_measured, exempt, "a route needs either a case or a reason in routes.rs");
 
     // `push_tokens` also has a value `shared`, which is no check. Those that are can be `contacts` too.
     let mut can_be_shared = Vec::new();
-    for name in node.administer("GET", "/v1/policies", None).await.as_object().unwrap().keys() {
+    for name in node.admin_request("GET", "/v1/policies", None).await.as_object().unwrap().keys() {
         let request = Some(json!({ name: "contacts" }));
         if node.http("PUT", "/v1/policies", Some(&node.admin()), request).await.0 == 200 {
             can_be_shared.push(name.clone());
@@ -208,7 +213,7 @@ async fn every_operation_route_and_shared_policy_has_a_declaration() {
 async fn the_metrics_count_the_records_read() {
     let node = TestNode::start().await;
     let store = node.node.cluster().store();
-    node.administer("GET", "/v1/users/ann/devices", None).await;
+    node.admin_request("GET", "/v1/users/ann/devices", None).await;
     let before = store.records_read();
     let shown = node.metric("roost_records_read_total").await as u64;
     assert!(0 < before && (before..=store.records_read()).contains(&shown), "{before}, {shown}");

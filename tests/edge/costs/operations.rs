@@ -9,7 +9,7 @@ use super::case::Dimension::{Contacts, Conversations, Members};
 use super::case::{Case, PAGE, Request, as_user, ask, http, http_with, in_group, join, say};
 
 /// A test fails for an operation without a case.
-pub(super) fn of_operation(kind: Kind) -> Vec<Case> {
+pub(super) fn operation_cases(kind: Kind) -> Vec<Case> {
     let constant = |fields| ask(kind, fields).constant();
     let here = |fields| in_group(kind, fields);
     let notifies_all = |fields| here(fields).grows_with(&[Members]);
@@ -79,7 +79,7 @@ pub(super) fn of_operation(kind: Kind) -> Vec<Case> {
         ],
         // Only groups of up to 20 members are notified of reads.
         Kind::Read => vec![here(json!({ "seq": "$seq" })).constant().given(say("bob"))],
-        // By a new member each time, since a repetition is not passed on.
+        // Use a new member each time, since repeated typing indicators are throttled.
         Kind::Typing => vec![
             as_user("new-$n", kind, json!({ "conversation": "$group" }))
                 .grows_with(&[Members])
@@ -170,11 +170,11 @@ pub(super) fn indexed(case: Case) -> Case {
         .then(Request::SwitchSearch(false))
 }
 
-/// The policies that can be `shared`, as all of them are in each world.
+/// The policies that can be `shared`. Every fixture sets them all to that.
 pub(super) const SHARED_POLICIES: [&str; 3] = ["add", "direct", "presence"];
 
 /// Checks of a user who shares only the group with Ann, and of one who shares nothing.
-pub(super) fn of_policy(policy: &str) -> Vec<Case> {
+pub(super) fn policy_cases(policy: &str) -> Vec<Case> {
     let request = match policy {
         "add" => ask(Kind::AddMembers, json!({ "conversation": "$side", "members": ["new-$n"] })),
         "direct" => ask(Kind::Send, json!({ "to": "new-$n", "client_id": "$n", "body": "hi" })),

@@ -67,7 +67,7 @@ fn page(route: &str) -> Case {
 }
 
 /// A request and the one that undoes it, each measured.
-fn both_ways(there: Case, back: Case) -> [Case; 2] {
+fn with_undo(there: Case, back: Case) -> [Case; 2] {
     let (done, undone) = (there.request.clone(), back.request.clone());
     [there.then(undone), back.given(done)]
 }
@@ -104,11 +104,11 @@ fn conversations() -> Vec<Case> {
             .constant()
             .then(put("/members/bea/notifications", json!({ "on": true }))),
     ];
-    cases.extend(both_ways(
+    cases.extend(with_undo(
         notifies_all(put("/members/bea/mute", json!({}))),
         notifies_all(delete("/members/bea/mute")),
     ));
-    cases.extend(both_ways(
+    cases.extend(with_undo(
         notifies_all(http(&route("PUT", "/banned/stranger"))),
         notifies_all(delete("/banned/stranger")),
     ));
@@ -161,7 +161,7 @@ fn users() -> Vec<Case> {
             http("DELETE /v1/users/ann/devices/desk/push"),
         ),
     ];
-    cases.extend(pairs.into_iter().flat_map(|(on, off)| both_ways(on.constant(), off.constant())));
+    cases.extend(pairs.into_iter().flat_map(|(on, off)| with_undo(on.constant(), off.constant())));
     cases
 }
 
@@ -203,7 +203,7 @@ fn files() -> Vec<Case> {
     let of_upload = |method| {
         http(&format!("{method} /v1/uploads/$file")).constant().given(upload()).then(cancel())
     };
-    cases.extend(both_ways(
+    cases.extend(with_undo(
         http_with("PUT /v1/backup/holds/7", json!({})).constant(),
         http("DELETE /v1/backup/holds/7").constant(),
     ));
@@ -279,14 +279,14 @@ fn receivers() -> Vec<Case> {
         http_with("PUT /v1/feed", json!({ "ms": 3_600_000, "events": 1_000_000 })).constant(),
         http("GET /v1/webhooks").constant(),
     ];
-    cases.extend(both_ways(hook().constant(), unhook().constant()));
+    cases.extend(with_undo(hook().constant(), unhook().constant()));
     for request in [
         http("POST /v1/webhooks/paused/secret"),
         http_with("POST /v1/webhooks/paused/replay", json!({})),
     ] {
         cases.push(request.constant().given(hook()).then(unhook()));
     }
-    cases.extend(both_ways(filter().constant(), unfilter().constant()));
+    cases.extend(with_undo(filter().constant(), unfilter().constant()));
     for route in ["GET /v1/filter", "POST /v1/filter/secret"] {
         cases.push(http(route).constant().given(filter()).then(unfilter()));
     }
@@ -298,7 +298,7 @@ fn vendors() -> Vec<Case> {
     let pause = |path: &str| http_with(&format!("PUT {path}/pause"), json!({ "paused": true }));
     let web = json!({ "kind": "web_push", "subject": "mailto:ops@shop.example" });
     let (set, remove) = (http_with("PUT /v1/push/it", web), http("DELETE /v1/push/it"));
-    let mut cases = Vec::from(both_ways(set.clone().constant(), remove.clone().constant()));
+    let mut cases = Vec::from(with_undo(set.clone().constant(), remove.clone().constant()));
     let of_sender = [http("GET /v1/push"), http("GET /v1/push/it/key"), pause("/v1/push/it")];
     cases.extend(of_sender.map(|it| it.constant().given(set.clone()).then(remove.clone())));
     cases.push(
@@ -310,7 +310,7 @@ fn vendors() -> Vec<Case> {
 
     let set = http_with("PUT /v1/wechat/it", crate::wechat::account("$url"));
     let remove = http("DELETE /v1/wechat/it");
-    cases.extend(both_ways(set.clone().constant(), remove.clone().constant()));
+    cases.extend(with_undo(set.clone().constant(), remove.clone().constant()));
     let follower = |method| format!("{method} /v1/wechat/it/followers/o1");
     let (bind, unbind) =
         (http_with(&follower("PUT"), json!({ "user": "ann" })), http(&follower("DELETE")));
@@ -319,7 +319,7 @@ fn vendors() -> Vec<Case> {
     let of_account = [http("GET /v1/wechat").constant(), pause("/v1/wechat/it").constant()]
         .into_iter()
         .chain(of_bound.map(|it| it.constant().given(bind.clone()).then(unbind.clone())))
-        .chain(both_ways(bound, unbound));
+        .chain(with_undo(bound, unbound));
     cases.extend(of_account.map(|mut case| {
         case.before.insert(0, set.clone());
         case.then(remove.clone())

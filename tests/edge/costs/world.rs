@@ -1,5 +1,4 @@
-//! The cost tests' fixture ("world"): a node with a data set of one size, which counts the records that each request
-//! reads.
+//! The cost tests' fixture: a node with a data set of one size, which counts the records that each request reads.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,12 +12,12 @@ use serde_json::{Value, json};
 use super::case::{Case, Dimension, PAGE, Request, ask, http, http_with};
 use super::data::{self, revise, send, submit};
 use super::operations::SHARED_POLICIES;
-use crate::bots::{Hook, upgraded};
-use crate::events::until_taken;
-use crate::search::{switch, until_state};
+use crate::bots::{Hook, wait_for_newest_version};
+use crate::events::wait_for_webhooks;
+use crate::search::{switch, wait_for_index_state};
 use crate::support::{DEADLINE, JsonClient, NEVER, TestNode, eventually};
 
-/// Records read by a request right after a change, and by its repetition.
+/// The records that a request reads right after a change, and when it is repeated.
 pub(super) type Cost = [u64; 2];
 
 /// The headers of any request for an empty upload of Ann's.
@@ -58,7 +57,7 @@ async fn connect(node: &TestNode, device: &str) -> (JsonClient, Value) {
     (session, response)
 }
 
-pub(super) struct World {
+pub(super) struct Fixture {
     pub(super) node: TestNode,
     /// The value of `$name` in a request. Beside those of the [data](data::fill), `n` is new in each measurement, `tail`
     /// and `recent_item` are positions in Ann's queue, and `seq`, `conversation`, `next`, `file`, `report`, `grant` and
@@ -72,17 +71,17 @@ pub(super) struct World {
     measurements: u64,
 }
 
-impl World {
+impl Fixture {
     pub(super) async fn start(larger: Option<Dimension>) -> Self {
         let node = TestNode::start_with(|options| {
             (options.idle_timeout, options.look_interval) = (NEVER, NEVER);
         })
         .await;
-        upgraded(&node).await;
-        node.administer("PUT", "/v1/policies", Some(policies())).await;
+        wait_for_newest_version(&node).await;
+        node.admin_request("PUT", "/v1/policies", Some(policies())).await;
         let paused = json!({ "kinds": ["push"], "paused": true });
         let push = Hook::set(&node, "push", paused, |_| (200, String::new())).await;
-        let oldest_event = node.administer("GET", "/v1/events", None).await["next"].take();
+        let oldest_event = node.admin_request("GET", "/v1/events", None).await["next"].take();
         // An export may take long, while it makes progress.
         let client =
             reqwest::Client::builder().tls_built_in_root_certs(false).read_timeout(DEADLINE);
@@ -168,7 +167,7 @@ impl World {
             }
             Request::SwitchSearch(on) => {
                 switch(&self.node, *on).await;
-                until_state(&self.node, if *on { "ready" } else { "off" }).await;
+                wait_for_index_state(&self.node, if *on { "ready" } else { "off" }).await;
                 Value::Null
             }
         };
@@ -278,7 +277,7 @@ impl World {
         let mut cost = Cost::default();
         for (read, event) in cost.iter_mut().zip([self.edit(), elsewhere]) {
             self.measurements += 1;
-            until_taken(&self.node).await;
+            wait_for_webhooks(&self.node).await;
             let (before, notified) = (self.records_read(), self.push.events().len());
             self.answer(&replay()).await;
             submit(&self.node, vec![event]).await;

@@ -4,8 +4,8 @@ use futures_util::future::join_all;
 use roost_protocol::limits::MAX_BODY_BYTES;
 use serde_json::{Value, json};
 
-use super::{found, page, search, start, switch, write};
-use crate::applications::{group, node, with};
+use super::{page, search, search_bodies, start, switch, write};
+use crate::applications::{group, merge, node};
 use crate::support::{NEVER, TestNode, code, eventually};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -14,7 +14,7 @@ async fn a_query_past_a_limit_is_refused_without_being_quoted() {
     let id = group(&node, &["ann"], json!({})).await;
     let words: Vec<_> = (0..=1_000).map(|n| format!("zq{n}")).collect();
     write(&node, "ann", &id, &words.join(" ")).await;
-    assert_eq!(found(&node, "ann", "zq99*").await.len(), 1);
+    assert_eq!(search_bodies(&node, "ann", "zq99*").await.len(), 1);
 
     let mut ann = node.client("ann", "phone").await;
     for (fields, expected, reason) in [
@@ -36,7 +36,7 @@ async fn a_query_past_a_limit_is_refused_without_being_quoted() {
         (json!({ "after": "1".repeat(1_000) }), "bad_request", "after"),
         (json!({ "after": format!("{0}.{0}.g-0-9", u64::MAX) }), "ok", ""),
     ] {
-        let fields = with(json!({ "text": "zq1" }), fields);
+        let fields = merge(json!({ "text": "zq1" }), fields);
         let answers =
             [ann.ask(2, "search", fields.clone()).await, search(&node, fields.clone()).await.1];
         for answer in answers {
@@ -86,7 +86,7 @@ async fn a_user_has_120_searches_a_minute_on_all_its_devices() {
     assert_eq!(code(&refused), "rate_limited");
     assert!((1..=60_001).contains(&refused["error"]["retry_after_ms"].as_u64().unwrap()));
     assert!(node.client("bob", "phone").await.ask(2, "search", request()).await["ok"].is_object());
-    assert_eq!(found(&node, "ann", "word").await, [""; 0], "a backend has no limit");
+    assert_eq!(search_bodies(&node, "ann", "word").await, [""; 0], "a backend has no limit");
     node.stop().await;
 }
 
@@ -142,7 +142,7 @@ async fn a_null_misspelled_or_misplaced_user_is_refused() {
         ("/v1/search", json!({ "user_id": "bob" }), "`user_id` is not a known field"),
         ("/v1/search?user=bob", json!({}), "in the body"),
     ] {
-        let body = with(json!({ "text": "word" }), fields);
+        let body = merge(json!({ "text": "word" }), fields);
         let (status, response) =
             node.http("POST", path, Some(&node.backend_token()), Some(body)).await;
         assert!(status == 400 && response.to_string().contains(reason), "{response}");

@@ -7,19 +7,19 @@ mod visibility;
 use roost::edge::EdgeOptions;
 use serde_json::{Value, json};
 
-use crate::applications::{cluster, each, group, history, message, say, with};
-use crate::bots::upgraded;
+use crate::applications::{cluster, group, history, merge, message, pluck, send_message};
+use crate::bots::wait_for_newest_version;
 use crate::support::{DEADLINE, NEVER, TestNode, eventually, within};
 
 pub(crate) async fn switch(node: &TestNode, enabled: bool) {
-    node.administer("PUT", "/v1/search/settings", Some(json!({ "enabled": enabled }))).await;
+    node.admin_request("PUT", "/v1/search/settings", Some(json!({ "enabled": enabled }))).await;
 }
 
 async fn status(node: &TestNode) -> Value {
-    node.administer("GET", "/v1/search/status", None).await
+    node.admin_request("GET", "/v1/search/status", None).await
 }
 
-pub(crate) async fn until_state(node: &TestNode, state: &str) {
+pub(crate) async fn wait_for_index_state(node: &TestNode, state: &str) {
     // The indexer has the lowest priority, so other tests can starve it.
     within(5 * DEADLINE, state, async || status(node).await["state"] == state).await;
 }
@@ -31,9 +31,9 @@ async fn start_with(change: impl FnOnce(&mut EdgeOptions)) -> TestNode {
         change(options);
     })
     .await;
-    upgraded(&node).await;
+    wait_for_newest_version(&node).await;
     switch(&node, true).await;
-    until_state(&node, "ready").await;
+    wait_for_index_state(&node, "ready").await;
     node
 }
 
@@ -42,7 +42,7 @@ async fn start() -> TestNode {
 }
 
 async fn write(node: &TestNode, user: &str, id: &str, body: &str) -> u64 {
-    say(node, user, id, json!({ "body": body })).await
+    send_message(node, user, id, json!({ "body": body })).await
 }
 
 /// A backend's search.
@@ -69,22 +69,22 @@ fn bodies(page: &Value) -> Vec<String> {
 }
 
 /// The bodies that a user finds.
-async fn found(node: &TestNode, user: &str, text: &str) -> Vec<String> {
+async fn search_bodies(node: &TestNode, user: &str, text: &str) -> Vec<String> {
     bodies(&page(node, json!({ "user": user, "text": text })).await)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_finds_a_write_at_once_and_a_cursor_works_at_every_node() {
-    let (cluster, [leader, near, far]) = cluster().await;
+    let (cluster, [leader, follower_a, follower_b]) = cluster().await;
     switch(cluster.node(leader), true).await;
     for index in 0..3 {
-        until_state(cluster.node(index), "ready").await;
+        wait_for_index_state(cluster.node(index), "ready").await;
     }
-    let node = cluster.node(near);
+    let node = cluster.node(follower_a);
     let ids =
         [group(node, &["ann", "bob"], json!({})).await, group(node, &["ann"], json!({})).await];
     let (mut ann, mut bob) =
-        (node.client("ann", "a").await, cluster.node(far).client("bob", "b").await);
+        (node.client("ann", "a").await, cluster.node(follower_b).client("bob", "b").await);
 
     // A complete answer has the connection's own write, and at another node what `applied` names.
     let mut complete = 0;
@@ -94,7 +94,7 @@ async fn a_follower_finds_a_write_at_once_and_a_cursor_works_at_every_node() {
         let params = json!({ "text": format!("n{n}") });
         let own = ann.ask(3, "search", params.clone()).await;
         let other =
-            bob.ask(3, "search", with(params, json!({ "applied": sent["ok"]["applied"] }))).await;
+            bob.ask(3, "search", merge(params, json!({ "applied": sent["ok"]["applied"] }))).await;
         for page in [&own["ok"], &other["ok"]].into_iter().filter(|it| it["complete"] != false) {
             assert_eq!(bodies(page), [body.as_str()]);
             complete += 1;
@@ -129,7 +129,7 @@ async fn a_follower_finds_a_write_at_once_and_a_cursor_works_at_every_node() {
         request["after"] = page["next"].take();
     }
     for field in ["conversation", "message"] {
-        assert_eq!(each(&json!(hits), field), each(&json!(expected), field));
+        assert_eq!(pluck(&json!(hits), field), pluck(&json!(expected), field));
     }
 }
 
@@ -143,7 +143,13 @@ async fn filters_narrow_a_search_and_highlights_are_offsets_in_bytes() {
     eventually("time passes", async || node.node.cluster().unix_ms() > first_ms).await;
     write(&node, "bob", &ours, "plan b").await;
     write(&node, "cat", &theirs, "plan c").await;
-    say(&node, "ann", &ours, json!({ "body": "plan", "content_type": "application/json" })).await;
+    send_message(
+        &node,
+        "ann",
+        &ours,
+        json!({ "body": "plan", "content_type": "application/json" }),
+    )
+    .await;
 
     for (filter, expected) in [
         (json!({}), &["plan c", "plan b", "😀ＰＬＡＮ 去北京"][..]),
@@ -155,7 +161,7 @@ async fn filters_narrow_a_search_and_highlights_are_offsets_in_bytes() {
         (json!({ "user": "ann", "from_ms": first_ms + 1 }), &["plan b"]),
         (json!({ "from_ms": first_ms, "to_ms": first_ms }), &["😀ＰＬＡＮ 去北京"]),
     ] {
-        let page = page(&node, with(json!({ "text": "plan" }), filter.clone())).await;
+        let page = page(&node, merge(json!({ "text": "plan" }), filter.clone())).await;
         assert_eq!(bodies(&page), expected, "{filter}");
     }
     let page = page(&node, json!({ "text": "北京 pla*" })).await;

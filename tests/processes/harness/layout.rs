@@ -14,7 +14,7 @@ impl Cluster {
     }
 
     /// Nodes that start from now on reach this one through a relay.
-    pub(crate) fn reach_at(&mut self, node: usize, relay: SocketAddr) {
+    pub(crate) fn route_through(&mut self, node: usize, relay: SocketAddr) {
         self.nodes[node].relay = Some(relay);
     }
 

@@ -12,13 +12,14 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use crate::cluster::Cluster;
-use crate::events::until_taken;
+use crate::events::wait_for_webhooks;
 use crate::support::{JsonClient, TestNode, code, eventually, free_address};
 
 /// Each call of a receiver: the last part of its path, and its body.
 pub(crate) type Calls = Arc<Mutex<Vec<(String, Value)>>>;
 
-/// A receiver under any name; as a filter, it replaces each message by that name. Its address, up to the name.
+/// Starts a mock receiver that serves any `/{name}`. As a filter, it replaces each message with that name. Returns its
+/// base URL and its calls.
 pub(crate) async fn receiver() -> (String, Calls) {
     async fn record_call(
         State(calls): State<Calls>,
@@ -36,7 +37,7 @@ pub(crate) async fn receiver() -> (String, Calls) {
 }
 
 async fn set_policies(node: &TestNode, request: Value) {
-    node.administer("PUT", "/v1/policies", Some(request)).await;
+    node.admin_request("PUT", "/v1/policies", Some(request)).await;
 }
 
 /// A client at each of three nodes.
@@ -68,8 +69,9 @@ async fn a_policy_holds_for_the_next_request_at_every_node() {
     for round in 0..300 {
         // A silent client is disconnected.
         bob.ask(2, "ping", json!({})).await;
-        let (whom, expected, seen) = [("back_end", "forbidden", 0), ("anyone", "ok", 1)][round % 2];
-        let request = json!({ "groups": whom, "profiles": whom, "presence": whom });
+        let (policy, expected, seen) =
+            [("back_end", "forbidden", 0), ("anyone", "ok", 1)][round % 2];
+        let request = json!({ "groups": policy, "profiles": policy, "presence": policy });
         set_policies(cluster.node(round % 3), request).await;
         for client in &mut clients {
             client.request(2, "create_conversation", group(round)).await;
@@ -96,18 +98,19 @@ async fn the_filter_that_was_set_last_decides_and_is_asked_once() {
     let mut clients = clients(&cluster).await;
     let (url, calls) = receiver().await;
     for round in 0..108 {
-        // A first filter, another one, none.
+        // Cycle through setting, replacing and removing the filter.
         let (name, node) =
             ((round % 3 < 2).then(|| format!("filter-{round}")), cluster.node(round / 3 % 3));
         let params = name.as_ref().map(|name| {
             json!({ "url": format!("{url}/{name}"), "timeout_ms": 5_000, "otherwise": "refuse", "back_ends": true })
         });
-        node.administer(if name.is_some() { "PUT" } else { "DELETE" }, "/v1/filter", params).await;
+        node.admin_request(if name.is_some() { "PUT" } else { "DELETE" }, "/v1/filter", params)
+            .await;
         for client in &mut clients {
             client.request(2, "send", message(round)).await;
         }
         let request = Some(json!({ "send": message(round) }));
-        cluster.node(round / 9 % 3).administer("POST", "/v1/users/shop/requests", request).await;
+        cluster.node(round / 9 % 3).admin_request("POST", "/v1/users/shop/requests", request).await;
         for client in &mut clients {
             let sent = &client.answer(2).await["ok"];
             let page = json!({ "conversation": sent["conversation"], "limit": 1 });
@@ -128,7 +131,7 @@ async fn an_allowed_send_is_checked_without_the_leader() {
     assert_eq!(outcome(&alice.ask(2, "send", message(0)).await), "ok");
     set_policies(cluster.node(index), json!({ "direct": "contacts" })).await;
     let request = json!({ "url": format!("{url}/filter"), "timeout_ms": 5_000 });
-    cluster.node(index).administer("PUT", "/v1/filter", Some(request)).await;
+    cluster.node(index).admin_request("PUT", "/v1/filter", Some(request)).await;
     assert_eq!(outcome(&alice.ask(2, "send", message(1)).await), "ok");
     let paused = cluster.pause(1 - index).await;
     alice.request(2, "send", message(2)).await;
@@ -144,10 +147,10 @@ async fn an_event_never_goes_to_an_address_that_its_webhook_had_before() {
     let (url, calls) = receiver().await;
     for round in 0..60 {
         let request = json!({ "url": format!("{url}/{round}"), "kinds": ["message"] });
-        cluster.node(round % 3).administer("PUT", "/v1/webhooks/shop", Some(request)).await;
+        cluster.node(round % 3).admin_request("PUT", "/v1/webhooks/shop", Some(request)).await;
         assert_eq!(outcome(&clients[round / 3 % 3].ask(2, "send", message(round)).await), "ok");
     }
-    until_taken(cluster.node(0)).await;
+    wait_for_webhooks(cluster.node(0)).await;
     let mut received = std::collections::BTreeSet::new();
     for (name, call) in calls.lock().iter() {
         for event in call["events"].as_array().unwrap() {
@@ -169,11 +172,14 @@ async fn a_node_that_was_paused_goes_by_the_changes_that_it_missed() {
     }
     for round in 0..20 {
         bobs[round % 3].ask(2, "ping", json!({})).await;
-        let (whom, expected) = [("back_end", "forbidden"), ("anyone", "ok")][round % 2];
+        let (policy, expected) = [("back_end", "forbidden"), ("anyone", "ok")][round % 2];
         let index = cluster.follower();
         let paused = cluster.pause(index).await;
-        set_policies(cluster.node((index + 1) % 3), json!({ "groups": whom, "presence": whom }))
-            .await;
+        set_policies(
+            cluster.node((index + 1) % 3),
+            json!({ "groups": policy, "presence": policy }),
+        )
+        .await;
         let client = &mut clients[index];
         client.request(2, "create_conversation", group(round)).await;
         client.request(3, "presence", json!({ "users": ["bob"] })).await;
@@ -210,12 +216,12 @@ async fn settings_hold_from_the_first_request_after_a_restart() {
     let (url, calls) = receiver().await;
     set_policies(&node, json!({ "groups": "back_end" })).await;
     let params = json!({ "url": format!("{url}/filter"), "timeout_ms": 5_000, "back_ends": true });
-    node.administer("PUT", "/v1/filter", Some(params)).await;
+    node.admin_request("PUT", "/v1/filter", Some(params)).await;
     for round in 0..5 {
         let (data, keys) = node.stop().await;
         node = TestNode::start_on(data, keys, free_address(), BTreeMap::new(), |_| {}).await;
         let request = Some(json!({ "send": message(round) }));
-        node.administer("POST", "/v1/users/shop/requests", request).await;
+        node.admin_request("POST", "/v1/users/shop/requests", request).await;
         assert_eq!(calls.lock().len(), round + 1);
         let mut alice = node.client("alice", "phone").await;
         assert_eq!(code(&alice.ask(2, "create_conversation", group(round)).await), "forbidden");

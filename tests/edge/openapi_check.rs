@@ -7,12 +7,19 @@ use serde_json::Value;
 const OPENAPI: &str = include_str!("../../docs/reference/openapi.json");
 
 /// Checks a call to a known route. Only accepted requests are validated, since tests also send invalid ones.
-pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16, answer: &Value) {
+pub(crate) fn check(
+    method: &str,
+    path: &str,
+    request_body: Option<&Value>,
+    status: u16,
+    response_body: &Value,
+) {
     static API: LazyLock<Value> = LazyLock::new(|| serde_json::from_str(OPENAPI).unwrap());
     let api = &*API;
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
     let paths = api["paths"].as_object().unwrap();
-    let Some((template, operations)) = paths.iter().find(|(template, _)| fits(template, path))
+    let Some((template, operations)) =
+        paths.iter().find(|(template, _)| matches_template(template, path))
     else {
         return;
     };
@@ -24,22 +31,26 @@ pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16
     if let Some(schema) = response.pointer("/content/application~1json/schema")
         && method != "HEAD"
     {
-        let mut own = answer.clone();
-        // Any answer may have them, as the API's own description says.
+        let mut own = response_body.clone();
+        // The API description allows `warnings` in any response.
         own.as_object_mut().map(|fields| fields.remove("warnings"));
-        assert_eq!(lacks(api, schema, &own), None, "{call}, {status}: {answer}");
+        assert_eq!(find_mismatch(api, schema, &own), None, "{call}, {status}: {response_body}");
     }
-    if status >= 300 || answer.get("warnings").is_some() {
+    if status >= 300 || response_body.get("warnings").is_some() {
         return;
     }
-    if let Some(asked) = asked {
+    if let Some(request_body) = request_body {
         let schema = operation.pointer("/requestBody/content/application~1json/schema");
         let schema = schema.unwrap_or_else(|| panic!("{call} takes a body"));
-        assert_eq!(lacks(api, schema, asked), None, "{call}: {asked}");
-        // An operation in a user's name says which of the route's answers it gets.
-        for name in asked.as_object().into_iter().flat_map(|fields| fields.keys()) {
+        assert_eq!(find_mismatch(api, schema, request_body), None, "{call}: {request_body}");
+        // For an operation on behalf of a user, `x-answer` names its response schema.
+        for name in request_body.as_object().into_iter().flat_map(|fields| fields.keys()) {
             if let Some(schema) = resolved(api, schema)["properties"][name].get("x-answer") {
-                assert_eq!(lacks(api, schema, answer), None, "{call}, {name}: {answer}");
+                assert_eq!(
+                    find_mismatch(api, schema, response_body),
+                    None,
+                    "{call}, {name}: {response_body}"
+                );
             }
         }
     }
@@ -51,7 +62,7 @@ pub(crate) fn check(method: &str, path: &str, asked: Option<&Value>, status: u16
 }
 
 /// Whether a path matches a route template.
-pub(crate) fn fits(template: &str, path: &str) -> bool {
+pub(crate) fn matches_template(template: &str, path: &str) -> bool {
     let (mut template, mut path) = (template.split('/'), path.split('/'));
     loop {
         match (template.next(), path.next()) {
@@ -70,13 +81,14 @@ fn resolved<'a>(api: &'a Value, node: &'a Value) -> &'a Value {
 }
 
 /// Finds a part of a value that its schema does not describe.
-fn lacks(api: &Value, schema: &Value, value: &Value) -> Option<String> {
+fn find_mismatch(api: &Value, schema: &Value, value: &Value) -> Option<String> {
     let schema = resolved(api, schema);
     for choice in ["oneOf", "anyOf"] {
         if let Some(schemas) = schema.get(choice).and_then(Value::as_array) {
-            let lacks: Vec<_> = schemas.iter().map(|schema| lacks(api, schema, value)).collect();
-            if lacks.iter().all(Option::is_some) {
-                return Some(format!("{choice}: {lacks:?}"));
+            let mismatches: Vec<_> =
+                schemas.iter().map(|schema| find_mismatch(api, schema, value)).collect();
+            if mismatches.iter().all(Option::is_some) {
+                return Some(format!("{choice}: {mismatches:?}"));
             }
         }
     }
@@ -90,18 +102,18 @@ fn lacks(api: &Value, schema: &Value, value: &Value) -> Option<String> {
         "null" => value.is_null(),
         other => panic!("a type `{other}`"),
     };
-    let is_right = match &schema["type"] {
+    let has_type = match &schema["type"] {
         Value::Null => true,
         Value::Array(names) => names.iter().any(is),
         name => is(name),
     };
     let is_allowed = schema.get("const").is_none_or(|only| only == value)
         && schema["enum"].as_array().is_none_or(|values| values.contains(value));
-    if !is_right || !is_allowed {
+    if !has_type || !is_allowed {
         return Some(format!("{value}"));
     }
     let within = |name: &str, schema: &Value, value: &Value| {
-        Some(format!("{name}: {}", lacks(api, schema, value)?))
+        Some(format!("{name}: {}", find_mismatch(api, schema, value)?))
     };
     match value {
         Value::Array(values) => {
@@ -115,7 +127,7 @@ fn lacks(api: &Value, schema: &Value, value: &Value) -> Option<String> {
             if let Some(name) = missing.next() {
                 return Some(format!("`{name}` is missing"));
             }
-            // An object without any says nothing of its fields; alternatives name only what they require.
+            // An object schema without properties allows any field; alternatives list only their required ones.
             let properties = schema.get("properties")?;
             fields.iter().find_map(|(name, value)| {
                 match properties.get(name).or(schema.get("additionalProperties")) {
@@ -128,7 +140,7 @@ fn lacks(api: &Value, schema: &Value, value: &Value) -> Option<String> {
     }
 }
 
-/// The schemas of types with serializers of their own are written out, so nothing else ties them to the bytes.
+/// Types with custom serializers have handwritten schemas, which only this test checks against the wire format.
 #[test]
 fn the_schemas_describe_the_protocols_golden_vectors() {
     let api: Value = serde_json::from_str(OPENAPI).unwrap();
@@ -165,7 +177,7 @@ fn the_schemas_describe_the_protocols_golden_vectors() {
         // A node ignores other fields of a request, but a golden vector has none.
         let mut schema = schema.clone();
         schema.as_object_mut().unwrap().remove("additionalProperties");
-        assert_eq!(lacks(&api, &schema, value), None, "{name}");
+        assert_eq!(find_mismatch(&api, &schema, value), None, "{name}");
     }
     let all = roost_protocol::current::RequestKind::ALL.iter().map(|kind| kind.as_str().to_owned());
     assert_eq!(requested, all.collect());
