@@ -7,11 +7,11 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 /// A token is renewed this long before it expires, or at half of a shorter lifetime.
-const MARGIN: Duration = Duration::from_secs(4 * 60);
+const RENEWAL_MARGIN: Duration = Duration::from_secs(4 * 60);
 /// The longest that a token is used.
 const MAX_LIFETIME: Duration = Duration::from_secs(2 * 60 * 60);
 /// How long a failure is cached, so that callers do not each wait for their own.
-const PAUSE: Duration = Duration::from_secs(1);
+const FAILURE_TTL: Duration = Duration::from_secs(1);
 
 /// The last result of fetching a token, and until when it is used.
 pub(crate) struct AccessToken<E>(Mutex<Option<(Result<String, E>, Instant)>>);
@@ -23,26 +23,27 @@ impl<E> Default for AccessToken<E> {
 }
 
 impl<E: Clone> AccessToken<E> {
-    /// The token, unless it is the `rejected` one. `fetch` gives a new one with its lifetime.
+    /// Returns the cached token, unless it has expired or is the `rejected` one. Otherwise awaits `fetch` for a new
+    /// token and its lifetime.
     pub(crate) async fn get(
         &self,
         rejected: Option<&str>,
         fetch: impl Future<Output = Result<(String, Duration), E>>,
     ) -> Result<String, E> {
-        let mut known = self.0.lock().await;
-        if let Some((result, until)) = &*known
+        let mut cached = self.0.lock().await;
+        if let Some((result, until)) = &*cached
             && Instant::now() < *until
             && !result.as_ref().is_ok_and(|token| Some(token.as_str()) == rejected)
         {
             return result.clone();
         }
-        let (result, usable) = match fetch.await {
+        let (result, ttl) = match fetch.await {
             Ok((token, lifetime)) => {
-                (Ok(token), (lifetime - MARGIN.min(lifetime / 2)).min(MAX_LIFETIME))
+                (Ok(token), (lifetime - RENEWAL_MARGIN.min(lifetime / 2)).min(MAX_LIFETIME))
             }
-            Err(why) => (Err(why), PAUSE),
+            Err(why) => (Err(why), FAILURE_TTL),
         };
-        *known = Some((result.clone(), Instant::now() + usable));
+        *cached = Some((result.clone(), Instant::now() + ttl));
         result
     }
 }

@@ -45,7 +45,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(3);
 /// Retry backoff. Each failure advances it two steps, since CAs rate-limit failures.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(6 * 3_600));
 /// The longest `Retry-After` that is honoured, in milliseconds.
-const LONGEST_HOLD_MS: u64 = 86_400_000;
+const MAX_RETRY_AFTER_MS: u64 = 86_400_000;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -53,9 +53,9 @@ type Failure = Box<dyn Error + Send + Sync>;
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct ChallengeDigests(BTreeMap<String, String>);
 
-/// A time before which no node contacts an authority about these names.
+/// A replicated backoff: no node contacts the CA about these names before `until_ms`.
 #[derive(Clone, Serialize, Deserialize)]
-struct Hold {
+struct RetryAfter {
     /// See [`order::request`].
     request: String,
     until_ms: u64,
@@ -73,13 +73,14 @@ fn metadata_key(name: &str) -> MetadataKey {
 }
 
 /// Starts serving the cluster's certificate, and ordering it on the leader.
-pub(crate) fn start(service: &Arc<Service>, shown: &Arc<Certificates>) {
+pub(crate) fn start(service: &Arc<Service>, certificates: &Arc<Certificates>) {
     if !service.options.acme_domains.is_empty() {
         let job = |name| Job::every(name, POLL_INTERVAL).and_on(service.hub.settings_changed());
-        let start = |job, run| service.jobs.spawn(job, (service.clone(), shown.clone()), run);
-        start(job("acme_certificate"), |(it, shown)| show(it, shown).boxed());
-        start(job("acme_renewal").on_leader().limit_minutes(60), |(it, shown)| {
-            renew(it, shown).boxed()
+        let start =
+            |job, run| service.jobs.spawn(job, (service.clone(), certificates.clone()), run);
+        start(job("acme_certificate"), |(it, certificates)| show(it, certificates).boxed());
+        start(job("acme_renewal").on_leader().limit_minutes(60), |(it, certificates)| {
+            renew(it, certificates).boxed()
         });
     }
 }
@@ -88,25 +89,25 @@ fn leads(service: &Service) -> bool {
     service.cluster.status().leader == Some(service.cluster.node_id())
 }
 
-async fn renew(service: &Service, shown: &Certificates) {
+async fn renew(service: &Service, certificates: &Certificates) {
     let names = service.options.acme_domains.join(", ");
     let (mut next, mut steps) = (Instant::now(), 0);
     while jobs::tick().await {
         // Older state machine versions have no settings.
         if service.version() >= version::METADATA && Instant::now() >= next {
-            let problem = match need(service).await {
+            let problem = match next_action(service).await {
                 // The cluster cannot be read now, which says nothing about the certificate.
-                Err(_) => shown.problem(),
+                Err(_) => certificates.problem(),
                 Ok(Action::Nothing) => {
                     // If this fails, the next round tries again.
                     let _ = clean_up(service).await;
                     None
                 }
-                Ok(Action::Wait(Hold { until_ms, reason, .. })) => {
+                Ok(Action::Wait(RetryAfter { until_ms, reason, .. })) => {
                     Some(format!("{reason}; the next attempt is at {}", date(until_ms)))
                 }
                 Ok(Action::Certificate) => {
-                    let outcome = Box::pin(Attempt::run(service, shown)).await;
+                    let outcome = Box::pin(Attempt::run(service, certificates)).await;
                     if outcome.is_ok() {
                         tracing::info!("a certificate for {names} was issued");
                         steps = 0;
@@ -118,28 +119,28 @@ async fn renew(service: &Service, shown: &Certificates) {
                     })
                 }
             };
-            if shown.set_problem(problem.as_deref())
+            if certificates.set_problem(problem.as_deref())
                 && let Some(why) = problem
             {
                 tracing::warn!("no certificate for {names}: {why}");
             }
         }
         let remedy = "Check acme_directory, and that port 443 of each name reaches the nodes";
-        let problem = shown.problem().map(|why| Problem::new(Scope::Service, why, remedy));
+        let problem = certificates.problem().map(|why| Problem::new(Scope::Service, why, remedy));
         service.health.of(ACME, "").device("", (), problem);
     }
-    shown.set_problem(None);
+    certificates.set_problem(None);
     service.health.of(ACME, "").device("", (), None);
 }
 
 /// The leader's next action.
 enum Action {
     Nothing,
-    Wait(Hold),
+    Wait(RetryAfter),
     Certificate,
 }
 
-async fn need(service: &Service) -> Result<Action, Failure> {
+async fn next_action(service: &Service) -> Result<Action, Failure> {
     if !is_due(service).await? {
         return Ok(Action::Nothing);
     }
@@ -149,10 +150,10 @@ async fn need(service: &Service) -> Result<Action, Failure> {
         return Ok(Action::Nothing);
     }
     let now_ms = service.cluster.unix_ms();
-    let hold = get::<Hold>(service, HOLD).await?.filter(|hold| {
+    let hold = get::<RetryAfter>(service, HOLD).await?.filter(|hold| {
         // A hold further in the future was written by a wrong clock.
         hold.request == order::request(&service.options)
-            && (now_ms..now_ms + 2 * LONGEST_HOLD_MS).contains(&hold.until_ms)
+            && (now_ms..now_ms + 2 * MAX_RETRY_AFTER_MS).contains(&hold.until_ms)
     });
     Ok(hold.map_or(Action::Certificate, Action::Wait))
 }
@@ -194,25 +195,25 @@ async fn clean_up(service: &Service) -> Result<(), Failure> {
 }
 
 /// Serves the stored certificate and challenge responses.
-async fn show(service: &Service, shown: &Certificates) {
-    let (mut answered, mut taken, mut reported) = (ChallengeDigests::default(), None, None);
+async fn show(service: &Service, certificates: &Certificates) {
+    let (mut answered, mut installed, mut reported) = (ChallengeDigests::default(), None, None);
     while jobs::tick().await {
         let proofs = get::<ChallengeDigests>(service, PROOFS).await.map(Option::unwrap_or_default);
         // Each challenge response needs a new key. Those of a failed order stay until the next order.
         if let Some(proofs) = proofs.ok().filter(|proofs| *proofs != answered) {
-            shown.answer(proofs.0.iter().filter_map(|(name, digest)| {
+            certificates.answer(proofs.0.iter().filter_map(|(name, digest)| {
                 let (chain, key) = answer(name, digest).ok()?;
                 Some((name.clone(), chain, key))
             }));
             answered = proofs;
         }
         let found = stored::load(service).await.ok().flatten();
-        if let Some(found) = found.filter(|found| taken.as_ref() != Some(found)) {
+        if let Some(found) = found.filter(|found| installed.as_ref() != Some(found)) {
             // A rejected certificate is retried: it may become valid.
-            match install(shown, &found, &service.options.acme_domains)
+            match install(certificates, &found, &service.options.acme_domains)
                 .map_err(|why| why.to_string())
             {
-                Ok(()) => (taken, reported) = (Some(found), None),
+                Ok(()) => (installed, reported) = (Some(found), None),
                 Err(why) if reported.as_ref() != Some(&why) => {
                     tracing::warn!("the certificate that was issued is not used: {why}");
                     reported = Some(why);
@@ -223,8 +224,8 @@ async fn show(service: &Service, shown: &Certificates) {
     }
 }
 
-fn install(shown: &Certificates, issued: &Issued, names: &[String]) -> Result<(), Failure> {
-    Ok(shown.show(issued.chain()?, issued.key()?, names)?)
+fn install(certificates: &Certificates, issued: &Issued, names: &[String]) -> Result<(), Failure> {
+    Ok(certificates.show(issued.chain()?, issued.key()?, names)?)
 }
 
 /// Builds the challenge certificate for a domain (RFC 8737).

@@ -120,7 +120,7 @@ async fn read_keys(service: &Service) -> Result<ClusterKeys, KeyError> {
 pub type OnRenewal = Box<dyn Fn(Certificate) -> anyhow::Result<()> + Send + Sync>;
 
 /// This node's active certificate and trusted CAs, and their consumers.
-pub(crate) struct InUse {
+pub(crate) struct ActiveCertificates {
     pub(crate) certificate: Certificate,
     /// Empty until the first renewal.
     pub(crate) trusted: Vec<CertificateDer<'static>>,
@@ -128,7 +128,7 @@ pub(crate) struct InUse {
     pub(crate) on_renewal: OnRenewal,
 }
 
-impl InUse {
+impl ActiveCertificates {
     fn is_issued_by(&self, ca: &CertificateDer<'_>) -> bool {
         self.certificate.chain.first().is_some_and(|own| is_issued_by(own, ca))
     }
@@ -158,14 +158,16 @@ impl InUse {
     }
 }
 
-pub(crate) fn start_job(service: &Arc<Service>, in_use: InUse) {
+pub(crate) fn start_job(service: &Arc<Service>, in_use: ActiveCertificates) {
     let job =
         Job::every("certificate_authority", POLL_INTERVAL).and_on(service.hub.settings_changed());
-    service.jobs.spawn(job, (service.clone(), in_use), |(it, in_use)| follow(it, in_use).boxed());
+    service
+        .jobs
+        .spawn(job, (service.clone(), in_use), |(it, in_use)| sync_loop(it, in_use).boxed());
 }
 
 /// Keeps this node's keys and certificates in line with the cluster's.
-async fn follow(service: &Arc<Service>, in_use: &mut InUse) {
+async fn sync_loop(service: &Arc<Service>, in_use: &mut ActiveCertificates) {
     let (mut pause, mut polls) = (POLL_INTERVAL, 0);
     while jobs::tick_after(pause).await {
         pause = match jobs::report(poll(service, in_use).await) {
@@ -178,7 +180,7 @@ async fn follow(service: &Arc<Service>, in_use: &mut InUse) {
 }
 
 /// Does any pending work. Returns whether none is left.
-async fn poll(service: &Service, in_use: &mut InUse) -> anyhow::Result<bool> {
+async fn poll(service: &Service, in_use: &mut ActiveCertificates) -> anyhow::Result<bool> {
     let mut keys = match read_keys(service).await {
         // An application that embeds the node manages its keys.
         Err(KeyError::Missing { .. }) => return Ok(true),
@@ -223,7 +225,7 @@ async fn poll(service: &Service, in_use: &mut InUse) -> anyhow::Result<bool> {
     Ok(has_key && setting.rotation.is_none())
 }
 
-/// Gets an authority's key from another member; whether one had it.
+/// Fetches a CA's key from another member. Returns whether any had it.
 async fn fetch_key(service: &Service, ca: CertificateDer<'static>) -> anyhow::Result<bool> {
     let name = fingerprint(&ca);
     let fetched = service.cluster.fetch_authority_key(name.clone()).await;
@@ -238,8 +240,8 @@ fn internal(why: KeyError) -> ErrorBody {
     error(ErrorCode::Internal, Error::new(why).to_string())
 }
 
-/// The rotation that is under way, as the API shows it, by this node's state.
-pub(crate) fn shown_rotation(service: &Service) -> Option<CaRotation> {
+/// The status of the rotation in progress, from local state.
+pub(crate) fn rotation_status(service: &Service) -> Option<CaRotation> {
     let rotation = stored::<Setting>(service, &about()).ok()??.rotation?;
     let waiting_for: Vec<_> = members(service).difference(&rotation.confirmed).copied().collect();
     let next_fingerprint = fingerprint(from_pem(&rotation.next).first()?);
@@ -261,7 +263,7 @@ pub async fn shown(service: &Service) -> Result<Ca, ErrorBody> {
         fingerprint: trusted.first().map(fingerprint).unwrap_or_default(),
         certificates: to_pem(&trusted),
         has_key: trusted.first().is_some_and(|ca| keys.has_key(ca)),
-        rotation: shown_rotation(service),
+        rotation: rotation_status(service),
     })
 }
 

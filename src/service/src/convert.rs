@@ -29,34 +29,34 @@ const _: () = {
     assert!(published::DEDUP_WINDOW_MS == taken::DEDUP_WINDOW_MS);
 };
 
-/// A user's id out of a request. The decoder has checked its length already.
+/// Parses a user ID. The decoder has already checked its length.
 pub(crate) fn user_id(text: &str) -> Result<model::UserId, ErrorBody> {
     let user = model::UserId::new(text).map_err(|why| bad_request(why.to_string()))?;
     if user.is_feed() { Err(bad_request("this user ID is reserved")) } else { Ok(user) }
 }
 
-/// A device's id out of a request.
+/// Parses a device ID.
 pub(crate) fn device_id(text: &str) -> Result<model::DeviceId, ErrorBody> {
     model::DeviceId::new(text).map_err(|why| bad_request(why.to_string()))
 }
 
-/// A conversation's id out of a request.
+/// Parses a conversation ID.
 pub(crate) fn conversation_id(text: &str) -> Result<model::ConversationId, ErrorBody> {
     model::ConversationId::new(text).map_err(|why| bad_request(why.to_string()))
 }
 
-/// A client id out of a request.
+/// Parses a client ID.
 pub(crate) fn client_id(text: &str) -> Result<model::ClientId, ErrorBody> {
     model::ClientId::new(text).map_err(|why| bad_request(format!("`client_id`: {why}")))
 }
 
-/// Users' ids out of a request.
+/// Parses a list of user IDs.
 pub(crate) fn user_ids(texts: &[CompactString]) -> Result<Vec<model::UserId>, ErrorBody> {
     texts.iter().map(|text| user_id(text)).collect()
 }
 
 /// Encodes a resume token as 22 opaque characters.
-pub(crate) fn mark_out(mark: Mark) -> CompactString {
+pub(crate) fn encode_resume_token(mark: Mark) -> CompactString {
     let mut bytes = [0; 16];
     // In a `Mark`, `life` is the epoch and `at` the log position.
     bytes[..8].copy_from_slice(&mark.life.to_be_bytes());
@@ -66,8 +66,8 @@ pub(crate) fn mark_out(mark: Mark) -> CompactString {
     CompactString::from_utf8(text).expect("base64 is ASCII")
 }
 
-/// Decodes a resume token; `None` if it is not in the format of [`mark_out`].
-pub(crate) fn mark_in(text: &str) -> Option<Mark> {
+/// Decodes a resume token; `None` if it is not in the format of [`encode_resume_token`].
+pub(crate) fn decode_resume_token(text: &str) -> Option<Mark> {
     let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
     let (epoch, at) = bytes.split_first_chunk()?;
     Some(Mark { life: u64::from_be_bytes(*epoch), at: u64::from_be_bytes(at.try_into().ok()?) })
@@ -80,10 +80,10 @@ mod tests {
     #[test]
     fn a_mark_is_a_short_text_and_any_other_text_is_none() {
         for mark in [Mark { life: 0, at: 0 }, Mark { life: u64::MAX, at: 7 }] {
-            let text = mark_out(mark);
-            assert_eq!((text.len(), mark_in(&text)), (22, Some(mark)));
+            let text = encode_resume_token(mark);
+            assert_eq!((text.len(), decode_resume_token(&text)), (22, Some(mark)));
             for wrong in [&text[1..], &format!("{text}A"), &text.replace('A', "\u{e9}"), "", "7"] {
-                assert_ne!(mark_in(wrong), Some(mark), "{wrong}");
+                assert_ne!(decode_resume_token(wrong), Some(mark), "{wrong}");
             }
         }
     }

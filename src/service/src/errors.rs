@@ -12,7 +12,7 @@ pub const OVERLOADED_RETRY_MS: u64 = 500;
 /// Retry delay when a disk is full, in milliseconds.
 const DISK_FULL_RETRY_MS: u64 = 5_000;
 
-/// An error with its code's own `retry`, and a message of bounded length.
+/// An error with the code's default `retry` flag, and a message of bounded length.
 pub fn error(code: ErrorCode, message: impl Into<String>) -> ErrorBody {
     ErrorBody::new(code, abridge(message.into()))
 }
@@ -22,7 +22,7 @@ pub(crate) fn bad_request(message: impl Into<String>) -> ErrorBody {
     error(ErrorCode::BadRequest, message)
 }
 
-/// Why a backend cannot do something in a user's name.
+/// The error for a backend that requests a connection-only operation.
 pub(crate) fn needs_connection() -> ErrorBody {
     bad_request("this operation is only available to connected devices")
 }
@@ -32,7 +32,7 @@ pub(crate) fn field<T>(name: &str, read: Result<T, ErrorBody>) -> Result<T, Erro
     read.map_err(|why| ErrorBody { message: format!("`{name}`: {}", why.message), ..why })
 }
 
-/// Why a command or a fresh read has no answer.
+/// Converts a failed command or read barrier into a client error.
 pub fn submit_error(why: &SubmitError) -> ErrorBody {
     match why {
         SubmitError::Rejected(rejection) => rejected(rejection),
@@ -67,14 +67,13 @@ fn rejected(rejection: &Rejection) -> ErrorBody {
     error(code, rejection.to_string())
 }
 
-/// The store could not be read. The node stops at a fault by itself; the client learns no more
-/// than that.
+/// Logs a store fault, and returns a generic error. The node stops by itself.
 pub(crate) fn fault(fault: &Fault) -> ErrorBody {
     tracing::error!(%fault, "reading the store failed");
     error(ErrorCode::Internal, "this node cannot read its store")
 }
 
-/// A reply of another kind than the command's own.
+/// The error for a reply that does not match its command.
 pub(crate) fn unexpected_reply() -> ErrorBody {
     error(ErrorCode::Internal, "unexpected reply")
 }

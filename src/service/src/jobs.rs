@@ -31,7 +31,7 @@ pub(crate) fn start_local(service: &Arc<Service>) {
 /// The jobs that use files or the network.
 pub(crate) fn start_external(
     service: &Arc<Service>,
-    in_use: authority::InUse,
+    in_use: authority::ActiveCertificates,
     https: Arc<tls::Certificates>,
 ) {
     authority::start_job(service, in_use);

@@ -87,7 +87,7 @@ use tokio::time::{Instant, timeout};
 use self::authority::OnRenewal;
 use self::filter::Filter;
 use self::metrics::Metrics;
-use self::presence::typing::Typists;
+use self::presence::typing::TypingThrottle;
 use self::reads::Reads;
 use self::requests::budget::Budget;
 use self::traces::Traces;
@@ -122,7 +122,7 @@ pub struct Service {
     /// Set if the node exports traces.
     pub traces: Option<Traces>,
     budget: Arc<Budget>,
-    typists: Typists,
+    typing_throttle: TypingThrottle,
     searches: search::Searches,
     transfers: files::Slots,
     /// How outside services are reached, and how calls to them go.
@@ -186,12 +186,16 @@ impl Service {
         let traces = traces.transpose().map_err(StartError::Traces)?;
         let service = Self::new(cluster, hub, auth, options, traces, (network, health));
         service.certificates.get_or_init(|| Arc::clone(&https));
-        service.filter.call_with(client.clone());
+        service.filter.set_caller(client.clone());
         // A key that was retired before this start counts for nobody. If this fails, each request tries again.
         let _ = settings::active::load(&service);
         let trusted = Vec::new();
-        let in_use =
-            authority::InUse { certificate, trusted, https: Arc::clone(&https), on_renewal };
+        let in_use = authority::ActiveCertificates {
+            certificate,
+            trusted,
+            https: Arc::clone(&https),
+            on_renewal,
+        };
         jobs::start_external(&service, in_use, https);
         delivery::start(&service, client);
         Ok(service)
@@ -225,7 +229,7 @@ impl Service {
             providers: providers::Providers::new(&options.token_jwks),
             certificates: OnceLock::new(),
             budget: Budget::new(&options, cluster.timing()),
-            typists: Typists::default(),
+            typing_throttle: TypingThrottle::default(),
             searches: search::Searches::default(),
             transfers: files::Slots::default(),
             webhooks: CallStatuses::default(),

@@ -14,7 +14,7 @@ use roost_storage::store::{MemberSummary, View};
 
 use crate::convert::{conversation_id, user_id, user_ids};
 use crate::errors::field;
-use crate::reads::paging::fitting;
+use crate::reads::paging::fit_to_frame;
 use crate::reads::{Reads, check_reader, page_limit};
 use crate::requests::query::{Query, Reader};
 use crate::requests::write::{Encoder, Write};
@@ -187,7 +187,7 @@ impl Reads {
         let clock_ms = self.cluster.unix_ms();
         let found = self.view(move |view| match check_reader(view, &id, reader.as_ref())? {
             Ok(()) => {
-                members_piece(view, clock_ms, reader.as_ref(), &id, after.as_ref(), limit).map(Ok)
+                members_page(view, clock_ms, reader.as_ref(), &id, after.as_ref(), limit).map(Ok)
             }
             Err(refusal) => Ok(Err(refusal)),
         });
@@ -198,7 +198,7 @@ impl Reads {
 }
 
 /// A page of a conversation's members, and whether there are more.
-fn members_piece(
+fn members_page(
     view: &View<'_>,
     clock_ms: u64,
     reader: Option<&UserId>,
@@ -210,7 +210,7 @@ fn members_piece(
     if let Some(reader) = reader {
         policies::hide_read_marks(view, reader, &mut page)?;
     }
-    Ok(fitting(
+    Ok(fit_to_frame(
         page.into_iter().map(member_out),
         roost_protocol::current::Member::encoded_bound,
         more,

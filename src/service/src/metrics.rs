@@ -31,8 +31,8 @@ use self::files::FileMetrics;
 use self::jobs::JobMetrics;
 use self::latency::LatencyMetrics;
 use self::outbound_calls::OutboundMetrics;
-use crate::process::ProcessCosts;
-use crate::timed::Timed;
+use crate::process::ProcessCollector;
+use crate::timed::TimingsHistogram;
 use crate::webhooks::delivery::{self, lag};
 
 pub use self::format::as_prometheus_text;
@@ -90,8 +90,8 @@ pub struct Metrics {
     /// The operating system's figures, whose names have no prefix.
     process: Registry,
     requests: Family<RequestLabels, Counter>,
-    /// The counters of answers without an error, by the operation's number: nearly all answers.
-    done: Vec<Counter>,
+    /// Cached success counters by operation index, since nearly all responses succeed.
+    succeeded: Vec<Counter>,
     sessions: Family<TransportLabels, Gauge>,
     opened: Family<TransportLabels, Counter>,
     http: Family<HttpLabels, Counter>,
@@ -128,23 +128,27 @@ pub struct Metrics {
     files: FileMetrics,
     pub(crate) outbound: OutboundMetrics,
     pub(crate) search: search::SearchMetrics,
-    acknowledged: Timed,
-    synced: Timed,
+    acknowledged: TimingsHistogram,
+    synced: TimingsHistogram,
     backed_up_ms: Gauge64,
     backup_scheduled: Gauge64,
     backup_failing: Gauge64,
 }
 
 impl Metrics {
-    /// All at zero, for a node with this data folder.
+    /// Creates zeroed metrics for a node with this data directory.
     pub(crate) fn new(data: Option<PathBuf>) -> Self {
         let mut process = Registry::default();
-        process.register_collector(Box::new(ProcessCosts::new(data)));
+        process.register_collector(Box::new(ProcessCollector::new(data)));
         let requests = Family::default();
         let mut metrics = Self {
             registry: Registry::with_prefix("roost"),
             process,
-            done: RequestKind::ALL.iter().copied().map(|kind| done(&requests, kind)).collect(),
+            succeeded: RequestKind::ALL
+                .iter()
+                .copied()
+                .map(|kind| succeeded(&requests, kind))
+                .collect(),
             requests,
             sessions: Family::default(),
             opened: Family::default(),
@@ -178,8 +182,8 @@ impl Metrics {
             files: FileMetrics::default(),
             outbound: OutboundMetrics::default(),
             search: search::SearchMetrics::default(),
-            acknowledged: Timed::default(),
-            synced: Timed::default(),
+            acknowledged: TimingsHistogram::default(),
+            synced: TimingsHistogram::default(),
             backed_up_ms: Gauge64::default(),
             backup_scheduled: Gauge64::default(),
             backup_failing: Gauge64::default(),
@@ -346,7 +350,7 @@ impl Metrics {
     /// Counts a response.
     pub fn answered(&self, operation: Option<RequestKind>, error: Option<ErrorCode>) {
         if let (Some(operation), None) = (operation, error) {
-            self.done[operation.index()].inc();
+            self.succeeded[operation.index()].inc();
             return;
         }
         let operation = operation.map_or("unknown", RequestKind::as_str);
@@ -475,7 +479,7 @@ impl Metrics {
     }
 }
 
-fn done(requests: &Family<RequestLabels, Counter>, kind: RequestKind) -> Counter {
+fn succeeded(requests: &Family<RequestLabels, Counter>, kind: RequestKind) -> Counter {
     let labels = RequestLabels { operation: kind.as_str(), code: "ok" };
     requests.get_or_create(&labels).clone()
 }

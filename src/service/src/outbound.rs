@@ -17,7 +17,7 @@ use crate::limits::{MAX_VENDOR_RESPONSE_BYTES, check_bytes};
 use crate::{EdgeOptions, Service};
 
 /// Default timeout for a stalled transfer.
-pub(crate) const STALL: Duration = Duration::from_secs(10);
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 
 // The kinds of callers, as metrics and warnings name them.
 pub(crate) const WEBHOOK: &str = "webhook";

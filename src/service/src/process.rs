@@ -17,21 +17,21 @@ use rustix::fs::statvfs;
 
 /// Exports process metrics under the standard Prometheus names.
 #[derive(Debug)]
-pub(crate) struct ProcessCosts {
+pub(crate) struct ProcessCollector {
     /// The node's data folder, if it has one.
     data: Option<PathBuf>,
     /// The directory in which the operating system describes this process.
     procfs: PathBuf,
 }
 
-impl ProcessCosts {
+impl ProcessCollector {
     /// Costs of this process and of `data`.
     pub(crate) fn new(data: Option<PathBuf>) -> Self {
         Self { data, procfs: PathBuf::from("/proc/self") }
     }
 }
 
-impl Collector for ProcessCosts {
+impl Collector for ProcessCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         let cpu = ConstCounter::new(cpu_seconds());
         let entry = encoder.encode_descriptor(
@@ -103,7 +103,7 @@ fn field(text: &str, key: &str) -> Option<u64> {
 }
 
 #[cfg(test)]
-impl ProcessCosts {
+impl ProcessCollector {
     /// Uses `directory` as the data directory and in place of `/proc/self`.
     pub(crate) fn in_directory(directory: PathBuf) -> Self {
         Self { data: Some(directory.clone()), procfs: directory }
@@ -122,7 +122,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         fs::write(folder.path().join("file"), vec![1; 10_000]).unwrap();
         let mut registry = Registry::default();
-        registry.register_collector(Box::new(ProcessCosts::new(Some(folder.path().into()))));
+        registry.register_collector(Box::new(ProcessCollector::new(Some(folder.path().into()))));
         let mut text = String::new();
         encode(&mut text, &registry).unwrap();
         let value = |name: &str| -> f64 {

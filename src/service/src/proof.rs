@@ -144,7 +144,7 @@ impl Service {
     pub(crate) fn check_still_valid(&self, identity: &Identity) -> Result<(), ErrorBody> {
         if !identity.is_command_line() {
             // If the store is unavailable, any operation that needs it reports that.
-            if let Ok(Some(refusal)) = self.reads.deleted_token(identity) {
+            if let Ok(Some(refusal)) = self.reads.deleted_user_error(identity) {
                 return Err(refusal);
             }
             if let Err(refusal) = self.reads.check_token(identity, None)

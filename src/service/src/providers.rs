@@ -19,17 +19,17 @@ use tokio::time::{Instant, sleep_until, timeout};
 use super::Service;
 use super::errors::error;
 use super::limits::MAX_JWKS_BYTES;
-use super::outbound::{JWKS, STALL};
+use super::outbound::{JWKS, STALL_TIMEOUT};
 use super::settings::active;
 
 /// Refresh interval of a key set.
 const POLL_INTERVAL: Duration = Duration::from_secs(5 * 60);
-/// Whatever tokens name, a set is fetched once in this time on average, after a burst of [`BURST`] fetches.
-const PAUSE: Duration = Duration::from_secs(10);
+/// The average rate limit on fetches of a set, whatever key IDs tokens name. It allows a burst of [`BURST`].
+const MIN_FETCH_INTERVAL: Duration = Duration::from_secs(10);
 const BURST: u32 = 4;
-const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), PAUSE);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), MIN_FETCH_INTERVAL);
 /// How long a token waits for a fetch.
-const WAIT: Duration = Duration::from_secs(2);
+const FETCH_WAIT: Duration = Duration::from_secs(2);
 /// When a client should try again, in milliseconds.
 const RETRY_AFTER_MS: u64 = 1_000;
 
@@ -39,7 +39,7 @@ pub(crate) struct Providers(Vec<Source>);
 struct Source {
     /// A URL or a file.
     location: String,
-    /// Told when a token needs a key that is not known.
+    /// Signalled when a token names an unknown key.
     key_requested: Notify,
     state: watch::Sender<State>,
 }
@@ -84,28 +84,29 @@ impl Source {
         let fetches = state.borrow().fetches;
         self.key_requested.notify_one();
         let settled = |now: &State| now.fetches > fetches || now.throttled || now.failure.is_some();
-        let state = timeout(WAIT, state.wait_for(settled)).await;
+        let state = timeout(FETCH_WAIT, state.wait_for(settled)).await;
         state.is_ok_and(|state| state.is_ok_and(|state| state.failure.is_none()))
     }
 
     async fn follow(&self, verifier: &Verifier, http: &Client, monitor: &Monitor) {
-        // A leaky bucket: each fetch moves this on by a pause.
+        // A leaky bucket: each fetch advances this by one interval.
         let mut drained_at = Instant::now();
         let mut failures = 0;
         loop {
             let location = &self.location;
             let mut min = Duration::ZERO;
             let found = read_key_set(http, location, &mut min).await;
-            let taken = found.and_then(|set| verifier.accept_set(location, &set));
-            let failure = taken.err().map(|why| format!("{location} {why}"));
+            let accepted = found.and_then(|set| verifier.accept_set(location, &set));
+            let failure = accepted.err().map(|why| format!("{location} {why}"));
             let problem =
                 |why| Problem::new(Scope::Service, why, "Check the provider and the network");
             monitor.device(location, (), failure.as_ref().map(problem));
             let (has_failed, now) = (failure.is_some(), Instant::now());
             if !has_failed {
-                drained_at = drained_at.max(now) + PAUSE;
+                drained_at = drained_at.max(now) + MIN_FETCH_INTERVAL;
             }
-            let throttle = drained_at.saturating_duration_since(now + PAUSE * (BURST - 1));
+            let throttle =
+                drained_at.saturating_duration_since(now + MIN_FETCH_INTERVAL * (BURST - 1));
             self.state.send_modify(|state| {
                 match &failure {
                     Some(why) if state.failure != failure => tracing::warn!("token_jwks: {why}"),
@@ -212,7 +213,7 @@ fn cannot_check(why: &str) -> ErrorBody {
 }
 
 /// Whether a key set's source is a URL.
-fn is_address(source: &str) -> bool {
+fn is_url(source: &str) -> bool {
     let scheme = source.split_once("://").map(|(scheme, _)| scheme.to_ascii_lowercase());
     matches!(scheme.as_deref(), Some("http" | "https"))
 }
@@ -228,29 +229,29 @@ pub(crate) fn start(service: &Arc<Service>) {
 async fn follow(service: &Service, index: usize) {
     let monitor = service.health.of(JWKS, "");
     loop {
-        let http = Client::new(&service.network, Profile::vendor(Reach::Any, STALL));
+        let http = Client::new(&service.network, Profile::vendor(Reach::Any, STALL_TIMEOUT));
         if let Some(http) = jobs::report(http) {
             service.providers.0[index].follow(&service.auth.verifier, &http, &monitor).await;
         }
-        jobs::tick_after(PAUSE).await;
+        jobs::tick_after(MIN_FETCH_INTERVAL).await;
     }
 }
 
-/// Reads a set. `pause` becomes what the provider asks for.
+/// Reads a key set. Sets `pause` to the delay that the provider requests.
 async fn read_key_set(http: &Client, source: &str, pause: &mut Duration) -> Result<String, String> {
-    if !is_address(source) {
+    if !is_url(source) {
         return read(Path::new(source));
     }
-    let unreached = |why| match why {
+    let fetch_error = |why| match why {
         Error::TooLong(max) => format!("is longer than {max} bytes"),
         why => format!("does not respond: {why}"),
     };
-    let mut answer = http.send(get(source)).await.map_err(unreached)?;
+    let mut answer = http.send(get(source)).await.map_err(fetch_error)?;
     if !answer.head.status().is_success() {
         *pause = answer.retry_after().unwrap_or_default();
         return Err(format!("returned {}", answer.head.status()));
     }
-    let set = answer.read(MAX_JWKS_BYTES).await.map_err(unreached)?.into();
+    let set = answer.read(MAX_JWKS_BYTES).await.map_err(fetch_error)?.into();
     String::from_utf8(set).map_err(|_| "is not text".to_owned())
 }
 
@@ -259,9 +260,9 @@ async fn read_key_set(http: &Client, source: &str, pause: &mut Duration) -> Resu
 /// # Errors
 /// Which one is unusable, and why.
 pub fn accept_files(verifier: &Verifier, sources: &[String]) -> Result<(), String> {
-    for file in sources.iter().filter(|source| !is_address(source)) {
-        let taken = read(Path::new(file)).and_then(|set| verifier.accept_set(file, &set));
-        taken.map_err(|why| format!("token-jwks: {file} {why}"))?;
+    for file in sources.iter().filter(|source| !is_url(source)) {
+        let accepted = read(Path::new(file)).and_then(|set| verifier.accept_set(file, &set));
+        accepted.map_err(|why| format!("token-jwks: {file} {why}"))?;
     }
     Ok(())
 }

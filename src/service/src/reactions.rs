@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::convert::{conversation_id, user_id};
 use crate::errors::error;
 use crate::filter::question::Content;
-use crate::reads::paging::fitting;
+use crate::reads::paging::fit_to_frame;
 use crate::reads::{Reads, check_reader, page_limit, shown_ms};
 use crate::requests::query::{Query, Reader};
 use crate::requests::write::{Encoder, Write};
@@ -32,7 +32,7 @@ impl Content for React {
         self.on
     }
 
-    fn question(&self) -> Value {
+    fn filter_payload(&self) -> Value {
         json!({ "conversation": self.conversation, "seq": self.seq, "reaction": self.reaction })
     }
 }
@@ -68,7 +68,7 @@ impl Reads {
             let (page, more) = view.reactions(&id, &message, after.as_ref(), limit)?;
             let page =
                 page.into_iter().map(|(user, texts)| build!(Reacting { user: user.into(), texts }));
-            Ok(Ok(fitting(page, Reacting::encoded_bound, more)))
+            Ok(Ok(fit_to_frame(page, Reacting::encoded_bound, more)))
         });
         let (reactions, more) = found.await??;
         let next = reactions.last().filter(|_| more).map(|last| last.user.clone());

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::convert::user_id;
 use crate::filter::question::Content;
-use crate::reads::paging::fitting;
+use crate::reads::paging::fit_to_frame;
 use crate::reads::{Reads, page_limit};
 use crate::requests::query::{Query, Reader};
 use crate::requests::write::{Encoder, Write};
@@ -30,7 +30,7 @@ impl Content for SetRelation {
         self.contact == Some(true)
     }
 
-    fn question(&self) -> Value {
+    fn filter_payload(&self) -> Value {
         json!({ "to": self.user, "text": self.text })
     }
 }
@@ -55,7 +55,7 @@ impl Reads {
         let found = self.view(move |view| {
             let (page, more) = view.relations(&user, after.as_ref(), limit)?;
             let page = page.into_iter().map(|(other, relation)| relation_out(other, relation));
-            Ok(fitting(page, protocol::Relation::encoded_bound, more))
+            Ok(fit_to_frame(page, protocol::Relation::encoded_bound, more))
         });
         let (relations, more) = found.await?;
         let next = relations.last().filter(|_| more).map(|last| last.user.clone());

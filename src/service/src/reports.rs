@@ -19,7 +19,7 @@ const _: () =
     assert!(roost_protocol::limits::MAX_REASON_BYTES == roost_storage::limits::MAX_REASON_BYTES);
 
 /// Reports that are read at a time: each may have a whole message.
-const PIECE: usize = 16;
+const BATCH_SIZE: usize = 16;
 /// Stands for the sender of a message that only devices still have.
 const UNKNOWN_SENDER: &str = "(unknown)";
 
@@ -78,9 +78,9 @@ impl Service {
         let found = self.reads.view(move |view| {
             let (mut reports, mut bytes) = (Vec::new(), 0);
             loop {
-                let piece = view.reports(after, PIECE)?;
-                let is_last = piece.len() < PIECE;
-                for report in piece {
+                let chunk = view.reports(after, BATCH_SIZE)?;
+                let is_last = chunk.len() < BATCH_SIZE;
+                for report in chunk {
                     if reports.len() == limit || bytes >= MAX_PAGE_BYTES {
                         return Ok(ReportsPage { reports, more: true, next: Some(after), applied });
                     }

@@ -151,7 +151,7 @@ pub(crate) fn load_keys(service: &Service) -> Result<(), ErrorBody> {
     Ok(())
 }
 
-/// Publishes this node's keys where they are missing; whether none is missing any more.
+/// Publishes this node's missing keys. Returns whether all are published.
 pub(crate) async fn follow(service: &Service) -> bool {
     let Ok(known) = known(service) else { return false };
     record_retired(service, &known).await;

@@ -18,9 +18,9 @@ use tokio::time::sleep;
 use crate::Service;
 
 /// Users to index or wake before yielding.
-const SLICE: usize = 1_024;
+const BATCH_SIZE: usize = 1_024;
 /// Retry delay while the store is unavailable.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// The task's pending work.
 #[derive(Debug, Default)]
@@ -52,7 +52,8 @@ impl Subscribers {
     /// The next users, and all streams that grew; `None` if there is nothing to do.
     fn take(&self) -> Option<(Vec<UserId>, BTreeSet<ConversationId>)> {
         let mut pending = self.pending.lock();
-        let users: Vec<_> = std::iter::from_fn(|| pending.users.pop_first()).take(SLICE).collect();
+        let users: Vec<_> =
+            std::iter::from_fn(|| pending.users.pop_first()).take(BATCH_SIZE).collect();
         let grown = std::mem::take(&mut pending.grown);
         (!users.is_empty() || !grown.is_empty()).then_some((users, grown))
     }
@@ -93,7 +94,9 @@ pub(crate) async fn run(service: &Service) {
         for stream in &grown {
             let mut subscribers = index.users.get(stream).into_iter().flatten().peekable();
             while subscribers.peek().is_some() {
-                hub.queues_grew(&subscribers.by_ref().take(SLICE).cloned().collect::<Vec<_>>());
+                hub.queues_grew(
+                    &subscribers.by_ref().take(BATCH_SIZE).cloned().collect::<Vec<_>>(),
+                );
                 jobs::idle(yield_now()).await;
             }
         }
@@ -102,13 +105,13 @@ pub(crate) async fn run(service: &Service) {
         if users.is_empty() || !service.cluster.store().has_streams() {
             continue;
         }
-        let asked = users.clone();
+        let to_read = users.clone();
         let found = service.reads.view(move |view| {
-            asked.iter().map(|user| view.streams_of(user)).collect::<Result<Vec<_>, _>>()
+            to_read.iter().map(|user| view.streams_of(user)).collect::<Result<Vec<_>, _>>()
         });
         let Ok(found) = found.await else {
             hub.subscribers.changed(&users);
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
             continue;
         };
         let subscribed = users.into_iter().zip(found).filter(|(_, streams)| !streams.is_empty());

@@ -14,27 +14,27 @@ type NoLabels = [(&'static str, &'static str); 0];
 
 /// A copy of timings recorded elsewhere, taken at scrape time. Clones share it.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Timed(Arc<Mutex<Counted>>);
+pub(crate) struct TimingsHistogram(Arc<Mutex<Snapshot>>);
 
 #[derive(Debug, Default)]
-struct Counted {
+struct Snapshot {
     seconds: f64,
     counts: Vec<(f64, u64)>,
 }
 
-impl Timed {
+impl TimingsHistogram {
     /// Copies the current counts.
     pub(crate) fn refresh(&self, timings: &Timings) {
-        *self.0.lock() = Counted { seconds: timings.total_seconds(), counts: timings.counts() };
+        *self.0.lock() = Snapshot { seconds: timings.total_seconds(), counts: timings.counts() };
     }
 }
 
-impl EncodeMetric for Timed {
+impl EncodeMetric for TimingsHistogram {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> Result<(), fmt::Error> {
-        let Counted { seconds, counts } = &*self.0.lock();
+        let Snapshot { seconds, counts } = &*self.0.lock();
         let all = counts.iter().map(|(_, count)| count).sum();
-        let no_examples: Option<&HashMap<usize, Exemplar<NoLabels, f64>>> = None;
-        encoder.encode_histogram(*seconds, all, counts, no_examples)
+        let no_exemplars: Option<&HashMap<usize, Exemplar<NoLabels, f64>>> = None;
+        encoder.encode_histogram(*seconds, all, counts, no_exemplars)
     }
 
     fn metric_type(&self) -> MetricType {

@@ -79,12 +79,12 @@ impl ConfiguredCertificate {
 /// The certificates being served.
 #[derive(Debug)]
 pub struct Certificates {
-    clusters: RwLock<Arc<CertifiedKey>>,
-    own: RwLock<Option<ConfiguredCertificate>>,
+    internal: RwLock<Arc<CertifiedKey>>,
+    configured: RwLock<Option<ConfiguredCertificate>>,
     /// Why the HTTPS certificate could not be obtained or renewed.
     problem: RwLock<Option<String>>,
     /// ACME challenge certificates, by domain.
-    answers: RwLock<BTreeMap<String, Arc<CertifiedKey>>>,
+    challenges: RwLock<BTreeMap<String, Arc<CertifiedKey>>>,
 }
 
 impl Certificates {
@@ -103,20 +103,20 @@ impl Certificates {
 
     /// Returns whether the certificate changed.
     fn replace(&self, new: ConfiguredCertificate, names: &[String]) -> Result<bool, String> {
-        let mut own = self.own.write();
-        if let Some(old) = &*own {
+        let mut configured = self.configured.write();
+        if let Some(old) = &*configured {
             if old.key.cert == new.key.cert {
                 return Ok(false);
             }
             new.validity.may_replace(&old.validity, names, host::unix_ms())?;
         }
-        *own = Some(new);
+        *configured = Some(new);
         Ok(true)
     }
 
     /// The dates and names of the certificate from the files or from ACME, if one is in use.
     pub(crate) fn validity(&self) -> Option<Validity> {
-        self.own.read().as_ref().map(|own| own.validity.clone())
+        self.configured.read().as_ref().map(|configured| configured.validity.clone())
     }
 
     /// Why the last attempt to obtain or renew the certificate failed.
@@ -136,36 +136,39 @@ impl Certificates {
         Certificate { chain, key }: Certificate,
     ) -> Result<(), String> {
         let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
-        *self.clusters.write() = Arc::new(key.map_err(|why| why.to_string())?);
+        *self.internal.write() = Arc::new(key.map_err(|why| why.to_string())?);
         Ok(())
     }
 
     /// Replaces the ACME challenge certificates.
     pub(crate) fn answer(
         &self,
-        answers: impl Iterator<Item = (String, CertificateDer<'static>, PrivateKeyDer<'static>)>,
+        challenges: impl Iterator<Item = (String, CertificateDer<'static>, PrivateKeyDer<'static>)>,
     ) {
         let provider = ring::default_provider();
-        let certified = answers.filter_map(|(name, certificate, key)| {
+        let certified = challenges.filter_map(|(name, certificate, key)| {
             // It has a critical extension that a check of certificates does not know.
             let key = provider.key_provider.load_private_key(key).ok()?;
             Some((name, Arc::new(CertifiedKey::new(vec![certificate], key))))
         });
-        *self.answers.write() = certified.gather();
+        *self.challenges.write() = certified.gather();
     }
 }
 
 impl ResolvesServerCert for Certificates {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         if hello.alpn().is_some_and(|mut spoken| spoken.any(|protocol| protocol == ACME)) {
-            return self.answers.read().get(hello.server_name()?).cloned();
+            return self.challenges.read().get(hello.server_name()?).cloned();
         }
-        let own = self.own.read();
-        let own = own.as_ref().filter(|own| match hello.server_name() {
+        let configured = self.configured.read();
+        let configured = configured.as_ref().filter(|configured| match hello.server_name() {
             Some(name) => !is_internal_name(name),
-            None => own.validity.names_addresses,
+            None => configured.validity.names_addresses,
         });
-        Some(own.map_or_else(|| Arc::clone(&self.clusters.read()), |own| Arc::clone(&own.key)))
+        Some(configured.map_or_else(
+            || Arc::clone(&self.internal.read()),
+            |configured| Arc::clone(&configured.key),
+        ))
     }
 }
 
@@ -184,18 +187,20 @@ pub fn acceptor(
     files: Option<TlsFiles>,
 ) -> Result<(TlsAcceptor, Arc<Certificates>), String> {
     let provider = ring::default_provider();
-    let clusters = CertifiedKey::from_der(certificate.chain, certificate.key, &provider)
+    let internal = CertifiedKey::from_der(certificate.chain, certificate.key, &provider)
         .map_err(|why| why.to_string())?;
-    let own = files.map(|files| read(&files)).transpose()?;
-    if let Some(Err(why)) = own.as_ref().map(|own| own.validity.check(host::unix_ms())) {
+    let configured = files.map(|files| read(&files)).transpose()?;
+    if let Some(Err(why)) =
+        configured.as_ref().map(|configured| configured.validity.check(host::unix_ms()))
+    {
         tracing::error!("tls_certificate: clients will reject it: {why}");
     }
-    let (clusters, own) = (RwLock::new(Arc::new(clusters)), RwLock::new(own));
+    let (internal, configured) = (RwLock::new(Arc::new(internal)), RwLock::new(configured));
     let certificates = Arc::new(Certificates {
-        clusters,
-        own,
+        internal,
+        configured,
         problem: RwLock::default(),
-        answers: RwLock::default(),
+        challenges: RwLock::default(),
     });
     let mut config = rustls::ServerConfig::builder_with_provider(Arc::new(provider))
         .with_safe_default_protocol_versions()
@@ -276,7 +281,10 @@ mod tests {
     }
 
     /// Whether a handshake succeeds for a client that trusts only this certificate.
-    async fn shows(acceptor: &TlsAcceptor, certificate: &CertificateDer<'static>) -> bool {
+    async fn handshake_succeeds(
+        acceptor: &TlsAcceptor,
+        certificate: &CertificateDer<'static>,
+    ) -> bool {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(certificate.clone()).unwrap();
         let config =
@@ -294,24 +302,27 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_renewed_certificate_is_taken_up_once_its_key_is_there() {
         let folder = tempfile::tempdir().unwrap();
-        let [clusters, old, new] =
+        let [internal, old, new] =
             [(); 3].map(|()| rcgen::generate_simple_self_signed(["a.org".into()]).unwrap());
         let files = TlsFiles { certificate: folder.path().join("c"), key: folder.path().join("k") };
         std::fs::write(&files.certificate, old.cert.pem()).unwrap();
         std::fs::write(&files.key, old.signing_key.serialize_pem()).unwrap();
-        let key = PrivateKeyDer::try_from(clusters.signing_key.serialize_der()).unwrap();
-        let nodes = Certificate { chain: vec![clusters.cert.der().clone()], key };
+        let key = PrivateKeyDer::try_from(internal.signing_key.serialize_der()).unwrap();
+        let nodes = Certificate { chain: vec![internal.cert.der().clone()], key };
         let (acceptor, shown) = acceptor(nodes, Some(files.clone())).unwrap();
         start(&Jobs::default(), shown, files.clone());
-        assert!(shows(&acceptor, old.cert.der()).await);
-        assert!(!shows(&acceptor, clusters.cert.der()).await);
+        assert!(handshake_succeeds(&acceptor, old.cert.der()).await);
+        assert!(!handshake_succeeds(&acceptor, internal.cert.der()).await);
 
         std::fs::write(&files.certificate, new.cert.pem()).unwrap();
         sleep(POLL_INTERVAL * 3).await;
-        assert!(shows(&acceptor, old.cert.der()).await, "half of a renewal changes nothing");
+        assert!(
+            handshake_succeeds(&acceptor, old.cert.der()).await,
+            "half of a renewal changes nothing"
+        );
         std::fs::write(&files.key, new.signing_key.serialize_pem()).unwrap();
         sleep(POLL_INTERVAL * 3).await;
-        assert!(shows(&acceptor, new.cert.der()).await);
+        assert!(handshake_succeeds(&acceptor, new.cert.der()).await);
     }
 
     #[tokio::test(start_paused = true)]
@@ -337,7 +348,10 @@ mod tests {
 
         let (good, _) = write("a.org", 2000, 3000);
         sleep(POLL_INTERVAL * 3).await;
-        assert!(shows(&acceptor, &good).await, "an expired one makes way for any name");
+        assert!(
+            handshake_succeeds(&acceptor, &good).await,
+            "an expired one makes way for any name"
+        );
         for (name, from, until, cause) in [
             ("a.org", 2000, 2001, "expired on 2001"),
             ("a.org", 2999, 3000, "not valid before 2999"),
@@ -345,12 +359,12 @@ mod tests {
         ] {
             write(name, from, until);
             sleep(POLL_INTERVAL * 3).await;
-            assert!(shows(&acceptor, &good).await, "{cause}");
+            assert!(handshake_succeeds(&acceptor, &good).await, "{cause}");
             assert!(shown.problem().unwrap().contains(cause), "{:?}", shown.problem());
         }
         let (renewed, _) = write("a.org", 2001, 3001);
         sleep(POLL_INTERVAL * 3).await;
-        assert!(shows(&acceptor, &renewed).await);
+        assert!(handshake_succeeds(&acceptor, &renewed).await);
         assert_eq!(shown.problem(), None);
     }
 

@@ -83,15 +83,15 @@ pub fn all(service: &Service) -> Vec<Warning> {
         let unhealthy = !service.providers.has_all_sets();
         all.push(Warning::new("provider_unavailable", message, action, unhealthy));
     }
-    if let Some(shown) = service.certificates.get() {
-        all.extend(certificate(shown, !service.options.acme_domains.is_empty()));
+    if let Some(served) = service.certificates.get() {
+        all.extend(certificate(served, !service.options.acme_domains.is_empty()));
     }
     all
 }
 
 /// The sender reports a transfer, since a node under repair does not answer.
 fn transfer(&Progress { to, sent, total, began, used, .. }: &Progress) -> Option<Warning> {
-    const QUIET: Duration = Duration::from_secs(15);
+    const IDLE_THRESHOLD: Duration = Duration::from_secs(15);
     let (code, to) = match to {
         Recipient::Node(node) => ("state_transfer", format!("node {node}")),
         // A finished transfer is only kept in case its last bytes were lost.
@@ -102,14 +102,14 @@ fn transfer(&Progress { to, sent, total, began, used, .. }: &Progress) -> Option
     let left = u128::from(total.saturating_sub(sent)) * (used - began).as_millis()
         / u128::from(sent.max(1))
         / 1_000;
-    let outlook = match used.elapsed() {
+    let estimate = match used.elapsed() {
         _ if sent >= total => "nearly done".to_owned(),
-        idle if idle > QUIET => format!("interrupted {} ago", seconds(idle.as_secs())),
+        idle if idle > IDLE_THRESHOLD => format!("interrupted {} ago", seconds(idle.as_secs())),
         _ => format!("about {} left", seconds(left as u64 + 1)),
     };
     let (percent, sent, total) = (sent * 100 / total.max(1), sent >> 20, total >> 20);
     let message =
-        format!("sending its state to {to}: {sent} of about {total} MiB ({percent} %), {outlook}");
+        format!("sending its state to {to}: {sent} of about {total} MiB ({percent} %), {estimate}");
     Some(Warning::new(
         code,
         message,
@@ -118,15 +118,15 @@ fn transfer(&Progress { to, sent, total, began, used, .. }: &Progress) -> Option
     ))
 }
 
-fn certificate(shown: &Certificates, by_acme: bool) -> Option<Warning> {
-    let (problem, now_ms) = (shown.problem(), unix_ms());
+fn certificate(served: &Certificates, by_acme: bool) -> Option<Warning> {
+    let (problem, now_ms) = (served.problem(), unix_ms());
     let action = match by_acme {
         true => {
             "The leader orders it and retries. Check that port 443 of each name reaches the nodes"
         }
         false => "Put a valid certificate and its key in tls_certificate and tls_key",
     };
-    let (code, state, unhealthy) = match shown.validity() {
+    let (code, state, unhealthy) = match served.validity() {
         None if !by_acme => return None,
         None => ("certificate_missing", "has not been obtained yet".to_owned(), problem.is_some()),
         Some(validity) => {

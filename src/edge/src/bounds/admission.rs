@@ -62,8 +62,8 @@ impl Gate {
     }
 
     /// Whether enough handshakes are in progress to require address validation.
-    pub(crate) fn handshakes_crowded(&self) -> bool {
-        self.handshakes.crowded()
+    pub(crate) fn handshakes_congested(&self) -> bool {
+        self.handshakes.is_over_half_full()
     }
 
     /// Waits until all slots are released.

@@ -21,7 +21,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Origin {
     /// Exempt from the limit.
-    Free,
+    Exempt,
     /// An IPv4 address, or the first half of an IPv6 one, which is what a single subscriber gets.
     Address(IpAddr),
 }
@@ -30,7 +30,7 @@ impl Origin {
     /// A client's origin. With `spare_loopback`, local addresses are exempt.
     pub(crate) fn of(address: IpAddr, spare_loopback: bool) -> Self {
         match address.to_canonical() {
-            local if local.is_loopback() && spare_loopback => Self::Free,
+            local if local.is_loopback() && spare_loopback => Self::Exempt,
             IpAddr::V6(address) => {
                 let network = u128::from(address) & !u128::from(u64::MAX);
                 Self::Address(Ipv6Addr::from(network).into())
@@ -86,12 +86,12 @@ impl SlotPool {
 
     /// Waits for a free slot, before the client's origin is known.
     pub(crate) async fn free_slot(&self) -> OwnedSemaphorePermit {
-        let mut vacancy = pin!(Arc::clone(&self.0.free).acquire_owned());
+        let mut acquire = pin!(Arc::clone(&self.0.free).acquire_owned());
         loop {
-            if self.none_free() {
+            if self.is_full() {
                 self.0.requested.notify_one();
             }
-            if let Ok(permit) = timeout(RETRY_INTERVAL, vacancy.as_mut()).await {
+            if let Ok(permit) = timeout(RETRY_INTERVAL, acquire.as_mut()).await {
                 return permit.expect("the semaphore is never closed");
             }
         }
@@ -111,12 +111,12 @@ impl SlotPool {
         Some(Slot { pool: self.clone(), origin, _permit: permit })
     }
 
-    fn none_free(&self) -> bool {
+    fn is_full(&self) -> bool {
         self.0.free.available_permits() == 0
     }
 
     /// Whether more than half of the slots are taken.
-    pub(crate) fn crowded(&self) -> bool {
+    pub(crate) fn is_over_half_full(&self) -> bool {
         self.0.free.available_permits() * 2 < self.0.all
     }
 
@@ -136,7 +136,7 @@ impl Slot {
 
     /// Whether no other slot is free.
     pub(crate) fn is_exhausted(&self) -> bool {
-        self.pool.none_free()
+        self.pool.is_full()
     }
 }
 
@@ -186,20 +186,20 @@ mod tests {
         assert_eq!(from("2001:db8:1:2:3::4"), from("2001:db8:1:2:ffff::"));
         assert_ne!(from("2001:db8:1:2::1"), from("2001:db8:1:3::1"));
         assert_eq!(from("::ffff:192.0.2.1"), from("192.0.2.1"));
-        assert_eq!(from("::1"), Origin::Free);
-        assert_ne!(Origin::of("127.0.0.1".parse().unwrap(), false), Origin::Free);
+        assert_eq!(from("::1"), Origin::Exempt);
+        assert_ne!(Origin::of("127.0.0.1".parse().unwrap(), false), Origin::Exempt);
     }
 
     #[tokio::test]
     async fn a_waiting_client_gets_the_slot_of_an_idle_one() {
         let slots = SlotPool::new(1);
-        let idle = slots.try_take(Origin::Free).unwrap();
-        assert!(slots.take(Origin::Free, Duration::from_millis(1)).await.is_none());
+        let idle = slots.try_take(Origin::Exempt).unwrap();
+        assert!(slots.take(Origin::Exempt, Duration::from_millis(1)).await.is_none());
         let leaving = async {
             idle.requested().await;
             drop(idle);
         };
-        let (taken, ()) = tokio::join!(slots.take(Origin::Free, Duration::from_secs(9)), leaving);
+        let (taken, ()) = tokio::join!(slots.take(Origin::Exempt, Duration::from_secs(9)), leaving);
         assert!(taken.is_some());
     }
 }

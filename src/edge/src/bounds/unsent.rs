@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use crate::session::machine::MAX_QUEUED_BYTES;
 
 /// The per-connection limit while the node-wide limit is exceeded.
-const TIGHT_BYTES: usize = 4 * 1024;
+const REDUCED_LIMIT_BYTES: usize = 4 * 1024;
 
 /// The node's unsent bytes.
 #[derive(Debug)]
@@ -18,7 +18,7 @@ pub(crate) struct Unsent(Arc<Total>);
 #[derive(Debug)]
 struct Total {
     bytes: AtomicUsize,
-    /// Past this, each connection may leave only [`TIGHT_BYTES`].
+    /// Past this, each connection may leave only [`REDUCED_LIMIT_BYTES`].
     max: usize,
 }
 
@@ -55,7 +55,7 @@ impl UnsentBytes {
     pub(crate) fn capacity(&self) -> usize {
         match self.all.bytes.load(Ordering::Relaxed) < self.all.max {
             true => MAX_QUEUED_BYTES,
-            false => TIGHT_BYTES,
+            false => REDUCED_LIMIT_BYTES,
         }
     }
 }
@@ -75,7 +75,7 @@ mod tests {
         let unsent = Unsent::within(1_000);
         let (mut greedy, other) = (unsent.share(), unsent.share());
         greedy.set(1_000);
-        assert_eq!(other.capacity(), TIGHT_BYTES);
+        assert_eq!(other.capacity(), REDUCED_LIMIT_BYTES);
         greedy.set(999);
         assert_eq!(other.capacity(), MAX_QUEUED_BYTES);
         greedy.set(1_000);

@@ -31,7 +31,7 @@ use crate::Context;
 use crate::bounds::slot_pool::{Origin, Slot};
 use crate::limits::MAX_HEAD_BYTES;
 use crate::listeners::origin::{FORWARDED_PROTO, requested_host};
-use crate::listeners::wire::Secured;
+use crate::listeners::wire::TlsFlag;
 
 /// How long a request waits for a slot.
 const SLOT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -42,23 +42,23 @@ const RETRY_AFTER_MS: u64 = 1_000;
 /// Paths served from an arrival slot: they are cheap, and a WebSocket takes its own slot.
 const ARRIVAL_PATHS: [&str; 3] = [LIVENESS_PATH, READINESS_PATH, WEBSOCKET_PATH];
 
-/// Answers requests.
+/// The router, as a hyper service.
 pub(super) type Routes = TowerToHyperService<axum::Router>;
 
 /// A client's origin and transport security.
 pub(super) struct ClientInfo {
     pub(super) origin: Origin,
-    pub(super) secured: Secured,
+    pub(super) tls_flag: TlsFlag,
     /// Whether the client may use plain HTTP.
-    pub(super) may_be_plain: bool,
+    pub(super) allows_plaintext: bool,
 }
 
-/// A client, as long as its connection speaks HTTP.
+/// The state of a connection until it closes or is upgraded.
 pub(super) struct HttpClient {
     context: Arc<Context>,
     routes: Routes,
-    visitor: ClientInfo,
-    pace: PhaseTracker,
+    client_info: ClientInfo,
+    tracker: PhaseTracker,
     held: Mutex<HeldSlot>,
 }
 
@@ -74,10 +74,10 @@ impl HttpClient {
         routes: Routes,
         client_info: ClientInfo,
         slot: Slot,
-        pace: PhaseTracker,
+        tracker: PhaseTracker,
     ) -> Self {
         let held = Mutex::new(HeldSlot { slot, is_provisional: true });
-        Self { context, routes, visitor: client_info, pace, held }
+        Self { context, routes, client_info: client_info, tracker, held }
     }
 
     pub(super) fn context(&self) -> &Arc<Context> {
@@ -89,18 +89,18 @@ impl HttpClient {
         self: Arc<Self>,
         mut request: Request<Incoming>,
     ) -> Result<Response, Infallible> {
-        self.pace.enter(Phase::Handling);
-        request.extensions_mut().insert(self.visitor.origin);
-        if self.visitor.secured.is() {
+        self.tracker.enter(Phase::Handling);
+        request.extensions_mut().insert(self.client_info.origin);
+        if self.client_info.tls_flag.is_tls() {
             // Set the header as a reverse proxy would.
             let headers = request.headers_mut();
             headers.entry(FORWARDED_PROTO).or_insert(HeaderValue::from_static("https"));
-        } else if !self.visitor.may_be_plain {
-            self.pace.enter(Phase::Responding);
+        } else if !self.client_info.allows_plaintext {
+            self.tracker.enter(Phase::Responding);
             return Ok(require_tls(&request));
         }
         if head_bytes(&request) > MAX_HEAD_BYTES {
-            self.pace.enter(Phase::Responding);
+            self.tracker.enter(Phase::Responding);
             let message =
                 format!("the request line and headers are longer than {MAX_HEAD_BYTES} bytes");
             let refusal = ApiError::new(ErrorCode::TooLarge, message);
@@ -124,8 +124,8 @@ impl HttpClient {
         if !has_http_slot && !response.status().is_informational() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
-        self.pace.set_transfer(response.extensions().get::<Transfer>().is_some());
-        self.pace.enter(Phase::Responding);
+        self.tracker.set_transfer(response.extensions().get::<Transfer>().is_some());
+        self.tracker.enter(Phase::Responding);
         Ok(response)
     }
 
@@ -135,8 +135,8 @@ impl HttpClient {
             return true;
         }
         let http = &self.context.gate.http;
-        let slot = match http.try_take(self.visitor.origin) {
-            None if !max_wait.is_zero() => http.take(self.visitor.origin, max_wait).await,
+        let slot = match http.try_take(self.client_info.origin) {
+            None if !max_wait.is_zero() => http.take(self.client_info.origin, max_wait).await,
             slot => slot,
         };
         let Some(slot) = slot else { return false };
@@ -147,20 +147,20 @@ impl HttpClient {
     /// When the connection becomes evictable, and when it times out.
     fn limits(&self) -> (Option<Instant>, Option<Instant>) {
         let options = &self.context.options;
-        let (phase, since) = self.pace.now();
+        let (phase, since) = self.tracker.now();
         let max = match phase {
             Phase::Idle => options.http_idle_timeout,
             Phase::ReadingHead => options.connect_timeout,
             Phase::Handling => return (None, None),
-            Phase::Responding if self.pace.is_transfer() => TRANSFER_TIMEOUT,
+            Phase::Responding if self.tracker.is_transfer() => TRANSFER_TIMEOUT,
             Phase::Responding => options.write_timeout,
         };
-        let spare = match phase {
+        let evictable_at = match phase {
             _ if self.held.lock().is_provisional => Some(since + ARRIVAL_TIMEOUT),
             Phase::Idle => Some(since),
             _ => None,
         };
-        (spare, Some(since + max))
+        (evictable_at, Some(since + max))
     }
 }
 
@@ -195,36 +195,37 @@ pub(crate) fn overloaded(message: &str) -> ApiError {
 }
 
 /// Enforces a connection's timeouts.
-pub(super) struct Watch {
-    visit: Arc<HttpClient>,
+pub(super) struct TimeoutWatcher {
+    http_client: Arc<HttpClient>,
     timer: Pin<Box<Sleep>>,
     /// Ready when another client needs the slot. Set only while the connection is evictable.
     requested: Option<Pin<Box<OwnedNotified>>>,
 }
 
-impl Watch {
+impl TimeoutWatcher {
     pub(super) fn for_client(client: Arc<HttpClient>) -> Self {
-        Self { visit: client, timer: Box::pin(sleep_until(Instant::now())), requested: None }
+        Self { http_client: client, timer: Box::pin(sleep_until(Instant::now())), requested: None }
     }
 
     /// Ready when the connection must close. Poll it after anything that may change the phase.
     pub(super) fn poll_end(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
         loop {
-            let (spare, end) = self.visit.limits();
+            let (evictable_at, end) = self.http_client.limits();
             let now = Instant::now();
             if end.is_some_and(|end| end <= now) {
-                if self.visit.pace.now().0 == Phase::Responding {
-                    self.visit.context.metrics.slow_clients.inc();
+                if self.http_client.tracker.now().0 == Phase::Responding {
+                    self.http_client.context.metrics.slow_clients.inc();
                 }
                 return Poll::Ready(());
             }
-            let dispensable = spare.is_some_and(|spare| spare <= now);
-            if !dispensable {
+            let is_evictable = evictable_at.is_some_and(|evictable_at| evictable_at <= now);
+            if !is_evictable {
                 self.requested = None;
             } else if self.poll_requested(cx).is_ready() {
                 return Poll::Ready(());
             }
-            let Some(next) = spare.filter(|_| !dispensable).into_iter().chain(end).min() else {
+            let Some(next) = evictable_at.filter(|_| !is_evictable).into_iter().chain(end).min()
+            else {
                 return Poll::Pending;
             };
             if self.timer.deadline() != next {
@@ -238,7 +239,7 @@ impl Watch {
 
     fn poll_requested(&mut self, cx: &mut TaskContext<'_>) -> Poll<()> {
         loop {
-            let held = self.visit.held.lock();
+            let held = self.http_client.held.lock();
             let requested = self.requested.get_or_insert_with(|| Box::pin(held.slot.requested()));
             if requested.as_mut().poll(cx).is_pending() {
                 return Poll::Pending;
@@ -263,9 +264,9 @@ mod tests {
             let request = Request::get("/?a=b").header(HOST, "chat.example:7070");
             require_tls(&request.header(ACCEPT, accept).body(()).unwrap())
         };
-        let sent_on = ask("text/html,*/*");
-        assert!(sent_on.status().is_redirection());
-        assert_eq!(sent_on.headers()[LOCATION], "https://chat.example:7070/?a=b");
+        let redirected = ask("text/html,*/*");
+        assert!(redirected.status().is_redirection());
+        assert_eq!(redirected.headers()[LOCATION], "https://chat.example:7070/?a=b");
         let refused = ask("*/*");
         assert_eq!(refused.status(), 403);
         assert_eq!(refused.headers()[CONNECTION], "close");

@@ -141,8 +141,8 @@ async fn create(
     By(by): By<Backend>,
     JsonBody(request): JsonBody<NewConversation>,
 ) -> Result<(StatusCode, Json<Created>), ApiError> {
-    let made = context.create_conversation(&by, request).await?;
-    Ok((created(made.duplicate), Json(made)))
+    let result = context.create_conversation(&by, request).await?;
+    Ok((created(result.duplicate), Json(result)))
 }
 
 async fn mute(

@@ -38,7 +38,7 @@ async fn list(
     request: Request,
 ) -> Result<Response, ApiError> {
     let mut reader = context.feed_reader(&by, &query)?;
-    // Some clients offer other protocols of their own accord.
+    // Some clients send `Upgrade` headers for other protocols unprompted.
     let protocol = request.headers().get(UPGRADE);
     if protocol.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"websocket")) {
         return live::follow(context, request, reader).await;

@@ -29,7 +29,7 @@ use crate::limits::MAX_REQUEST_ID_BYTES;
 use crate::listeners::origin;
 
 /// How long a browser may cache a CORS preflight.
-const PREFLIGHT: Duration = Duration::from_secs(600);
+const PREFLIGHT_MAX_AGE: Duration = Duration::from_secs(600);
 
 /// The request ID header, in requests and responses.
 const REQUEST_ID: &str = "x-request-id";
@@ -109,7 +109,7 @@ pub(super) fn cors_layer(context: &Arc<Context>) -> CorsLayer {
         .expose_headers(
             read.chain(tus::RESPONSE_HEADERS.map(HeaderName::from_static)).collect::<Vec<_>>(),
         )
-        .max_age(PREFLIGHT)
+        .max_age(PREFLIGHT_MAX_AGE)
 }
 
 /// Ends a request that takes too long, its body included. An upload has deadlines for its progress instead.

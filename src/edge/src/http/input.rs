@@ -17,7 +17,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::ApiError;
 use super::route::{Describe, Shape};
-use super::unknown::Unknown;
+use super::unknown::UnknownFields;
 use crate::limits::MAX_REQUEST_BODY_BYTES;
 
 /// The parameters in a path.
@@ -55,8 +55,9 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for JsonBody<T> {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
-        let unknown = Unknown::of(request.extensions());
-        let bytes = Bytes::from_request(request, state).await.map_err(|why| unread(&why))?;
+        let unknown = UnknownFields::of(request.extensions());
+        let bytes =
+            Bytes::from_request(request, state).await.map_err(|why| body_read_error(&why))?;
         parse(&bytes, &unknown).map(Self)
     }
 }
@@ -68,8 +69,8 @@ impl<T: ToSchema> Describe for JsonBody<T> {
     }
 }
 
-fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &Unknown) -> Result<T, ApiError> {
-    // serde would take its elements for the fields, in their order.
+fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &UnknownFields) -> Result<T, ApiError> {
+    // serde would accept an array as the struct's fields in order.
     if bytes.trim_ascii_start().starts_with(b"[") {
         return Err(ApiError::new(ErrorCode::BadRequest, "the request body is not a JSON object"));
     }
@@ -77,7 +78,7 @@ fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &Unknown) -> Result<T, ApiE
     let mut track = Track::new();
     let tracked = serde_path_to_error::Deserializer::new(&mut json, &mut track);
     let read = serde_ignored::deserialize(tracked, record_unknown(unknown));
-    let body = read.map_err(|why| unusable(&why, &track.path()))?;
+    let body = read.map_err(|why| invalid_body_error(&why, &track.path()))?;
     json.end().map(|()| body).map_err(|_| {
         ApiError::new(
             ErrorCode::BadRequest,
@@ -87,11 +88,11 @@ fn parse<T: DeserializeOwned>(bytes: &[u8], unknown: &Unknown) -> Result<T, ApiE
 }
 
 /// A callback that records unknown fields. All inputs use this one closure type, so they share deserializer code.
-fn record_unknown(unknown: &Unknown) -> impl FnMut(serde_ignored::Path<'_>) {
+fn record_unknown(unknown: &UnknownFields) -> impl FnMut(serde_ignored::Path<'_>) {
     |path| unknown.record(&path.to_string())
 }
 
-fn unread(why: &BytesRejection) -> ApiError {
+fn body_read_error(why: &BytesRejection) -> ApiError {
     if why.status() == StatusCode::PAYLOAD_TOO_LARGE {
         let message = format!("the request body is longer than {MAX_REQUEST_BODY_BYTES} bytes");
         ApiError::new(ErrorCode::TooLarge, message)
@@ -100,8 +101,8 @@ fn unread(why: &BytesRejection) -> ApiError {
     }
 }
 
-/// Says which field of a body is wrong.
-fn unusable(why: &serde_json::Error, path: &serde_path_to_error::Path) -> ApiError {
+/// An error that names the invalid field.
+fn invalid_body_error(why: &serde_json::Error, path: &serde_path_to_error::Path) -> ApiError {
     let text = why.to_string();
     let text = text.rsplit_once(" at line ").map_or(text.as_str(), |(text, _)| text);
     // The keys of a map are part of the path.
@@ -117,7 +118,7 @@ fn unusable(why: &serde_json::Error, path: &serde_path_to_error::Path) -> ApiErr
         _ if text.starts_with("missing field") => text.to_owned(),
         _ if text.starts_with("unknown field") => format!("`{path}` is not a known field"),
         (None, _) => "the request body is not a JSON object".to_owned(),
-        // What comes before may quote the value.
+        // The earlier part of serde's message may quote the value.
         (_, Some((_, "u16" | "u32" | "u64"))) => {
             format!("`{path}` is not a non-negative integer")
         }
@@ -134,7 +135,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Params<T> {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, ApiError> {
-        let unknown = Unknown::of(&parts.extensions);
+        let unknown = UnknownFields::of(&parts.extensions);
         unknown.query_read();
         let pairs = url::form_urlencoded::parse(parts.uri.query().unwrap_or_default().as_bytes());
         let query = serde_urlencoded::Deserializer::new(pairs);
@@ -205,7 +206,7 @@ mod tests {
             ("{hunter2}", "not valid JSON (line 1, column 2)"),
             (r#"{"secret": 1} hunter2"#, "trailing data"),
         ] {
-            let text = format!("{:?}", parse::<Sample>(json.as_bytes(), &Unknown::default()));
+            let text = format!("{:?}", parse::<Sample>(json.as_bytes(), &UnknownFields::default()));
             assert!(text.contains(named) && !text.contains("hunter2"), "{json}: {text}");
         }
     }

@@ -22,7 +22,7 @@ use tokio_tungstenite::tungstenite::{Bytes, Error, Message};
 use crate::Context;
 use crate::http::ApiError;
 use crate::limits::MAX_FEED_MESSAGE_BYTES;
-use crate::listeners::wire::Wire;
+use crate::listeners::wire::MaybeTlsStream;
 use crate::listeners::ws::{accept_handshake, into_stream};
 
 /// Idle time after which the current cursor is sent as a heartbeat.
@@ -30,7 +30,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(20);
 /// Timeout of the closing handshake.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-type Socket = WebSocketStream<Wire>;
+type Socket = WebSocketStream<MaybeTlsStream>;
 
 /// Upgrades the connection and streams the events after a cursor. An invalid query gets an HTTP error instead.
 pub(crate) async fn follow(
@@ -55,7 +55,7 @@ pub(crate) async fn follow(
 
 async fn serve(
     context: &Context,
-    stream: Wire,
+    stream: MaybeTlsStream,
     read: Vec<u8>,
     first: EventsPage,
     reader: FeedReader,

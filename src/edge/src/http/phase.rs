@@ -14,7 +14,7 @@ use roost_service::limits::MIN_TRANSFER_BYTES;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::Instant;
 
-use crate::listeners::wire::Wire;
+use crate::listeners::wire::MaybeTlsStream;
 
 /// Each part of this size restarts the write timeout of a long response, such as a backup on a slow link.
 const PART_BYTES: usize = 1024 * 1024;
@@ -59,7 +59,7 @@ impl PhaseTracker {
         self.1.load(Ordering::Relaxed)
     }
 
-    fn step(&self, from: Phase, to: Phase) {
+    fn transition(&self, from: Phase, to: Phase) {
         let mut now = self.0.lock();
         if now.0 == from {
             *now = (to, Instant::now());
@@ -69,28 +69,29 @@ impl PhaseTracker {
 
 /// A stream that updates its connection's [`PhaseTracker`].
 pub(crate) struct TrackedStream {
-    stream: Wire,
-    pace: PhaseTracker,
-    /// Bytes written since the time for an answer was last renewed.
+    stream: MaybeTlsStream,
+    tracker: PhaseTracker,
+    /// Bytes written since the write timeout was last restarted.
     written: usize,
 }
 
 impl TrackedStream {
-    pub(super) fn new(stream: Wire, pace: PhaseTracker) -> Self {
-        Self { stream, pace, written: 0 }
+    pub(super) fn new(stream: MaybeTlsStream, tracker: PhaseTracker) -> Self {
+        Self { stream, tracker, written: 0 }
     }
 
     fn wrote(&mut self, bytes: usize) -> usize {
         self.written += bytes;
-        if self.written >= if self.pace.is_transfer() { MIN_TRANSFER_BYTES } else { PART_BYTES } {
+        if self.written >= if self.tracker.is_transfer() { MIN_TRANSFER_BYTES } else { PART_BYTES }
+        {
             self.written = 0;
-            self.pace.step(Phase::Responding, Phase::Responding);
+            self.tracker.transition(Phase::Responding, Phase::Responding);
         }
         bytes
     }
 
     /// The stream, when HTTP is done with it.
-    pub(crate) fn into_inner(self) -> Wire {
+    pub(crate) fn into_inner(self) -> MaybeTlsStream {
         self.stream
     }
 }
@@ -102,7 +103,7 @@ impl AsyncRead for TrackedStream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
-        self.pace.step(Phase::Idle, Phase::ReadingHead);
+        self.tracker.transition(Phase::Idle, Phase::ReadingHead);
         Poll::Ready(Ok(()))
     }
 }
@@ -114,7 +115,7 @@ impl AsyncWrite for TrackedStream {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         // A streamed response continues after a flush.
-        self.pace.step(Phase::Idle, Phase::Responding);
+        self.tracker.transition(Phase::Idle, Phase::Responding);
         Pin::new(&mut self.stream).poll_write(cx, bytes).map_ok(|bytes| self.wrote(bytes))
     }
 
@@ -123,7 +124,7 @@ impl AsyncWrite for TrackedStream {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.pace.step(Phase::Idle, Phase::Responding);
+        self.tracker.transition(Phase::Idle, Phase::Responding);
         Pin::new(&mut self.stream).poll_write_vectored(cx, slices).map_ok(|bytes| self.wrote(bytes))
     }
 
@@ -131,10 +132,10 @@ impl AsyncWrite for TrackedStream {
         self.stream.is_write_vectored()
     }
 
-    /// hyper comes here once it has nothing left to write.
+    /// hyper flushes once it has nothing left to write.
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(Pin::new(&mut self.stream).poll_flush(cx))?;
-        self.pace.step(Phase::Responding, Phase::Idle);
+        self.tracker.transition(Phase::Responding, Phase::Idle);
         Poll::Ready(Ok(()))
     }
 

@@ -136,7 +136,8 @@ macro_rules! signatures {
 signatures! { () (A) (A B) (A B C) (A B C D) (A B C D E) (A B C D E F) }
 
 /// A type-erased handler. Boxing avoids compiling axum's wrappers for each handler.
-type Answer = Arc<dyn Fn(Request, Arc<Context>) -> BoxFuture<'static, Response> + Send + Sync>;
+type BoxedHandler =
+    Arc<dyn Fn(Request, Arc<Context>) -> BoxFuture<'static, Response> + Send + Sync>;
 
 /// A successful response.
 pub(super) struct Success {
@@ -162,7 +163,7 @@ pub(crate) struct Route {
     pub(super) shape: Vec<fn(&mut Shape)>,
     /// Whether it first waits until this node shows the writes that it has acknowledged.
     pub(super) is_read: bool,
-    answer: Answer,
+    answer: BoxedHandler,
 }
 
 macro_rules! methods {
@@ -180,7 +181,7 @@ macro_rules! methods {
 
 methods! { get: GET, head: HEAD, post: POST, put: PUT, patch: PATCH, delete: DELETE }
 
-fn boxed<H: Handler<T, Arc<Context>>, T: 'static>(handler: H) -> Answer {
+fn boxed<H: Handler<T, Arc<Context>>, T: 'static>(handler: H) -> BoxedHandler {
     Arc::new(move |request, context| Box::pin(handler.clone().call(request, context)))
 }
 
@@ -195,7 +196,7 @@ impl Route {
         path: &'static str,
         id: &'static str,
         access: Option<Rights>,
-        answer: Answer,
+        answer: BoxedHandler,
     ) -> Self {
         Self {
             is_read: method.is_safe(),

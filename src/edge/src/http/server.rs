@@ -18,16 +18,16 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::sleep;
 use tracing::Instrument as _;
 
-use super::client_connection::{ClientInfo, HttpClient, Watch};
+use super::client_connection::{ClientInfo, HttpClient, TimeoutWatcher};
 use super::phase::{PhaseTracker, TrackedStream};
 use super::router;
 use crate::Context;
 use crate::limits::{MAX_HEAD_BYTES, MAX_HEADERS};
 use crate::listeners::client_span;
-use crate::listeners::wire::{Secured, Wire};
+use crate::listeners::wire::{MaybeTlsStream, TlsFlag};
 
 /// How long to wait when the operating system has no more file descriptors.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Takes connections until the node stops.
 pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: TlsAcceptor) {
@@ -48,23 +48,23 @@ pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: Tls
                     context.metrics.refused.inc();
                     continue;
                 };
-                let pace = PhaseTracker::begin();
-                let secured = Secured::default();
-                let may_be_plain = context.options.plain_http == PlainHttp::Anywhere
+                let tracker = PhaseTracker::begin();
+                let tls_flag = TlsFlag::default();
+                let allows_plaintext = context.options.plain_http == PlainHttp::Anywhere
                     || is_local_client(&stream, address.ip());
-                let wire = Wire::new(prepared(stream), tls.clone(), secured.clone());
-                let stream = TrackedStream::new(wire, pace.clone());
+                let wire = MaybeTlsStream::new(with_nodelay(stream), tls.clone(), tls_flag.clone());
+                let stream = TrackedStream::new(wire, tracker.clone());
                 let context = Arc::clone(&context);
-                let client_info = ClientInfo { origin, secured, may_be_plain };
-                let client = HttpClient::new(context, routes.clone(), client_info, slot, pace);
+                let client_info = ClientInfo { origin, tls_flag, allows_plaintext };
+                let client = HttpClient::new(context, routes.clone(), client_info, slot, tracker);
                 tokio::spawn(connection(Arc::new(client), stream).instrument(client_span()));
             }
             Err(why) => {
-                // Once, not ten times a second.
+                // Log only the first of consecutive failures.
                 if !std::mem::replace(&mut refused, true) {
                     tracing::warn!(%why, "cannot accept connections");
                 }
-                sleep(ACCEPT_PAUSE).await;
+                sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
     }
@@ -76,18 +76,18 @@ fn is_local_client(stream: &TcpStream, client: IpAddr) -> bool {
     client.is_loopback() || stream.local_addr().is_ok_and(|own| own.ip().to_canonical() == client)
 }
 
-fn prepared(stream: TcpStream) -> TcpStream {
-    // Small frames must not wait for each other.
+fn with_nodelay(stream: TcpStream) -> TcpStream {
+    // Disable Nagle's algorithm, which would delay small frames.
     let _ = stream.set_nodelay(true);
     stream
 }
 
 async fn connection(client: Arc<HttpClient>, stream: TrackedStream) {
-    let mut watch = Watch::for_client(Arc::clone(&client));
+    let mut watch = TimeoutWatcher::for_client(Arc::clone(&client));
     let context = Arc::clone(client.context());
     let service = service_fn(move |request| Arc::clone(&client).answer(request));
     let serving = http1::Builder::new()
-        // `Watch` enforces this, separately from the idle timeout.
+        // `TimeoutWatcher` enforces this, separately from the idle timeout.
         .header_read_timeout(None)
         .max_buf_size(MAX_HEAD_BYTES)
         .max_headers(MAX_HEADERS)

@@ -18,7 +18,7 @@ const MAX_NAME_CHARS: usize = 64;
 
 /// The names that a request's handler did not know. Clones share them.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Unknown(Arc<Mutex<Found>>);
+pub(super) struct UnknownFields(Arc<Mutex<Found>>);
 
 #[derive(Debug, Default)]
 struct Found {
@@ -27,7 +27,7 @@ struct Found {
     query_read: bool,
 }
 
-impl Unknown {
+impl UnknownFields {
     /// The request's collector, or a detached one if it has none.
     pub(super) fn of(request: &axum::http::Extensions) -> Self {
         request.get::<Self>().cloned().unwrap_or_default()
@@ -49,7 +49,7 @@ impl Unknown {
 
 /// Adds `warnings` to the response if the request had unknown names.
 pub(super) async fn report(mut request: Request, next: Next) -> Response {
-    let unknown = Unknown::default();
+    let unknown = UnknownFields::default();
     request.extensions_mut().insert(unknown.clone());
     let query = request.uri().query().map(str::to_owned);
     let response = next.run(request).await;
@@ -92,7 +92,7 @@ impl<S: Send + Sync> FromRequest<S> for NoBody {
         if request.method().is_safe() {
             return Ok(Self);
         }
-        let unknown = Unknown::of(request.extensions());
+        let unknown = UnknownFields::of(request.extensions());
         let bytes = request.extract::<Bytes, _>().await.unwrap_or_default();
         if let Ok(fields) = serde_json::from_slice::<Map<String, Value>>(&bytes) {
             fields.keys().for_each(|name| unknown.record(name));

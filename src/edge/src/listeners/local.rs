@@ -59,7 +59,7 @@ impl LocalEdge {
         from_client: mpsc::Receiver<Bytes>,
         to_client: mpsc::Sender<Bytes>,
     ) {
-        let permit = self.context.gate.session(Origin::Free);
+        let permit = self.context.gate.session(Origin::Exempt);
         let refused = permit.is_none().then_some(CloseCode::Overloaded);
         let context = Arc::clone(&self.context);
         let link = Local { from_client, to_client, reservation: None, probe: false };
@@ -83,7 +83,7 @@ struct Local {
 }
 
 impl Link for Local {
-    const WATCH_SILENCE: bool = true;
+    const NEEDS_KEEP_ALIVE: bool = true;
 
     fn poll_next(&mut self, cx: &mut TaskContext<'_>) -> Poll<Inbound> {
         self.from_client.poll_recv(cx).map(|frame| match frame {

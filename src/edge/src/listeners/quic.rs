@@ -22,7 +22,7 @@ use roost_protocol::{ALPN, CloseCode, Framing};
 use socket2::SockRef;
 use tokio::time::timeout;
 
-use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, Unfinished};
+use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, PartialFrame};
 use crate::bounds::slot_pool::{Origin, Slot};
 use crate::session::driver;
 use crate::{Certificate, Context, EdgeError, EdgeOptions};
@@ -38,7 +38,7 @@ const MAX_INCOMING: usize = 1_024;
 const INCOMING_BYTES: u64 = 64 * 1024;
 const INCOMING_BYTES_TOTAL: u64 = 4 * 1024 * 1024;
 /// Bytes that are taken from a stream at a time.
-const CHUNK: usize = 64 * 1024;
+const READ_CHUNK_BYTES: usize = 64 * 1024;
 /// The requested size of the UDP receive and send buffers, which all clients share.
 const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
 /// Frames that are handed to the transport at a time.
@@ -98,8 +98,8 @@ pub(crate) fn endpoint(address: SocketAddr, config: ServerConfig) -> io::Result<
 /// Accepts connections until the node stops.
 pub(crate) async fn serve(context: Arc<Context>, endpoint: Endpoint) {
     while let Some(incoming) = jobs::idle(endpoint.accept()).await {
-        if context.gate.handshakes_crowded() && incoming.may_retry() {
-            // A client that can't be reached at its address costs nothing more than this.
+        if context.gate.handshakes_congested() && incoming.may_retry() {
+            // A stateless retry is all that a spoofed address costs.
             let _ = incoming.retry();
             continue;
         }
@@ -135,7 +135,7 @@ async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, h
     }
     // QUIC reveals the stream only with the client's first frame.
     let Ok(Ok((send, recv))) = timeout(time_limit, connection.accept_bi()).await else {
-        connection.close(number(CloseCode::Idle), CloseCode::Idle.as_str().as_bytes());
+        connection.close(close_code(CloseCode::Idle), CloseCode::Idle.as_str().as_bytes());
         return;
     };
     let _open = context.metrics.connection("quic");
@@ -144,7 +144,7 @@ async fn connection(context: Arc<Context>, incoming: Incoming, origin: Origin, h
     drop(permit);
 }
 
-fn number(code: CloseCode) -> VarInt {
+fn close_code(code: CloseCode) -> VarInt {
     VarInt::from(code.number())
 }
 
@@ -157,11 +157,11 @@ pub(crate) struct Quic {
     chunk: Bytes,
     /// An incomplete frame.
     buffer: BytesMut,
-    unfinished: Unfinished,
+    partial_frame: PartialFrame,
     /// Time for each part of a frame.
     read_timeout: Duration,
     /// The count of received datagrams at the last liveness probe.
-    asked: Option<u64>,
+    datagrams_at_probe: Option<u64>,
 }
 
 impl Quic {
@@ -171,8 +171,17 @@ impl Quic {
         recv: RecvStream,
         read_timeout: Duration,
     ) -> Self {
-        let (chunk, buffer, unfinished) = Default::default();
-        Self { connection, send, recv, chunk, buffer, unfinished, read_timeout, asked: None }
+        let (chunk, buffer, partial_frame) = Default::default();
+        Self {
+            connection,
+            send,
+            recv,
+            chunk,
+            buffer,
+            partial_frame,
+            read_timeout,
+            datagrams_at_probe: None,
+        }
     }
 
     /// Datagrams that came from the client so far.
@@ -186,7 +195,7 @@ impl Quic {
         self.connection.set_send_window(target.clamp(MIN_SEND_WINDOW, MAX_SEND_WINDOW));
     }
 
-    /// The next whole frame that is here.
+    /// The next complete buffered frame.
     fn frame(&mut self) -> Result<Option<Bytes>, FrameTooLarge> {
         if self.buffer.is_empty()
             && let Some(frame) = split_frame(&mut self.chunk)?
@@ -200,32 +209,35 @@ impl Quic {
 
 impl Link for Quic {
     // QUIC has its own keep-alive and idle timeout.
-    const WATCH_SILENCE: bool = false;
+    const NEEDS_KEEP_ALIVE: bool = false;
 
     fn poll_next(&mut self, cx: &mut TaskContext<'_>) -> Poll<Inbound> {
-        if self.asked.is_some_and(|asked| self.datagrams_received() > asked) {
-            self.asked = None;
+        if self
+            .datagrams_at_probe
+            .is_some_and(|datagrams_at_probe| self.datagrams_received() > datagrams_at_probe)
+        {
+            self.datagrams_at_probe = None;
             return Poll::Ready(Inbound::Alive);
         }
         loop {
             match self.frame() {
                 Ok(Some(frame)) => {
-                    self.unfinished.done();
+                    self.partial_frame.done();
                     return Poll::Ready(Inbound::Frame(frame));
                 }
                 Ok(None) => {}
                 Err(_) => return Poll::Ready(Inbound::Unreadable(CloseCode::FrameTooLarge)),
             }
-            if self.unfinished.is_late(!self.buffer.is_empty(), self.read_timeout) {
+            if self.partial_frame.has_timed_out(!self.buffer.is_empty(), self.read_timeout) {
                 return Poll::Ready(Inbound::Unreadable(CloseCode::TooSlow));
             }
             if self.buffer.is_empty() {
                 self.buffer = BytesMut::new();
             }
             // This future is cancel-safe.
-            match ready!(pin!(self.recv.read_chunk(CHUNK, true)).poll(cx)) {
+            match ready!(pin!(self.recv.read_chunk(READ_CHUNK_BYTES, true)).poll(cx)) {
                 Ok(Some(chunk)) => {
-                    self.unfinished.advance(chunk.bytes.len());
+                    self.partial_frame.advance(chunk.bytes.len());
                     self.chunk = chunk.bytes;
                 }
                 Ok(None) if self.buffer.is_empty() => return Poll::Ready(Inbound::Ended),
@@ -257,7 +269,8 @@ impl Link for Quic {
 
     fn probe(&mut self) {
         // QUIC sends its own keep-alives; only the reply has to be noticed.
-        self.asked = self.asked.or_else(|| Some(self.datagrams_received()));
+        self.datagrams_at_probe =
+            self.datagrams_at_probe.or_else(|| Some(self.datagrams_received()));
     }
 
     async fn close(mut self, close_reason: CloseReason, linger: Duration) {
@@ -266,6 +279,6 @@ impl Link for Quic {
             // Let the closing frame arrive before the connection closes.
             let _ = timeout(linger, self.send.stopped()).await;
         }
-        self.connection.close(number(code), message.as_bytes());
+        self.connection.close(close_code(code), message.as_bytes());
     }
 }

@@ -15,7 +15,7 @@ use roost_protocol::limits::MAX_FRAME_BYTES;
 use tokio::time::Instant;
 
 /// Capacity that an empty outbox retains.
-const KEPT_CHUNKS: usize = 16;
+const RETAINED_CAPACITY: usize = 16;
 
 /// The limit of unsent bytes in each buffer towards a client. They delay a response by about four seconds at 30 kbit/s.
 pub(crate) const BURST_BYTES: usize = 16 * 1024;
@@ -29,7 +29,7 @@ pub(crate) enum Inbound {
     Frame(Bytes),
     /// Traffic other than a frame, which shows that the peer is alive.
     Alive,
-    /// The answer to a ping: the client has read all that came before it.
+    /// A pong, which shows that the client has read everything before the ping.
     Pong,
     /// An invalid or oversized frame.
     Unreadable(CloseCode),
@@ -39,14 +39,14 @@ pub(crate) enum Inbound {
 
 /// The progress of the frame that is coming in.
 #[derive(Debug, Default)]
-pub(crate) struct Unfinished {
+pub(crate) struct PartialFrame {
     /// When its current part began.
     since: Option<Instant>,
     bytes: usize,
 }
 
-impl Unfinished {
-    /// A frame came to its end.
+impl PartialFrame {
+    /// Resets the tracker after a complete frame.
     pub(crate) fn done(&mut self) {
         *self = Self::default();
     }
@@ -65,8 +65,8 @@ impl Unfinished {
 
     /// Records whether a frame is incomplete, and returns whether its current part has timed out. Call it on every poll
     /// of the link, which happens every few seconds.
-    pub(crate) fn is_late(&mut self, begun: bool, max_wait: Duration) -> bool {
-        if !begun {
+    pub(crate) fn has_timed_out(&mut self, has_started: bool, max_wait: Duration) -> bool {
+        if !has_started {
             self.done();
             return false;
         }
@@ -80,7 +80,7 @@ pub(crate) type CloseReason = Option<(CloseCode, &'static str)>;
 /// A session's transport. It holds no buffers while idle.
 pub(crate) trait Link: Send + 'static {
     /// Whether the session must send pings and enforce the idle timeout, because the transport does not.
-    const WATCH_SILENCE: bool;
+    const NEEDS_KEEP_ALIVE: bool;
 
     /// Polls for the next input.
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Inbound>;
@@ -96,7 +96,7 @@ pub(crate) trait Link: Send + 'static {
     fn close(self, close_reason: CloseReason, linger: Duration) -> impl Future<Output = ()> + Send;
 }
 
-/// Bytes that go out together.
+/// One queued write.
 #[derive(Debug)]
 struct Chunk {
     rest: Bytes,
@@ -108,10 +108,10 @@ struct Chunk {
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
     chunks: VecDeque<Chunk>,
-    /// Whether the first chunk is on its way already.
-    begun: bool,
+    /// Whether the first chunk is partly written.
+    has_started: bool,
     /// The number of transport control chunks.
-    urgent: usize,
+    control_chunks: usize,
     /// The session's frames, and their bytes, that were written and not reported yet.
     written: (usize, usize),
     /// Whether any bytes were written and not reported yet.
@@ -126,14 +126,14 @@ impl Outbox {
     }
 
     /// Queues a control frame ahead of all frames that have not started.
-    pub(crate) fn push_urgent(&mut self, bytes: Bytes) {
-        self.chunks.insert(usize::from(self.begun), Chunk { rest: bytes, frame: None });
-        self.urgent += 1;
+    pub(crate) fn push_control(&mut self, bytes: Bytes) {
+        self.chunks.insert(usize::from(self.has_started), Chunk { rest: bytes, frame: None });
+        self.control_chunks += 1;
     }
 
     /// Whether a control frame is queued.
-    pub(crate) fn has_urgent(&self) -> bool {
-        self.urgent > 0
+    pub(crate) fn has_control(&self) -> bool {
+        self.control_chunks > 0
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -158,7 +158,7 @@ impl Outbox {
         while let Some(first) = self.chunks.front_mut() {
             if bytes < first.rest.len() {
                 first.rest.advance(bytes);
-                self.begun |= bytes > 0;
+                self.has_started |= bytes > 0;
                 return;
             }
             bytes -= first.rest.len();
@@ -167,12 +167,12 @@ impl Outbox {
                     self.written.0 += 1;
                     self.written.1 += len;
                 }
-                None => self.urgent -= 1,
+                None => self.control_chunks -= 1,
             }
-            self.begun = false;
+            self.has_started = false;
             self.chunks.pop_front();
         }
-        if self.chunks.capacity() > KEPT_CHUNKS {
+        if self.chunks.capacity() > RETAINED_CAPACITY {
             self.chunks = VecDeque::new();
         }
     }
@@ -221,12 +221,12 @@ mod tests {
     #[test]
     fn what_is_urgent_cuts_no_frame_and_counts_as_none() {
         let mut outbox = outbox(&["abc", "de"]);
-        outbox.push_urgent(Bytes::from_static(b"1"));
+        outbox.push_control(Bytes::from_static(b"1"));
         assert_eq!(waiting(&outbox), ["1", "abc", "de"]);
-        assert!(outbox.has_urgent());
+        assert!(outbox.has_control());
         outbox.advance(2);
-        assert!(!outbox.has_urgent());
-        outbox.push_urgent(Bytes::from_static(b"2"));
+        assert!(!outbox.has_control());
+        outbox.push_control(Bytes::from_static(b"2"));
         assert_eq!(waiting(&outbox), ["bc", "2", "de"]);
         outbox.advance(5);
         assert_eq!(outbox.take_written(), (2, 5));

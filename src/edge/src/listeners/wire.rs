@@ -17,40 +17,40 @@ const HANDSHAKE: u8 = 22;
 
 /// Whether a connection turned out to be in TLS. Clones share it.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Secured(Arc<AtomicBool>);
+pub(crate) struct TlsFlag(Arc<AtomicBool>);
 
-impl Secured {
+impl TlsFlag {
     /// Whether TLS was detected. Final after the first read.
-    pub(crate) fn is(&self) -> bool {
+    pub(crate) fn is_tls(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }
 
-pub(crate) struct Wire {
+pub(crate) struct MaybeTlsStream {
     state: State,
-    secured: Secured,
+    tls_flag: TlsFlag,
 }
 
 enum State {
     /// No bytes have arrived yet.
     New(TcpStream, TlsAcceptor),
     Plain(TcpStream),
-    Greeting(Box<Accept<TcpStream>>),
+    Handshaking(Box<Accept<TcpStream>>),
     Tls(Box<TlsStream<TcpStream>>),
     /// The handshake failed.
     Failed,
 }
 
-impl Wire {
+impl MaybeTlsStream {
     /// A connection that was just accepted.
-    pub(crate) fn new(stream: TcpStream, acceptor: TlsAcceptor, secured: Secured) -> Self {
-        Self { state: State::New(stream, acceptor), secured }
+    pub(crate) fn new(stream: TcpStream, acceptor: TlsAcceptor, tls_flag: TlsFlag) -> Self {
+        Self { state: State::New(stream, acceptor), tls_flag }
     }
 
     /// A connection known not to use TLS.
     #[cfg(test)]
     pub(crate) fn plain(stream: TcpStream) -> Self {
-        Self { state: State::Plain(stream), secured: Secured::default() }
+        Self { state: State::Plain(stream), tls_flag: TlsFlag::default() }
     }
 
     /// Limits what TLS and the system buffer before they send it. Bytes in flight do not count, so throughput stays.
@@ -62,29 +62,29 @@ impl Wire {
                 tls.set_buffer_limit(Some(bytes));
                 limit_socket(stream, bytes);
             }
-            State::New(..) | State::Greeting(_) | State::Failed => {}
+            State::New(..) | State::Handshaking(_) | State::Failed => {}
         }
     }
 
     /// Detects the protocol.
-    fn poll_known(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    fn poll_detect(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if let State::New(stream, _) = &self.state {
             let mut first = [0];
-            let came = ready!(stream.poll_peek(cx, &mut ReadBuf::new(&mut first)))?;
-            let begun = std::mem::replace(&mut self.state, State::Failed);
-            if let State::New(stream, acceptor) = begun {
-                self.state = if came > 0 && first == [HANDSHAKE] {
-                    State::Greeting(Box::new(acceptor.accept(stream)))
+            let peeked = ready!(stream.poll_peek(cx, &mut ReadBuf::new(&mut first)))?;
+            let previous = std::mem::replace(&mut self.state, State::Failed);
+            if let State::New(stream, acceptor) = previous {
+                self.state = if peeked > 0 && first == [HANDSHAKE] {
+                    State::Handshaking(Box::new(acceptor.accept(stream)))
                 } else {
                     State::Plain(stream)
                 };
             }
         }
-        if let State::Greeting(greeting) = &mut self.state {
-            let greeted = ready!(Pin::new(greeting.as_mut()).poll(cx));
+        if let State::Handshaking(tls_handshake) = &mut self.state {
+            let handshake_result = ready!(Pin::new(tls_handshake.as_mut()).poll(cx));
             self.state = State::Failed;
-            self.state = State::Tls(Box::new(greeted?));
-            self.secured.0.store(true, Ordering::Relaxed);
+            self.state = State::Tls(Box::new(handshake_result?));
+            self.tls_flag.0.store(true, Ordering::Relaxed);
         }
         Poll::Ready(Ok(()))
     }
@@ -102,38 +102,38 @@ fn limit_socket(stream: &TcpStream, bytes: usize) {
 fn limit_socket(_: &TcpStream, _: usize) {}
 
 /// Delegates to the inner stream, or evaluates `$else` if there is none.
-macro_rules! pass_on {
+macro_rules! delegate {
     ($self:ident, $else:expr, $stream:ident => $call:expr) => {
         match &mut $self.get_mut().state {
             State::New($stream, _) | State::Plain($stream) => $call,
             State::Tls($stream) => $call,
-            State::Greeting(_) | State::Failed => $else,
+            State::Handshaking(_) | State::Failed => $else,
         }
     };
 }
 
-impl AsyncRead for Wire {
+impl AsyncRead for MaybeTlsStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        ready!(self.poll_known(cx))?;
-        pass_on!(self, Poll::Ready(Ok(())), stream => Pin::new(stream).poll_read(cx, buffer))
+        ready!(self.poll_detect(cx))?;
+        delegate!(self, Poll::Ready(Ok(())), stream => Pin::new(stream).poll_read(cx, buffer))
     }
 }
 
-fn nobody<T>() -> Poll<io::Result<T>> {
+fn not_connected_error<T>() -> Poll<io::Result<T>> {
     Poll::Ready(Err(io::ErrorKind::NotConnected.into()))
 }
 
-impl AsyncWrite for Wire {
+impl AsyncWrite for MaybeTlsStream {
     fn poll_write(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        pass_on!(self, nobody(), stream => Pin::new(stream).poll_write(cx, bytes))
+        delegate!(self, not_connected_error(), stream => Pin::new(stream).poll_write(cx, bytes))
     }
 
     fn poll_write_vectored(
@@ -141,7 +141,7 @@ impl AsyncWrite for Wire {
         cx: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        pass_on!(self, nobody(), stream => Pin::new(stream).poll_write_vectored(cx, slices))
+        delegate!(self, not_connected_error(), stream => Pin::new(stream).poll_write_vectored(cx, slices))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -149,10 +149,10 @@ impl AsyncWrite for Wire {
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        pass_on!(self, Poll::Ready(Ok(())), stream => Pin::new(stream).poll_flush(cx))
+        delegate!(self, Poll::Ready(Ok(())), stream => Pin::new(stream).poll_flush(cx))
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        pass_on!(self, Poll::Ready(Ok(())), stream => Pin::new(stream).poll_shutdown(cx))
+        delegate!(self, Poll::Ready(Ok(())), stream => Pin::new(stream).poll_shutdown(cx))
     }
 }

@@ -30,8 +30,8 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
 
 use super::origin;
-use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, Unfinished};
-use super::wire::Wire;
+use super::transport::{BURST_BYTES, CloseReason, Inbound, Link, Outbox, PartialFrame};
+use super::wire::MaybeTlsStream;
 use crate::Context;
 use crate::bounds::slot_pool::{Origin, Slot};
 use crate::http::route::{Route, get, group};
@@ -98,7 +98,7 @@ pub(crate) fn accept_handshake(
     request: &Request,
 ) -> Result<(Response, (Slot, Slot)), Response> {
     let response = create_response_with_body(request, Body::empty).map_err(|_| no_handshake())?;
-    let origin = request.extensions().get().copied().unwrap_or(Origin::Free);
+    let origin = request.extensions().get().copied().unwrap_or(Origin::Exempt);
     // Reject before the upgrade, so that the connection ends with the response.
     let slots = context.gate.websocket(origin).ok_or_else(|| {
         context.metrics.refused.inc();
@@ -108,7 +108,10 @@ pub(crate) fn accept_handshake(
 }
 
 /// The upgraded stream without its HTTP state, and any bytes already read.
-pub(crate) async fn into_stream(context: &Context, upgraded: OnUpgrade) -> Option<(Wire, Bytes)> {
+pub(crate) async fn into_stream(
+    context: &Context,
+    upgraded: OnUpgrade,
+) -> Option<(MaybeTlsStream, Bytes)> {
     let upgraded = timeout(context.options.connect_timeout, upgraded).await.ok()?.ok()?;
     let Parts { io, read_buf, .. } = upgraded.downcast::<TokioIo<TrackedStream>>().ok()?;
     Some((io.into_inner().into_inner(), read_buf))
@@ -137,8 +140,8 @@ async fn connection(
     drop(slots);
 }
 
-/// The encoding, and the subprotocol to name: the client's first that is spoken here, JSON if it
-/// offers none. `None` if it offers others only.
+/// The encoding and subprotocol: the client's first supported one, or JSON if it offers none. `None` if it offers only
+/// unsupported ones.
 fn choose_subprotocol(headers: &HeaderMap) -> Option<(Encoding, Option<&'static str>)> {
     let mut offered = headers
         .get_all(SEC_WEBSOCKET_PROTOCOL)
@@ -158,26 +161,31 @@ fn choose_subprotocol(headers: &HeaderMap) -> Option<(Encoding, Option<&'static 
 
 /// One connection after its handshake.
 pub(crate) struct WebSocket {
-    stream: Wire,
+    stream: MaybeTlsStream,
     encoding: Encoding,
     decoder: WebSocketDecoder,
     /// An incomplete frame.
     buffer: BytesMut,
-    /// The newest ping's answer.
+    /// The pending pong for the newest ping.
     pong: Option<Bytes>,
     /// Whether a ping is due.
     ping: bool,
-    /// What answers the client's close frame.
+    /// The reply to the client's close frame.
     close_frame: Vec<u8>,
-    unfinished: Unfinished,
+    partial_frame: PartialFrame,
     /// Time for each part of a frame.
     read_timeout: Duration,
 }
 
 impl WebSocket {
-    fn new(stream: Wire, encoding: Encoding, read: &[u8], read_timeout: Duration) -> Self {
+    fn new(
+        stream: MaybeTlsStream,
+        encoding: Encoding,
+        read: &[u8],
+        read_timeout: Duration,
+    ) -> Self {
         let (decoder, buffer) = (WebSocketDecoder::default(), BytesMut::from(read));
-        let unfinished = Unfinished::default();
+        let partial_frame = PartialFrame::default();
         let (pong, ping, close_frame) = Default::default();
         Self {
             stream,
@@ -187,7 +195,7 @@ impl WebSocket {
             pong,
             ping,
             close_frame,
-            unfinished,
+            partial_frame,
             read_timeout,
         }
     }
@@ -212,7 +220,7 @@ impl WebSocket {
 
     fn inbound(&mut self, incoming: Incoming) -> Inbound {
         if matches!(incoming, Incoming::Text(_) | Incoming::Binary(_)) {
-            self.unfinished.done();
+            self.partial_frame.done();
         }
         match (incoming, self.encoding) {
             // The JSON decoder validates UTF-8.
@@ -235,7 +243,7 @@ impl WebSocket {
 }
 
 impl Link for WebSocket {
-    const WATCH_SILENCE: bool = true;
+    const NEEDS_KEEP_ALIVE: bool = true;
 
     fn poll_next(&mut self, cx: &mut TaskContext<'_>) -> Poll<Inbound> {
         loop {
@@ -250,7 +258,7 @@ impl Link for WebSocket {
                 }
             }
             let begun = !self.buffer.is_empty() || self.decoder.within_message();
-            if self.unfinished.is_late(begun, self.read_timeout) {
+            if self.partial_frame.has_timed_out(begun, self.read_timeout) {
                 return Poll::Ready(Inbound::Unreadable(CloseCode::TooSlow));
             }
             if self.buffer.is_empty() {
@@ -258,7 +266,9 @@ impl Link for WebSocket {
             }
             match ready!(self.poll_read(cx)) {
                 Ok(0) | Err(_) => return Poll::Ready(Inbound::Ended),
-                Ok(bytes) if self.unfinished.advance(bytes) => return Poll::Ready(Inbound::Alive),
+                Ok(bytes) if self.partial_frame.advance(bytes) => {
+                    return Poll::Ready(Inbound::Alive);
+                }
                 Ok(_) => {}
             }
         }
@@ -271,11 +281,11 @@ impl Link for WebSocket {
     ) -> Poll<io::Result<()>> {
         loop {
             // One at a time: a peer that pings without reading gets only the latest pong.
-            if !outbox.has_urgent() {
+            if !outbox.has_control() {
                 if let Some(bytes) = self.pong.take() {
-                    outbox.push_urgent(websocket::frame(Opcode::Pong, &bytes));
+                    outbox.push_control(websocket::frame(Opcode::Pong, &bytes));
                 } else if std::mem::take(&mut self.ping) {
-                    outbox.push_urgent(websocket::frame(Opcode::Ping, b""));
+                    outbox.push_control(websocket::frame(Opcode::Ping, b""));
                 }
             }
             if outbox.is_empty() {
@@ -312,7 +322,7 @@ impl Link for WebSocket {
 
 /// Shuts down the write half and discards further input. Unread data would cause a TCP reset, and the peer might lose
 /// the closing frame.
-async fn drain(stream: &mut Wire) -> io::Result<()> {
+async fn drain(stream: &mut MaybeTlsStream) -> io::Result<()> {
     stream.shutdown().await?;
     let mut scratch = [0; 1024];
     while stream.read(&mut scratch).await? > 0 {}
@@ -341,15 +351,19 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let _peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (stream, _) = listener.accept().await.unwrap();
-        let mut socket =
-            WebSocket::new(Wire::plain(stream), Encoding::Json, b"", Duration::from_secs(1));
+        let mut socket = WebSocket::new(
+            MaybeTlsStream::plain(stream),
+            Encoding::Json,
+            b"",
+            Duration::from_secs(1),
+        );
         let mut outbox = Outbox::default();
         let mut write = |n: u8| {
             socket.pong = Some(Bytes::copy_from_slice(&[n; 125]));
             socket.probe();
             socket.poll_write(&mut outbox, &mut TaskContext::from_waker(Waker::noop())).is_pending()
         };
-        // All that the system takes for a peer that does not read, and then some more.
+        // Fill the kernel's send buffer, and then queue more.
         unconstrained(async {
             while !write(0) {}
             (0..100).for_each(|n| assert!(write(n)));

@@ -46,8 +46,8 @@ struct Sdk;
 #[folder = "../../sdk/js/bundle"]
 struct Bundle;
 
-/// A file of the pages. A debug build reads it from the checkout, so that whoever works on them need not compile.
-fn of_pages(path: &str) -> Option<EmbeddedFile> {
+/// Looks up a static file. A debug build reads it from the checkout, so edits need no rebuild.
+fn web_asset(path: &str) -> Option<EmbeddedFile> {
     match path.split_once('/')? {
         ("api", file) => Api::get(file),
         ("chat", file) => Chat::get(file),
@@ -57,11 +57,11 @@ fn of_pages(path: &str) -> Option<EmbeddedFile> {
     }
 }
 
-/// The pages by their addresses, and the files that they ask for.
+/// Routes for the pages and their assets.
 pub(crate) fn routes() -> Router<Arc<Context>> {
     let page = |name: &'static str| {
         get(move |State(context): State<Arc<Context>>, headers: HeaderMap| async move {
-            let mut response = answer(name, of_pages(name), &headers).await;
+            let mut response = serve_file(name, web_asset(name), &headers).await;
             if let Ok(policy) = policy(&context).parse() {
                 response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
             }
@@ -69,10 +69,10 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
         })
     };
     let web = |Path(path): Path<String>, headers: HeaderMap| async move {
-        answer(&path, of_pages(&path), &headers).await
+        serve_file(&path, web_asset(&path), &headers).await
     };
     let sdk = |Path(path): Path<String>, headers: HeaderMap| async move {
-        answer(&path, Bundle::get(&path).or_else(|| Sdk::get(&path)), &headers).await
+        serve_file(&path, Bundle::get(&path).or_else(|| Sdk::get(&path)), &headers).await
     };
     Router::new()
         .route("/", page("chat/index.html"))
@@ -82,35 +82,35 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
         .route("/sdk/{*path}", get(sdk))
 }
 
-async fn answer(path: &str, file: Option<EmbeddedFile>, headers: &HeaderMap) -> Response {
+async fn serve_file(path: &str, file: Option<EmbeddedFile>, headers: &HeaderMap) -> Response {
     let Some(file) = file else { return no_such_route().await.into_response() };
     let tag = format!("\"{}\"", URL_SAFE_NO_PAD.encode(&file.metadata.sha256_hash()[..15]));
-    let known = headers
+    let is_cached = headers
         .get(IF_NONE_MATCH)
         .and_then(|tags| tags.to_str().ok())
         .is_some_and(|tags| tags.contains(&tag));
-    let packed = if gzip::is_accepted(headers) { gzip::of(&file).await } else { None };
-    let tag = if packed.is_some() { format!("W/{tag}") } else { tag };
-    let about = [
+    let gzipped = if gzip::is_accepted(headers) { gzip::of(&file).await } else { None };
+    let tag = if gzipped.is_some() { format!("W/{tag}") } else { tag };
+    let common_headers = [
         (CONTENT_TYPE, content_type(path)),
         (ETAG, &tag),
-        (CACHE_CONTROL, caching(path)),
+        (CACHE_CONTROL, cache_control(path)),
         (VARY, "accept-encoding"),
         (X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (REFERRER_POLICY, "no-referrer"),
     ];
-    if known {
-        (StatusCode::NOT_MODIFIED, about).into_response()
-    } else if let Some(packed) = packed {
-        (about, [(CONTENT_ENCODING, "gzip")], packed).into_response()
+    if is_cached {
+        (StatusCode::NOT_MODIFIED, common_headers).into_response()
+    } else if let Some(gzipped) = gzipped {
+        (common_headers, [(CONTENT_ENCODING, "gzip")], gzipped).into_response()
     } else {
-        (about, file.data.into_owned()).into_response()
+        (common_headers, file.data.into_owned()).into_response()
     }
 }
 
-/// The next version of the binary has other files at the same addresses. Modules of two versions must not be mixed,
-/// but a self-contained file keeps working with newer nodes.
-fn caching(path: &str) -> &'static str {
+/// The `Cache-Control` value. An upgrade serves different files at the same URLs. Modules of two versions must not be
+/// mixed, but a self-contained file keeps working with newer nodes.
+fn cache_control(path: &str) -> &'static str {
     if path == "elements.js" || path.starts_with("vendor/") {
         "public, max-age=3600, stale-while-revalidate=86400"
     } else {

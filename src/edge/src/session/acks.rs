@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 
 /// Acknowledgements that are proposed together.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct AckRun {
+pub(crate) struct AckBatch {
     /// The requests that it answers.
     pub(crate) ids: Vec<u64>,
     /// The newest sequence among them.
@@ -49,15 +49,17 @@ impl Acks {
         self.proposed = false;
     }
 
-    /// The next acknowledgements to propose. `known` is the newest sequence known to exist.
-    pub(crate) fn next(&mut self, known: u64) -> Option<AckRun> {
+    /// The next acknowledgements to propose. `known_tail` is the newest sequence known to exist.
+    pub(crate) fn next(&mut self, known_tail: u64) -> Option<AckBatch> {
         if self.proposed {
             return None;
         }
         let (id, mut seq) = self.waiting.pop_front()?;
         let mut ids = vec![id];
-        if seq <= known {
-            while let Some(&(id, next)) = self.waiting.front().filter(|(_, next)| *next <= known) {
+        if seq <= known_tail {
+            while let Some(&(id, next)) =
+                self.waiting.front().filter(|(_, next)| *next <= known_tail)
+            {
                 self.waiting.pop_front();
                 ids.push(id);
                 seq = seq.max(next);
@@ -68,7 +70,7 @@ impl Acks {
             self.waiting = VecDeque::new();
         }
         self.proposed = true;
-        Some(AckRun { ids, seq })
+        Some(AckBatch { ids, seq })
     }
 }
 
@@ -80,13 +82,13 @@ mod tests {
     fn those_that_wait_are_proposed_as_the_newest() {
         let mut acks = Acks::default();
         acks.push(1, 5);
-        assert_eq!(acks.next(100), Some(AckRun { ids: vec![1], seq: 5 }));
+        assert_eq!(acks.next(100), Some(AckBatch { ids: vec![1], seq: 5 }));
         for (id, seq) in [(2, 6), (3, 9), (4, 7)] {
             acks.push(id, seq);
             assert_eq!(acks.next(100), None);
         }
         acks.done();
-        assert_eq!(acks.next(100), Some(AckRun { ids: vec![2, 3, 4], seq: 9 }));
+        assert_eq!(acks.next(100), Some(AckBatch { ids: vec![2, 3, 4], seq: 9 }));
         acks.done();
         assert_eq!(acks.next(100), None);
     }

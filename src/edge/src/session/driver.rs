@@ -113,7 +113,7 @@ impl<L: Link> Driver<L> {
             alarm: now + options.connect_timeout,
             queue_poll: now + options.look_interval,
             probe: now + options.keep_alive,
-            idle: L::WATCH_SILENCE.then_some(now + options.idle_timeout),
+            idle: L::NEEDS_KEEP_ALIVE.then_some(now + options.idle_timeout),
             write: None,
             release: None,
         };
@@ -195,7 +195,7 @@ impl<L: Link> Driver<L> {
             return Poll::Ready(ControlFlow::Continue(self.done(done)));
         }
         if let Poll::Ready(marks) = self.notifier.poll_marks(cx) {
-            return Poll::Ready(self.woken(marks));
+            return Poll::Ready(self.on_notified(marks));
         }
         if self.session.wants_input() {
             let inbound = match self.early.next() {
@@ -286,7 +286,7 @@ impl<L: Link> Driver<L> {
         }
     }
 
-    fn woken(&mut self, marks: Marks) -> ControlFlow<CloseReason, Event> {
+    fn on_notified(&mut self, marks: Marks) -> ControlFlow<CloseReason, Event> {
         if let Some(code) = marks.end {
             return ControlFlow::Continue(Event::End(code));
         }
@@ -302,7 +302,7 @@ impl<L: Link> Driver<L> {
             self.step(event)?;
         }
         if marks.longer {
-            self.step(Event::Longer)?;
+            self.step(Event::GrewByUnknown)?;
         }
         if marks.mail {
             self.step(Event::Mail)?;
@@ -346,7 +346,7 @@ impl<L: Link> Driver<L> {
             Action::Send(frame) => {
                 self.outbox.push(frame);
                 // A proxy may buffer minutes of a slow link. Pings between the frames show that the client still reads.
-                if L::WATCH_SILENCE && self.session.is_saturated() {
+                if L::NEEDS_KEEP_ALIVE && self.session.is_saturated() {
                     self.link.probe();
                 }
             }
@@ -445,7 +445,7 @@ impl<L: Link> Driver<L> {
 
     /// Flushes the outbox, with a timeout, and closes the link.
     async fn finish(mut self: Box<Self>, close_reason: CloseReason, linger: Duration) {
-        let _ = self.step(Event::Gone);
+        let _ = self.step(Event::Disconnected);
         let Self { mut link, mut outbox, registration, running, .. } = *self;
         // Unregister first, so that a client that reconnects at once does not collide with its old session.
         drop((registration, running));

@@ -29,7 +29,10 @@ pub(crate) enum Event {
         error: ErrorBody,
     },
     /// A command is done.
-    Committed { job: Job, result: Result<Committed, SubmitError> },
+    Committed {
+        job: Job,
+        result: Result<Committed, SubmitError>,
+    },
     /// A read is done.
     Answered {
         /// The request ID.
@@ -51,7 +54,7 @@ pub(crate) enum Event {
     /// A hint that the queue grew to this sequence.
     Grew(u64),
     /// A hint that the queue grew by an unknown amount.
-    Longer,
+    GrewByUnknown,
     /// The hold timer has expired.
     Release,
     /// The queue may have grown unnoticed.
@@ -61,14 +64,16 @@ pub(crate) enum Event {
     /// Pushes taken from the mailbox.
     Pushes(Vec<Arc<Push>>),
     /// The transport wrote this much.
-    Written { frames: usize, bytes: usize },
+    Written {
+        frames: usize,
+        bytes: usize,
+    },
     /// The connection is to end for this reason.
     End(CloseCode),
-    /// The connection is gone.
-    Gone,
-    /// Nothing that matters to the session.
+    Disconnected,
+    /// A no-op.
     Nothing,
-    /// The time for `connect` is over.
+    /// The client did not send `connect` in time.
     ConnectTimeout,
     /// The node is stopping: requests in flight may finish, and no new ones start.
     ShuttingDown,
@@ -89,7 +94,7 @@ pub(crate) enum Job {
 }
 
 impl Job {
-    /// The event of its outcome.
+    /// Converts the job's outcome into an event.
     pub(crate) fn ended(self, outcome: Result<Committed, Failure>) -> Event {
         match (self, outcome) {
             (job, Ok(done)) => Event::Committed { job, result: Ok(done) },
@@ -137,7 +142,7 @@ pub(crate) enum Action {
     TakeMail,
     /// Send a frame; [`Event::Written`] follows.
     Send(Bytes),
-    /// Count an answer.
+    /// Count a response in the metrics.
     Count {
         /// The operation, if it has one.
         operation: Option<RequestKind>,
@@ -146,7 +151,7 @@ pub(crate) enum Action {
     },
     /// Count pushed items.
     CountPushed(usize),
-    /// Close the connection, once what was sent is out. Nothing follows.
+    /// Close the connection after flushing queued frames. No event follows.
     Close {
         code: CloseCode,
         /// The human-readable reason.

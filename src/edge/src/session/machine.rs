@@ -97,7 +97,7 @@ struct Open {
     /// The newest log index of this connection's own finished commands.
     seen: u64,
     /// The newest queue sequence that surely exists.
-    known: u64,
+    known_tail: u64,
 }
 
 impl Session {
@@ -177,12 +177,12 @@ impl Session {
             Event::Grew(tail) => {
                 if let Phase::Open(open) = &mut self.phase {
                     open.push.grew(tail);
-                    open.known = open.known.max(tail);
+                    open.known_tail = open.known_tail.max(tail);
                 }
             }
-            Event::Longer => {
+            Event::GrewByUnknown => {
                 if let Phase::Open(open) = &mut self.phase {
-                    open.push.grew_longer();
+                    open.push.grew_by_unknown();
                 }
             }
             Event::PollQueue => {
@@ -204,7 +204,7 @@ impl Session {
                 self.queued_frames -= frames;
                 self.queued_bytes -= bytes;
             }
-            Event::Gone => {
+            Event::Disconnected => {
                 self.submit_last_acks(out);
                 self.phase = Phase::Closed;
             }
@@ -305,7 +305,7 @@ impl Session {
             reading: 0,
             mail: false,
             seen: connected.applied,
-            known: tail,
+            known_tail: tail,
         }));
         let ok = Response::Connected(Box::new(connected));
         self.finish(id, RequestKind::Connect, Ok(ok), out);

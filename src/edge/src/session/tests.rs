@@ -113,10 +113,10 @@ fn admitted(window: u64, cursor: u64, tail: u64) -> Event {
 fn shown(action: &Action) -> Option<String> {
     Some(match action {
         Action::Count { .. } | Action::CountPushed(_) => return None,
-        Action::Send(frame) => shown_frame(frame),
+        Action::Send(frame) => format_frame(frame),
         Action::Admit { id, .. } => format!("admit {id}"),
         Action::Submit { id, request, attempt } => {
-            format!("submit {id}: {}", shown_write(request, *attempt))
+            format!("submit {id}: {}", format_write(request, *attempt))
         }
         Action::Acknowledge { ids, seq } => format!("submit {ids:?}: acknowledge {seq}"),
         Action::Read { id, request, seen } => {
@@ -128,7 +128,7 @@ fn shown(action: &Action) -> Option<String> {
     })
 }
 
-fn shown_frame(frame: &[u8]) -> String {
+fn format_frame(frame: &[u8]) -> String {
     let value: serde_json::Value = serde_json::from_slice(frame).unwrap();
     if let Some(error) = value.get("error") {
         return format!("< {} error {}", value["id"], error["code"].as_str().unwrap());
@@ -152,7 +152,7 @@ fn shown_frame(frame: &[u8]) -> String {
     format!("< {} ok {}", value["id"], value["ok"])
 }
 
-fn shown_write(request: &Request, attempt: Attempt) -> String {
+fn format_write(request: &Request, attempt: Attempt) -> String {
     match request {
         Request::Send(SendMessage { target: Target::User(user), body, .. }) => {
             format!("send {:?} to {user} as attempt {}", body.text().unwrap(), attempt.0)

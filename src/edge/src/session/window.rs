@@ -11,7 +11,7 @@
 use roost_storage::limits::MAX_PAGE;
 use roost_storage::planted::{self, Bug};
 
-/// A piece of the queue to read for pushing.
+/// A range of the queue to read for pushing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct QueueRead {
     /// The items above this sequence.
@@ -29,19 +29,19 @@ pub(crate) struct Gap;
 pub(crate) struct PushWindow {
     /// How many items may be ahead of `acknowledged`; 0 for no pushes.
     window: u64,
-    /// The newest item that the client has acknowledged on this connection, or said to have.
+    /// The newest item that the client has acknowledged on this connection, or reported on connect.
     acknowledged: u64,
     /// The newest item that the device has ever acknowledged.
     cursor: u64,
     /// Whether the client has acknowledged nothing on this connection.
-    silent: bool,
+    never_acked: bool,
     /// The newest item that was pushed.
     pushed: u64,
     /// The newest item that is believed to exist.
     tail: u64,
     /// Whether to read even if nothing new is known.
     must_poll: bool,
-    /// Whether the queue is said to have grown beyond `tail`.
+    /// Whether a hint said that the queue grew beyond `tail`.
     longer: bool,
     /// The item limit of the read in progress.
     reading: Option<usize>,
@@ -51,8 +51,8 @@ impl PushWindow {
     /// A window whose first item is `start` + 1.
     pub(crate) fn new(window: u64, cursor: u64, start: u64, tail: u64) -> Self {
         let (acknowledged, pushed) = (start, start);
-        let (silent, must_poll, longer, reading) = (true, false, false, None);
-        Self { window, acknowledged, cursor, silent, pushed, tail, must_poll, longer, reading }
+        let (never_acked, must_poll, longer, reading) = (true, false, false, None);
+        Self { window, acknowledged, cursor, never_acked, pushed, tail, must_poll, longer, reading }
     }
 
     /// How many items may be pushed now.
@@ -67,18 +67,18 @@ impl PushWindow {
     }
 
     /// Records a hint that the queue grew by an unknown amount.
-    pub(crate) fn grew_longer(&mut self) {
+    pub(crate) fn grew_by_unknown(&mut self) {
         self.longer = true;
     }
 
     /// Whether a client that has acknowledged `seq` loses nothing by waiting for the reply: it has handled all that
     /// was pushed, and more than half of its window is free.
     pub(crate) fn can_wait(&self, seq: u64) -> bool {
-        seq >= self.pushed && self.is_wide_open()
+        seq >= self.pushed && self.is_mostly_free()
     }
 
     /// Whether more than half of the window is free.
-    pub(crate) fn is_wide_open(&self) -> bool {
+    pub(crate) fn is_mostly_free(&self) -> bool {
         self.window > 0 && self.capacity() > self.window / 2
     }
 
@@ -91,14 +91,14 @@ impl PushWindow {
     /// Schedules a queue read, since a wake-up may have been missed.
     pub(crate) fn request_poll(&mut self) {
         self.must_poll = true;
-        if self.silent && self.capacity() == 0 {
+        if self.never_acked && self.capacity() == 0 {
             self.acknowledged = self.acknowledged.max(self.cursor);
         }
     }
 
     /// The client has acknowledged up to `seq`; the device's cursor is now at least at `cursor`.
     pub(crate) fn acknowledge(&mut self, seq: u64, cursor: u64) {
-        self.silent = false;
+        self.never_acked = false;
         // If the cursor advanced, other connections may have moved it further.
         let acknowledged = if cursor > self.cursor { cursor } else { seq };
         self.acknowledged = self.acknowledged.max(acknowledged);
@@ -224,10 +224,10 @@ mod tests {
     fn growth_of_an_unknown_amount_is_not_lost_during_a_read_or_at_a_full_window() {
         let mut window = PushWindow::new(2, 0, 0, 1);
         assert!(window.next().is_some());
-        window.grew_longer();
+        window.grew_by_unknown();
         window.page(1, [1], 1).unwrap();
         assert_eq!(serve(&mut window, 2), [2]);
-        window.grew_longer();
+        window.grew_by_unknown();
         assert_eq!(window.next(), None);
         window.acknowledge(2, 2);
         assert_eq!(serve(&mut window, 3), [3]);

@@ -28,7 +28,8 @@ use tokio::time::{Instant, sleep};
 
 use super::stored::{self, Issued, Origin};
 use super::{
-    ACCOUNT, ChallengeDigests, Failure, HOLD, Hold, LONGEST_HOLD_MS, ORDER, PROOFS, get, leads, set,
+    ACCOUNT, ChallengeDigests, Failure, HOLD, MAX_RETRY_AFTER_MS, ORDER, PROOFS, RetryAfter, get,
+    leads, set,
 };
 use crate::limits::MAX_ACME_RESPONSE_BYTES;
 use crate::outbound::with_cause;
@@ -36,21 +37,21 @@ use crate::tls::Certificates;
 use crate::{EdgeOptions, Service};
 
 /// Timeout for a stalled transfer.
-const STALL: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long one attempt waits for the authority to validate and issue.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(120);
 /// Minimum poll interval for an order.
-const POLL: Duration = Duration::from_secs(1);
+const MIN_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Time for a challenge response to reach all nodes before validation.
-const SPREAD: Duration = Duration::from_secs(1);
+const PROPAGATION_DELAY: Duration = Duration::from_secs(1);
 /// The pause before a failed write is repeated.
-const WRITE_PAUSE: Duration = Duration::from_secs(3);
-/// The pause after an authority issued a certificate that is of no use: it counts against the weekly limit.
-const AFTER_UNUSABLE: Duration = Duration::from_secs(6 * 3_600);
+const WRITE_RETRY_DELAY: Duration = Duration::from_secs(3);
+/// The delay after a CA issues an unusable certificate, which still counts against its weekly limit.
+const UNUSABLE_CERTIFICATE_BACKOFF: Duration = Duration::from_secs(6 * 3_600);
 /// How far in the future a new certificate may begin, in milliseconds.
 const LATEST_START_MS: u64 = 86_400_000;
 /// Domains validated per batch: their proofs fit in one metadata record, however long the names are.
-const PROOFS_AT_ONCE: usize = 12;
+const CHALLENGES_PER_BATCH: usize = 12;
 const VERSION: u32 = 1;
 
 /// The stored ACME account.
@@ -79,7 +80,7 @@ struct Pending {
     key: String,
 }
 
-/// Identifies what is asked for: the directory and the names.
+/// A fingerprint of the order: the directory and the domain names.
 pub(super) fn request(options: &EdgeOptions) -> String {
     let names: BTreeSet<_> = options.acme_domains.iter().map(String::as_str).collect();
     let words: Vec<_> = [options.acme_directory.as_str()].into_iter().chain(names).collect();
@@ -88,31 +89,39 @@ pub(super) fn request(options: &EdgeOptions) -> String {
 
 pub(super) struct Attempt<'a> {
     service: &'a Service,
-    shown: &'a Certificates,
-    caller: Caller,
+    certificates: &'a Certificates,
+    caller: AcmeHttpClient,
 }
 
 impl<'a> Attempt<'a> {
     /// Gets a certificate, and gives it to all nodes.
-    pub(super) async fn run(service: &'a Service, shown: &'a Certificates) -> Result<(), Failure> {
-        let http = Arc::new(Client::new(&service.network, Profile::vendor(Reach::Any, STALL))?);
-        let attempt = Self { service, shown, caller: Caller { http, retry_after: Arc::default() } };
+    pub(super) async fn run(
+        service: &'a Service,
+        certificates: &'a Certificates,
+    ) -> Result<(), Failure> {
+        let http =
+            Arc::new(Client::new(&service.network, Profile::vendor(Reach::Any, STALL_TIMEOUT))?);
+        let attempt = Self {
+            service,
+            certificates,
+            caller: AcmeHttpClient { http, retry_after: Arc::default() },
+        };
         let outcome = attempt.obtain().await;
         if let Err(why) = &outcome {
-            // The failure is what the operator needs to see, whether or not this works too.
-            let _ = attempt.remember(why).await;
+            // Report the original failure, even if recording it fails too.
+            let _ = attempt.record_failure(why).await;
         }
         outcome
     }
 
     /// Stores what a failure means for later attempts, on any node.
-    async fn remember(&self, why: &Failure) -> Result<(), Failure> {
+    async fn record_failure(&self, why: &Failure) -> Result<(), Failure> {
         let retry_after = *self.caller.retry_after.lock();
         if let Some(pause) = retry_after {
             let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
-            let hold = Hold {
+            let hold = RetryAfter {
                 request: request(&self.service.options),
-                until_ms: self.service.cluster.unix_ms() + pause_ms.min(LONGEST_HOLD_MS),
+                until_ms: self.service.cluster.unix_ms() + pause_ms.min(MAX_RETRY_AFTER_MS),
                 reason: with_cause(&**why),
             };
             self.write(|| set(self.service, HOLD, |known| *known = Some(hold.clone()))).await?;
@@ -130,10 +139,10 @@ impl<'a> Attempt<'a> {
             None => self.place_order(&account).await?,
         };
         let pem = self.complete(&account, &pending).await?;
-        let issued = match self.examine(&pem, &pending) {
+        let issued = match self.validate_chain(&pem, &pending) {
             Ok(issued) => issued,
             Err(why) => {
-                *self.caller.retry_after.lock() = Some(AFTER_UNUSABLE);
+                *self.caller.retry_after.lock() = Some(UNUSABLE_CERTIFICATE_BACKOFF);
                 self.write(|| set(self.service, ORDER, |it: &mut Option<Pending>| *it = None))
                     .await?;
                 return Err(format!("the authority issued an unusable certificate: {why}").into());
@@ -156,14 +165,14 @@ impl<'a> Attempt<'a> {
                 Err(why) if !leads(self.service) => return Err(why),
                 Err(why) => format!("the ACME state cannot be stored: {why}"),
             };
-            if self.shown.set_problem(Some(&why)) {
+            if self.certificates.set_problem(Some(&why)) {
                 tracing::warn!("{why}; retrying the write");
             }
-            sleep(WRITE_PAUSE).await;
+            sleep(WRITE_RETRY_DELAY).await;
         }
     }
 
-    /// The cluster's account at the authority of the settings; made if there is none.
+    /// The cluster's account at the configured CA, created on first use.
     async fn account(&self) -> Result<Account, Failure> {
         let directory = &self.service.options.acme_directory;
         let builder = || Account::builder_with_http(Box::new(self.caller.clone()));
@@ -232,7 +241,7 @@ impl<'a> Attempt<'a> {
         while leads(self.service) {
             let mut order = account.order(pending.url.clone()).await?;
             match order.state().status {
-                OrderStatus::Pending => self.prove(&mut order, &mut answered).await?,
+                OrderStatus::Pending => self.publish_challenges(&mut order, &mut answered).await?,
                 OrderStatus::Ready => {
                     let key = KeyPair::try_from(STANDARD.decode(&pending.key)?)?;
                     let mut params = CertificateParams::new(&*self.service.options.acme_domains)?;
@@ -249,7 +258,8 @@ impl<'a> Attempt<'a> {
                 }
                 OrderStatus::Invalid => return Err(invalid(&mut order).await),
             }
-            let pause = self.caller.retry_after.lock().unwrap_or(POLL).max(POLL);
+            let pause =
+                self.caller.retry_after.lock().unwrap_or(MIN_POLL_INTERVAL).max(MIN_POLL_INTERVAL);
             if pause > deadline.saturating_duration_since(Instant::now()) {
                 return Err("the authority has not finished the order yet".into());
             }
@@ -259,14 +269,14 @@ impl<'a> Attempt<'a> {
     }
 
     /// Publishes the proofs for the next names, and asks the authority to validate those not yet in `answered`.
-    async fn prove(
+    async fn publish_challenges(
         &self,
         order: &mut Order,
         answered: &mut BTreeSet<String>,
     ) -> Result<(), Failure> {
         let mut proofs = ChallengeDigests::default();
         let mut authorizations = order.authorizations();
-        while proofs.0.len() < PROOFS_AT_ONCE
+        while proofs.0.len() < CHALLENGES_PER_BATCH
             && let Some(found) = authorizations.next().await
         {
             let mut authorization = found?;
@@ -281,7 +291,7 @@ impl<'a> Attempt<'a> {
             return Ok(());
         }
         self.write(|| set(self.service, PROOFS, |known| *known = Some(proofs.clone()))).await?;
-        sleep(SPREAD).await;
+        sleep(PROPAGATION_DELAY).await;
         let mut authorizations = order.authorizations();
         while let Some(found) = authorizations.next().await {
             let mut authorization = found?;
@@ -298,7 +308,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// Checks that a chain is what was ordered, before it replaces the stored one.
-    fn examine(&self, pem: &str, pending: &Pending) -> Result<Issued, Failure> {
+    fn validate_chain(&self, pem: &str, pending: &Pending) -> Result<Issued, Failure> {
         let (options, now_ms) = (&self.service.options, self.service.cluster.unix_ms());
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
         let issued = Issued {
@@ -351,13 +361,13 @@ fn is_gone(problem: &Problem) -> bool {
 
 /// Adapts the outbound HTTP client for the ACME library.
 #[derive(Clone)]
-struct Caller {
+struct AcmeHttpClient {
     http: Arc<Client>,
     /// The `Retry-After` of the last response.
     retry_after: Arc<Mutex<Option<Duration>>>,
 }
 
-impl HttpClient for Caller {
+impl HttpClient for AcmeHttpClient {
     fn request(
         &self,
         request: Request<BodyWrapper<Bytes>>,
@@ -402,9 +412,10 @@ mod tests {
             stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
             while stream.write_all(&[b' '; 16 * 1024]).await.is_ok() {}
         });
-        let http =
-            Arc::new(Client::new(&Default::default(), Profile::vendor(Reach::Any, STALL)).unwrap());
-        let caller = Caller { http, retry_after: Arc::default() };
+        let http = Arc::new(
+            Client::new(&Default::default(), Profile::vendor(Reach::Any, STALL_TIMEOUT)).unwrap(),
+        );
+        let caller = AcmeHttpClient { http, retry_after: Arc::default() };
         let why =
             caller.request(request.body(BodyWrapper::default()).unwrap()).await.err().unwrap();
         assert!(why.to_string().contains(&MAX_ACME_RESPONSE_BYTES.to_string()), "{why}");

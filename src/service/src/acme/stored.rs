@@ -96,7 +96,7 @@ fn digest(bytes: &[u8]) -> String {
 }
 
 /// Collects the records through `read`.
-fn gather<E>(read: impl Fn(&str) -> Result<Option<Bytes>, E>) -> Result<Records, E> {
+fn read_records<E>(read: impl Fn(&str) -> Result<Option<Bytes>, E>) -> Result<Records, E> {
     let mut records = Records::new();
     for name in names() {
         if let Some(value) = read(&name)? {
@@ -106,7 +106,7 @@ fn gather<E>(read: impl Fn(&str) -> Result<Option<Bytes>, E>) -> Result<Records,
     Ok(records)
 }
 
-/// The certificate, if a whole one is stored.
+/// Reassembles the certificate, if all of its records are present.
 fn assemble(records: &Records) -> Option<Issued> {
     let Head { mut issued, rest, .. } = decode(records.get(HEAD))?;
     if let Some(Rest { set, parts, sha256 }) = rest {
@@ -141,7 +141,7 @@ fn split(issued: &Issued, set: char) -> Result<Vec<(String, Bytes)>, String> {
     Err(format!("the chain is longer than the limit of {MAX_CHAIN_BYTES} bytes"))
 }
 
-/// The next write on the way to having `issued` and nothing else stored; `None` when that is so.
+/// The next write needed to store `issued` and remove stale records; `None` when done.
 fn next_write(
     records: &Records,
     issued: &Issued,
@@ -164,7 +164,7 @@ fn next_write(
 /// The certificate, as this node has it.
 pub(super) async fn load(service: &Service) -> Result<Option<Issued>, Failure> {
     let records =
-        service.reads.view(|view| gather(|name| view.metadata(&metadata_key(name)))).await;
+        service.reads.view(|view| read_records(|name| view.metadata(&metadata_key(name)))).await;
     Ok(assemble(&records.map_err(|why| why.message)?))
 }
 
@@ -174,7 +174,7 @@ pub(super) async fn save(service: &Service, issued: &Issued) -> Result<(), Failu
         let wrote = update(service, || {
             // Each write is planned from all records, so it depends on all of them.
             let version = service.cluster.store().settings_version().unwrap_or(0);
-            let records = gather(|name| service.reads.metadata(&metadata_key(name)))?;
+            let records = read_records(|name| service.reads.metadata(&metadata_key(name)))?;
             let write = next_write(&records, issued).map_err(bad_request)?.map(|(name, value)| {
                 // A `Note` command sets or removes the metadata record with the key `about`.
                 (Command::Note { about: metadata_key(&name), value }, Condition::Settings(version))
@@ -209,7 +209,7 @@ mod tests {
             [&lets_encrypt, &lets_encrypt, &[24_000], &[4_096; 5], &[500, 500], &lets_encrypt];
         let (mut records, mut old) = (Records::new(), None);
         for (fill, sizes) in (0..).zip(chains) {
-            // An earlier leader got one write far with another certificate.
+            // An earlier leader stopped after the first write of another certificate.
             let (name, value) = next_write(&records, &issued(99, &[9_000])).unwrap().unwrap();
             records.insert(name, value.unwrap());
             let new = issued(fill, sizes);

@@ -19,19 +19,19 @@ use crate::errors::error;
 use crate::{Admin, Service};
 
 /// How long a request waits for the result.
-const WAIT: Duration = Duration::from_secs(3);
+const RESULT_TIMEOUT: Duration = Duration::from_secs(3);
 
-type Found = Option<Result<Arc<Inspection>, String>>;
+type CheckResult = Option<Result<Arc<Inspection>, String>>;
 
 /// The check that is running, or whose result nobody has received yet.
 #[derive(Default)]
-pub(crate) struct Check(Mutex<Option<watch::Receiver<Found>>>);
+pub(crate) struct Check(Mutex<Option<watch::Receiver<CheckResult>>>);
 
 impl Service {
     /// Reads and verifies all of this node's data. `None` while that runs: a later call gets the result.
     pub async fn check_node(&self, _: &Admin) -> Result<Option<CheckReport>, ErrorBody> {
-        let mut found = self.check.0.lock().get_or_insert_with(|| begin(self)).clone();
-        let Ok(ended) = timeout(WAIT, found.wait_for(Option::is_some)).await else {
+        let mut found = self.check.0.lock().get_or_insert_with(|| start_check(self)).clone();
+        let Ok(ended) = timeout(RESULT_TIMEOUT, found.wait_for(Option::is_some)).await else {
             return Ok(None);
         };
         let ended = ended.ok().and_then(|found| found.clone());
@@ -50,7 +50,7 @@ impl Service {
     }
 }
 
-fn begin(service: &Service) -> watch::Receiver<Found> {
+fn start_check(service: &Service) -> watch::Receiver<CheckResult> {
     let (sender, found) = watch::channel(None);
     let store = Arc::clone(service.cluster.store());
     let has_peers = !service.cluster.peers().is_empty();
@@ -71,7 +71,7 @@ fn begin(service: &Service) -> watch::Receiver<Found> {
         // The caller may be gone; then the next one gets the result.
         sender
             .send_replace(Some(inspected.map(Arc::new).map_err(|why: io::Error| why.to_string())));
-        // A peer's state replaces a corrupt one. A single node has nothing better.
+        // Fail the store so that it is repaired from a peer. A single node has no other copy.
         if let Some(wrong) = wrong.filter(|_| has_peers) {
             store.fail(&Fault::Corrupt(wrong));
         }

@@ -8,13 +8,13 @@ use roost_storage::model::UserId;
 const PREFIX: &str = "demo-";
 /// No vowels or digits, so that no word or number can form.
 const LETTERS: &[u8] = b"bcdfghjkmnpqrstvwxz";
-const DRAWN: usize = 12;
+const RANDOM_LETTERS: usize = 12;
 
 /// Generates a visit's users, with their display names.
-pub(crate) fn draw() -> Vec<(UserId, String)> {
+pub(crate) fn generate() -> Vec<(UserId, String)> {
     let mut random = rand::rng();
     let letter = |_| char::from(LETTERS[random.random_range(0..LETTERS.len())]);
-    let visit: String = (0..DRAWN).map(letter).collect();
+    let visit: String = (0..RANDOM_LETTERS).map(letter).collect();
     let person = |name: &str| {
         let id = format!("{PREFIX}{visit}-{}", name.to_lowercase());
         Some((UserId::new(id).ok()?, name.to_owned()))
@@ -25,9 +25,10 @@ pub(crate) fn draw() -> Vec<(UserId, String)> {
 /// A demo user's display name; `None` for other users.
 pub(crate) fn name(user: &UserId) -> Option<String> {
     let (visit, name) = user.as_str().strip_prefix(PREFIX)?.split_once('-')?;
-    let drawn = visit.len() == DRAWN && visit.bytes().all(|letter| LETTERS.contains(&letter));
+    let is_generated =
+        visit.len() == RANDOM_LETTERS && visit.bytes().all(|letter| LETTERS.contains(&letter));
     let mut letters = name.chars();
-    let first = letters.next().filter(|_| drawn)?;
+    let first = letters.next().filter(|_| is_generated)?;
     Some(first.to_uppercase().chain(letters).collect())
 }
 
@@ -37,7 +38,7 @@ mod tests {
 
     #[test]
     fn the_people_of_two_visits_are_different_and_have_names() {
-        let (one, other) = (draw(), draw());
+        let (one, other) = (generate(), generate());
         assert_eq!(one.len(), 2);
         assert!(one.iter().all(|person| !other.contains(person)));
         for (user, called) in one {

@@ -32,27 +32,27 @@ const MAX_LINKS: usize = 256;
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum LinkIdentity {
     /// Two new demo users, side by side.
-    People,
+    DemoPair,
     /// A demo user who is signed in elsewhere, until that session ends.
     Person(UserId, u64),
     /// An administrator, by the name that asked for the link.
     Administrator(UserId),
 }
 
-struct Unopened {
+struct PendingLink {
     /// The secret's hash, so that comparisons leak nothing about the secret.
     secret: [u8; 32],
-    guest: LinkIdentity,
+    identity: LinkIdentity,
     until: Instant,
 }
 
-/// The links of this node that nobody has opened yet.
+/// This node's unredeemed links.
 #[derive(Default)]
-pub(crate) struct Links(Mutex<VecDeque<Unopened>>);
+pub(crate) struct Links(Mutex<VecDeque<PendingLink>>);
 
 impl Links {
-    /// A new secret for a guest.
-    fn add(&self, guest: LinkIdentity) -> String {
+    /// Creates a link for `identity`, and returns its secret.
+    fn add(&self, identity: LinkIdentity) -> String {
         let secret = URL_SAFE_NO_PAD.encode(rand::random::<[u8; 16]>());
         let mut links = self.0.lock();
         let now = Instant::now();
@@ -60,7 +60,7 @@ impl Links {
         if links.len() == MAX_LINKS {
             links.pop_front();
         }
-        links.push_back(Unopened { secret: hash(&secret), guest, until: now + LINK_TTL });
+        links.push_back(PendingLink { secret: hash(&secret), identity, until: now + LINK_TTL });
         secret
     }
 
@@ -69,7 +69,7 @@ impl Links {
         let secret = hash(secret);
         let mut links = self.0.lock();
         let index = links.iter().position(|link| link.secret == secret)?;
-        links.remove(index).filter(|link| link.until > Instant::now()).map(|link| link.guest)
+        links.remove(index).filter(|link| link.until > Instant::now()).map(|link| link.identity)
     }
 }
 
@@ -85,12 +85,12 @@ impl Service {
         request: NewLink,
         origin: Option<&str>,
     ) -> Result<Link, ErrorBody> {
-        let (path, guest) = match request.page {
-            WebPage::Chat => ("/", LinkIdentity::People),
+        let (path, identity) = match request.page {
+            WebPage::Chat => ("/", LinkIdentity::DemoPair),
             WebPage::Console => ("/console", LinkIdentity::Administrator(by.user.clone())),
         };
         let origin = origin.ok_or_else(|| bad_request("the request has no Host header"))?;
-        Ok(self.link(origin, path, guest))
+        Ok(self.link(origin, path, identity))
     }
 
     /// A link for a demo user to continue on a phone. `origin` is the URL without a path by which a phone reaches this
@@ -113,8 +113,8 @@ impl Service {
         ))
     }
 
-    fn link(&self, origin: &str, path: &str, guest: LinkIdentity) -> Link {
-        let secret = self.links.add(guest);
+    fn link(&self, origin: &str, path: &str, identity: LinkIdentity) -> Link {
+        let secret = self.links.add(identity);
         Link { url: format!("{origin}{path}#k={secret}"), expires_in_s: LINK_TTL.as_secs() }
     }
 
@@ -125,7 +125,7 @@ impl Service {
         request: &NewSession,
         nodes: Vec<String>,
     ) -> Result<Session, ErrorBody> {
-        let guest = self.links.take(&request.secret).ok_or_else(|| {
+        let identity = self.links.take(&request.secret).ok_or_else(|| {
             let message =
                 "this link was already used or has expired; run `roost open` for a new one";
             error(ErrorCode::Unauthorized, message)
@@ -140,7 +140,7 @@ impl Service {
                 error(ErrorCode::Internal, "cannot sign a token")
             })
         };
-        let (people, expires_at_ms) = match guest {
+        let (people, expires_at_ms) = match identity {
             LinkIdentity::Administrator(user) => {
                 let token = sign(&user, Rights::Admin, ends)?;
                 let user = user.as_str().to_owned();
@@ -151,7 +151,7 @@ impl Service {
                     expires_at_ms: ends,
                 }));
             }
-            LinkIdentity::People => (demo_users::draw(), ends),
+            LinkIdentity::DemoPair => (demo_users::generate(), ends),
             LinkIdentity::Person(user, until) => {
                 let name = demo_users::name(&user).unwrap_or_default();
                 (vec![(user, name)], until.min(ends))
@@ -174,9 +174,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_link_is_good_for_once_and_for_a_while() {
         let links = Links::default();
-        let (one, other) = (links.add(LinkIdentity::People), links.add(LinkIdentity::People));
+        let (one, other) = (links.add(LinkIdentity::DemoPair), links.add(LinkIdentity::DemoPair));
         assert_eq!(links.take("guessed"), None);
-        assert_eq!(links.take(&one), Some(LinkIdentity::People));
+        assert_eq!(links.take(&one), Some(LinkIdentity::DemoPair));
         assert_eq!(links.take(&one), None);
         tokio::time::advance(LINK_TTL).await;
         assert_eq!(links.take(&other), None);
@@ -185,7 +185,7 @@ mod tests {
     #[tokio::test]
     async fn the_oldest_link_is_evicted() {
         let links = Links::default();
-        let secrets: Vec<_> = (0..=MAX_LINKS).map(|_| links.add(LinkIdentity::People)).collect();
+        let secrets: Vec<_> = (0..=MAX_LINKS).map(|_| links.add(LinkIdentity::DemoPair)).collect();
         assert_eq!(links.take(&secrets[0]), None);
         assert!(links.take(&secrets[1]).is_some());
     }

@@ -27,7 +27,7 @@ pub(crate) use self::links::Links;
 /// The reason recorded for a manual pause.
 pub(crate) const PAUSED: &str = "an administrator paused it";
 
-/// Refuses what cannot name a push sender or a WeChat bridge.
+/// Validates the name of a push sender or WeChat bridge.
 pub(crate) fn check_name(name: &str) -> Result<(), ErrorBody> {
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
     if is_plain && (1..=MAX_OUTLET_NAME_BYTES).contains(&name.len()) {

@@ -50,7 +50,7 @@ impl Service {
             node: status.node,
             role: status.role,
             outdated_nodes: status.outdated,
-            ca_rotation: authority::shown_rotation(self),
+            ca_rotation: authority::rotation_status(self),
             removed: self.cluster.removed().map(str::to_owned),
             leader: status.leader,
             term: status.term,
@@ -79,12 +79,13 @@ impl Service {
             eviction_blocked: status.eviction_blocked.map(eviction_blocked),
             alarm: status.alarm,
             backups: backups::health::health(self),
-            latency: Some(crate::latency::shown(&self.cluster)),
+            latency: Some(crate::latency::latency_status(&self.cluster)),
             warnings: warnings::all(self),
         })
     }
 
-    /// Succeeds unless this node stopped on a fault. A removal from the cluster is none: a restart would not help.
+    /// Succeeds unless this node stopped on a fault. Removal from the cluster does not count, since a restart would not
+    /// help.
     pub fn liveness(&self) -> Result<Liveness, ErrorBody> {
         match &*self.hub.stopped().borrow() {
             Some(reason) if self.cluster.removed().is_none() => Err(error(

@@ -181,7 +181,7 @@ async fn log_part(cluster: Cluster, after: LogPosition, history: bool) -> Result
     Ok(parts.boxed())
 }
 
-/// Only a request at the end shows that the reader has everything.
+/// Streams a transfer from an offset. It stays open until a request at its end confirms that the reader has everything.
 fn bytes_from(transfer: Arc<Transfer>, start: u64) -> File {
     let parts = try_unfold((transfer, start), move |(transfer, offset)| async move {
         let part = transfer.read(offset, 1 << 20).await?;

@@ -26,7 +26,7 @@ use crate::settings::change::change;
 use crate::settings::{keep, read, stored};
 
 /// How long a round waits for its files, so that a small backup is complete when it is reported.
-const SETTLE: Duration = Duration::from_secs(3);
+const COPY_WAIT: Duration = Duration::from_secs(3);
 
 /// A queue of copy work with its own job, so that new files do not wait for a full backup's initial copy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,7 +91,7 @@ impl Lane {
         mut new: Backlog,
     ) -> anyhow::Result<()> {
         let old = self.backlog(service, schedule).filter(|it| it.lacks_files && new.lacks_files);
-        let until = Instant::now() + if old.is_none() { SETTLE } else { Duration::ZERO };
+        let until = Instant::now() + if old.is_none() { COPY_WAIT } else { Duration::ZERO };
         if let Some(old) = old {
             (new.entries.after, new.since_ms, new.error) =
                 (old.entries.after, old.since_ms, old.error);
@@ -100,7 +100,7 @@ impl Lane {
         while Instant::now() < until
             && self.backlog(service, schedule).is_some_and(|it| it.error.is_none())
         {
-            sleep(SETTLE / 100).await;
+            sleep(COPY_WAIT / 100).await;
         }
         Ok(())
     }
@@ -177,7 +177,7 @@ impl Lane {
         }
     }
 
-    /// Keeps the files of the newest full backup. The [log's hold](holds::follow_log) is the scheduler's.
+    /// Keeps the files of the newest full backup. The [log's hold](holds::update_log_hold) is the scheduler's.
     async fn renew_hold(self, service: &Service, schedule: &Schedule) {
         loop {
             sleep(holds::RENEW_INTERVAL).await;
@@ -241,7 +241,7 @@ impl Lane {
         let record: Record =
             read(service, Record::about()).await.map_err(refused)?.unwrap_or_default();
         let key = schedule.encrypt.then(|| destination::key(service, &record)).transpose()?;
-        let scratch = &Scratch::new(&destination::drafts(service)?)?;
+        let scratch = &Scratch::new(&destination::temp_folder(service)?)?;
         let fetch = &|name, part, after| {
             service
                 .cluster
@@ -302,5 +302,5 @@ async fn prune(
     for name in &names {
         location.remove(name).await?;
     }
-    prune_files(location, (cluster, new.time_ms), &names, &destination::drafts(service)?).await
+    prune_files(location, (cluster, new.time_ms), &names, &destination::temp_folder(service)?).await
 }

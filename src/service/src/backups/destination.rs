@@ -71,7 +71,7 @@ pub(super) fn keys_folder(service: &Service) -> anyhow::Result<&Path> {
 }
 
 /// The folder for temporary files.
-pub(super) fn drafts(service: &Service) -> anyhow::Result<PathBuf> {
+pub(super) fn temp_folder(service: &Service) -> anyhow::Result<PathBuf> {
     Ok(service
         .options
         .data
@@ -81,11 +81,11 @@ pub(super) fn drafts(service: &Service) -> anyhow::Result<PathBuf> {
 }
 
 pub(super) fn location(service: &Service, to: &str) -> anyhow::Result<Location> {
-    Ok(guarded(service, Location::parse(to)?))
+    Ok(with_space_guard(service, Location::parse(to)?))
 }
 
 /// Wraps a destination so that it leaves this node disk space for sends.
-pub(super) fn guarded(service: &Service, location: Location) -> Location {
+pub(super) fn with_space_guard(service: &Service, location: Location) -> Location {
     let Some(data) = &service.options.data else { return location };
     let by_default = || DiskLimits { data: data.clone(), max_disk: None, min_free: None }.measure();
     location.beside_node(data, service.cluster.disk_usage().unwrap_or_else(by_default))

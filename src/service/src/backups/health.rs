@@ -11,9 +11,9 @@ use super::backlog::Lane;
 use crate::settings::stored;
 
 /// A backup is overdue this long after twice the schedule's interval, and its files this long after it was saved.
-const SLACK_MS: u64 = 60 * 60 * 1_000;
-/// How long the files of a log part may take unreported.
-const ROUTINE_MS: u64 = 20_000;
+const OVERDUE_GRACE_MS: u64 = 60 * 60 * 1_000;
+/// How long an incremental backup's files may be pending before the status reports it.
+const LOG_COPY_GRACE_MS: u64 = 20_000;
 
 /// Keeps the metrics current.
 pub(super) async fn follow(service: &Service) {
@@ -32,13 +32,13 @@ pub(crate) fn health(service: &Service) -> Option<BackupHealth> {
     let full_ms = record.and_then(|record| record.full_ms);
     let backlogs = Lane::ALL.map(|lane| lane.backlog(service, &schedule));
     let (mut health, now_ms) = (
-        judge(schedule, full_ms, [full, part], service.cluster.unix_ms())?,
+        evaluate(schedule, full_ms, [full, part], service.cluster.unix_ms())?,
         service.cluster.unix_ms(),
     );
     for backlog in backlogs.iter().flatten() {
         let age_ms = now_ms.saturating_sub(backlog.since_ms);
-        let fails = backlog.error.is_some() || age_ms > SLACK_MS;
-        let is_routine = backlog.entries.after.is_some() && age_ms < ROUTINE_MS && !fails;
+        let fails = backlog.error.is_some() || age_ms > OVERDUE_GRACE_MS;
+        let is_routine = backlog.entries.after.is_some() && age_ms < LOG_COPY_GRACE_MS && !fails;
         if let (BackupState::Ok | BackupState::Pending, Some(why), false) =
             (health.state, backlog.problem(), is_routine)
         {
@@ -49,13 +49,13 @@ pub(crate) fn health(service: &Service) -> Option<BackupHealth> {
     Some(health)
 }
 
-/// While the newest backup lacks files.
+/// The warning while the newest backup still lacks files.
 pub(crate) fn warning(service: &Service) -> Option<Warning> {
     let why = health(service).filter(|it| it.state == BackupState::Pending)?.reason?;
     Some(Warning::new("backup_incomplete", why, "Wait, and keep the older backups meanwhile", true))
 }
 
-fn judge(
+fn evaluate(
     schedule: Schedule,
     full_ms: Option<u64>,
     outcomes: [Option<Outcome>; 2],
@@ -70,7 +70,7 @@ fn judge(
         .iter()
         .chain(&part)
         .find_map(|outcome| Some(format!("node {}: {}", outcome.node, outcome.error.as_ref()?)));
-    let limit_ms = schedule.every_ms.saturating_mul(2).saturating_add(SLACK_MS);
+    let limit_ms = schedule.every_ms.saturating_mul(2).saturating_add(OVERDUE_GRACE_MS);
     let (state, reason) = match (schedule.paused, error, full) {
         (Some(why), ..) => (BackupState::Paused, Some(why)),
         (_, Some(why), _) => (BackupState::Failing, Some(why)),
@@ -101,11 +101,11 @@ mod tests {
             ([bad(), None], 9, BackupState::Failing),
             ([good(), bad()], 9, BackupState::Failing),
             ([good(), good()], 9, BackupState::Ok),
-            ([good(), good()], 2 * SLACK_MS, BackupState::Failing),
+            ([good(), good()], 2 * OVERDUE_GRACE_MS, BackupState::Failing),
         ] {
-            assert_eq!(judge(schedule.clone(), None, outcomes, now_ms).unwrap().state, expected);
+            assert_eq!(evaluate(schedule.clone(), None, outcomes, now_ms).unwrap().state, expected);
         }
-        assert_eq!(judge(schedule, Some(3), [bad(), None], 9).unwrap().last_ms, Some(3));
-        assert_eq!(judge(Schedule::default(), None, [bad(), None], 9), None);
+        assert_eq!(evaluate(schedule, Some(3), [bad(), None], 9).unwrap().last_ms, Some(3));
+        assert_eq!(evaluate(Schedule::default(), None, [bad(), None], 9), None);
     }
 }

@@ -21,10 +21,11 @@ use crate::settings::read;
 use crate::{Admin, Service};
 
 /// How long deleted files are kept for a paused or failing schedule: under disk pressure, and at most.
-const STALLED: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(10 * 60));
+const STALLED_HOLD_LIMITS: (Duration, Duration) =
+    (Duration::from_secs(30), Duration::from_secs(10 * 60));
 
 pub(super) const RENEW_INTERVAL: Duration = Duration::from_millis(HOLD_MS / 4);
-/// How long they wait for a log backup that is overdue for another reason, such as a slow full backup.
+/// How long deleted files are kept for a log backup that is overdue for another reason, such as a slow full backup.
 const OVERDUE_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Bytes of deleted files, charged to no quota, above which an incremental backup runs early.
 const MAX_UNCHARGED_BYTES: u64 = 64 * 1024 * 1024;
@@ -103,10 +104,10 @@ pub(super) async fn set_running(
     // Offset the ID past those of the cluster's internal holds.
     let id = 1 << 32 | u64::from(id);
     service.read_barrier().await?;
-    let matters = service.reads.view(move |view| {
+    let is_needed = service.reads.view(move |view| {
         Ok(view.backup_holds()?.contains_key(&id) || view.file_usage(None)?.files > 0)
     });
-    if !matters.await? {
+    if !is_needed.await? {
         return Ok(());
     }
     let BackupHold { after, upto, .. } = hold.unwrap_or_default();
@@ -140,7 +141,7 @@ pub(super) async fn holds_too_much_space(service: &Service) -> bool {
 }
 
 /// Moves the log's hold up to what is saved. Ends it with the schedule, or if that has been `stalled` for too long.
-pub(super) async fn follow_log(
+pub(super) async fn update_log_hold(
     service: &Service,
     schedule: &Schedule,
     stalled: Duration,
@@ -167,7 +168,8 @@ async fn due_for_log(
     };
     let held = service.reads.view(|view| view.backup_holds()).await?.remove(&LOG_HOLD);
     let gives_up = |stalled| async move {
-        stalled >= STALLED.1 || stalled >= STALLED.0 && holds_too_much_space(service).await
+        stalled >= STALLED_HOLD_LIMITS.1
+            || stalled >= STALLED_HOLD_LIMITS.0 && holds_too_much_space(service).await
     };
     let (backlog, has_given_up) = (Lane::Log.backlog(service, &schedule), gives_up(stalled).await);
     let Some(log_ms) = schedule.to.and(schedule.log_ms).filter(|_| !has_given_up) else {

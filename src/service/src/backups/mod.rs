@@ -32,8 +32,8 @@ use crate::settings::{keep, read};
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// The longest pause after a full backup failed, and between two listings of the destination.
 const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(10 * 60);
-/// The shortest pause between two rounds that deleted files bring forward.
-const EARLY_PAUSE: Duration = Duration::from_secs(30);
+/// The minimum interval between rounds that run early to free deleted files.
+const MIN_EARLY_ROUND_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Makes backups while this node leads, and keeps the metrics current.
 pub(crate) fn start(service: &Arc<Service>) {
@@ -60,7 +60,7 @@ async fn run(service: &Arc<Service>) {
         if let Some(schedule) = &schedule {
             let stalled = stalled_since.map_or(Duration::ZERO, |since| since.elapsed());
             // The next poll retries.
-            let _ = Box::pin(holds::follow_log(service, schedule, stalled)).await;
+            let _ = Box::pin(holds::update_log_hold(service, schedule, stalled)).await;
         }
         let schedule = schedule.filter(|schedule| schedule.paused.is_none());
         // A changed schedule is tried at once: the change may be the fix.
@@ -82,7 +82,7 @@ async fn run(service: &Arc<Service>) {
     }
 }
 
-/// One schedule, for as long as this node leads.
+/// The leader's state for one schedule.
 struct Scheduler {
     schedule: Schedule,
     to: String,
@@ -90,7 +90,7 @@ struct Scheduler {
     next_round: Instant,
     /// No full backup is tried before this.
     retry_at: Instant,
-    /// No round is brought forward before this.
+    /// No round runs early before this time.
     early_at: Instant,
     /// The erasure for which a round was last brought forward: the previous pass's time, and the request's.
     early_for: Option<(Option<u64>, Option<u64>)>,
@@ -126,7 +126,7 @@ impl Scheduler {
             self.round(service, may_retry).await;
         }
         if is_early {
-            self.early_at = Instant::now() + EARLY_PAUSE;
+            self.early_at = Instant::now() + MIN_EARLY_ROUND_INTERVAL;
         }
         POLL_INTERVAL.min(self.next_round.saturating_duration_since(Instant::now()))
     }
@@ -159,7 +159,8 @@ impl Scheduler {
         let begun = async {
             let location = self.location.clone().map_or_else(|| Location::parse(&self.to), Ok)?;
             self.location = Some(location.clone());
-            Round::begin(service, &self.schedule, destination::guarded(service, location)).await
+            Round::begin(service, &self.schedule, destination::with_space_guard(service, location))
+                .await
         };
         let full = match begun.await {
             Ok(mut round) => {
@@ -214,7 +215,7 @@ impl Scheduler {
     }
 }
 
-/// A refusal by the cluster, as an error of a backup.
+/// Converts a cluster error into a backup error.
 fn refused(ErrorBody { message, .. }: ErrorBody) -> anyhow::Error {
     anyhow!(message)
 }

@@ -36,7 +36,8 @@ fn restoring(service: &Service) -> anyhow::Result<Option<Arc<FileReader>>> {
     let Some(source) = service.options.data.as_deref().map_or(Ok(None), FileSource::read)? else {
         return Ok(None);
     };
-    let reader = Arc::new(source.open(service.cluster.store(), &destination::drafts(service)?)?);
+    let reader =
+        Arc::new(source.open(service.cluster.store(), &destination::temp_folder(service)?)?);
     service.cluster.use_backups(Some(reader.clone()));
     Ok(Some(reader))
 }
@@ -59,7 +60,7 @@ async fn run(service: &Service) {
         if source != used {
             // The schedule reports a destination that cannot be opened.
             let open = |it: &FileSource| {
-                it.open(service.cluster.store(), &destination::drafts(service).ok()?).ok()
+                it.open(service.cluster.store(), &destination::temp_folder(service).ok()?).ok()
             };
             service.cluster.use_backups(source.as_ref().and_then(open).map(|it| Arc::new(it) as _));
             used = source;
@@ -145,7 +146,8 @@ async fn forget_node(service: &Service, node: NodeId) -> Result<(), ErrorBody> {
     change(service, FileSource::about_node(), forget).await.map(drop)
 }
 
-/// After a repair, which has done or reported all that a removed node left of its restore.
+/// Clears the restore record of a removed node. Called after a repair, which has fetched or reported everything that
+/// node left unfinished.
 pub(crate) async fn forget_removed_node(service: &Service) -> Result<(), ErrorBody> {
     match restoring_node(service).filter(|it| !service.cluster.status().nodes.contains_key(it)) {
         Some(node) => forget_node(service, node).await,
@@ -191,7 +193,7 @@ pub(crate) async fn open(
 ) -> anyhow::Result<FileReader> {
     let address = address.or_else(|| stored::<Schedule>(service, &schedule_key()).ok()??.to);
     let address = address.context("no backups are scheduled; name a directory or a bucket")?;
-    let (location, near) = (Location::parse(&address)?, destination::drafts(service)?);
+    let (location, near) = (Location::parse(&address)?, destination::temp_folder(service)?);
     let catalog = location.catalog().await?;
     let newest = catalog.files().last().with_context(|| format!("{address} has no backups"))?;
     let key = if newest.is_sealed { Some(key(service)?) } else { key(service).ok() };

@@ -183,16 +183,17 @@ impl<'a> Round<'a> {
     /// copied.
     async fn stream_state(&self) -> anyhow::Result<(Tip, bool)> {
         /// Closes the transfer, which nobody will resume.
-        struct Open(Arc<Transfer>);
+        struct TransferGuard(Arc<Transfer>);
 
-        impl Drop for Open {
+        impl Drop for TransferGuard {
             fn drop(&mut self) {
                 self.0.finish();
             }
         }
 
-        let transfer =
-            &Open(self.service.cluster.outgoing().begin(Recipient::Backup(u64::MAX)).await?);
+        let transfer = &TransferGuard(
+            self.service.cluster.outgoing().begin(Recipient::Backup(u64::MAX)).await?,
+        );
         let content = try_unfold(0, |offset| async move {
             let started = Instant::now();
             let part = transfer.0.pull(offset).await?;
@@ -203,7 +204,7 @@ impl<'a> Round<'a> {
         let (name, tip) =
             self.name(&list(self.service, &self.location).await?, &backup.lineage, None)?;
         let (scratch, _uploading) = (
-            Scratch::new(&destination::drafts(self.service)?)?,
+            Scratch::new(&destination::temp_folder(self.service)?)?,
             self.service.uploading.lock().await,
         );
         let saved = backup
@@ -220,8 +221,11 @@ impl<'a> Round<'a> {
 
     /// Writes the log after an entry, and reads it back; `None` if the log does not reach there.
     async fn draft(&self, after: LogPosition) -> anyhow::Result<Option<Draft>> {
-        let (folder, key, cluster) =
-            (destination::drafts(self.service)?, self.key.clone(), self.service.cluster.clone());
+        let (folder, key, cluster) = (
+            destination::temp_folder(self.service)?,
+            self.key.clone(),
+            self.service.cluster.clone(),
+        );
         let draft = move || {
             let scratch = Scratch::new(&folder)?;
             let file = scratch.file("draft");

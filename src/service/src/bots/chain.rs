@@ -12,7 +12,7 @@ use crate::webhooks::digest;
 
 /// Chains whose replies are counted at a time.
 const MAX_CHAINS: usize = 10_000;
-/// The chain of all replies to `expired` events: those may be bots' replies, and no longer say so.
+/// The shared chain of all replies to `expired` events, which may have been bot replies but have lost their client IDs.
 const EXPIRED: u32 = 0;
 
 /// A reply's position in a chain.

@@ -22,29 +22,29 @@ type Object<'a> = BTreeMap<String, &'a RawValue>;
 
 /// A parsed response.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Answered {
+pub(crate) struct ParsedReplies {
     pub(crate) replies: Vec<SendMessage>,
     /// Descriptions of invalid replies.
-    pub(crate) unusable: Vec<String>,
+    pub(crate) invalid: Vec<String>,
 }
 
-/// Reads an answer; `client_id` names the reply at each position.
-pub(crate) fn read(answer: &[u8], client_id: impl Fn(usize) -> String) -> Answered {
-    let mut answered = Answered::default();
+/// Parses a bot's response. `client_id` generates the ID of the reply at each index.
+pub(crate) fn read(answer: &[u8], client_id: impl Fn(usize) -> String) -> ParsedReplies {
+    let mut answered = ParsedReplies::default();
     let replies = list(answer).unwrap_or_else(|why| {
-        answered.unusable.push(format!("the response {why}"));
+        answered.invalid.push(format!("the response {why}"));
         Vec::new()
     });
     for (index, reply) in replies.iter().enumerate().take(MAX_ANSWERS) {
         match message(&client_id(index), reply) {
             Ok(reply) => answered.replies.push(reply),
-            Err(why) => answered.unusable.push(format!("reply {} was not sent: {why}", index + 1)),
+            Err(why) => answered.invalid.push(format!("reply {} was not sent: {why}", index + 1)),
         }
     }
     if replies.len() > MAX_ANSWERS {
         let count = replies.len();
         answered
-            .unusable
+            .invalid
             .push(format!("only {MAX_ANSWERS} of {count} replies to one call are sent"));
     }
     answered
@@ -102,7 +102,7 @@ fn message(client_id: &str, reply: &RawValue) -> Result<SendMessage, String> {
 mod tests {
     use super::*;
 
-    fn read(answer: &str) -> Answered {
+    fn read(answer: &str) -> ParsedReplies {
         super::read(answer.as_bytes(), |index| index.to_string())
     }
 
@@ -110,10 +110,10 @@ mod tests {
     fn an_answer_has_replies_or_none_or_is_unusable() {
         let none = ["", "OK\r\n", "[]", "{}", r#"{"ok": true}"#, r#"{"replies": null}"#];
         for answer in none {
-            assert_eq!(read(answer), Answered::default(), "{answer}");
+            assert_eq!(read(answer), ParsedReplies::default(), "{answer}");
         }
         for answer in [r#"{"replies": "hi"}"#, r#"{"replies": [{"to"#, "<html>", "[{}]"] {
-            assert_eq!(read(answer).unusable.len(), 1, "{answer}");
+            assert_eq!(read(answer).invalid.len(), 1, "{answer}");
         }
         let two = r#"{"replies": [{"conversation": "g-0-1", "body": "hi", "client_id": "same"},
             {"to": "bob", "body_base64": "aGk=", "client_id": "same", "data": null}]}"#;
@@ -137,11 +137,11 @@ mod tests {
             (r#"{"to": "bob", "body": "", "ttl_ms": 0}"#, "`ttl_ms`"),
             (&long, "`body`"),
         ] {
-            let Answered { replies, unusable } =
+            let ParsedReplies { replies, invalid } =
                 read(&format!(r#"{{"replies": [{wrong}, {good}]}}"#));
-            assert!(replies.len() == 1 && unusable[0].contains(why), "{why}: {unusable:?}");
+            assert!(replies.len() == 1 && invalid[0].contains(why), "{why}: {invalid:?}");
         }
         let many = read(&format!(r#"{{"replies": [{}]}}"#, [good; 17].join(",")));
-        assert_eq!((many.replies.len(), many.unusable.len()), (MAX_ANSWERS, 1));
+        assert_eq!((many.replies.len(), many.invalid.len()), (MAX_ANSWERS, 1));
     }
 }

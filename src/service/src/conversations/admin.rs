@@ -17,7 +17,7 @@ use crate::retention::retention_out;
 use crate::{Backend, Service};
 
 /// Maximum members returned with a conversation; the full list is paginated.
-const MEMBERS_NAMED: usize = 5_000;
+const MAX_INLINE_MEMBERS: usize = 5_000;
 
 impl Service {
     /// Creates a conversation.
@@ -70,7 +70,7 @@ impl Service {
         let applied = self.cluster.applied();
         let found = self.reads.view(move |view| {
             let Some(record) = view.conversation(&id)? else { return Ok(None) };
-            let members = view.members_after(&id, None, MEMBERS_NAMED)?;
+            let members = view.members_after(&id, None, MAX_INLINE_MEMBERS)?;
             let (member_count, card) = (view.member_count(&id)?, view.card(&id)?);
             let members = members.into_iter().map(|(user, member)| Membership {
                 user: user.into(),

@@ -72,7 +72,7 @@ impl Content for CreateConversation {
         self.name.is_some() || picture.is_some() || !data.is_empty()
     }
 
-    fn question(&self) -> Value {
+    fn filter_payload(&self) -> Value {
         let Details { picture, data, .. } = details(self);
         json!({
             "client_id": self.client_id, "members": self.members, "name": self.name, "picture": picture,
@@ -101,7 +101,7 @@ impl Content for ChangeConversation {
         self.name.is_some() || self.picture.is_some() || self.data.is_some()
     }
 
-    fn question(&self) -> Value {
+    fn filter_payload(&self) -> Value {
         let Self { conversation, name, picture, data, .. } = self;
         json!({ "conversation": conversation, "name": name, "picture": picture, "data": data })
     }

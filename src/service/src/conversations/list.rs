@@ -23,7 +23,7 @@ use crate::limits::check_text;
 use crate::members::role_out;
 use crate::messages::message_out;
 use crate::reactions::mark_own;
-use crate::reads::paging::{PIECE, PageSpace};
+use crate::reads::paging::{BATCH_SIZE, PageSpace};
 use crate::reads::{Reads, check_reader, page_limit, shown_ms};
 use crate::requests::query::{Query, Reader};
 use crate::requests::write::{Encoder, Write};
@@ -88,7 +88,7 @@ impl Reads {
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
         let found = self.view(move |view| {
-            conversations_piece(view, clock_ms, &user, after, limit, request.times)
+            conversations_page(view, clock_ms, &user, after, limit, request.times)
         });
         let (conversations, next) = found.await?;
         Ok(build!(ConversationsPage { conversations, more: next.is_some(), next, applied }))
@@ -114,7 +114,7 @@ impl Reads {
                 _ => Default::default(),
             };
             let summary = summary
-                .map(|summary| own_summary(view, &user, summary, now_ms, times, None))
+                .map(|summary| summary_for_member(view, &user, summary, now_ms, times, None))
                 .transpose()?;
             Ok(Ok(summary.map(|summary| (summary, banned))))
         });
@@ -164,7 +164,7 @@ impl Cursor {
 }
 
 /// A page of the user's conversations, and the next one's `after` if there is more.
-fn conversations_piece(
+fn conversations_page(
     view: &View<'_>,
     clock_ms: u64,
     user: &UserId,
@@ -176,16 +176,16 @@ fn conversations_piece(
     let mut space = PageSpace(MAX_PAGE_BYTES);
     let mut found = Vec::new();
     loop {
-        let piece = PIECE.min(limit - found.len());
+        let chunk = BATCH_SIZE.min(limit - found.len());
         let (page, more): (Vec<_>, bool) = match &after {
             Cursor::ById(id) => {
-                let (page, more) = view.conversations(user, id.as_ref(), piece, now_ms)?;
+                let (page, more) = view.conversations(user, id.as_ref(), chunk, now_ms)?;
                 let entries = page.into_iter().map(|one| (Cursor::ById(Some(one.id.clone())), one));
                 (entries.collect(), more)
             }
             Cursor::ByActivity(cursor) => {
                 let (page, more) =
-                    view.conversations_by_activity(user, cursor.as_ref(), piece, now_ms)?;
+                    view.conversations_by_activity(user, cursor.as_ref(), chunk, now_ms)?;
                 let entries =
                     page.into_iter().map(|(cursor, one)| (Cursor::ByActivity(Some(cursor)), one));
                 (entries.collect(), more)
@@ -197,7 +197,7 @@ fn conversations_piece(
                 Cursor::ByActivity(position) => position.as_ref(),
                 Cursor::ById(_) => None,
             };
-            let summary = own_summary(view, user, summary, now_ms, times, position)?;
+            let summary = summary_for_member(view, user, summary, now_ms, times, position)?;
             if !space.take(summary.encoded_bound(), found.is_empty()) {
                 return Ok((found, after.next()));
             }
@@ -210,8 +210,8 @@ fn conversations_piece(
     }
 }
 
-/// A conversation in a member's list, with how that member reacts to its newest message.
-fn own_summary(
+/// A conversation's entry in a member's list, including that member's reactions to its newest message.
+fn summary_for_member(
     view: &View<'_>,
     user: &UserId,
     mut summary: ConversationSummary,
@@ -244,7 +244,7 @@ fn own_summary(
     Ok(summary)
 }
 
-/// A conversation in its member's list, as an export shows it. [`own_summary`] completes it for clients.
+/// A conversation in its member's list, as an export shows it. [`summary_for_member`] completes it for clients.
 pub(crate) fn summary_out(summary: ConversationSummary) -> protocol::ConversationSummary {
     let (record, preferences) = (summary.record, summary.wishes);
     build!(protocol::ConversationSummary {

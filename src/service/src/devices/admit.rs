@@ -15,7 +15,7 @@ use roost_storage::planted::{self, Bug};
 use tokio::time::Instant;
 
 use super::device_kind;
-use super::resume::{Claim, MAX_AFTER, Numbers, Start};
+use super::resume::{ClientPosition, MAX_AFTER, Numbers, Start};
 use super::session::{DeviceSession, Grant};
 use crate::convert::device_id;
 use crate::errors::{bad_request, error, submit_error};
@@ -25,7 +25,7 @@ use crate::settings::active;
 use crate::{Service, providers};
 
 /// Delay before asking the leader again for a connection's timestamp.
-const CLAIM_PAUSE: Duration = Duration::from_millis(100);
+const CLAIM_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// An admitted client's initial session state.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub struct Admission {
     pub connected: Connected,
     /// Pushes start above this sequence.
     pub start: u64,
-    /// What the device has acknowledged; perhaps more than where the pushes start.
+    /// The device's acknowledged sequence, which may be above `start`.
     pub cursor: u64,
     /// The window; 0 for no pushes.
     pub window: u64,
@@ -47,7 +47,7 @@ pub struct Admission {
 
 /// An admitted client and its hub registration.
 pub struct Admitted {
-    /// For the state machine.
+    /// The session state machine's initial state.
     pub admission: Admission,
     /// The hub registration, held for the session's lifetime.
     pub seat: Registration,
@@ -78,14 +78,14 @@ pub async fn admit(
     let deadline = service.deadline();
 
     let arrival = service.hub.arrival();
-    let Fresh { since, index } =
+    let BarrierResult { since, index } =
         barrier_and_timestamp(service, &identity.user, &connect, deadline).await?;
     // The token's key may have been retired just before.
     let version = active::load(service)?.version;
     if version.is_none() || version != verified_at {
         authorize(service, &connect, &device).await?;
     }
-    let deleted = service.reads.deleted_token(&identity)?;
+    let deleted = service.reads.deleted_user_error(&identity)?;
     match deleted.or_else(|| service.reads.check_token(&identity, Some(&device)).err()) {
         // A suspension may have ended meanwhile.
         Some(_) if index.is_none() => return Err(providers::not_caught_up()),
@@ -118,9 +118,9 @@ pub async fn admit(
     }
     // A sign-out since the check above found no session to close.
     service.reads.check_access(&user, Some(&device), issued_at_ms)?;
-    // From here on the hub's hints arrive: what grew before is in these bounds.
+    // The hub reports growth from here on. Earlier growth is covered by these bounds.
     let applied = service.cluster.applied();
-    let (bounds, mark) = service.reads.marked_bounds(&user)?;
+    let (bounds, mark) = service.reads.bounds_with_resume_token(&user)?;
     if planted::is(Bug::CursorByPush) {
         let (user, device, seq) = (user.clone(), device.clone(), bounds.tail);
         let push = Command::Acknowledge { user, device, seq };
@@ -134,14 +134,18 @@ pub async fn admit(
         None => 0,
     };
 
-    let claim = Claim {
+    let claim = ClientPosition {
         after: connect.after,
-        ours: connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?,
+        is_token_known: connect
+            .mark
+            .as_deref()
+            .map(|mark| service.reads.knows(mark))
+            .transpose()?,
         ahead: index.is_some_and(|index| connect.applied.is_some_and(|seen| seen > index)),
-        given: service.reads.seq_offset(&user, &device),
+        assigned_offset: service.reads.seq_offset(&user, &device),
     };
     let Start { after: start, numbers, resumed, missed, restored } = claim.start(bounds, cursor);
-    if restored && claim.ours.is_none() {
+    if restored && claim.is_token_known.is_none() {
         service.reads.set_seq_offset(&user, &device, numbers);
     }
     let is_far_behind =
@@ -151,7 +155,7 @@ pub async fn admit(
         user: user.as_str().into(),
         device: connect.device,
         node: service.cluster.node_id(),
-        // What a renumbered device had acknowledged is not in the queue that it is shown.
+        // A renumbered device's queue appears to start after its acknowledged items.
         head: if restored { start + 1 } else { bounds.head },
         tail: bounds.tail,
         cursor,
@@ -190,7 +194,7 @@ async fn authorize(
 }
 
 /// The result of the read barrier.
-struct Fresh {
+struct BarrierResult {
     /// When the client connected; `None` if no leader responded.
     since: Option<ClaimTime>,
     /// The read index, if this node has applied it.
@@ -205,7 +209,7 @@ async fn barrier_and_timestamp(
     user: &UserId,
     connect: &Connect,
     deadline: Instant,
-) -> Result<Fresh, ErrorBody> {
+) -> Result<BarrierResult, ErrorBody> {
     let timeout = || (Instant::now() + service.options.barrier_timeout).min(deadline);
     let cluster = &service.cluster;
     let waits = connect.applied.is_some_and(|seen| seen > cluster.applied());
@@ -224,7 +228,7 @@ async fn barrier_and_timestamp(
         Err(why) => Err(why),
     };
     let why = match shown {
-        Ok(index) => return Ok(Fresh { since, index: Some(index) }),
+        Ok(index) => return Ok(BarrierResult { since, index: Some(index) }),
         Err(why) => why,
     };
     let bounds = service.reads.queue_bounds(user)?;
@@ -233,7 +237,7 @@ async fn barrier_and_timestamp(
         (SubmitError::NotAvailable | SubmitError::DeadlineExceeded, Some(after))
             if known != Some(false) && Numbers::of(after).read(after) <= bounds.tail =>
         {
-            Ok(Fresh { since, index: None })
+            Ok(BarrierResult { since, index: None })
         }
         // Nothing was proposed: a read that timed out is no unknown outcome.
         (SubmitError::DeadlineExceeded, _) => Err(submit_error(&SubmitError::NotAvailable)),
@@ -262,7 +266,7 @@ fn claim_later(
                 }
                 Err(SubmitError::Stopped) => return,
                 // Avoids spinning if the barrier fails immediately.
-                Err(_) => tokio::time::sleep(CLAIM_PAUSE).await,
+                Err(_) => tokio::time::sleep(CLAIM_RETRY_DELAY).await,
             }
         }
     });

@@ -55,9 +55,9 @@ impl Service {
             signer.and_then(|signer| signer.verify(key)).ok_or_else(|| {
                 error(ErrorCode::Forbidden, "this cluster did not issue this logout key")
             })?;
-        let gone = || Ok(Deleted { deleted: false, applied: self.cluster.applied() });
+        let already_removed = || Ok(Deleted { deleted: false, applied: self.cluster.applied() });
         if self.reads.device(&user, &device)?.is_none_or(|it| it.registered_at_ms != at_ms) {
-            return gone();
+            return already_removed();
         }
         self.clear_superseded_push_tokens(&user, &device).await?;
         let mut command = Command::RemoveDevice { user: user.clone(), device: device.clone() };
@@ -67,7 +67,9 @@ impl Service {
         }
         match self.submit(command, self.deadline()).await {
             Ok(committed) => Ok(Deleted { deleted: true, applied: committed.index }),
-            Err(SubmitError::Rejected(Rejection::Changed | Rejection::NotFound(_))) => gone(),
+            Err(SubmitError::Rejected(Rejection::Changed | Rejection::NotFound(_))) => {
+                already_removed()
+            }
             Err(why) => Err(submit_error(&why)),
         }
     }

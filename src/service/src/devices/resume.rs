@@ -23,8 +23,8 @@ pub struct Numbers(u64);
 
 impl Numbers {
     /// The offset implied by a client's sequence.
-    pub(crate) fn of(shown: u64) -> Self {
-        Self(shown - shown % RENUMBER_OFFSET)
+    pub(crate) fn of(client_seq: u64) -> Self {
+        Self(client_seq - client_seq % RENUMBER_OFFSET)
     }
 
     /// The next higher offset.
@@ -33,8 +33,8 @@ impl Numbers {
     }
 
     /// Converts a client's sequence to the queue's; 0 if it has an earlier offset.
-    pub fn read(self, shown: u64) -> u64 {
-        shown.saturating_sub(self.0)
+    pub fn read(self, client_seq: u64) -> u64 {
+        client_seq.saturating_sub(self.0)
     }
 
     /// Converts a request to the queue's own numbers.
@@ -46,14 +46,14 @@ impl Numbers {
         }
     }
 
-    fn show(self, seq: &mut u64) {
+    fn add_offset(self, seq: &mut u64) {
         *seq += self.0;
     }
 
     /// Adds the offset to items.
     pub fn show_items(self, items: &mut [Item], tail: &mut u64) {
-        self.show(tail);
-        items.iter_mut().for_each(|item| self.show(&mut item.seq));
+        self.add_offset(tail);
+        items.iter_mut().for_each(|item| self.add_offset(&mut item.seq));
     }
 
     /// Adds the offset to a response.
@@ -61,15 +61,15 @@ impl Numbers {
         match ok {
             Response::Connected(connected) => {
                 let ends = [&mut connected.head, &mut connected.tail, &mut connected.cursor];
-                ends.into_iter().for_each(|seq| self.show(seq));
+                ends.into_iter().for_each(|seq| self.add_offset(seq));
             }
             Response::QueuePage(page) => {
-                self.show(&mut page.head);
+                self.add_offset(&mut page.head);
                 self.show_items(&mut page.items, &mut page.tail);
             }
-            Response::Acked(acked) => self.show(&mut acked.cursor),
+            Response::Acked(acked) => self.add_offset(&mut acked.cursor),
             // The change's own queue sequence.
-            Response::Changed(changed) => self.show(&mut changed.seq),
+            Response::Changed(changed) => self.add_offset(&mut changed.seq),
             // No other response has a sequence of the queue.
             _ => {}
         }
@@ -78,15 +78,15 @@ impl Numbers {
 
 /// A client's reported position, and this node's validation of it.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Claim {
+pub(crate) struct ClientPosition {
     /// `after`, as the client has it.
     pub(crate) after: Option<u64>,
     /// Whether this cluster issued the client's resume token; `None` without one.
-    pub(crate) ours: Option<bool>,
+    pub(crate) is_token_known: Option<bool>,
     /// Whether the client saw a log index that this cluster does not have.
     pub(crate) ahead: bool,
     /// The offset assigned to this device after a restore. Lower ones belong to a lost epoch.
-    pub(crate) given: Numbers,
+    pub(crate) assigned_offset: Numbers,
 }
 
 /// Where a client's pushes resume.
@@ -104,21 +104,22 @@ pub(crate) struct Start {
     pub(crate) restored: bool,
 }
 
-impl Claim {
+impl ClientPosition {
     /// Computes where pushes resume, given the queue's bounds and the device's acknowledged `cursor`.
     pub(crate) fn start(self, bounds: QueueBounds, cursor: u64) -> Start {
         let before_head = bounds.head.saturating_sub(1);
         // A renumbered device keeps its offset, even when it resumes from its cursor.
-        let usual = if self.ours.is_none() { self.given } else { Numbers::default() };
-        let numbers = self.after.map_or(usual, Numbers::of);
+        let default_offset =
+            if self.is_token_known.is_none() { self.assigned_offset } else { Numbers::default() };
+        let numbers = self.after.map_or(default_offset, Numbers::of);
         let after = self.after.map_or(cursor, |after| numbers.read(after));
         let beyond = after > bounds.tail;
-        match self.ours {
-            Some(ours) if !ours || beyond => {
+        match self.is_token_known {
+            Some(is_token_known) if !is_token_known || beyond => {
                 let numbers = Numbers::default();
                 Start { after: before_head, numbers, resumed: false, missed: 0, restored: true }
             }
-            None if self.is_old(numbers) || beyond => {
+            None if self.predates_restore(numbers) || beyond => {
                 let after = cursor.max(before_head);
                 Start { after, numbers: numbers.next(), resumed: false, missed: 0, restored: true }
             }
@@ -131,10 +132,10 @@ impl Claim {
     }
 
     /// Whether a position without a resume token predates a restore, although it lies within the queue.
-    fn is_old(self, numbers: Numbers) -> bool {
+    fn predates_restore(self, numbers: Numbers) -> bool {
         // A client keeps the highest index that it saw, which is meaningless after renumbering.
         let ahead = self.ahead && numbers == Numbers::default();
-        self.after.is_some() && (ahead || numbers < self.given)
+        self.after.is_some() && (ahead || numbers < self.assigned_offset)
     }
 }
 
@@ -144,7 +145,7 @@ mod tests {
 
     const QUEUE: QueueBounds = QueueBounds { head: 3, tail: 40 };
 
-    fn start(claim: Claim) -> (u64, u64, bool, bool) {
+    fn start(claim: ClientPosition) -> (u64, u64, bool, bool) {
         let Start { after, numbers, resumed, missed, restored } = claim.start(QUEUE, 30);
         assert_eq!(missed > 0, !resumed && !restored);
         (after, numbers.0 / RENUMBER_OFFSET, resumed, restored)
@@ -152,51 +153,58 @@ mod tests {
 
     #[test]
     fn a_position_of_this_cluster_goes_on_and_a_trimmed_one_at_the_head() {
-        for ours in [None, Some(true)] {
-            let claim = Claim { ours, ..Claim::default() };
+        for is_token_known in [None, Some(true)] {
+            let claim = ClientPosition { is_token_known, ..ClientPosition::default() };
             assert_eq!(start(claim), (30, 0, true, false));
             for (after, expected) in [(40, (40, true)), (2, (2, true)), (1, (2, false))] {
                 let (at, resumed) = expected;
-                assert_eq!(start(Claim { after: Some(after), ..claim }), (at, 0, resumed, false));
+                assert_eq!(
+                    start(ClientPosition { after: Some(after), ..claim }),
+                    (at, 0, resumed, false)
+                );
                 let after = Some(5 * RENUMBER_OFFSET + after);
-                assert_eq!(start(Claim { after, ..claim }), (at, 5, resumed, false));
+                assert_eq!(start(ClientPosition { after, ..claim }), (at, 5, resumed, false));
             }
         }
     }
 
     #[test]
     fn who_keeps_marks_starts_over_from_the_head() {
-        let lost = Claim { ours: Some(false), ..Claim::default() };
+        let lost = ClientPosition { is_token_known: Some(false), ..ClientPosition::default() };
         for after in [None, Some(1), Some(35), Some(60), Some(RENUMBER_OFFSET + 35)] {
-            assert_eq!(start(Claim { after, ..lost }), (2, 0, false, true), "{after:?}");
+            assert_eq!(start(ClientPosition { after, ..lost }), (2, 0, false, true), "{after:?}");
         }
-        let beyond = Claim { after: Some(41), ours: Some(true), ..lost };
+        let beyond = ClientPosition { after: Some(41), is_token_known: Some(true), ..lost };
         assert_eq!(start(beyond), (2, 0, false, true));
     }
 
     #[test]
     fn who_keeps_none_gets_higher_numbers_once_for_each_restore() {
-        let beyond = Claim { after: Some(60), ..Claim::default() };
+        let beyond = ClientPosition { after: Some(60), ..ClientPosition::default() };
         assert_eq!(start(beyond), (30, 1, false, true));
-        assert_eq!(start(Claim { after: Some(41), ..beyond }), (30, 1, false, true));
-        let ahead = Claim { after: Some(35), ahead: true, ..beyond };
+        assert_eq!(start(ClientPosition { after: Some(41), ..beyond }), (30, 1, false, true));
+        let ahead = ClientPosition { after: Some(35), ahead: true, ..beyond };
         assert_eq!(start(ahead), (30, 1, false, true));
         assert_eq!(
-            start(Claim { after: Some(RENUMBER_OFFSET + 35), ..ahead }),
+            start(ClientPosition { after: Some(RENUMBER_OFFSET + 35), ..ahead }),
             (35, 1, true, false)
         );
         assert_eq!(
-            start(Claim { after: Some(RENUMBER_OFFSET + 60), ..ahead }),
+            start(ClientPosition { after: Some(RENUMBER_OFFSET + 60), ..ahead }),
             (30, 2, false, true)
         );
         // The client reconnects with its position from before the renumbering.
-        let again = Claim { after: Some(35), given: Numbers(RENUMBER_OFFSET), ..Claim::default() };
+        let again = ClientPosition {
+            after: Some(35),
+            assigned_offset: Numbers(RENUMBER_OFFSET),
+            ..ClientPosition::default()
+        };
         assert_eq!(start(again), (30, 1, false, true));
         assert_eq!(
-            start(Claim { after: Some(RENUMBER_OFFSET + 35), ..again }),
+            start(ClientPosition { after: Some(RENUMBER_OFFSET + 35), ..again }),
             (35, 1, true, false)
         );
-        assert_eq!(start(Claim { after: None, ..again }), (30, 1, true, false));
+        assert_eq!(start(ClientPosition { after: None, ..again }), (30, 1, true, false));
     }
 
     #[test]
@@ -211,7 +219,7 @@ mod tests {
             (7, 0, 0)
         );
         let mut seq = 7;
-        numbers.show(&mut seq);
+        numbers.add_offset(&mut seq);
         assert_eq!(seq, 3 * RENUMBER_OFFSET + 7);
     }
 }

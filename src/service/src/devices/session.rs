@@ -29,12 +29,12 @@ pub struct DeviceSession {
     pub(crate) kind: DeviceKind,
     /// The connection's rate limit.
     pub(crate) pace: Mutex<Allowances>,
-    /// Shared by the checked commands that have had their turn and wait for their outcome.
+    /// Read-locked by each checked command in flight, so that taking the write lock waits for all of them.
     pub(crate) submitted: RwLock<()>,
     pub(crate) grant: Grant,
 }
 
-/// The token that a connection came with.
+/// The connection's token state.
 #[derive(Debug)]
 pub(crate) struct Grant {
     pub(crate) issued_at_ms: Option<u64>,
@@ -71,9 +71,9 @@ impl DeviceSession {
         let known = service.reads.device(&self.user, &self.device)?;
         // The first state machine version does not record use.
         let records_use = service.version() >= version::DEVICE_REPLACEMENT;
-        let long_ago_ms = service.cluster.unix_ms().saturating_sub(DEVICE_USE_MS);
+        let stale_before_ms = service.cluster.unix_ms().saturating_sub(DEVICE_USE_MS);
         if known.is_some_and(|record| {
-            record.kind == self.kind && (!records_use || record.used_at_ms > long_ago_ms)
+            record.kind == self.kind && (!records_use || record.used_at_ms > stale_before_ms)
         }) {
             return Ok(());
         }

@@ -19,23 +19,23 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, timeout_at};
 
 use super::slots::Slot;
-use super::{acting, attachment_out, bucket_unavailable, file_error, no_file};
+use super::{acting_user, attachment_out, bucket_unavailable, file_error, no_file};
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, field};
 use crate::limits::SMALL_TRANSFER_BYTES;
 use crate::{Authenticated, Service};
 
 /// The number of leading bytes used to detect a file's format.
-const BEGINNING_BYTES: u32 = 16;
+const MAGIC_BYTES: u32 = 16;
 /// Parts to prefetch for a file in the bucket, to hide request latency.
 const READ_AHEAD: u64 = 3;
 
-/// A part that was requested ahead, with its buffer. After a failure it is read again.
-type Requested = BoxFuture<'static, Option<(Bytes, OwnedSemaphorePermit)>>;
+/// A prefetched part with its buffer permit. If the prefetch fails, the part is read again.
+type Prefetch = BoxFuture<'static, Option<(Bytes, OwnedSemaphorePermit)>>;
 
 /// A download request: the reader, the file, and where it is attached.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Reading {
+pub(super) struct DownloadRequest {
     /// `None` for a backend.
     pub(super) reader: Option<UserId>,
     pub(super) id: FileId,
@@ -43,7 +43,7 @@ pub(super) struct Reading {
     is_thumbnail: bool,
 }
 
-impl Reading {
+impl DownloadRequest {
     pub(super) fn of(
         by: &Authenticated,
         id: FileId,
@@ -66,7 +66,7 @@ impl Reading {
             }
         };
         Ok(Self {
-            reader: acting(by, location.user.as_deref())?,
+            reader: acting_user(by, location.user.as_deref())?,
             id,
             holder,
             is_thumbnail: location.thumbnail,
@@ -97,13 +97,13 @@ pub struct Download {
     parts: Vec<Part>,
     slot: Slot,
     is_moved: bool,
-    ahead: BTreeMap<u64, Requested>,
+    ahead: BTreeMap<u64, Prefetch>,
     /// The deadline for the response's first bytes; `None` afterwards.
     deadline: Option<Instant>,
 }
 
 impl Download {
-    /// Requests these parts of a moved file, as far as there are buffers.
+    /// Prefetches these parts of a file in the bucket, while buffers are available.
     fn read_ahead(&mut self, numbers: Range<u64>) {
         for number in numbers {
             if self.is_moved
@@ -137,7 +137,7 @@ impl Download {
             return Ok(bytes);
         }
         let read = async {
-            let _turn = self.slot.read_turn(self.is_moved).await;
+            let _permit = self.slot.read_permit(self.is_moved).await;
             self.cluster
                 .read_part(self.id, number as u32, part)
                 .await
@@ -156,15 +156,14 @@ impl Download {
     pub async fn read_beginning(&mut self, may_ask_bucket: bool) -> Result<bool, ErrorBody> {
         let Some(&first) = self.parts.first() else { return Ok(true) };
         if !self.is_moved {
-            let read = self.cluster.read_file_start(self.id, first, BEGINNING_BYTES).await;
+            let read = self.cluster.read_file_start(self.id, first, MAGIC_BYTES).await;
             self.beginning = read.map_err(|why| file_error(&why))?;
         } else if let Some(known) = self.slot.beginning(self.id) {
             self.beginning = known;
         } else if may_ask_bucket {
             let bytes = self.part(0, first).await?;
-            self.beginning =
-                Bytes::copy_from_slice(&bytes[..BEGINNING_BYTES.min(first.len) as usize]);
-            self.slot.remember_beginning(self.id, self.beginning.clone());
+            self.beginning = Bytes::copy_from_slice(&bytes[..MAGIC_BYTES.min(first.len) as usize]);
+            self.slot.cache_beginning(self.id, self.beginning.clone());
         } else {
             return Ok(false);
         }
@@ -177,7 +176,7 @@ impl Download {
 
     /// A range of its bytes, which lies within the file.
     pub fn read(self, range: Range<u64>) -> BoxStream<'static, Result<Bytes, ErrorBody>> {
-        let pieces =
+        let chunks =
             stream::try_unfold((self, range), |(mut download, Range { start, end })| async move {
                 let number = start / download.part_bytes;
                 let Some(&part) = download.parts.get(number as usize).filter(|_| start < end)
@@ -199,7 +198,7 @@ impl Download {
                 let rest = start + bytes.len() as u64..end;
                 Ok(Some((bytes, (download, rest))))
             });
-        pieces.boxed()
+        chunks.boxed()
     }
 }
 
@@ -222,11 +221,12 @@ impl Service {
         id: &str,
         location: &FilePlace,
     ) -> Result<Download, ErrorBody> {
-        let reading = Reading::of(by, id.parse().map_err(|_| no_file())?, location)?;
+        let download_request =
+            DownloadRequest::of(by, id.parse().map_err(|_| no_file())?, location)?;
         let slot = self.transfers.take((by.rights < Rights::Backend).then_some(&by.user));
         self.read_barrier().await?;
         self.check_still_valid(by)?;
-        self.open(reading, slot).await
+        self.open(download_request, slot).await
     }
 
     /// All bytes of a small file that a user can read through this reference, after a read barrier.
@@ -236,18 +236,26 @@ impl Service {
         id: FileId,
         holder: Holder,
     ) -> Result<Vec<u8>, ErrorBody> {
-        let reading =
-            Reading { reader: Some(reader.clone()), id, holder: Some(holder), is_thumbnail: false };
-        let download = self.open(reading, self.transfers.take(None)).await?;
+        let download_request = DownloadRequest {
+            reader: Some(reader.clone()),
+            id,
+            holder: Some(holder),
+            is_thumbnail: false,
+        };
+        let download = self.open(download_request, self.transfers.take(None)).await?;
         let size = download.file.size;
         Ok(download.read(0..size).try_collect::<Vec<_>>().await?.concat())
     }
 
     /// Finds a file, after a read barrier.
-    pub(super) async fn open(&self, reading: Reading, slot: Slot) -> Result<Download, ErrorBody> {
+    pub(super) async fn open(
+        &self,
+        download_request: DownloadRequest,
+        slot: Slot,
+    ) -> Result<Download, ErrorBody> {
         let now_ms = self.cluster.unix_ms();
         let found = self.reads.view(move |view| {
-            let Some(record) = reading.find(view, now_ms)? else { return Ok(None) };
+            let Some(record) = download_request.find(view, now_ms)? else { return Ok(None) };
             let parts = view.parts(record.upload.file.id)?;
             let is_moved = view.bucket_copy(record.upload.file.id)?.is_some();
             // It may have been deleted between the two reads.

@@ -10,7 +10,7 @@ use roost_storage::command::{Actor, Command};
 use roost_storage::files::{FileCommand, FileId, FileRecord, Keeping};
 use roost_storage::model::UserId;
 
-use super::{acting, attachment_out, file_id};
+use super::{acting_user, attachment_out, file_id};
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, error, field};
 use crate::reads::page_limit;
@@ -42,7 +42,7 @@ impl Service {
         by: &Authenticated,
         query: FilesQuery,
     ) -> Result<FilesPage, ErrorBody> {
-        let (user, limit) = (acting(by, query.user.as_deref())?, page_limit(query.limit)?);
+        let (user, limit) = (acting_user(by, query.user.as_deref())?, page_limit(query.limit)?);
         self.read_barrier().await?;
         self.check_still_valid(by)?;
         let Some(conversation) = query.conversation else {
@@ -94,7 +94,7 @@ impl Service {
         id: &str,
         owner: FileOwner,
     ) -> Result<Deleted, ErrorBody> {
-        let actor = acting(by, owner.user.as_deref())?.map_or(Actor::Admin, Actor::User);
+        let actor = acting_user(by, owner.user.as_deref())?.map_or(Actor::Admin, Actor::User);
         // First, so that a user's requests for files of others never reach the log.
         let id = self.own_upload(by, id).await?.upload.file.id;
         let removed =
@@ -111,7 +111,7 @@ impl Service {
         by: &Authenticated,
         owner: FileOwner,
     ) -> Result<FileUsage, ErrorBody> {
-        let usage = self.usage_of(acting(by, owner.user.as_deref())?).await?;
+        let usage = self.usage_of(acting_user(by, owner.user.as_deref())?).await?;
         self.check_still_valid(by).map(|()| usage)
     }
 

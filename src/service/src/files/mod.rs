@@ -43,7 +43,7 @@ fn file_id(name: &str, text: &str) -> Result<FileId, ErrorBody> {
 }
 
 /// The user as whom a caller acts; `None` for a backend that names none.
-fn acting(by: &Authenticated, named: Option<&str>) -> Result<Option<UserId>, ErrorBody> {
+fn acting_user(by: &Authenticated, named: Option<&str>) -> Result<Option<UserId>, ErrorBody> {
     match named {
         Some(name) if by.rights >= Rights::Backend => field("user", user_id(name)).map(Some),
         Some(name) if name != by.user.as_str() => {
@@ -67,8 +67,8 @@ pub(crate) fn file_error(why: &FileError) -> ErrorBody {
     }
 }
 
-/// The files of a `send`, for the store.
-pub(crate) fn asked(files: &[protocol::FileRef]) -> Result<Files, ErrorBody> {
+/// Converts the file references of a `send` to the store's type.
+pub(crate) fn parse_refs(files: &[protocol::FileRef]) -> Result<Files, ErrorBody> {
     let read = |file: &protocol::FileRef| {
         let from = match (&file.conversation, file.seq) {
             (Some(id), Some(seq)) => {

@@ -14,35 +14,35 @@ use tokio::time::Instant;
 use crate::limits::{MAX_TRANSFERS, MAX_TRANSFERS_PER_USER, SMALL_TRANSFER_BYTES};
 
 /// Parts that a node reads for downloads at a time.
-const READS: usize = 32;
+const MAX_PART_READS: usize = 32;
 /// Whole parts that wait in memory for their readers, and those that are read ahead.
 const BUFFERED_PARTS: usize = 64;
 const PARTS_AHEAD: usize = 32;
 /// A reader that takes nothing for so long may lose its buffer.
-const IDLE: Duration = Duration::from_secs(1);
-/// The moved files whose first bytes are remembered, so that a seek does not read them again.
-const BEGINNINGS: usize = 4_096;
+const BUFFER_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Capacity of the cache of bucket files' first bytes, which saves reading them again on a seek.
+const MAX_CACHED_PREFIXES: usize = 4_096;
 
-/// The queues of a node or of a user.
+/// The semaphores of a node or a user.
 #[derive(Debug)]
-struct Turns {
+struct Permits {
     uploads: Semaphore,
     /// Separate read permits for the disk and the bucket, so that a bucket outage does not block disk reads.
     reads: [Semaphore; 2],
 }
 
-impl Turns {
+impl Permits {
     fn new(uploads: usize, reads: usize) -> Self {
         Self { uploads: Semaphore::new(uploads), reads: [reads; 2].map(Semaphore::new) }
     }
 }
 
 /// How many transfers a user has, and their queues.
-type Transfers = (usize, Arc<Turns>);
+type Transfers = (usize, Arc<Permits>);
 
 #[derive(Debug)]
 struct Shared {
-    node: Turns,
+    node: Permits,
     /// Transfers by user; `None` for backends.
     users: Mutex<HashMap<Option<UserId>, Transfers>>,
     ahead: Arc<Semaphore>,
@@ -56,18 +56,19 @@ struct Shared {
 #[derive(Debug, Clone)]
 pub(crate) struct Slots(Arc<Shared>);
 
-/// One transfer, until it is dropped.
+/// A registered transfer, released on drop.
 #[derive(Debug)]
 pub(super) struct Slot {
     shared: Arc<Shared>,
     user: Option<UserId>,
-    own: Arc<Turns>,
+    own: Arc<Permits>,
     id: u64,
 }
 
 impl Default for Slots {
     fn default() -> Self {
-        let (node, ahead) = (Turns::new(MAX_TRANSFERS, READS), Semaphore::new(PARTS_AHEAD).into());
+        let (node, ahead) =
+            (Permits::new(MAX_TRANSFERS, MAX_PART_READS), Semaphore::new(PARTS_AHEAD).into());
         let (users, buffers, beginnings, next_id) = Default::default();
         Self(Arc::new(Shared { node, users, ahead, buffers, beginnings, next_id }))
     }
@@ -81,8 +82,8 @@ impl Slots {
 
     pub(super) fn take(&self, user: Option<&UserId>) -> Slot {
         let turns = || match user {
-            Some(_) => Turns::new(MAX_TRANSFERS_PER_USER, MAX_TRANSFERS_PER_USER),
-            None => Turns::new(MAX_TRANSFERS / 2, READS / 2),
+            Some(_) => Permits::new(MAX_TRANSFERS_PER_USER, MAX_TRANSFERS_PER_USER),
+            None => Permits::new(MAX_TRANSFERS / 2, MAX_PART_READS / 2),
         };
         let mut users = self.0.users.lock();
         let (count, own) = users.entry(user.cloned()).or_insert_with(|| (0, turns().into()));
@@ -97,15 +98,15 @@ impl Slots {
 }
 
 impl Slot {
-    /// Waits until an upload of this length may run. It has its turn until the result is dropped.
-    pub(super) async fn upload_turn(&self, length: Option<u64>) -> impl Send {
+    /// Waits for a permit to upload this many bytes, which is held until the result is dropped.
+    pub(super) async fn upload_permit(&self, length: Option<u64>) -> impl Send {
         let own = self.own.uploads.acquire().await;
         let is_small = length.is_some_and(|length| length <= SMALL_TRANSFER_BYTES as u64);
         (own, if is_small { None } else { Some(self.shared.node.uploads.acquire().await) })
     }
 
     /// Waits for a permit to read one part, which is held until the result is dropped.
-    pub(super) async fn read_turn(&self, is_moved: bool) -> impl Send {
+    pub(super) async fn read_permit(&self, is_moved: bool) -> impl Send {
         let queue = usize::from(is_moved);
         (self.own.reads[queue].acquire().await, self.shared.node.reads[queue].acquire().await)
     }
@@ -120,7 +121,10 @@ impl Slot {
         let mut buffers = self.shared.buffers.lock();
         if buffers.len() >= BUFFERED_PARTS && !buffers.contains_key(&self.id) {
             let oldest = buffers.iter().map(|(id, (.., used))| (*used, *id)).min();
-            let Some((_, idle)) = oldest.filter(|(used, _)| used.elapsed() >= IDLE) else { return };
+            let Some((_, idle)) = oldest.filter(|(used, _)| used.elapsed() >= BUFFER_IDLE_TIMEOUT)
+            else {
+                return;
+            };
             buffers.remove(&idle);
         }
         buffers.insert(self.id, (number, bytes.clone(), Instant::now()));
@@ -137,9 +141,9 @@ impl Slot {
         self.shared.beginnings.lock().get(&file).cloned()
     }
 
-    pub(super) fn remember_beginning(&self, file: FileId, bytes: Bytes) {
+    pub(super) fn cache_beginning(&self, file: FileId, bytes: Bytes) {
         let mut known = self.shared.beginnings.lock();
-        if known.len() >= BEGINNINGS {
+        if known.len() >= MAX_CACHED_PREFIXES {
             known.clear();
         }
         known.insert(file, bytes);
@@ -167,7 +171,7 @@ mod tests {
         let all: Vec<_> = (0..=BUFFERED_PARTS).map(|_| slots.take(None)).collect();
         all.iter().for_each(|slot| slot.buffer(0, &part));
         assert_eq!(all[BUFFERED_PARTS].buffered(0), None);
-        tokio::time::sleep(IDLE).await;
+        tokio::time::sleep(BUFFER_IDLE_TIMEOUT).await;
         assert!(all[1..BUFFERED_PARTS].iter().all(|slot| slot.buffered(0).is_some()));
         all[BUFFERED_PARTS].buffer(0, &part);
         assert_eq!((all[0].buffered(0), all[BUFFERED_PARTS].buffered(0)), (None, Some(part)));

@@ -18,7 +18,7 @@ use roost_storage::version;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::slots::Slot;
-use super::{acting, attachment_out, file_error, file_id, no_file};
+use super::{acting_user, attachment_out, file_error, file_id, no_file};
 use crate::convert::client_id;
 use crate::errors::{bad_request, error, field, unexpected_reply};
 use crate::limits::{MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT, check_text};
@@ -27,7 +27,7 @@ use crate::settings::active;
 use crate::{Authenticated, Service, policies};
 
 /// The media type of a file that names none.
-const ANY_TYPE: &str = "application/octet-stream";
+const DEFAULT_CONTENT_TYPE: &str = "application/octet-stream";
 
 /// A request's bytes. An error says why they ended early.
 type Body<'a> = BoxStream<'a, Result<Bytes, ErrorBody>>;
@@ -94,7 +94,7 @@ impl Service {
         let owner = owner_of(by, &request)?;
         let upload = self.validate(request, false)?;
         let slot = self.slot_of(by);
-        let _turn = slot.upload_turn(Some(upload.file.size)).await;
+        let _permit = slot.upload_permit(Some(upload.file.size)).await;
         Ok(attachment_out(&self.upload_whole(Some(by), owner, upload, body).await?))
     }
 
@@ -144,7 +144,7 @@ impl Service {
         }
     }
 
-    /// Waits a while for the attempt that has overtaken this one.
+    /// Waits briefly for a concurrent attempt to complete the upload.
     async fn completed_by_another(&self, id: FileId) -> Result<Attachment, ErrorBody> {
         const POLL_INTERVAL: Duration = Duration::from_millis(100);
         let deadline = self.deadline();
@@ -174,7 +174,7 @@ impl Service {
         Ok((&self.begin(Some(by), &owner, self.validate(request, true)?, metadata).await?.0).into())
     }
 
-    /// How far an upload is, at whichever nodes it was received.
+    /// An upload's progress, across all nodes.
     pub async fn upload_state(
         &self,
         by: &Authenticated,
@@ -195,7 +195,7 @@ impl Service {
         body: Body<'_>,
     ) -> Result<UploadState, UploadError> {
         let slot = self.slot_of(by);
-        let _turn = slot.upload_turn(length).await;
+        let _permit = slot.upload_permit(length).await;
         let record = self.own_upload(by, id).await?;
         if offset != record.received {
             return Err(UploadError::Offset);
@@ -236,7 +236,7 @@ impl Service {
         let id: FileId = id.parse().map_err(|_| no_file())?;
         self.read_barrier().await?;
         self.check_still_valid(by)?;
-        let (user, now_ms) = (acting(by, None)?, self.cluster.unix_ms());
+        let (user, now_ms) = (acting_user(by, None)?, self.cluster.unix_ms());
         let exists = |record: &FileRecord| match record.keeping {
             Keeping::Unsent(until_ms) => now_ms < until_ms,
             Keeping::Held(_) => true,
@@ -270,7 +270,7 @@ impl Service {
             content_type: request
                 .content_type
                 .filter(|it| !it.is_empty())
-                .unwrap_or(ANY_TYPE.into()),
+                .unwrap_or(DEFAULT_CONTENT_TYPE.into()),
             size,
             dimensions: request.width.zip(request.height),
             duration_ms: request.duration_ms,
@@ -342,13 +342,14 @@ async fn while_renewed(
     }
 }
 
-/// Whose file a request asks for.
+/// The owner of a requested upload.
 fn owner_of(by: &Authenticated, request: &NewFile) -> Result<UserId, ErrorBody> {
-    acting(by, request.user.as_deref())?
+    acting_user(by, request.user.as_deref())?
         .ok_or_else(|| bad_request("`user` is missing: a backend names the file's owner"))
 }
 
-/// Gives a body to a writer, without its first `skipped` bytes. Returns how many bytes came, and why they ended early, if so.
+/// Copies a body to a writer, skipping its first `skipped` bytes. Returns the bytes received, and the error if the body
+/// ended early.
 async fn copy_body(
     mut body: Body<'_>,
     skipped: u64,
@@ -359,8 +360,8 @@ async fn copy_body(
     loop {
         // Only time spent waiting for the client counts towards the timeout.
         let started = Instant::now();
-        let piece = match timeout_at(started + time_left, body.next()).await {
-            Ok(Some(Ok(piece))) => piece,
+        let chunk = match timeout_at(started + time_left, body.next()).await {
+            Ok(Some(Ok(chunk))) => chunk,
             Ok(Some(Err(why))) => return Ok((count, Err(why))),
             Ok(None) => return Ok((count, Ok(()))),
             Err(_) => {
@@ -370,12 +371,12 @@ async fn copy_body(
                 return Ok((count, Err(error(ErrorCode::DeadlineExceeded, why))));
             }
         };
-        (bytes_to_progress, time_left) = match bytes_to_progress.saturating_sub(piece.len()) {
+        (bytes_to_progress, time_left) = match bytes_to_progress.saturating_sub(chunk.len()) {
             0 => (MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT),
             bytes_to_progress => (bytes_to_progress, time_left.saturating_sub(started.elapsed())),
         };
         let known = usize::try_from(skipped.saturating_sub(count)).unwrap_or(usize::MAX);
-        count += piece.len() as u64;
-        writer.write(piece.get(known..).unwrap_or_default()).await?;
+        count += chunk.len() as u64;
+        writer.write(chunk.get(known..).unwrap_or_default()).await?;
     }
 }

@@ -10,7 +10,7 @@ use roost_storage::model::{DeviceId, SettingId, UserId};
 use roost_storage::store::MetadataKey;
 use serde::{Deserialize, Serialize};
 
-use super::download::{Download, Reading};
+use super::download::{Download, DownloadRequest};
 use super::file_id;
 use crate::errors::error;
 use crate::limits::{FILE_URL_MS, MAX_FILE_URLS, check_count};
@@ -24,7 +24,7 @@ pub fn about_key() -> MetadataKey {
 
 #[derive(Serialize, Deserialize)]
 struct Grant {
-    reading: Reading,
+    download_request: DownloadRequest,
     /// The requesting token's user, device and issue time, and whether it was a user token.
     token: (UserId, Option<DeviceId>, Option<u64>, bool),
     until_ms: u64,
@@ -38,8 +38,10 @@ impl Service {
         request: WantedUrls,
     ) -> Result<FileUrls, ErrorBody> {
         check_count("files", request.files.len(), MAX_FILE_URLS)?;
-        let readings =
-            request.files.iter().map(|file| Reading::of(by, file_id("id", &file.id)?, &file.place));
+        let readings = request
+            .files
+            .iter()
+            .map(|file| DownloadRequest::of(by, file_id("id", &file.id)?, &file.place));
         let readings = readings.collect::<Result<Vec<_>, _>>()?;
         self.read_barrier().await?;
         self.check_still_valid(by)?;
@@ -56,17 +58,18 @@ impl Service {
             self.earliest_issue(by),
             by.rights == Rights::User,
         );
-        let sign = |reading: Reading| {
-            let id = reading.id;
+        let sign = |download_request: DownloadRequest| {
+            let id = download_request.id;
             let grant = key.sign(&Grant {
-                reading,
+                download_request,
                 token: token.clone(),
                 until_ms: now_ms.next_multiple_of(FILE_URL_MS) + FILE_URL_MS,
             });
             format!("/v1/files/{id}/signed?grant={grant}")
         };
         let mut urls = FileUrls::default();
-        urls.urls = readable.into_iter().map(|reading| reading.map(sign)).collect();
+        urls.urls =
+            readable.into_iter().map(|download_request| download_request.map(sign)).collect();
         urls.valid_ms = FILE_URL_MS;
         Ok(urls)
     }
@@ -96,18 +99,21 @@ impl Service {
         // First, since another node may have created the key a moment ago.
         self.read_barrier().await?;
         let key: SigningKey = settings::read(self, about_key()).await?.ok_or_else(invalid)?;
-        let Grant { reading, token: (user, device, issued_at_ms, is_users), until_ms } =
-            key.verify(grant).ok_or_else(invalid)?;
-        if reading.id.to_string() != id {
+        let Grant {
+            download_request,
+            token: (user, device, issued_at_ms, is_user_token),
+            until_ms,
+        } = key.verify(grant).ok_or_else(invalid)?;
+        if download_request.id.to_string() != id {
             return Err(invalid());
         }
         if until_ms <= self.cluster.unix_ms() {
             return Err(forbidden("this URL has expired"));
         }
-        let rights = if is_users { Rights::User } else { Rights::Backend };
+        let rights = if is_user_token { Rights::User } else { Rights::Backend };
         let token = Identity { user, device, rights, expires_at_ms: until_ms, issued_at_ms };
         self.check_still_valid(&token).map_err(|why| forbidden(&why.message))?;
-        let slot = self.transfers.take(reading.reader.as_ref());
-        self.open(reading, slot).await
+        let slot = self.transfers.take(download_request.reader.as_ref());
+        self.open(download_request, slot).await
     }
 }

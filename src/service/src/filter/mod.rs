@@ -25,7 +25,7 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
-use self::question::{Content, files_of, question};
+use self::question::{Content, files_of, filter_payload};
 use self::shares::Shares;
 use crate::Service;
 use crate::errors::error;
@@ -36,15 +36,16 @@ use crate::webhooks::call::{Call, Caller};
 
 /// The breaker opens for a user after this many consecutive failures, and for everyone once this many users have
 /// failures.
-const FAILURES: usize = 5;
+const FAILURE_THRESHOLD: usize = 5;
 /// How long the breaker stays open before a probe.
 const COOLDOWN: Duration = Duration::from_secs(5);
-/// How the failure begins if the filter throttles a call.
+/// The error prefix when the filter throttles a call.
 const THROTTLED: &str = "the endpoint returned 429";
 /// Maximum concurrent calls per node. Further calls count as unanswered.
 const MAX_CALLS: usize = 1_024;
 /// Response fields with which a filter may try to rewrite content other than a message.
-const CONTENT: [&str; 7] = ["body", "body_base64", "name", "picture", "data", "text", "reaction"];
+const CONTENT_FIELDS: [&str; 7] =
+    ["body", "body_base64", "name", "picture", "data", "text", "reaction"];
 
 /// The filter's settings, stored as a metadata record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -80,29 +81,29 @@ pub(crate) struct CallStatus {
     /// The failures since the last answer, by user.
     failures: BTreeMap<UserId, usize>,
     /// When the open breaker allows the next probe.
-    resumes: Option<Instant>,
+    next_probe_at: Option<Instant>,
 }
 
 impl CallStatus {
     /// Whether the circuit breaker is open for anybody.
     pub(crate) fn is_breaker_open(&self) -> bool {
-        self.resumes.is_some_and(|at| at > Instant::now())
+        self.next_probe_at.is_some_and(|at| at > Instant::now())
     }
 
-    fn gives_up_on(&self, user: &UserId) -> bool {
-        self.failures.len() >= FAILURES
-            || self.failures.get(user).is_some_and(|count| *count >= FAILURES)
+    fn is_tripped_for(&self, user: &UserId) -> bool {
+        self.failures.len() >= FAILURE_THRESHOLD
+            || self.failures.get(user).is_some_and(|count| *count >= FAILURE_THRESHOLD)
     }
 
     /// Checks the breaker. The first call after the cooldown is the probe.
     fn admit(&mut self, user: &UserId) -> Result<(), String> {
-        if !self.gives_up_on(user) {
+        if !self.is_tripped_for(user) {
             return Ok(());
         }
         if self.is_breaker_open() {
             return Err(self.error.clone().unwrap_or_default());
         }
-        self.resumes = Some(Instant::now() + COOLDOWN);
+        self.next_probe_at = Some(Instant::now() + COOLDOWN);
         Ok(())
     }
 
@@ -113,11 +114,11 @@ impl CallStatus {
         if why.starts_with(THROTTLED) {
             return;
         }
-        if self.failures.len() < FAILURES {
+        if self.failures.len() < FAILURE_THRESHOLD {
             *self.failures.entry(user.clone()).or_default() += 1;
         }
-        if self.gives_up_on(user) {
-            self.resumes = Some(Instant::now() + COOLDOWN);
+        if self.is_tripped_for(user) {
+            self.next_probe_at = Some(Instant::now() + COOLDOWN);
         }
     }
 }
@@ -160,7 +161,7 @@ impl Filter {
     }
 
     /// Sets the client, once.
-    pub(crate) fn call_with(&self, caller: Caller) {
+    pub(crate) fn set_caller(&self, caller: Caller) {
         self.caller.get_or_init(|| caller);
     }
 
@@ -170,7 +171,7 @@ impl Filter {
         self.monitor.reset();
     }
 
-    /// How this node's calls of the filter went.
+    /// This node's call status.
     pub(crate) fn status(&self) -> CallStatus {
         self.status.lock().clone()
     }
@@ -180,16 +181,16 @@ impl Filter {
         settings: &Settings,
         sender: &UserId,
         kind: Kind,
-        question: &Value,
+        payload: &Value,
     ) -> Result<Verdict, String> {
         let caller = self.caller.get().ok_or("outgoing requests are disabled on this node")?;
         let Ok(_slot) = self.calls.try_acquire() else {
             return Err("too many requests are waiting for the filter".to_owned());
         };
         self.status.lock().admit(sender)?;
-        let found = call(settings, caller, question).await;
+        let found = call(settings, caller, payload).await;
         let invalid = |why| Problem::new(Scope::Request, why, "Correct the filter's response");
-        let found = found.and_then(|answer| read(kind, question, &answer).map_err(invalid));
+        let found = found.and_then(|answer| read(kind, payload, &answer).map_err(invalid));
         // A failed check is not repeated later, so one failure says little.
         let problem =
             found.as_ref().err().map(|it| Problem::new(Scope::Device, &it.why, it.remedy));
@@ -223,7 +224,8 @@ pub(crate) async fn ask(
     (kind, content): (Kind, &dyn Content),
 ) -> Result<Option<Rewrite>, ErrorBody> {
     let files = files_of(service, content).await?;
-    consult(service, settings, sender, kind, &question(kind, sender, content, &files)).await
+    apply_filter(service, settings, sender, kind, &filter_payload(kind, sender, content, &files))
+        .await
 }
 
 /// Calls the filter with a streaming message's partial or final text.
@@ -237,21 +239,21 @@ pub(crate) async fn check_stream_text(
     text: &str,
     continues: bool,
 ) -> Result<Option<Rewrite>, ErrorBody> {
-    let question = question::so_far(conversation, message, text.as_bytes(), continues);
-    consult(service, settings, &message.sender, Kind::Edit, &question).await
+    let payload = question::streaming_payload(conversation, message, text.as_bytes(), continues);
+    apply_filter(service, settings, &message.sender, Kind::Edit, &payload).await
 }
 
 /// Calls the filter; returns its rewrite, if any.
-async fn consult(
+async fn apply_filter(
     service: &Service,
     settings: &Settings,
     sender: &UserId,
     kind: Kind,
-    question: &Value,
+    payload: &Value,
 ) -> Result<Option<Rewrite>, ErrorBody> {
     let _slot = service.filter.shares.enter(sender, service.deadline()).await?;
     let started = Instant::now();
-    let verdict = service.filter.request_verdict(settings, sender, kind, question).await;
+    let verdict = service.filter.request_verdict(settings, sender, kind, payload).await;
     let (outcome, result) = match (verdict, settings.otherwise) {
         (Ok(Verdict::Pass), _) => ("passed", Ok(None)),
         (Ok(Verdict::Change(change)), _) => ("changed", Ok(Some(change))),
@@ -266,10 +268,10 @@ async fn consult(
     result
 }
 
-async fn call(settings: &Settings, caller: &Caller, question: &Value) -> Result<Vec<u8>, Problem> {
+async fn call(settings: &Settings, caller: &Caller, payload: &Value) -> Result<Vec<u8>, Problem> {
     let id = format!("flt_{:032x}", rand::random::<u128>());
     let Settings { url, secrets, timeout_ms, .. } = settings;
-    let call = Call { url, secrets, id: &id, body: question.to_string(), expects_body: true };
+    let call = Call { url, secrets, id: &id, body: payload.to_string(), expects_body: true };
     match timeout(Duration::from_millis(*timeout_ms), caller.attempt(call)).await {
         Ok(answer) => answer.map_err(|why| why.problem()),
         Err(_) => Err(Problem::new(
@@ -296,7 +298,7 @@ enum Refusal {
     Coded { code: Option<String>, message: String },
 }
 
-fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> {
+fn read(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, String> {
     let answer = answer.strip_prefix("\u{feff}".as_bytes()).unwrap_or(answer).trim_ascii();
     // What web frameworks send for a handler that returns nothing, or only a status.
     let empty = ["", "null", "ok", "\"ok\"", "created", "accepted"];
@@ -308,8 +310,8 @@ fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> 
         return Err(wrong("it is neither empty nor a JSON object"));
     };
     let wants_change = match kind.has_body() {
-        true => rewrites_extras(question, &answer),
-        false => CONTENT.iter().any(|field| !answer[field].is_null()),
+        true => rewrites_extras(payload, &answer),
+        false => CONTENT_FIELDS.iter().any(|field| !answer[field].is_null()),
     };
     let failure = answer["error"]
         .as_str()
@@ -344,12 +346,12 @@ fn read(kind: Kind, question: &Value, answer: &[u8]) -> Result<Verdict, String> 
 }
 
 /// Whether an answer has other values for a message's `data` or `mentions`. Any other `data` is the filter's own.
-fn rewrites_extras(question: &Value, answer: &Value) -> bool {
+fn rewrites_extras(payload: &Value, answer: &Value) -> bool {
     let differs = |asked: &Value, reported: &Value| {
         !asked.is_null() && !reported.is_null() && asked != reported
     };
-    let mut data = question["data"].as_object().into_iter().flatten();
-    differs(&question["mentions"], &answer["mentions"])
+    let mut data = payload["data"].as_object().into_iter().flatten();
+    differs(&payload["mentions"], &answer["mentions"])
         || data.any(|(name, value)| differs(value, &answer["data"][name]))
 }
 
@@ -360,8 +362,8 @@ mod tests {
     use super::*;
 
     fn read(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
-        let question = serde_json::json!({ "data": { "k": "bad" }, "mentions": ["bob"] });
-        super::read(kind, &question, answer)
+        let payload = serde_json::json!({ "data": { "k": "bad" }, "mentions": ["bob"] });
+        super::read(kind, &payload, answer)
     }
 
     #[test]
@@ -421,12 +423,12 @@ mod tests {
         let mut status = CallStatus::default();
         let why = "it is down".to_owned();
         let user = |n: usize| UserId::new(format!("u{n}")).unwrap();
-        for n in [0; FAILURES].into_iter().chain(1..FAILURES) {
+        for n in [0; FAILURE_THRESHOLD].into_iter().chain(1..FAILURE_THRESHOLD) {
             assert_eq!(status.admit(&user(0)).is_err(), n > 0, "it opens for one user first");
             status.admit(&user(n)).unwrap();
             status.record_result(&user(n), Some(&why));
         }
-        let other = user(FAILURES);
+        let other = user(FAILURE_THRESHOLD);
         assert_eq!(status.admit(&other), Err(why.clone()));
         sleep(COOLDOWN).await;
         status.admit(&other).unwrap();

@@ -1,4 +1,4 @@
-//! Builds the JSON request ("question") to the moderation filter, with everything in a write that other users will see.
+//! Builds the JSON payload for the moderation filter, with everything in a write that other users will see.
 
 use roost_api::filter::FilterKind as Kind;
 use roost_protocol::ErrorBody;
@@ -15,8 +15,8 @@ pub(crate) trait Content: Sync {
     /// Whether this write has content that others will see.
     fn is_visible(&self) -> bool;
 
-    /// Its fields of the question, as a JSON object. Nulls are left out.
-    fn question(&self) -> Value;
+    /// This write's fields of the payload, as a JSON object. Nulls are omitted.
+    fn filter_payload(&self) -> Value;
 
     fn files(&self) -> &[FileRef] {
         &[]
@@ -28,7 +28,7 @@ pub(super) async fn files_of(
     service: &Service,
     content: &dyn Content,
 ) -> Result<Vec<Attachment>, ErrorBody> {
-    let Files::Asked(files) = crate::files::asked(content.files())? else {
+    let Files::Asked(files) = crate::files::parse_refs(content.files())? else {
         return Ok(Vec::new());
     };
     service.read_barrier().await?;
@@ -39,37 +39,37 @@ pub(super) async fn files_of(
     Ok(records.iter().flatten().map(|record| attachment_out(&record.upload.file)).collect())
 }
 
-/// The question about content of this kind, which attaches these files.
-pub(super) fn question(
+/// The payload for content of this kind with these attachments.
+pub(super) fn filter_payload(
     kind: Kind,
     sender: &UserId,
     content: &dyn Content,
     files: &[Attachment],
 ) -> Value {
-    let mut question = content.question();
-    question["sender"] = json!((!sender.is_feed()).then_some(sender));
-    question["files"] = json!((!files.is_empty()).then_some(files));
-    question["kind"] = json!(kind);
-    if let Some(fields) = question.as_object_mut() {
+    let mut payload = content.filter_payload();
+    payload["sender"] = json!((!sender.is_feed()).then_some(sender));
+    payload["files"] = json!((!files.is_empty()).then_some(files));
+    payload["kind"] = json!(kind);
+    if let Some(fields) = payload.as_object_mut() {
         fields.retain(|_, value| !value.is_null());
     }
-    question
+    payload
 }
 
-/// The question about the text that a streaming message would have with its next piece, or would end with.
-pub(super) fn so_far(
+/// The payload for a streaming message's text: including its next piece, or as its final text.
+pub(super) fn streaming_payload(
     conversation: &ConversationId,
     message: &Message,
     text: &[u8],
     is_streaming: bool,
 ) -> Value {
     let (field, body) = body_field(text);
-    let mut question = json!({
+    let mut payload = json!({
         "kind": Kind::Edit, "sender": message.sender, "client_id": message.client_id,
         "conversation": conversation, "seq": message.seq, field: body,
     });
     if is_streaming {
-        question["streaming"] = true.into();
+        payload["streaming"] = true.into();
     }
-    question
+    payload
 }

@@ -17,7 +17,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Users whose share is remembered before the idle ones are forgotten.
 const EVICT_ABOVE_USERS: usize = 1_024;
 /// With more messages streaming at once, a user's pieces do not wait: a connection's requests would queue up behind them.
-const FEW_MESSAGES: usize = 8;
+const MAX_PACED_MESSAGES: usize = 8;
 
 #[derive(Debug, Default)]
 pub(crate) struct Shares(Mutex<HashMap<UserId, Share>>);
@@ -64,7 +64,8 @@ impl Shares {
             .ok_or_else(exceeded)
     }
 
-    /// Reserves a call about a streaming message, and returns its time. That is now, unless it is for a piece of `waiting`.
+    /// Reserves a filter call for a streaming message, and returns when it may start. Only a piece of the message
+    /// `waiting` may be delayed.
     pub(crate) fn pace(
         &self,
         user: &UserId,
@@ -73,12 +74,12 @@ impl Shares {
         let (mut share, now) = (self.of(user), Instant::now());
         if let Some(key) = waiting {
             share.messages.retain(|(other, at)| other != key && now < *at + 2 * SECOND);
-            share.messages.truncate(FEW_MESSAGES);
+            share.messages.truncate(MAX_PACED_MESSAGES);
             share.messages.insert(0, (key.clone(), now));
         }
         let busy_until = share.busy_until.max(now) + SECOND / FILTERED_PIECES_PER_SECOND;
         let wait = busy_until.saturating_duration_since(now + SECOND);
-        let may_wait = waiting.is_some() && share.messages.len() <= FEW_MESSAGES;
+        let may_wait = waiting.is_some() && share.messages.len() <= MAX_PACED_MESSAGES;
         if wait > if may_wait { SECOND } else { Duration::ZERO } {
             return Err(exceeded());
         }

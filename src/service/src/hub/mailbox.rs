@@ -13,7 +13,7 @@ use roost_storage::model::UserId;
 /// Maximum pending pushes per session. Updates about watched users get two more slots per user.
 const MAX_WAITING: usize = 64;
 /// Pushes that a session takes at once.
-const TAKEN_AT_ONCE: usize = 64;
+const DRAIN_BATCH: usize = 64;
 
 /// One session's pending pushes.
 #[derive(Debug, Default)]
@@ -30,7 +30,7 @@ struct Mail {
     profiles: usize,
 }
 
-/// There is no space.
+/// The mailbox or its watch list is at capacity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Full;
 
@@ -65,7 +65,7 @@ impl Mailbox {
     pub(crate) fn take(&self) -> (Vec<Arc<Push>>, bool) {
         let mut slot = self.0.lock();
         let Some(mail) = slot.as_mut() else { return (Vec::new(), false) };
-        let count = mail.waiting.len().min(TAKEN_AT_ONCE);
+        let count = mail.waiting.len().min(DRAIN_BATCH);
         let taken = mail.waiting.drain(..count).collect();
         let more = !mail.waiting.is_empty();
         if !more {
@@ -160,9 +160,9 @@ mod tests {
         let more = std::iter::from_fn(|| mailbox.put(&push()).ok()).count();
         assert_eq!(more, 20);
         let (first, left) = mailbox.take();
-        assert_eq!((first.len(), left), (TAKEN_AT_ONCE, true));
+        assert_eq!((first.len(), left), (DRAIN_BATCH, true));
         let (rest, left) = mailbox.take();
-        assert_eq!((rest.len(), left), (MAX_WAITING + 20 - TAKEN_AT_ONCE, false));
+        assert_eq!((rest.len(), left), (MAX_WAITING + 20 - DRAIN_BATCH, false));
     }
 
     #[test]

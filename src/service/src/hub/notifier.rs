@@ -23,7 +23,7 @@ const SLOW: u8 = 32;
 /// The device was removed.
 pub(crate) const REMOVED: u8 = 64;
 /// A snapshot replaced the node's state.
-pub(crate) const STATE: u8 = 128;
+pub(crate) const STATE_REPLACED: u8 = 128;
 
 /// A session's wake-up flags and mailbox.
 #[derive(Debug, Default)]
@@ -40,7 +40,7 @@ pub struct Notifier {
     /// Whether queue growth does not wake the session.
     quiet: AtomicBool,
     /// Whether it gets typing indicators: once connected, unless pushes are off.
-    attentive: AtomicBool,
+    wants_ephemeral: AtomicBool,
     /// Whether a liveness probe is unanswered.
     probe_pending: AtomicBool,
     /// Pushes that do not come from its queue.
@@ -77,26 +77,26 @@ impl Notifier {
 
     /// Enables typing indicators.
     pub fn be_attentive(&self) {
-        self.attentive.store(true, Ordering::Relaxed);
+        self.wants_ephemeral.store(true, Ordering::Relaxed);
     }
 
     /// Enqueues a best-effort push, which a slow session loses.
     pub(crate) fn put_best_effort(&self, push: &Arc<Push>) {
-        if self.attentive.load(Ordering::Relaxed) && self.mail.put_best_effort(push).is_ok() {
-            self.mark(MAIL);
+        if self.wants_ephemeral.load(Ordering::Relaxed) && self.mail.put_best_effort(push).is_ok() {
+            self.set_flag(MAIL);
         }
     }
 
     /// Enqueues a reliable push, or closes a slow session.
     pub(crate) fn put(&self, push: &Arc<Push>) {
-        self.mark(if self.mail.put(push).is_ok() { MAIL } else { SLOW });
+        self.set_flag(if self.mail.put(push).is_ok() { MAIL } else { SLOW });
     }
 
     /// Takes a batch from the mailbox, and sets the flag again if more remains.
     pub fn take_mail(&self) -> Vec<Arc<Push>> {
         let (pushes, more) = self.mail.take();
         if more {
-            self.mark(MAIL);
+            self.set_flag(MAIL);
         }
         pushes
     }
@@ -104,7 +104,7 @@ impl Notifier {
     /// Requests a liveness probe of the client.
     pub(crate) fn request_probe(&self) {
         self.probe_pending.store(true, Ordering::Relaxed);
-        self.mark(POLL);
+        self.set_flag(POLL);
     }
 
     /// Whether the probe is still unanswered.
@@ -143,11 +143,11 @@ impl Notifier {
         self.last_wave.store(number, Ordering::Relaxed);
         // A swap, to see the growth that others noted when they found it in the wave.
         self.in_wave.swap(false, Ordering::AcqRel);
-        self.mark(GREW);
+        self.set_flag(GREW);
     }
 
     /// Sets flags, and wakes the session.
-    pub(crate) fn mark(&self, mark: u8) {
+    pub(crate) fn set_flag(&self, mark: u8) {
         // Only the first flag since the last poll needs a wake-up.
         if self.marks.fetch_or(mark, Ordering::Release) == 0 {
             self.waker.wake();
@@ -183,7 +183,7 @@ impl Notifier {
             (marks & STOPPED != 0).then_some(CloseCode::ShuttingDown)
         };
         let (must_poll, mail) = (marks & POLL != 0, marks & MAIL != 0);
-        let (tail, replaced) = (self.tail.load(Ordering::Relaxed), marks & STATE != 0);
+        let (tail, replaced) = (self.tail.load(Ordering::Relaxed), marks & STATE_REPLACED != 0);
         let longer = self.longer.swap(false, Ordering::Acquire);
         Marks { tail, longer, look: must_poll, replaced, mail, end }
     }

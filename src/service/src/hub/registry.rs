@@ -25,8 +25,8 @@ use roost_storage::store::{MetadataKey, View};
 use tokio::sync::watch;
 
 pub(crate) use self::untimestamped::UntimestampedSession;
-use super::follow::Followed;
-use super::notifier::{GREW, Notifier, POLL, REMOVED, REPLACED, STATE, STOPPED};
+use super::follow::QueueSubscribers;
+use super::notifier::{GREW, Notifier, POLL, REMOVED, REPLACED, STATE_REPLACED, STOPPED};
 use super::waves::{MIN_SIMULATED_WAVE, MIN_WAVE, Waves};
 use crate::policies;
 use crate::presence::last_seen::PendingLastSeen;
@@ -81,39 +81,39 @@ pub struct Hub {
     users: Mutex<HashMap<UserId, Vec<SessionEntry>>>,
     arrivals: AtomicU64,
     stopped: watch::Sender<Option<String>>,
-    followed: Followed,
+    queue_subscribers: QueueSubscribers,
     waves: Waves,
     settings: watch::Sender<()>,
     search: Arc<Index>,
     quarantine: OnceLock<PathBuf>,
     pub(crate) presence: Presence,
     pub(crate) subscribers: Subscribers,
-    pub(crate) sightings: PendingLastSeen,
+    pub(crate) pending_last_seen: PendingLastSeen,
     pub(crate) live: Live,
     pub(crate) profiles: ProfileWatches,
-    pub(crate) bridged: Watches,
+    pub(crate) wechat_watches: Watches,
 }
 
 impl Hub {
     /// An empty hub; hand a clone to the cluster as its observer.
     pub fn new() -> Arc<Self> {
-        let (users, arrivals, followed, waves, presence, subscribers) = Default::default();
+        let (users, arrivals, queue_subscribers, waves, presence, subscribers) = Default::default();
         let (stopped, settings) = (watch::Sender::new(None), watch::Sender::new(()));
         Arc::new(Self {
             users,
             arrivals,
             stopped,
-            followed,
+            queue_subscribers,
             waves,
             settings,
             search: Arc::default(),
             quarantine: OnceLock::new(),
             presence,
             subscribers,
-            sightings: PendingLastSeen::default(),
+            pending_last_seen: PendingLastSeen::default(),
             live: Live::default(),
             profiles: ProfileWatches::default(),
-            bridged: Watches::default(),
+            wechat_watches: Watches::default(),
         })
     }
 
@@ -138,24 +138,24 @@ impl Hub {
         for grown in grown.chunks(USERS_PER_LOCK) {
             let users = self.users.lock();
             let sessions = grown.iter().filter_map(|user| users.get(user)).flatten();
-            let signals =
+            let notifiers =
                 sessions.map(|entry| &entry.notifier).filter(|notifier| notifier.grew(None));
-            self.wake(&signals.collect::<Vec<_>>());
+            self.wake(&notifiers.collect::<Vec<_>>());
         }
     }
 
-    /// Keeps those of these users who have a session here.
+    /// Retains only the users with a local session.
     pub(crate) fn retain_connected(&self, some: &mut Vec<UserId>) {
         let users = self.users.lock();
         some.retain(|user| users.contains_key(user));
     }
 
     /// Wakes sessions whose queues grew.
-    fn wake(&self, signals: &[&Arc<Notifier>]) {
+    fn wake(&self, notifiers: &[&Arc<Notifier>]) {
         let min = if is_simulated() { MIN_SIMULATED_WAVE } else { MIN_WAVE };
-        match signals.len() < min {
-            true => signals.iter().for_each(|notifier| notifier.mark(GREW)),
-            false => self.waves.add(signals),
+        match notifiers.len() < min {
+            true => notifiers.iter().for_each(|notifier| notifier.set_flag(GREW)),
+            false => self.waves.add(notifiers),
         }
     }
 
@@ -171,7 +171,7 @@ impl Hub {
 
     /// Subscribes to a queue's growth, whether or not its owner is connected.
     pub(crate) fn queue_grew(&self, owner: &UserId) -> watch::Receiver<u64> {
-        self.followed.follow(owner)
+        self.queue_subscribers.follow(owner)
     }
 
     /// Subscribes to changes of the cluster's settings.
@@ -195,14 +195,14 @@ impl Hub {
     }
 
     /// The sessions of these users.
-    pub(crate) fn signals(&self, users: &[&UserId]) -> Vec<Arc<Notifier>> {
+    pub(crate) fn notifiers(&self, users: &[&UserId]) -> Vec<Arc<Notifier>> {
         let registered = self.users.lock();
         let sessions = users.iter().filter_map(|user| registered.get(*user)).flatten();
         sessions.map(|entry| Arc::clone(&entry.notifier)).collect()
     }
 
     /// The sessions of these users, except one device's.
-    pub(crate) fn signals_except(
+    pub(crate) fn notifiers_except(
         &self,
         users: &[UserId],
         (sender, device): (&UserId, Option<&DeviceId>),
@@ -216,7 +216,7 @@ impl Hub {
         sessions.map(|entry| Arc::clone(&entry.notifier)).collect()
     }
 
-    /// All who have a session here.
+    /// The users with a local session.
     pub(crate) fn connected(&self) -> Vec<UserId> {
         self.users.lock().keys().cloned().collect()
     }
@@ -240,12 +240,12 @@ impl Hub {
         let mut users = self.users.lock();
         let sessions = users.entry(user.clone()).or_default();
         if sessions.iter().any(|entry| entry.device == *device && entry.arrival > arrival) {
-            notifier.mark(REPLACED);
+            notifier.set_flag(REPLACED);
         } else {
             sessions.retain(|entry| {
                 let same = entry.device == *device;
                 if same {
-                    entry.notifier.mark(REPLACED);
+                    entry.notifier.set_flag(REPLACED);
                 }
                 !same
             });
@@ -258,11 +258,11 @@ impl Hub {
         drop(users);
         if self.stopped.borrow().is_some() {
             // A node that was removed from its cluster still runs, and sends clients elsewhere.
-            notifier.mark(STOPPED);
+            notifier.set_flag(STOPPED);
         }
         self.presence.moved(user);
         self.subscribers.changed([user]);
-        self.sightings.add(user);
+        self.pending_last_seen.add(user);
         Registration { hub: Arc::clone(self), user: user.clone(), notifier }
     }
 
@@ -277,7 +277,7 @@ impl Hub {
         if let ConnectedAt::Open { claimed: Some(claimed) } = entry.since
             && claimed > time
         {
-            entry.notifier.mark(REPLACED);
+            entry.notifier.set_flag(REPLACED);
         }
         entry.since = ConnectedAt::Known(time);
         true
@@ -293,15 +293,15 @@ impl Hub {
         }
         drop(users);
         self.profiles.unwatch(notifier);
-        self.sightings.add(user);
+        self.pending_last_seen.add(user);
         self.presence.unwatch(notifier);
         self.presence.moved(user);
         self.subscribers.changed([user]);
     }
 
-    fn mark_all(&self, mark: u8) {
+    fn flag_all(&self, mark: u8) {
         for entry in self.users.lock().values().flatten() {
-            entry.notifier.mark(mark);
+            entry.notifier.set_flag(mark);
         }
     }
 }
@@ -319,8 +319,8 @@ impl Observer for Hub {
 
     fn applied(&self, index: u64, effects: &[Effect]) {
         self.search.applied(index, effects);
-        self.followed.applied(effects);
-        self.bridged.applied(effects);
+        self.queue_subscribers.applied(effects);
+        self.wechat_watches.applied(effects);
         // `Noted` reports a change of the metadata record with the key `about`.
         if effects.iter().any(|one| matches!(one, Effect::Noted { about: MetadataKey::Setting(_) }))
         {
@@ -334,16 +334,16 @@ impl Observer for Hub {
         for effect in effects {
             match effect {
                 Effect::QueueGrew { user, seq } => {
-                    let signals =
+                    let notifiers =
                         users.get(user).into_iter().flatten().map(|entry| &entry.notifier);
-                    grown.extend(signals.filter(|notifier| notifier.grew(Some(*seq))));
+                    grown.extend(notifiers.filter(|notifier| notifier.grew(Some(*seq))));
                 }
                 Effect::StreamGrew { conversation } => self.subscribers.grew(conversation),
                 // A stream may have grown just before the subscription ended.
                 Effect::SubscriptionsChanged { user } => {
                     if let Some(sessions) = users.get(user) {
-                        let signals = sessions.iter().map(|entry| &entry.notifier);
-                        grown.extend(signals.filter(|notifier| notifier.grew(None)));
+                        let notifiers = sessions.iter().map(|entry| &entry.notifier);
+                        grown.extend(notifiers.filter(|notifier| notifier.grew(None)));
                         self.subscribers.changed([user]);
                     }
                 }
@@ -351,14 +351,14 @@ impl Observer for Hub {
                     let sessions = users.get(user).into_iter().flatten();
                     sessions
                         .filter(|entry| entry.device == *device)
-                        .for_each(|entry| entry.notifier.mark(REMOVED));
+                        .for_each(|entry| entry.notifier.set_flag(REMOVED));
                 }
                 Effect::SignedOut { user } => {
                     users
                         .get(user)
                         .into_iter()
                         .flatten()
-                        .for_each(|entry| entry.notifier.mark(REMOVED));
+                        .for_each(|entry| entry.notifier.set_flag(REMOVED));
                 }
                 Effect::Barred { user, by } => {
                     let sessions = users.get(user).into_iter().flatten();
@@ -383,10 +383,10 @@ impl Observer for Hub {
 
     fn state_replaced(&self) {
         self.search.state_replaced();
-        self.mark_all(POLL | STATE);
+        self.flag_all(POLL | STATE_REPLACED);
         self.subscribers.changed(self.users.lock().keys());
-        self.followed.wake_all();
-        self.bridged.state_replaced();
+        self.queue_subscribers.wake_all();
+        self.wechat_watches.state_replaced();
         self.profiles.all_changed();
         self.presence.rechecks.add_all();
         self.settings.send_replace(());
@@ -399,7 +399,7 @@ impl Observer for Hub {
                 continue;
             }
             match &mut entry.since {
-                ConnectedAt::Known(since) if *since < time => entry.notifier.mark(REPLACED),
+                ConnectedAt::Known(since) if *since < time => entry.notifier.set_flag(REPLACED),
                 ConnectedAt::Known(_) => {}
                 ConnectedAt::Open { claimed } => *claimed = (*claimed).max(Some(time)),
             }
@@ -445,8 +445,8 @@ impl Observer for Hub {
     }
 
     fn turn_away(&self) {
-        self.mark_all(STOPPED);
-        self.followed.wake_all();
+        self.flag_all(STOPPED);
+        self.queue_subscribers.wake_all();
     }
 
     fn stopped(&self, reason: &str) {

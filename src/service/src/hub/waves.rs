@@ -20,7 +20,7 @@ pub(crate) const MIN_WAVE: usize = 64;
 /// [`MIN_WAVE`] for the simulation, which has few clients.
 pub(crate) const MIN_SIMULATED_WAVE: usize = 3;
 /// Sessions that are woken before other tasks get their turn.
-const SLICE: usize = 32;
+const WAKE_BATCH: usize = 32;
 /// The ratio of a pause to its wave's duration, if all of the wave's queues grew again.
 const PAUSE_PER_WAVE: u32 = 2;
 /// The minimum assumed cost per session: with several workers, waking is faster than the pushes that it causes.
@@ -36,7 +36,7 @@ const MAX_PAUSE: Duration = Duration::from_millis(50);
 #[derive(Debug, Default)]
 pub(crate) struct Waves {
     state: Mutex<State>,
-    filled: Notify,
+    has_work: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -50,9 +50,9 @@ struct State {
 
 impl Waves {
     /// Wakes these sessions with the next wave.
-    pub(crate) fn add(&self, signals: &[&Arc<Notifier>]) {
+    pub(crate) fn add(&self, notifiers: &[&Arc<Notifier>]) {
         let mut state = self.state.lock();
-        for notifier in signals {
+        for notifier in notifiers {
             let joins = notifier.join_wave();
             if joins {
                 state.next.push(Arc::clone(notifier));
@@ -62,28 +62,29 @@ impl Waves {
             }
         }
         drop(state);
-        self.filled.notify_one();
+        self.has_work.notify_one();
     }
 
-    /// Wakes what is added. It never returns.
+    /// Runs waves as sessions are added. Never returns.
     pub(crate) async fn run(&self) {
-        // 0 is the number of no wave.
+        // Wave number 0 is reserved for "none".
         for number in (1..=u16::MAX).cycle() {
-            jobs::idle(self.filled.notified()).await;
+            jobs::idle(self.has_work.notified()).await;
             let pause = self.wave(number).await;
             if pause >= MIN_PAUSE {
-                self.gather(Instant::now() + pause).await;
+                self.coalesce(Instant::now() + pause).await;
             }
         }
     }
 
-    async fn gather(&self, end: Instant) {
+    async fn coalesce(&self, end: Instant) {
         while Instant::now() < end
-            && timeout_at(end.min(Instant::now() + IDLE_GAP), self.filled.notified()).await.is_ok()
-        {
-        }
+            && timeout_at(end.min(Instant::now() + IDLE_GAP), self.has_work.notified())
+                .await
+                .is_ok()
+        {}
         if !self.state.lock().next.is_empty() {
-            self.filled.notify_one();
+            self.has_work.notify_one();
         }
     }
 
@@ -95,7 +96,7 @@ impl Waves {
             state.current = Some(number);
             std::mem::take(&mut state.next)
         };
-        for (index, slice) in wave.chunks(SLICE).enumerate() {
+        for (index, slice) in wave.chunks(WAKE_BATCH).enumerate() {
             if index > 0 {
                 yield_now().await;
             }

@@ -164,7 +164,7 @@ fn message(it: ImportMessage) -> Result<ImportedMessage, ErrorBody> {
         mentions: users("mentions", &it.mentions)?,
         data: it.data,
         tone: tone(it.system, it.notify, it.silent),
-        files: files::asked(&files)?,
+        files: files::parse_refs(&files)?,
         thread: it.thread,
         progress: match (it.interrupted, it.is_final) {
             (true, _) => Progress::Interrupted { at_ms: it.at_ms },

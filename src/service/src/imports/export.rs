@@ -27,7 +27,7 @@ use crate::retention::retention_out;
 use crate::{Backend, Service};
 
 /// Messages that are read at a time.
-const PIECE: usize = 50;
+const BATCH_SIZE: usize = 50;
 
 impl Service {
     /// A page of a conversation's messages, and after them of its members.
@@ -102,15 +102,15 @@ impl Export<'_, '_> {
     fn messages(&self, mut after: u64, out: &mut Vec<ExportedMessage>) -> Result<bool, Fault> {
         let mut bytes = 0;
         while out.len() < self.limit {
-            let count = PIECE.min(self.limit - out.len());
-            let piece = self.view.history(
+            let count = BATCH_SIZE.min(self.limit - out.len());
+            let chunk = self.view.history(
                 &self.id,
                 None,
                 HistoryRange::After(after),
                 count,
                 self.now_ms,
             )?;
-            for message in piece.messages {
+            for message in chunk.messages {
                 if bytes >= MAX_PAGE_BYTES {
                     return Ok(true);
                 }
@@ -120,7 +120,7 @@ impl Export<'_, '_> {
                 after = message.seq;
                 out.push(self.message(message)?);
             }
-            if !piece.more {
+            if !chunk.more {
                 return Ok(false);
             }
         }

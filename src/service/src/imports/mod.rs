@@ -75,7 +75,7 @@ impl Service {
             let (shares, cost) = (&self.budget.shares, self.cost(&command));
             // Steps are pipelined. If they exhaust the import's share or the node's command budget,
             // wait for the earlier ones first.
-            let follows = !started.is_empty() && !shares.is_used_up(&Sender::Import);
+            let follows = !started.is_empty() && !shares.is_exhausted(&Sender::Import);
             let first = follows.then(|| start(command.clone()).ok()).flatten();
             let step = match first {
                 Some(step) => step,

@@ -77,13 +77,13 @@ impl Content for Edit {
         self.body.is_some() || self.data.is_some()
     }
 
-    fn question(&self) -> Value {
+    fn filter_payload(&self) -> Value {
         let Self { client_id, conversation, seq, data, .. } = self;
-        let mut question = json!({ "client_id": client_id, "conversation": conversation, "seq": seq, "data": data });
+        let mut payload = json!({ "client_id": client_id, "conversation": conversation, "seq": seq, "data": data });
         if let Some((key, body)) = self.body.as_ref().map(|body| body_field(body.as_bytes())) {
-            question[key] = body;
+            payload[key] = body;
         }
-        question
+        payload
     }
 }
 

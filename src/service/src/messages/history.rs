@@ -8,10 +8,10 @@ use roost_storage::Fault;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::store::{HistoryRange, View};
 
-use super::own_message;
+use super::message_for_reader;
 use crate::convert::conversation_id;
 use crate::errors::bad_request;
-use crate::reads::paging::{PIECE, PageSpace};
+use crate::reads::paging::{BATCH_SIZE, PageSpace};
 use crate::reads::{Reads, check_reader, page_limit, shown_ms};
 use crate::requests::query::{Query, Reader};
 use crate::{Backend, Service};
@@ -59,7 +59,7 @@ impl Reads {
         let clock_ms = self.cluster.unix_ms();
         let found = self.view(move |view| match check_reader(view, &id, reader.as_ref())? {
             Ok(()) => {
-                history_piece(view, clock_ms, reader.as_ref(), (&id, history.thread), range, limit)
+                history_page(view, clock_ms, reader.as_ref(), (&id, history.thread), range, limit)
                     .map(Ok)
             }
             Err(refusal) => Ok(Err(refusal)),
@@ -70,7 +70,7 @@ impl Reads {
 }
 
 /// A page of a conversation's messages, as a reader sees them, and whether there are more.
-fn history_piece(
+fn history_page(
     view: &View<'_>,
     clock_ms: u64,
     reader: Option<&UserId>,
@@ -81,31 +81,31 @@ fn history_piece(
     let now_ms = shown_ms(view, clock_ms);
     let forward = matches!(range, HistoryRange::After(_));
     let mut space = PageSpace(MAX_PAGE_BYTES);
-    // In the direction of the query; turned round at the end.
+    // Collected in query order, and reversed at the end if needed.
     let mut messages: Vec<Message> = Vec::new();
     let more = loop {
-        let piece = PIECE.min(limit - messages.len());
+        let chunk = BATCH_SIZE.min(limit - messages.len());
         let page = match thread {
-            Some(root) => view.thread((id, root), reader, range, piece, now_ms)?,
-            None => view.history(id, reader, range, piece, now_ms)?,
+            Some(root) => view.thread((id, root), reader, range, chunk, now_ms)?,
+            None => view.history(id, reader, range, chunk, now_ms)?,
         };
         let empty = page.messages.is_empty();
         let mut found = Vec::with_capacity(page.messages.len());
         for message in page.messages {
-            found.push(own_message(view, reader, id, message, now_ms)?);
+            found.push(message_for_reader(view, reader, id, message, now_ms)?);
         }
         if !forward {
             found.reverse();
         }
         let before = messages.len();
-        let whole = found.len();
+        let chunk_len = found.len();
         for message in found {
             if !space.take(message.encoded_bound(), messages.is_empty()) {
                 break;
             }
             messages.push(message);
         }
-        if messages.len() - before < whole {
+        if messages.len() - before < chunk_len {
             break true;
         }
         if !page.more || empty || messages.len() >= limit {

@@ -48,8 +48,8 @@ pub(crate) fn message_out(stored: model::Message) -> Message {
     message
 }
 
-/// A message of a history, with its current count of replies, and how the reader reacts to it.
-pub(crate) fn own_message(
+/// Converts a stored message, adding its current reply count and the reader's own reactions.
+pub(crate) fn message_for_reader(
     view: &View<'_>,
     reader: Option<&UserId>,
     id: &ConversationId,
@@ -63,7 +63,7 @@ pub(crate) fn own_message(
     Ok(message)
 }
 
-/// A message's body out of JSON, where it is a text or base64.
+/// Decodes a message body from its JSON fields: text or base64.
 pub(crate) fn message_body(
     text: Option<String>,
     base64: Option<String>,
@@ -79,7 +79,7 @@ pub(crate) fn message_body(
     }
 }
 
-/// A message's body for JSON: a text under its name, else base64.
+/// A body's JSON field name and value: `body` for text, otherwise `body_base64`.
 pub(crate) fn body_field(body: &[u8]) -> (String, Value) {
     match std::str::from_utf8(body) {
         Ok(text) => ("body".to_owned(), text.into()),

@@ -22,7 +22,7 @@ use crate::{Backend, Service, files};
 
 /// Validates a send, and converts it to the store's types.
 pub(crate) fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
-    let files = files::asked(&send.files)?;
+    let files = files::parse_refs(&send.files)?;
     if send.streaming && (send.body.text().is_none() || send.system) {
         return Err(bad_request("a `streaming` message is text, and no `system` message"));
     }
@@ -105,7 +105,7 @@ impl Content for SendMessage {
         true
     }
 
-    fn question(&self) -> Value {
+    fn filter_payload(&self) -> Value {
         let target = match &self.target {
             Target::Conversation(id) => ("conversation", id),
             Target::User(id) => ("to", id),

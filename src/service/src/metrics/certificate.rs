@@ -36,7 +36,7 @@ impl CertificateMetrics {
 
     /// Reads the certificate that is in use now.
     pub(crate) fn refresh(&self, service: &Service) {
-        let validity = service.certificates.get().and_then(|shown| shown.validity());
+        let validity = service.certificates.get().and_then(|served| served.validity());
         let source = match (service.options.acme_domains.is_empty(), &validity) {
             (false, _) => "acme",
             (true, Some(_)) => "file",

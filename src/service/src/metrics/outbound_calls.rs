@@ -10,27 +10,29 @@ use super::Gauge64;
 use crate::outbound::{PUSH, WECHAT};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Named {
+struct NameLabels {
     name: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct Counted {
+struct OutcomeLabels {
     name: String,
     outcome: &'static str,
 }
 
 /// Counts by name and outcome.
 #[derive(Debug, Default)]
-pub(crate) struct Outcomes(Family<Counted, Counter>);
+pub(crate) struct Outcomes(Family<OutcomeLabels, Counter>);
 
 impl Outcomes {
     pub(crate) fn add(&self, name: &str, outcome: &'static str, count: usize) {
-        self.0.get_or_create(&Counted { name: name.to_owned(), outcome }).inc_by(count as u64);
+        self.0
+            .get_or_create(&OutcomeLabels { name: name.to_owned(), outcome })
+            .inc_by(count as u64);
     }
 
     pub(crate) fn get(&self, name: &str, outcome: &'static str) -> u64 {
-        self.0.get(&Counted { name: name.to_owned(), outcome }).map_or(0, |count| count.get())
+        self.0.get(&OutcomeLabels { name: name.to_owned(), outcome }).map_or(0, |count| count.get())
     }
 }
 
@@ -39,16 +41,16 @@ pub(crate) struct OutboundMetrics {
     pub(crate) push: Outcomes,
     pub(crate) wechat: Outcomes,
     pub(crate) callbacks: Outcomes,
-    waiting: Family<Named, Gauge64>,
+    waiting: Family<NameLabels, Gauge64>,
     /// Whether credentials are rejected: for push senders, and for WeChat bridges.
-    rejected: [Family<Named, Gauge64>; 2],
+    rejected: [Family<NameLabels, Gauge64>; 2],
     failing: Family<[(&'static str, String); 2], Gauge64>,
 }
 
 impl OutboundMetrics {
     /// How many notifications of a sender are unfinished.
     pub(crate) fn waiting(&self, name: &str) -> Gauge64 {
-        self.waiting.get_or_create(&Named { name: name.to_owned() }).clone()
+        self.waiting.get_or_create(&NameLabels { name: name.to_owned() }).clone()
     }
 
     pub(crate) fn refresh(&self, health: &Health) {
@@ -59,7 +61,7 @@ impl OutboundMetrics {
             self.failing.get_or_create(&labels).set((!monitor.findings().is_empty()).into());
             if let Some(index) = [PUSH, WECHAT].iter().position(|it| *it == caller) {
                 self.rejected[index]
-                    .get_or_create(&Named { name })
+                    .get_or_create(&NameLabels { name })
                     .set(monitor.is_rejected().into());
             }
         }

@@ -14,7 +14,7 @@ use roost_reference::{check, code_list, prose, root, sentence, table};
 use roost_storage::timings::Timings;
 
 use super::{CallLabels, KindLabels, Metrics, PeerLabels, WebhookLabels, as_prometheus_text};
-use crate::process::ProcessCosts;
+use crate::process::ProcessCollector;
 
 const INTRODUCTION: &str = "\
 # Metrics reference
@@ -56,7 +56,7 @@ fn exposition() -> String {
     fs::write(path.join("io"), "write_bytes: 1\n").expect("it is writable");
     fs::create_dir(path.join("fd")).expect("it is writable");
     let mut process = Registry::default();
-    process.register_collector(Box::new(ProcessCosts::in_directory(path.to_owned())));
+    process.register_collector(Box::new(ProcessCollector::in_directory(path.to_owned())));
 
     let mut out = String::new();
     text::encode_registry(&mut out, &metrics.registry).expect("the registry can be encoded");

@@ -88,13 +88,13 @@ impl Service {
     /// The senders, without their secrets.
     pub async fn list_senders(&self, _: &Admin) -> Result<Senders, ErrorBody> {
         self.read_barrier().await?;
-        let (tail, outlet) =
+        let (tail, counters) =
             (self.reads.queue_bounds(&UserId::feed())?.tail, &self.metrics.outbound.push);
         let mut all = Vec::new();
         for (name, (_, hook)) in senders::all(self) {
             let (settings, health) =
                 (senders::stored(self, &name)?, self.health.get(crate::outbound::PUSH, &name));
-            let (settings, count) = (settings.as_ref(), |outcome| outlet.get(&name, outcome));
+            let (settings, count) = (settings.as_ref(), |outcome| counters.get(&name, outcome));
             all.push(Sender {
                 kind: settings.map(Settings::kind),
                 context: settings.is_some_and(|it| it.context),
@@ -152,8 +152,8 @@ impl Service {
                 let tokens = records.iter().filter_map(|(id, record)| {
                     let push = decode::<PushToken>(Some(record))
                         .filter(|it| it.service.as_deref() == Some(name))?;
-                    let is_meant = device.as_deref().is_none_or(|device| device == id.as_str());
-                    is_meant.then(|| (Some(id.to_string()), push.token.into()))
+                    let is_selected = device.as_deref().is_none_or(|device| device == id.as_str());
+                    is_selected.then(|| (Some(id.to_string()), push.token.into()))
                 });
                 tokens.collect()
             }

@@ -12,7 +12,7 @@ use roost_storage::store::{MetadataKey, View};
 use serde::{Deserialize, Serialize};
 
 use super::badges::Badges;
-use super::notify::{PIECE, send_notices, style};
+use super::notify::{BATCH_SIZE, send_notices, style};
 use super::push::{self, Notices};
 use crate::settings;
 use crate::webhooks::batch::Source;
@@ -22,7 +22,7 @@ use crate::webhooks::receiver::Receiver;
 /// Maximum store scans per slice, if they do not fill a call.
 const MAX_SCANS: usize = 8;
 
-/// The feed's events among which some still need their notifications.
+/// The range of feed events that may still need notifications.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Backlog {
     first: u64,
@@ -52,7 +52,7 @@ pub(crate) async fn add(to: &Receiver<'_>, events: RangeInclusive<u64>) -> Resul
     Ok(settings::keep(to.service, metadata_key(to), Some(&backlog)).await?)
 }
 
-/// Sends the next notifications of the backlog; says whether there was one.
+/// Sends the backlog's next slice. Returns whether there was a backlog.
 pub(crate) async fn send_next(
     to: &Receiver<'_>,
     source: &Source,
@@ -74,11 +74,11 @@ pub(crate) async fn send_next(
                 }
                 Err(passed) => Ok((passed, Notices::default())),
             });
-        let (seq, Notices { found, lowered, next, .. }) = read.await?;
+        let (seq, Notices { found, badge_checks, next, .. }) = read.await?;
         waiting.extend(found);
-        lowered.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
+        badge_checks.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
         backlog = Backlog { first: seq + u64::from(next.is_none()), after: next, last };
-        if backlog.first > last || waiting.len() >= PIECE {
+        if backlog.first > last || waiting.len() >= BATCH_SIZE {
             break;
         }
     }

@@ -27,18 +27,18 @@ use crate::settings::active;
 use crate::{Service, presence};
 
 /// The debounce window in milliseconds. Its changes make one update, half a window after its end.
-const SLOT_MS: u64 = 2_000;
-/// Checks that wait for their time; beyond that the sweep does them.
+const DEBOUNCE_MS: u64 = 2_000;
+/// Maximum scheduled checks. The sweep covers any beyond that.
 const MAX_WAITING: usize = 200_000;
 /// Users checked, and records swept, per step.
-const STEP: usize = 200;
+const USERS_PER_STEP: usize = 200;
 const SWEEP_PAUSE: Duration = Duration::from_secs(3);
 /// The sweep's pause as a multiple of a step's duration, and its maximum.
-const SWEEP_REST: (u32, Duration) = (20, Duration::from_secs(10));
+const SWEEP_THROTTLE: (u32, Duration) = (20, Duration::from_secs(10));
 
 /// The notifications that a device displays.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Shown {
+struct DeviceBadge {
     /// The id and the conversation of the latest notification.
     latest: (String, ConversationId),
     /// How many updates followed it.
@@ -48,7 +48,7 @@ struct Shown {
     open: Vec<(ConversationId, u64, u64)>,
 }
 
-impl Shown {
+impl DeviceBadge {
     fn with(known: Option<Self>, notice: &Notice, badge: u64) -> Self {
         let Notice { conversation, seq, event, .. } = notice;
         let mut open = known.map_or_else(Vec::new, |known| known.open);
@@ -98,8 +98,8 @@ impl Shown {
     }
 }
 
-/// Gives notifications their badges, and `records` what their devices are about to show.
-pub(crate) async fn show(
+/// Adds badges to notifications. With `records`, also stores what each device is about to display.
+pub(crate) async fn attach_badges(
     service: &Service,
     id: &WebhookId,
     notices: Vec<Notice>,
@@ -121,7 +121,7 @@ pub(crate) async fn show(
                     view.metadata(&key)?.and_then(|metadata| serde_json::from_slice(&metadata).ok())
                 }
             };
-            shown.insert(key, Some(Shown::with(known, &notice, badge)));
+            shown.insert(key, Some(DeviceBadge::with(known, &notice, badge)));
             notice.event["badge"] = badge.into();
             events.push(notice.event);
         }
@@ -136,7 +136,7 @@ pub(crate) async fn show(
 
 async fn record(
     service: &Service,
-    shown: BTreeMap<MetadataKey, Option<Shown>>,
+    shown: BTreeMap<MetadataKey, Option<DeviceBadge>>,
 ) -> Result<(), ErrorBody> {
     let deadline = service.deadline();
     let submitted = shown.into_iter().map(|(about, shown)| {
@@ -160,7 +160,7 @@ struct Update {
     device: DeviceId,
     events: Vec<Value>,
     /// Its display state after the update, if any.
-    shown: Option<Shown>,
+    shown: Option<DeviceBadge>,
     /// Whether it has acknowledged its whole queue.
     is_caught_up: bool,
 }
@@ -182,15 +182,15 @@ fn updates(
         let token = view.metadata(&MetadataKey::Device(user.clone(), device.clone()))?;
         let token = token.map(|metadata| PushToken::read(view, policy, (user, &device), &metadata));
         let known =
-            token.transpose()?.flatten().zip(serde_json::from_slice::<Shown>(&metadata).ok());
+            token.transpose()?.flatten().zip(serde_json::from_slice::<DeviceBadge>(&metadata).ok());
         let (mut events, mut left) = (Vec::new(), None);
         if let Some((token, mut shown)) = known {
             for (conversation, to) in shown.withdraw(view, user, badge, now_ms)? {
                 shown.updates += 1;
                 // The ID depends on the content, which may change before a retry.
-                let said =
+                let content =
                     crate::webhooks::digest(&[&format!("{conversation} {to} {badge}")]) >> 32;
-                let id = format!("{}-{:x}{said:08x}", shown.latest.0, shown.updates);
+                let id = format!("{}-{:x}{content:08x}", shown.latest.0, shown.updates);
                 let fields =
                     json!({ "conversation": conversation, "withdrawn": to, "badge": badge });
                 events.push(token.event(&id, (user, &device), fields));
@@ -198,7 +198,7 @@ fn updates(
             if events.is_empty() {
                 continue;
             }
-            left = (badge > 0).then_some(Shown { badge, ..shown });
+            left = (badge > 0).then_some(DeviceBadge { badge, ..shown });
         }
         let is_caught_up = view.device(user, &device)?.is_some_and(|record| record.cursor >= tail);
         updates.push(Update { user: user.clone(), device, events, shown: left, is_caught_up });
@@ -206,21 +206,21 @@ fn updates(
     Ok(updates)
 }
 
-/// Whose badges one webhook checks next.
+/// One webhook's schedule of badge checks.
 #[derive(Debug, Default)]
 pub(crate) struct Badges {
     /// Users by the time of their check, in milliseconds since the Unix epoch.
     waiting: BTreeSet<(u64, UserId)>,
-    /// The user after whom the sweep goes on, and when.
+    /// The sweep's cursor, and the time of its next step.
     swept: Option<UserId>,
     next_sweep: Option<Instant>,
 }
 
 impl Badges {
-    /// Has a user's badges checked soon after this time.
+    /// Schedules a check of a user's badges shortly after `at_ms`.
     pub(crate) fn check_after(&mut self, user: UserId, at_ms: u64) {
-        let slot_ends_ms = at_ms.div_ceil(SLOT_MS).saturating_mul(SLOT_MS);
-        self.waiting.insert((slot_ends_ms.saturating_add(SLOT_MS / 2), user));
+        let slot_ends_ms = at_ms.div_ceil(DEBOUNCE_MS).saturating_mul(DEBOUNCE_MS);
+        self.waiting.insert((slot_ends_ms.saturating_add(DEBOUNCE_MS / 2), user));
         if self.waiting.len() > MAX_WAITING {
             self.waiting.pop_last();
         }
@@ -233,7 +233,8 @@ impl Badges {
         id: &WebhookId,
     ) -> Result<Option<DueUpdates>, ErrorBody> {
         let now_ms = service.cluster.unix_ms();
-        let checks = self.waiting.iter().take_while(|(at_ms, _)| *at_ms <= now_ms).take(STEP);
+        let checks =
+            self.waiting.iter().take_while(|(at_ms, _)| *at_ms <= now_ms).take(USERS_PER_STEP);
         let checks: Vec<_> = checks.cloned().collect();
         if checks.is_empty() {
             return Ok(None);
@@ -279,13 +280,14 @@ impl Badges {
             return Ok(());
         }
         let now_ms = service.cluster.unix_ms();
-        let users = service.reads.view(move |view| view.users_with_badges(after.as_ref(), STEP));
+        let users =
+            service.reads.view(move |view| view.users_with_badges(after.as_ref(), USERS_PER_STEP));
         let users = users.await?;
         let last = users.last().cloned();
         for update in find(service, id, users.into_iter().collect()).await? {
             self.check_after(update.user, now_ms);
         }
-        let rest = (began.elapsed() * SWEEP_REST.0).min(SWEEP_REST.1);
+        let rest = (began.elapsed() * SWEEP_THROTTLE.0).min(SWEEP_THROTTLE.1);
         self.next_sweep = Some(Instant::now() + if last.is_some() { rest } else { SWEEP_PAUSE });
         self.swept = last;
         Ok(())
@@ -295,7 +297,7 @@ impl Badges {
 /// Updates to send, and what to record afterwards.
 pub(crate) struct DueUpdates {
     pub(crate) events: Vec<Value>,
-    badge_records: BTreeMap<MetadataKey, Option<Shown>>,
+    badge_records: BTreeMap<MetadataKey, Option<DeviceBadge>>,
     checks: Vec<(u64, UserId)>,
 }
 
@@ -330,10 +332,10 @@ mod tests {
             expires_at_ms: None,
             event: json!({ "id": "evt" }),
         };
-        let shown = (0..400).fold(None, |known, n| Some(Shown::with(known, &notice(n), n)));
+        let shown = (0..400).fold(None, |known, n| Some(DeviceBadge::with(known, &notice(n), n)));
         let record = shown.unwrap().encode();
         assert!((MAX_NOTE_BYTES - 100..=MAX_NOTE_BYTES).contains(&record.len()));
-        let Shown { badge, mut open, .. } = serde_json::from_slice(&record).unwrap();
+        let DeviceBadge { badge, mut open, .. } = serde_json::from_slice(&record).unwrap();
         assert_eq!((badge, open.pop()), (399, Some((notice(399).conversation, 398, 399))));
     }
 }

@@ -16,7 +16,7 @@ use crate::webhooks::call::Failure;
 use crate::webhooks::receiver::Receiver;
 
 /// Maximum notifications per call.
-pub(crate) const PIECE: usize = 200;
+pub(crate) const BATCH_SIZE: usize = 200;
 
 /// Whether a webhook wants notifications, and nothing else.
 pub(crate) fn wants_only_notifications(settings: &WebhookSettings) -> bool {
@@ -38,26 +38,26 @@ pub(crate) async fn notify(
 ) -> Result<(), Failure> {
     let service = to.service;
     let style = style(to).await?.without_large();
-    let (mut waiting, mut passed_over) = (Vec::new(), Vec::new());
+    let (mut waiting, mut skipped_large) = (Vec::new(), Vec::new());
     let mut position = Some((hook.taken + 1, None));
     while let Some((seq, after)) = position {
         let (source, now_ms) = (source.clone(), service.cluster.unix_ms());
         let read = service.reads.view(move |view| {
             push::notices_for_event(view, &source, seq, after.as_ref(), style, now_ms)
         });
-        let Notices { found, lowered, next, is_large } = read.await?;
-        passed_over.extend(is_large.then_some(seq));
+        let Notices { found, badge_checks, next, is_large } = read.await?;
+        skipped_large.extend(is_large.then_some(seq));
         waiting.extend(found);
-        lowered.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
+        badge_checks.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
         position = match next {
             Some(member) => Some((seq, Some(member))),
             None => (seq < hook.next).then_some((seq + 1, None)),
         };
-        if waiting.len() >= PIECE || position.is_none() && !waiting.is_empty() {
+        if waiting.len() >= BATCH_SIZE || position.is_none() && !waiting.is_empty() {
             send_notices(to, std::mem::take(&mut waiting)).await?;
         }
     }
-    match passed_over.first().zip(passed_over.last()) {
+    match skipped_large.first().zip(skipped_large.last()) {
         Some((first, last)) => backlog::add(to, *first..=*last).await,
         None => Ok(()),
     }
@@ -67,12 +67,17 @@ pub(crate) async fn notify(
 pub(crate) async fn style(to: &Receiver<'_>) -> Result<Style, Failure> {
     // After a restart, clients need time to reconnect and acknowledge.
     sleep(RECONNECT_GRACE.saturating_sub(to.service.began.elapsed())).await;
-    Ok(Style::new(&to.settings.kinds, &active::load(to.service)?.policies, to.is_upgraded()))
+    Ok(Style::new(
+        &to.settings.kinds,
+        &active::load(to.service)?.policies,
+        to.supports_bot_replies(),
+    ))
 }
 
 /// Calls a webhook with notifications and their badges.
 pub(crate) async fn send_notices(to: &Receiver<'_>, notices: Vec<Notice>) -> Result<(), Failure> {
-    send(to, badges::show(to.service, to.id, notices, to.is_upgraded()).await?).await
+    send(to, badges::attach_badges(to.service, to.id, notices, to.supports_bot_replies()).await?)
+        .await
 }
 
 /// Calls a webhook with the updates of badges that are due.
@@ -89,14 +94,14 @@ async fn send(to: &Receiver<'_>, mut events: Vec<Value>) -> Result<(), Failure> 
     let built_in = senders::all(to.service);
     events
         .retain(|event| event["service"].as_str().is_none_or(|name| !built_in.contains_key(name)));
-    let (mut max, mut events) = (PIECE, &events[..]);
+    let (mut max, mut events) = (BATCH_SIZE, &events[..]);
     while !events.is_empty() {
-        let (piece, rest) = events.split_at(max.min(events.len()));
-        match (to.post(&name(piece), piece, false).await, piece) {
+        let (chunk, rest) = events.split_at(max.min(events.len()));
+        match (to.post(&call_id(chunk), chunk, false).await, chunk) {
             (Ok(_), _) => {}
             (Err(Failure::TooLarge), [event]) => to.drop_event(event).await,
             (Err(Failure::TooLarge), _) => {
-                max = piece.len() / 2;
+                max = chunk.len() / 2;
                 continue;
             }
             (Err(why), _) => return Err(why),
@@ -107,7 +112,7 @@ async fn send(to: &Receiver<'_>, mut events: Vec<Value>) -> Result<(), Failure> 
 }
 
 /// Derives a call's ID from its content, so that receivers can safely deduplicate.
-fn name(events: &[Value]) -> String {
+fn call_id(events: &[Value]) -> String {
     let ids = events.iter().filter_map(|event| event["id"].as_str());
     let hash = ids.fold(Sha256::new(), |hash, id| hash.chain_update(id)).finalize();
     format!("msg_{}", HEXLOWER.encode(&hash[..16]))

@@ -1,7 +1,7 @@
 //! Derives push notifications for offline devices from the feed.
 //!
 //! A device is not notified of what it has acknowledged, or what its user has read elsewhere. A message is due once it
-//! is [`GRACE`] old, which gives devices time to reconnect. An open connection proves nothing: a sleeping phone keeps
+//! is [`ACK_GRACE`] old, which gives devices time to reconnect. An open connection proves nothing: a sleeping phone keeps
 //! its socket.
 
 use std::ops::RangeInclusive;
@@ -27,15 +27,15 @@ use crate::webhooks::batch::Source;
 /// The webhook kinds that select notifications, previews and names.
 pub(crate) const KINDS: [&str; 3] = roost_api::webhooks::PUSH_KINDS;
 /// How old a message is before anybody is notified of it.
-pub(crate) const GRACE: Duration = Duration::from_secs(5);
+pub(crate) const ACK_GRACE: Duration = Duration::from_secs(5);
 /// Time for clients to reconnect after this node starts.
 pub(crate) const RECONNECT_GRACE: Duration = Duration::from_secs(10);
 /// Members per scan.
-const MEMBERS: usize = 250;
+const MEMBERS_PER_SCAN: usize = 250;
 /// Events per scan for the next one of a large conversation.
-const EVENTS: usize = 100;
+const EVENTS_PER_SCAN: usize = 100;
 /// Characters of a preview.
-const PREVIEW: usize = 120;
+const PREVIEW_CHARS: usize = 120;
 
 /// A device's push registration, stored as a metadata record.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,7 +144,7 @@ pub(crate) struct Notice {
 pub(crate) struct Notices {
     pub(crate) found: Vec<Notice>,
     /// Users whose unread count may be lower, and from when on, in milliseconds since the Unix epoch.
-    pub(crate) lowered: Vec<(UserId, u64)>,
+    pub(crate) badge_checks: Vec<(UserId, u64)>,
     /// The member after whom the next scan resumes.
     pub(crate) next: Option<UserId>,
     /// Whether the members were passed over, because they are many.
@@ -163,7 +163,7 @@ pub(crate) fn due(view: &View<'_>, after: u64, max: usize, now_ms: u64) -> Resul
                 ) => at_ms,
                 _ => message.at_ms,
             };
-            now_ms.saturating_sub(at_ms) >= GRACE.as_millis() as u64
+            now_ms.saturating_sub(at_ms) >= ACK_GRACE.as_millis() as u64
         }
         _ => true,
     };
@@ -198,7 +198,8 @@ fn is_large(view: &View<'_>, event: &ItemContent) -> bool {
     }
 }
 
-/// The first such event among the next ones of these; or else, the last one that was scanned.
+/// Scans a bounded number of these events. Returns the first one of a large conversation, or as `Err` the last one
+/// scanned.
 pub(crate) fn next_large(
     view: &View<'_>,
     events: RangeInclusive<u64>,
@@ -206,7 +207,7 @@ pub(crate) fn next_large(
 ) -> Result<Result<u64, u64>, Fault> {
     let (mut after, last) = (events.start().saturating_sub(1), *events.end());
     // Mostly it is the first one.
-    for max in [1, EVENTS] {
+    for max in [1, EVENTS_PER_SCAN] {
         for item in view.queue_page(&UserId::feed(), after, max, now_ms)?.items {
             if item.seq <= last && is_large(view, &item.content) {
                 return Ok(Ok(item.seq));
@@ -232,13 +233,13 @@ pub(crate) fn notices_for_event(
     let is_skipped = style.skips_large && is_large(view, &item.content);
     context.notices.is_large = is_skipped;
     let notifies = notifies(&item.content);
-    let lowered = match item.content {
+    let badge_checks = match item.content {
         ItemContent::Message { conversation, message }
         | ItemContent::Finished { conversation, message } => {
             if notifies && !is_skipped {
                 let members = context.members(&conversation, after)?;
                 // Only members have preferences, so this page covers the page of members.
-                let preferences = view.wishes_of_members(&conversation, after, MEMBERS)?;
+                let preferences = view.wishes_of_members(&conversation, after, MEMBERS_PER_SCAN)?;
                 let members = members.into_iter().map(|user| {
                     let own = preferences.binary_search_by(|(member, _)| member.cmp(&user));
                     (user, own.is_ok_and(|index| preferences[index].1.is_quiet))
@@ -263,7 +264,7 @@ pub(crate) fn notices_for_event(
         }
         _ => Vec::new(),
     };
-    context.notices.lowered.extend(lowered.into_iter().map(|user| (user, now_ms)));
+    context.notices.badge_checks.extend(badge_checks.into_iter().map(|user| (user, now_ms)));
     Ok(context.notices)
 }
 
@@ -309,10 +310,10 @@ impl EventContext<'_> {
         id: &ConversationId,
         after: Option<&UserId>,
     ) -> Result<Vec<UserId>, Fault> {
-        let members = self.view.members_after(id, after, MEMBERS + 1)?;
-        let more = members.len() > MEMBERS;
+        let members = self.view.members_after(id, after, MEMBERS_PER_SCAN + 1)?;
+        let more = members.len() > MEMBERS_PER_SCAN;
         let members: Vec<UserId> =
-            members.into_iter().take(MEMBERS).map(|(user, _)| user).collect();
+            members.into_iter().take(MEMBERS_PER_SCAN).map(|(user, _)| user).collect();
         self.notices.next = members.last().filter(|_| more).cloned();
         Ok(members)
     }
@@ -333,7 +334,7 @@ impl EventContext<'_> {
         if let Some(thread) = message.thread() {
             fields["thread"] = thread.into();
         }
-        let mut texts = vec![("preview", beginning(message).filter(|_| style.preview))];
+        let mut texts = vec![("preview", preview_text(message).filter(|_| style.preview))];
         if style.context {
             let profile = view.metadata(&MetadataKey::User(message.sender.clone()))?;
             let profile = profile.and_then(|metadata| decode_profile(&metadata));
@@ -370,7 +371,7 @@ impl EventContext<'_> {
                         && view.relation(&user, &message.sender)?.blocks))
             };
             if self.user(&user, (conversation, seq, was_streaming), &fields, is_wanted)? {
-                self.notices.lowered.extend(message.expires_at_ms.map(|ms| (user, ms)));
+                self.notices.badge_checks.extend(message.expires_at_ms.map(|ms| (user, ms)));
             }
         }
         self.notices.found[first..]
@@ -379,8 +380,8 @@ impl EventContext<'_> {
         Ok(())
     }
 
-    /// Adds a user's devices that have a push token and have not acknowledged a message, or the end of one that was
-    /// streaming; says whether there were any.
+    /// Adds notifications for a user's devices that have a push token and have not acknowledged the message (or the end
+    /// of its streaming). Returns whether there were any.
     fn user(
         &mut self,
         user: &UserId,
@@ -398,7 +399,7 @@ impl EventContext<'_> {
             if let Some(token) = PushToken::read(view, self.style.tokens, (user, &device), &record)?
                 && awaits(view, user, &device, conversation, seq)?
             {
-                let id = format!("{}-{}", self.id, name(user, &device));
+                let id = format!("{}-{}", self.id, device_hash(user, &device));
                 let event = token.event(&id, (user, &device), fields.clone());
                 let (user, conversation) = (user.clone(), conversation.clone());
                 self.notices.found.push(Notice {
@@ -416,7 +417,7 @@ impl EventContext<'_> {
 }
 
 /// A short, stable identifier for a device.
-fn name(user: &UserId, device: &DeviceId) -> String {
+fn device_hash(user: &UserId, device: &DeviceId) -> String {
     let hash = Sha256::new()
         .chain_update([u8::try_from(user.as_str().len()).unwrap_or(u8::MAX)])
         .chain_update(user.as_str())
@@ -426,6 +427,6 @@ fn name(user: &UserId, device: &DeviceId) -> String {
 }
 
 /// A text message's preview.
-fn beginning(message: &Message) -> Option<String> {
-    Some(roost_search::body_text(message)?.chars().take(PREVIEW).collect())
+fn preview_text(message: &Message) -> Option<String> {
+    Some(roost_search::body_text(message)?.chars().take(PREVIEW_CHARS).collect())
 }

@@ -70,19 +70,19 @@ impl Policy<'_> {
     }
 
     /// Whether it may refuse the request under these policies.
-    pub(crate) fn restricts(self, set: &Policies) -> bool {
+    pub(crate) fn restricts(self, policies: &Policies) -> bool {
         match self {
             Self::Direct(send) => {
-                matches!(send.target, Target::User(_)) && set.direct != Whom::Anyone
+                matches!(send.target, Target::User(_)) && policies.direct != Whom::Anyone
             }
-            Self::Creation(request) if is_direct(request) => set.direct != Whom::Anyone,
-            Self::Creation(_) => (set.groups, set.add) != (Whom::Anyone, Whom::Anyone),
-            Self::Add(_) => set.add != Whom::Anyone,
+            Self::Creation(request) if is_direct(request) => policies.direct != Whom::Anyone,
+            Self::Creation(_) => (policies.groups, policies.add) != (Whom::Anyone, Whom::Anyone),
+            Self::Add(_) => policies.add != Whom::Anyone,
             // A stop adds no content.
             Self::Edits(edit) => {
-                set.edits == Edits::Writers && (edit.body.is_some() || edit.data.is_some())
+                policies.edits == Edits::Writers && (edit.body.is_some() || edit.data.is_some())
             }
-            Self::Profiles(_profile) => set.profiles != Whom::Anyone,
+            Self::Profiles(_profile) => policies.profiles != Whom::Anyone,
             Self::Blocks(_) => false,
             Self::PushToken(request) => names_sender(request),
         }
@@ -96,22 +96,28 @@ impl Policy<'_> {
     pub(crate) async fn authorize(
         self,
         service: &Service,
-        set: &Policies,
+        policies: &Policies,
         user: &UserId,
     ) -> Result<Vec<Ground>, ErrorBody> {
         let user = user.clone();
         match self {
             Self::Direct(SendMessage { target: Target::User(other), .. }) => {
-                reach(service, set, user, std::slice::from_ref(other), true).await
+                authorize_recipients(service, policies, user, std::slice::from_ref(other), true)
+                    .await
             }
-            Self::Creation(request) if !is_direct(request) && set.groups != Whom::Anyone => {
-                Err(refused("only the backend may create groups in this cluster"))
+            Self::Creation(request) if !is_direct(request) && policies.groups != Whom::Anyone => {
+                Err(forbidden_error("only the backend may create groups in this cluster"))
             }
             Self::Creation(request) => {
-                reach(service, set, user, &request.members, is_direct(request)).await
+                authorize_recipients(service, policies, user, &request.members, is_direct(request))
+                    .await
             }
-            Self::Add(request) => reach(service, set, user, &request.members, false).await,
-            Self::Profiles(_) => Err(refused("only the backend may set profiles in this cluster")),
+            Self::Add(request) => {
+                authorize_recipients(service, policies, user, &request.members, false).await
+            }
+            Self::Profiles(_) => {
+                Err(forbidden_error("only the backend may set profiles in this cluster"))
+            }
             Self::Edits(edit) => {
                 let (id, now_ms) =
                     (conversation_id(&edit.conversation)?, service.cluster.unix_ms());
@@ -125,28 +131,29 @@ impl Policy<'_> {
     }
 }
 
-fn refused(message: &str) -> ErrorBody {
+fn forbidden_error(message: &str) -> ErrorBody {
     error(ErrorCode::Forbidden, message)
 }
 
-/// The facts that let a user write to others directly, or else add them to a conversation.
-async fn reach(
+/// Checks that a user may message others directly, or add them to a conversation. Returns the preconditions.
+async fn authorize_recipients(
     service: &Service,
-    set: &Policies,
+    policies: &Policies,
     user: UserId,
     others: &[CompactString],
     is_direct: bool,
 ) -> Result<Vec<Ground>, ErrorBody> {
-    let (whom, what) = if is_direct { (set.direct, "write to") } else { (set.add, "add") };
+    let (whom, what) =
+        if is_direct { (policies.direct, "write to") } else { (policies.add, "add") };
     let others = user_ids(others)?;
     let allowed = service.reads.view(move |view| {
         let mut grounds = Vec::new();
         for other in others.into_iter().filter(|other| *other != user && whom != Whom::Anyone) {
             // An existing conversation may continue.
-            let talk = if is_direct { view.direct(&user, &other)? } else { None };
-            let ground = match talk {
+            let direct_id = if is_direct { view.direct(&user, &other)? } else { None };
+            let ground = match direct_id {
                 Some(id) => Some(Ground::Shared(other, id)),
-                None => ground(view, &user, whom, &other)?,
+                None => precondition(view, &user, whom, &other)?,
             };
             let Some(ground) = ground else { return Ok(None) };
             grounds.push(ground);
@@ -155,11 +162,11 @@ async fn reach(
     });
     allowed
         .await?
-        .ok_or_else(|| refused(&format!("this cluster does not let you {what} this user")))
+        .ok_or_else(|| forbidden_error(&format!("this cluster does not let you {what} this user")))
 }
 
 /// The precondition that puts another user in the audience `whom`. [`Whom::Anyone`] needs none.
-fn ground(
+fn precondition(
     view: &View<'_>,
     user: &UserId,
     whom: Whom,
@@ -188,7 +195,9 @@ pub(crate) async fn visible(
             if view.relation(&other, &user)?.blocks {
                 continue;
             }
-            if whom == Whom::Anyone || other == user || ground(view, &user, whom, &other)?.is_some()
+            if whom == Whom::Anyone
+                || other == user
+                || precondition(view, &user, whom, &other)?.is_some()
             {
                 seen.push(other);
             }

@@ -12,7 +12,7 @@ use super::Policies;
 use crate::errors::error;
 
 /// The burst size is the rate per minute divided by this.
-const BURST: u32 = 6;
+const BURST_DIVISOR: u32 = 6;
 
 /// Minimum burst size.
 const MIN_BURST: u32 = 5;
@@ -109,7 +109,7 @@ impl RateLimiter {
     /// Admits one request, or returns the retry delay. A changed rate resets the limiter.
     pub(crate) fn take(&mut self, rate: u32, now: Instant) -> Result<(), Duration> {
         let each = Duration::from_secs(60) / rate;
-        let latest = now + each * (rate / BURST).max(MIN_BURST);
+        let latest = now + each * (rate / BURST_DIVISOR).max(MIN_BURST);
         let counted = self.0.filter(|(_, counted_at)| *counted_at == rate);
         let next = counted.map_or(now, |(next, _)| next.max(now)) + each;
         if next > latest {
@@ -159,14 +159,15 @@ mod tests {
 
     #[test]
     fn slow_senders_are_forgotten() {
-        let (paces, rates) = (RateLimiters::default(), Rates { user: Some(60), connection: None });
+        let (limiters, rates) =
+            (RateLimiters::default(), Rates { user: Some(60), connection: None });
         let mut now = Instant::now();
         for n in 0..100_000 {
             now += Duration::from_millis(10);
             let user = UserId::new(format!("u{n}")).unwrap();
 
-            paces.take(rates, &user, &Mutex::default(), Allowance::ReadMarks, now).unwrap();
+            limiters.take(rates, &user, &Mutex::default(), Allowance::ReadMarks, now).unwrap();
         }
-        assert!(paces.users.lock().len() <= 4 * EVICT_ABOVE_USERS);
+        assert!(limiters.users.lock().len() <= 4 * EVICT_ABOVE_USERS);
     }
 }

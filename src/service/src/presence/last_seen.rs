@@ -44,7 +44,8 @@ pub(crate) fn job() -> Job {
 
 /// Records connects and disconnects, and periodically all connected users in case this node fails. Never returns.
 pub(crate) async fn run(service: &Service) {
-    let (pending, refresh) = (&service.hub.sightings, Duration::from_millis(LAST_SEEN_REFRESH_MS));
+    let (pending, refresh) =
+        (&service.hub.pending_last_seen, Duration::from_millis(LAST_SEEN_REFRESH_MS));
     let mut next_refresh = Instant::now() + refresh;
     loop {
         let _ = jobs::idle(timeout_at(next_refresh, pending.work.notified())).await;

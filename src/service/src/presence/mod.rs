@@ -2,7 +2,7 @@
 //!
 //! The cost depends on watches, not connections. A node queries its peers only about users that its clients watch
 //! ([`watches`]), and reports only users that a peer recently queried. Polling recovers lost updates and detects dead
-//! nodes. Each round covers some of the watched users, first those that a peer reported, and all within [`TURN_INTERVAL`] ×
+//! nodes. Each round covers some of the watched users, first those that a peer reported, and all within [`ROUND_INTERVAL`] ×
 //! 10.
 
 mod recent;
@@ -50,7 +50,7 @@ const SILENT_PEER_TIMEOUT: Duration = Duration::from_millis(200);
 /// A node that is silent for so long has lost its clients.
 const PEER_LOST_AFTER: Duration = Duration::from_secs(4);
 /// Interval between polling rounds.
-const TURN_INTERVAL: Duration = Duration::from_secs(2);
+const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 /// Minimum time that a query subscribes a peer to a user.
 const SUBSCRIPTION_TTL: Duration = Duration::from_secs(60);
 
@@ -58,7 +58,7 @@ const SUBSCRIPTION_TTL: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub(crate) struct Presence {
     state: Mutex<State>,
-    /// A device of a watched user came or went, or is about to count as gone.
+    /// Signalled when a watched user's device connects or disconnects, or its grace period begins.
     moved: Notify,
     /// Signalled when a device that a peer watches connects or disconnects.
     has_updates: Notify,
@@ -71,29 +71,29 @@ pub(crate) struct Presence {
 #[derive(Debug, Default)]
 struct State {
     watches: Watches,
-    /// Watched users with a device that came or went here.
+    /// Watched users with a local connect or disconnect.
     moved: HashSet<UserId>,
     peers: BTreeMap<NodeId, Peer>,
-    /// How often somebody was hidden from a session.
+    /// Counts how often a user was hidden from a session.
     hidden: u64,
 }
 
 #[derive(Debug)]
 struct Peer {
     /// The users that it subscribed to.
-    wants: RecentSet<UserId>,
+    subscriptions: RecentSet<UserId>,
     /// The subscribed users with a local presence change.
     moved: HashSet<UserId>,
     /// When it answered last.
     answered: Option<Instant>,
-    /// Whether it answered the last question.
+    /// Whether it failed to answer the last query.
     silent: bool,
 }
 
 impl Default for Peer {
     fn default() -> Self {
-        let wants = RecentSet::new(SUBSCRIPTION_TTL, MAX_USERS);
-        Self { wants, moved: HashSet::new(), answered: None, silent: false }
+        let subscriptions = RecentSet::new(SUBSCRIPTION_TTL, MAX_USERS);
+        Self { subscriptions, moved: HashSet::new(), answered: None, silent: false }
     }
 }
 
@@ -108,7 +108,7 @@ impl Presence {
         }
         let now = Instant::now();
         for peer in peers.values_mut() {
-            if peer.wants.has(user, now) {
+            if peer.subscriptions.has(user, now) {
                 peer.moved.insert(user.clone());
                 self.has_updates.notify_one();
             }
@@ -121,7 +121,7 @@ impl Presence {
         let mut state = self.state.lock();
         let peer = state.peers.entry(peer).or_default();
         for user in users {
-            peer.wants.put(user.clone(), now);
+            peer.subscriptions.put(user.clone(), now);
         }
     }
 
@@ -159,13 +159,13 @@ impl Presence {
     /// Ends a peer's subscriptions until its next query.
     fn forget(&self, peer: NodeId) {
         if let Some(peer) = self.state.lock().peers.get_mut(&peer) {
-            let Peer { wants, moved, .. } = Peer::default();
-            (peer.wants, peer.moved) = (wants, moved);
+            let Peer { subscriptions, moved, .. } = Peer::default();
+            (peer.subscriptions, peer.moved) = (subscriptions, moved);
         }
     }
 
     /// Drops the state of peers that have left the cluster.
-    fn keep_members(&self, members: &[NodeId]) {
+    fn retain_members(&self, members: &[NodeId]) {
         let mut state = self.state.lock();
         let State { watches, peers, .. } = &mut *state;
         peers.retain(|peer, _| {
@@ -188,7 +188,7 @@ impl Presence {
     /// Records the result of a query to a peer.
     fn answered(
         &self,
-        question: u64,
+        query_id: u64,
         peer: NodeId,
         users: &[UserId],
         online: Option<Vec<OnlineUser>>,
@@ -205,7 +205,7 @@ impl Presence {
         {
             return;
         }
-        state.watches.answered(question, Some(peer), users, online.unwrap_or_default(), now);
+        state.watches.answered(query_id, Some(peer), users, online.unwrap_or_default(), now);
         self.moved.notify_one();
     }
 }
@@ -231,7 +231,7 @@ impl Query for QueryPresence {
             let users =
                 policies::visible(service, settings.policies.presence, user, requested.clone())
                     .await?;
-            let _asked = ask(service, &users).await.map_err(|LimitReached| crowded())?;
+            let _query = ask(service, &users).await.map_err(|LimitReached| watch_limit_error())?;
             // No await from here on, so later changes are pushed after this response.
             let mut state = presence.state.lock();
             if state.hidden == hidden {
@@ -268,7 +268,7 @@ fn watch(
             }
         }
         if !state.watches.has_capacity(users.len()) {
-            return Err(crowded());
+            return Err(watch_limit_error());
         }
         let new = notifier.mail.watch(watcher, users, MAX_WATCHED).map_err(|Full| too_many())?;
         state.watches.watch(notifier, &new);
@@ -282,7 +282,7 @@ pub(crate) async fn online(service: &Service, users: &BTreeSet<UserId>) -> Vec<O
     let mut online = Vec::new();
     for users in users.chunks(MAX_USERS_PER_CALL) {
         // Users count as offline if the watch limit prevents the query.
-        if let Ok(_asked) = ask(service, users).await {
+        if let Ok(_query) = ask(service, users).await {
             online.extend(
                 service.hub.presence.state.lock().watches.online_devices(users, Instant::now()),
             );
@@ -291,7 +291,7 @@ pub(crate) async fn online(service: &Service, users: &BTreeSet<UserId>) -> Vec<O
     online
 }
 
-fn crowded() -> ErrorBody {
+fn watch_limit_error() -> ErrorBody {
     error(ErrorCode::Overloaded, "too many users are being watched on this node")
         .after_ms(OVERLOADED_RETRY_MS)
 }
@@ -345,23 +345,23 @@ async fn ask<'a>(
     users: &'a [UserId],
 ) -> Result<PendingQuery<'a>, LimitReached> {
     let presence = &service.hub.presence;
-    let question = PendingQuery::begin(presence, users)?;
+    let query_id = PendingQuery::begin(presence, users)?;
     presence.refresh_local(service, users);
     let peers = service.cluster.peers();
-    presence.keep_members(&peers);
+    presence.retain_members(&peers);
     let peers = peers.into_iter().map(async |peer| {
         let deadline = Instant::now() + service.cluster.timing().scale(presence.peer_timeout(peer));
         let online = service.cluster.ask_online(peer, users.to_vec(), deadline).await;
-        presence.answered(question.number, peer, users, online.ok());
+        presence.answered(query_id.number, peer, users, online.ok());
     });
     join_all(peers).await;
-    Ok(question)
+    Ok(query_id)
 }
 
 /// Keeps watchers and peers informed.
 pub(crate) fn start(service: &Arc<Service>) {
     service.spawn(Job::on_demand("presence"), |it| follow(it).boxed());
-    service.spawn(Job::every("presence_polls", TURN_INTERVAL), |it| poll_watched(it).boxed());
+    service.spawn(Job::every("presence_polls", ROUND_INTERVAL), |it| poll_watched(it).boxed());
     service.spawn(Job::on_demand("presence_rights").critical(), |it| recheck::run(it).boxed());
     service
         .spawn(Job::on_demand("presence_reports").finishes_step(), |it| notify_peers(it).boxed());
@@ -372,7 +372,7 @@ pub(crate) fn start(service: &Arc<Service>) {
 async fn follow(service: &Service) {
     let presence = &service.hub.presence;
     loop {
-        let leaving = presence.state.lock().watches.next_leaving();
+        let leaving = presence.state.lock().watches.next_grace_expiry();
         let due = async {
             match leaving {
                 Some(at) => sleep_until(at).await,
@@ -387,7 +387,7 @@ async fn follow(service: &Service) {
         for users in moved.chunks(MAX_USERS_PER_CALL) {
             presence.refresh_local(service, users);
         }
-        presence.state.lock().watches.leave_due(Instant::now());
+        presence.state.lock().watches.expire_grace_periods(Instant::now());
     }
 }
 
@@ -399,9 +399,9 @@ async fn poll_watched(service: &Service) {
             jobs::idle(presence.watched.notified()).await;
         }
         jobs::tick().await;
-        let users = presence.state.lock().watches.turn();
+        let users = presence.state.lock().watches.next_round();
         for users in users.chunks(MAX_USERS_PER_CALL) {
-            // There is space: these are watched already.
+            // This cannot hit the limit, since these users are already watched.
             drop(ask(service, users).await);
         }
     }
@@ -423,8 +423,8 @@ pub(crate) async fn send_changes(service: &Service) {
     let presence = &service.hub.presence;
     let moved: Vec<(NodeId, Vec<UserId>)> = {
         let mut state = presence.state.lock();
-        let stirred = state.peers.iter_mut().filter(|(_, peer)| !peer.moved.is_empty());
-        stirred.map(|(id, peer)| (*id, peer.moved.drain().collect())).collect()
+        let updates = state.peers.iter_mut().filter(|(_, peer)| !peer.moved.is_empty());
+        updates.map(|(id, peer)| (*id, peer.moved.drain().collect())).collect()
     };
     let calls = moved.into_iter().map(async |(peer, users)| {
         for users in users.chunks(MAX_USERS_PER_CALL) {

@@ -26,21 +26,21 @@ impl<K: Eq + Hash> RecentSet<K> {
 
     /// Whether the key is present and has not expired.
     pub(crate) fn has(&mut self, key: &K, now: Instant) -> bool {
-        self.turn(now);
+        self.rotate(now);
         self.new.contains(key) || self.old.contains(key)
     }
 
     /// Inserts or refreshes a key; `false` if the set is full.
     pub(crate) fn put(&mut self, key: K, now: Instant) -> bool {
-        self.turn(now);
-        let space = self.new.len() < self.max || self.new.contains(&key);
-        if space {
+        self.rotate(now);
+        let has_capacity = self.new.len() < self.max || self.new.contains(&key);
+        if has_capacity {
             self.new.insert(key);
         }
-        space
+        has_capacity
     }
 
-    fn turn(&mut self, now: Instant) {
+    fn rotate(&mut self, now: Instant) {
         let until = *self.until.get_or_insert(now + self.period);
         if now < until {
             return;
@@ -60,22 +60,22 @@ mod tests {
     #[test]
     fn an_element_stays_for_one_to_two_periods_after_it_was_last_put_in() {
         let start = Instant::now();
-        let mut lately = RecentSet::new(PERIOD, 10);
-        assert!(!lately.has(&1, start));
-        assert!(lately.put(1, start) && lately.put(2, start));
-        assert!(lately.put(1, start + PERIOD));
-        assert!(lately.has(&2, start + PERIOD));
-        assert!(!lately.has(&2, start + PERIOD * 2) && lately.has(&1, start + PERIOD * 2));
-        assert!(!lately.has(&1, start + PERIOD * 9));
+        let mut recent = RecentSet::new(PERIOD, 10);
+        assert!(!recent.has(&1, start));
+        assert!(recent.put(1, start) && recent.put(2, start));
+        assert!(recent.put(1, start + PERIOD));
+        assert!(recent.has(&2, start + PERIOD));
+        assert!(!recent.has(&2, start + PERIOD * 2) && recent.has(&1, start + PERIOD * 2));
+        assert!(!recent.has(&1, start + PERIOD * 9));
     }
 
     #[test]
     fn it_is_bounded_and_has_space_again_later() {
         let start = Instant::now();
-        let mut lately = RecentSet::new(PERIOD, 2);
-        assert!(lately.put(1, start) && lately.put(2, start));
-        assert!(!lately.put(3, start) && lately.put(1, start));
-        assert!(!lately.has(&3, start));
-        assert!(lately.put(3, start + PERIOD));
+        let mut recent = RecentSet::new(PERIOD, 2);
+        assert!(recent.put(1, start) && recent.put(2, start));
+        assert!(!recent.put(3, start) && recent.put(1, start));
+        assert!(!recent.has(&3, start));
+        assert!(recent.put(3, start + PERIOD));
     }
 }

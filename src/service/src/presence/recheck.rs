@@ -21,7 +21,7 @@ use crate::policies::{self, Whom};
 use crate::settings::active;
 
 /// The pause before another attempt when the store cannot be read.
-const RETRY: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The watches that are to be checked again.
 #[derive(Debug, Default)]
@@ -64,19 +64,19 @@ impl Rechecks {
 
 /// Runs scheduled rechecks. Never returns.
 pub(super) async fn run(service: &Service) {
-    let doubts = &service.hub.presence.rechecks;
+    let rechecks = &service.hub.presence.rechecks;
     let mut settings = service.hub.settings_changed();
     let mut checked = Whom::Anyone;
     loop {
         tokio::select! {
-            () = jobs::idle(doubts.added.notified()) => {}
+            () = jobs::idle(rechecks.added.notified()) => {}
             Ok(()) = settings.changed() => {}
         }
-        match recheck(service, doubts.take(), checked).await {
+        match recheck(service, rechecks.take(), checked).await {
             Ok(policy) => checked = policy,
             Err(_) => {
-                sleep(RETRY).await;
-                doubts.add_all();
+                sleep(RETRY_DELAY).await;
+                rechecks.add_all();
             }
         }
     }
@@ -98,7 +98,7 @@ async fn recheck(service: &Service, waiting: Waiting, checked: Whom) -> Result<W
             for notifier in watchers {
                 check(service, policy, &notifier, vec![user.clone()]).await?;
             }
-            for notifier in service.hub.signals(&[user]) {
+            for notifier in service.hub.notifiers(&[user]) {
                 check(service, policy, &notifier, notifier.mail.watched()).await?;
             }
         }

@@ -40,21 +40,21 @@ const MAX_IN_FLIGHT: usize = 256;
 
 /// Recently forwarded typing indicators, for throttling.
 #[derive(Debug)]
-pub(crate) struct Typists {
-    state: Mutex<Passed>,
+pub(crate) struct TypingThrottle {
+    state: Mutex<Forwarded>,
     in_flight: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
-struct Passed {
+struct Forwarded {
     users: RecentSet<(ConversationId, UserId)>,
     /// Each conversation has a few slots for typing users.
     slots: RecentSet<(ConversationId, u8)>,
 }
 
-impl Default for Typists {
+impl Default for TypingThrottle {
     fn default() -> Self {
-        let passed = Passed {
+        let passed = Forwarded {
             users: RecentSet::new(THROTTLE_PERIOD, MAX_FORWARDED),
             slots: RecentSet::new(THROTTLE_PERIOD, MAX_FORWARDED),
         };
@@ -62,14 +62,14 @@ impl Default for Typists {
     }
 }
 
-impl Typists {
+impl TypingThrottle {
     fn was_forwarded(&self, typist: &(ConversationId, UserId), now: Instant) -> bool {
         self.state.lock().users.has(typist, now)
     }
 
     /// Whether to forward this indicator; if so, records it.
-    fn pass(&self, typist: (ConversationId, UserId), now: Instant) -> bool {
-        let Passed { users, slots } = &mut *self.state.lock();
+    fn try_forward(&self, typist: (ConversationId, UserId), now: Instant) -> bool {
+        let Forwarded { users, slots } = &mut *self.state.lock();
         let mut free = |slot| {
             let slot = (typist.0.clone(), slot);
             !slots.has(&slot, now) && slots.put(slot, now)
@@ -89,7 +89,7 @@ impl Query for Typing {
         let ((conversation, user), now_ms) = (typist.clone(), service.cluster.unix_ms());
         let refused = |why: Rejection| submit_error(&why.into());
         // Throttled: no indicator is sent, and the records that decide the response were just read.
-        if service.typists.was_forwarded(&typist, Instant::now()) {
+        if service.typing_throttle.was_forwarded(&typist, Instant::now()) {
             let why = service
                 .reads
                 .read_inline(|view| view.why_not_write(&user, &conversation, now_ms))?;
@@ -100,7 +100,7 @@ impl Query for Typing {
             None => policies::typing_audience(view, &conversation, &user).map(Ok),
         };
         let members = service.reads.view(read).await?.map_err(refused)?;
-        if service.typists.pass(typist.clone(), Instant::now()) {
+        if service.typing_throttle.try_forward(typist.clone(), Instant::now()) {
             let (conversation, user) = typist;
             show(&service.hub, &conversation, &user, &members);
             notify_peers(service, conversation, user);
@@ -115,7 +115,9 @@ fn notify_peers(service: &Service, conversation: ConversationId, user: UserId) {
     if peers.is_empty() {
         return;
     }
-    let Ok(permit) = Arc::clone(&service.typists.in_flight).try_acquire_owned() else { return };
+    let Ok(permit) = Arc::clone(&service.typing_throttle.in_flight).try_acquire_owned() else {
+        return;
+    };
     let cluster = service.cluster.clone();
     host::spawn(async move {
         let notify = |peer| cluster.tell_typing(peer, conversation.clone(), user.clone());
@@ -134,7 +136,7 @@ pub(crate) fn show(hub: &Hub, conversation: &ConversationId, typist: &UserId, me
     let others: Vec<&UserId> = members.keys().filter(|member| *member != typist).collect();
     let mut left = MAX_RECIPIENTS;
     for some in others.chunks(MEMBERS_PER_LOCK) {
-        for signal in hub.signals(some).into_iter().take(left) {
+        for signal in hub.notifiers(some).into_iter().take(left) {
             signal.put_best_effort(&push);
             left -= 1;
         }
@@ -150,17 +152,19 @@ mod tests {
 
     #[test]
     fn one_word_of_each_and_of_a_few_users_is_passed_on_in_a_moment() {
-        let (typists, now) = (Typists::default(), Instant::now());
+        let (typing_throttle, now) = (TypingThrottle::default(), Instant::now());
         let typist = |conversation: &str, user: u8| {
             let user = UserId::new(format!("u{user}")).unwrap();
             (ConversationId::new(conversation).unwrap(), user)
         };
         let passed = |conversation, now| {
-            (0..100).filter(|n| typists.pass(typist(conversation, n / 2), now)).count()
+            (0..100)
+                .filter(|n| typing_throttle.try_forward(typist(conversation, n / 2), now))
+                .count()
         };
         assert_eq!(passed("a", now), usize::from(MAX_TYPISTS));
         assert_eq!(passed("b", now), usize::from(MAX_TYPISTS));
-        assert!(typists.was_forwarded(&typist("a", 0), now));
+        assert!(typing_throttle.was_forwarded(&typist("a", 0), now));
         assert_eq!(passed("a", now + THROTTLE_PERIOD * 2), usize::from(MAX_TYPISTS));
     }
 }

@@ -1,7 +1,7 @@
 //! Watched users: each node's report of their devices, and what watchers were last sent.
 //!
 //! A device is online while any node has it, so moving between nodes does not flicker. A disconnected device stays
-//! online for [`GRACE`], unless a client queries it: then both the response and the watchers get the actual state.
+//! online for [`OFFLINE_GRACE`], unless a client queries it: then both the response and the watchers get the actual state.
 //!
 //! Query responses and unsolicited updates may be reordered. Queries are numbered, and a response never overwrites an
 //! update received after the query began, or the response to a later query. If it was in fact newer, another update is
@@ -22,15 +22,15 @@ use crate::devices::device_kind_out;
 use crate::hub::notifier::Notifier;
 
 /// A device that reconnects within this time is not reported as offline.
-pub(crate) const GRACE: Duration = Duration::from_secs(1);
+pub(crate) const OFFLINE_GRACE: Duration = Duration::from_secs(1);
 /// Maximum users that clients of one node may watch together.
 pub(crate) const MAX_USERS: usize = 256 * 1024;
 /// Maximum watches of one node: a client that watches a user is one.
 const MAX_WATCHES: usize = 2 * 1024 * 1024;
 /// Each user is polled once in this many rounds.
-const TURNS: usize = 10;
+const ROUNDS_PER_CYCLE: usize = 10;
 /// The maximum users per polling round.
-const TURN_USERS: usize = 1_000;
+const USERS_PER_ROUND: usize = 1_000;
 
 /// Where a device is connected: another node, or this one.
 pub(crate) type Location = Option<NodeId>;
@@ -49,18 +49,18 @@ pub(crate) struct Watches {
     /// Users with a disconnected device, and when its grace period ends.
     leaving: VecDeque<(Instant, UserId)>,
     /// The last user polled.
-    turn: Option<UserId>,
+    poll_cursor: Option<UserId>,
     /// Users with an unsolicited update since then.
-    unsure: BTreeSet<UserId>,
+    needs_poll: BTreeSet<UserId>,
 }
 
 #[derive(Debug, Default)]
 struct Watched {
     watchers: Vec<Arc<Notifier>>,
     reports: Vec<NodeReport>,
-    shown: Vec<VisibleDevice>,
+    visible: Vec<VisibleDevice>,
     /// Queries in flight for this user.
-    questions: u32,
+    pending_queries: u32,
 }
 
 /// A node's latest report.
@@ -77,7 +77,7 @@ struct NodeReport {
 struct VisibleDevice {
     device: OnlineDevice,
     /// Since when no node has it.
-    gone: Option<Instant>,
+    disconnected_at: Option<Instant>,
 }
 
 impl Watches {
@@ -100,7 +100,7 @@ impl Watches {
             return Err(LimitReached);
         }
         for user in users {
-            self.users.entry(user.clone()).or_default().questions += 1;
+            self.users.entry(user.clone()).or_default().pending_queries += 1;
         }
         self.clock += 1;
         Ok(self.clock)
@@ -110,14 +110,15 @@ impl Watches {
     pub(crate) fn done(&mut self, users: &[UserId]) {
         for user in users {
             if let Some(watched) = self.users.get_mut(user) {
-                watched.questions -= 1;
+                watched.pending_queries -= 1;
             }
-            self.forget_unwanted(user);
+            self.remove_if_unused(user);
         }
     }
 
-    fn forget_unwanted(&mut self, user: &UserId) {
-        let matches = |watched: &Watched| watched.questions > 0 || !watched.watchers.is_empty();
+    fn remove_if_unused(&mut self, user: &UserId) {
+        let matches =
+            |watched: &Watched| watched.pending_queries > 0 || !watched.watchers.is_empty();
         if !self.users.get(user).is_some_and(matches) {
             self.users.remove(user);
         }
@@ -126,7 +127,7 @@ impl Watches {
     /// Records a node's response: its complete list of the devices of `users`.
     pub(crate) fn answered(
         &mut self,
-        question: u64,
+        query_id: u64,
         location: Location,
         users: &[UserId],
         online: Vec<OnlineUser>,
@@ -136,7 +137,7 @@ impl Watches {
             online.into_iter().map(|online| (online.user, online.devices)).collect();
         for user in users {
             let devices = online.remove(user).unwrap_or_default();
-            self.record_report(user, location, devices, Some(question), now);
+            self.record_report(user, location, devices, Some(query_id), now);
         }
     }
 
@@ -145,7 +146,7 @@ impl Watches {
         for OnlineUser { user, devices } in online {
             self.record_report(&user, location, devices, None, now);
             if location.is_some() && self.has(&user) {
-                self.unsure.insert(user);
+                self.needs_poll.insert(user);
             }
         }
     }
@@ -161,39 +162,39 @@ impl Watches {
         }
     }
 
-    /// Records a node's report of a user, unless a newer one arrived since `question`.
+    /// Records a node's report of a user, unless a newer one arrived since `query_id`.
     fn record_report(
         &mut self,
         user: &UserId,
         location: Location,
         devices: Vec<OnlineDevice>,
-        question: Option<u64>,
+        query_id: Option<u64>,
         now: Instant,
     ) {
         let Some(watched) = self.users.get_mut(user) else { return };
         self.clock += 1;
-        let at = question.unwrap_or(self.clock);
+        let at = query_id.unwrap_or(self.clock);
         match watched.reports.iter_mut().find(|received| received.location == location) {
             Some(received) if received.at > at => return,
             Some(received) => *received = NodeReport { location, at, devices },
             None => watched.reports.push(NodeReport { location, at, devices }),
         }
-        if watched.settle(user, now, GRACE) {
-            self.leaving.push_back((now + GRACE, user.clone()));
+        if watched.publish_changes(user, now, OFFLINE_GRACE) {
+            self.leaving.push_back((now + OFFLINE_GRACE, user.clone()));
         }
     }
 
     /// When the next device that left counts as offline.
-    pub(crate) fn next_leaving(&self) -> Option<Instant> {
+    pub(crate) fn next_grace_expiry(&self) -> Option<Instant> {
         self.leaving.front().map(|(at, _)| *at)
     }
 
     /// Reports devices as offline once their grace period has expired.
-    pub(crate) fn leave_due(&mut self, now: Instant) {
-        while self.next_leaving().is_some_and(|at| at <= now) {
+    pub(crate) fn expire_grace_periods(&mut self, now: Instant) {
+        while self.next_grace_expiry().is_some_and(|at| at <= now) {
             let Some((_, user)) = self.leaving.pop_front() else { return };
             if let Some(watched) = self.users.get_mut(&user) {
-                watched.settle(&user, now, GRACE);
+                watched.publish_changes(&user, now, OFFLINE_GRACE);
             }
         }
     }
@@ -202,8 +203,8 @@ impl Watches {
     pub(crate) fn online_devices(&mut self, users: &[UserId], now: Instant) -> Vec<OnlineUser> {
         let online = users.iter().map(|user| {
             let devices = self.users.get_mut(user).map(|watched| {
-                watched.settle(user, now, Duration::ZERO);
-                watched.shown.iter().map(|shown| shown.device.clone()).collect()
+                watched.publish_changes(user, now, Duration::ZERO);
+                watched.visible.iter().map(|visible| visible.device.clone()).collect()
             });
             OnlineUser { user: user.clone(), devices: devices.unwrap_or_default() }
         });
@@ -237,15 +238,15 @@ impl Watches {
             if let Some(index) = index {
                 watched.watchers.swap_remove(index);
                 self.watches -= 1;
-                self.forget_unwanted(user);
+                self.remove_if_unused(user);
             }
         }
     }
 
     /// Ends a session's watch of a user, and tells it that all of its devices are gone.
     pub(crate) fn hide(&mut self, notifier: &Arc<Notifier>, user: &UserId) {
-        for shown in self.users.get(user).into_iter().flat_map(|watched| &watched.shown) {
-            notify(&[Arc::clone(notifier)], user, &shown.device, false);
+        for visible in self.users.get(user).into_iter().flat_map(|watched| &watched.visible) {
+            notify(&[Arc::clone(notifier)], user, &visible.device, false);
         }
         self.unwatch(notifier, [user]);
     }
@@ -263,15 +264,15 @@ impl Watches {
     }
 
     /// The next users to poll.
-    pub(crate) fn turn(&mut self) -> Vec<UserId> {
-        let count = TURN_USERS.max(self.users.len().div_ceil(TURNS));
-        let from = self.turn.take().map_or(Unbounded, Excluded);
+    pub(crate) fn next_round(&mut self) -> Vec<UserId> {
+        let count = USERS_PER_ROUND.max(self.users.len().div_ceil(ROUNDS_PER_CYCLE));
+        let from = self.poll_cursor.take().map_or(Unbounded, Excluded);
         let next = self.users.range((from, Unbounded)).take(count);
         let next: Vec<UserId> = next.map(|(user, _)| user.clone()).collect();
         if next.len() == count {
-            self.turn = next.last().cloned();
+            self.poll_cursor = next.last().cloned();
         }
-        let mut users = std::mem::take(&mut self.unsure);
+        let mut users = std::mem::take(&mut self.needs_poll);
         users.retain(|user| self.has(user));
         users.extend(next);
         users.into_iter().collect()
@@ -281,31 +282,31 @@ impl Watches {
 impl Watched {
     /// Notifies the watchers of changes. Returns whether a device has just disconnected and may still return within
     /// `grace`.
-    fn settle(&mut self, user: &UserId, now: Instant, grace: Duration) -> bool {
-        let Self { watchers, reports, shown, .. } = self;
+    fn publish_changes(&mut self, user: &UserId, now: Instant, grace: Duration) -> bool {
+        let Self { watchers, reports, visible, .. } = self;
         let online = || reports.iter().flat_map(|reports| &reports.devices);
         for device in online() {
-            match shown.iter_mut().find(|shown| shown.device.device == device.device) {
+            match visible.iter_mut().find(|visible| visible.device.device == device.device) {
                 Some(known) => {
-                    known.gone = None;
+                    known.disconnected_at = None;
                     known.device.since_ms = known.device.since_ms.max(device.since_ms);
                 }
                 None => {
-                    shown.push(VisibleDevice { device: device.clone(), gone: None });
+                    visible.push(VisibleDevice { device: device.clone(), disconnected_at: None });
                     notify(watchers, user, device, true);
                 }
             }
         }
         let mut leaving = false;
-        shown.retain_mut(|shown| {
-            if online().any(|device| device.device == shown.device.device) {
+        visible.retain_mut(|visible| {
+            if online().any(|device| device.device == visible.device.device) {
                 return true;
             }
-            leaving |= shown.gone.is_none();
-            let gone = *shown.gone.get_or_insert(now);
-            let stays = now.saturating_duration_since(gone) < grace;
+            leaving |= visible.disconnected_at.is_none();
+            let disconnected_at = *visible.disconnected_at.get_or_insert(now);
+            let stays = now.saturating_duration_since(disconnected_at) < grace;
             if !stays {
-                notify(watchers, user, &shown.device, false);
+                notify(watchers, user, &visible.device, false);
             }
             stays
         });
@@ -360,13 +361,13 @@ mod tests {
 
     /// The watcher's notifications: connects (`+`) and disconnects (`-`).
     fn notifications(notifier: &Notifier) -> Vec<String> {
-        let shown = |push: &Arc<Push>| match &**push {
+        let visible = |push: &Arc<Push>| match &**push {
             Push::Presence(push) => {
                 format!("{}{}", if push.online { '+' } else { '-' }, push.device)
             }
             other => panic!("{other:?}"),
         };
-        notifier.take_mail().iter().map(shown).collect()
+        notifier.take_mail().iter().map(visible).collect()
     }
 
     #[test]
@@ -376,11 +377,11 @@ mod tests {
         assert_eq!(notifications(&notifier), ["+phone"]);
         watches.changed(Some(2), bob(&["phone"]), now);
         watches.changed(Some(1), bob(&[]), now);
-        watches.leave_due(now + GRACE);
+        watches.expire_grace_periods(now + OFFLINE_GRACE);
         assert!(notifications(&notifier).is_empty());
         watches.changed(Some(2), bob(&[]), now);
-        watches.changed(None, bob(&["phone"]), now + GRACE / 2);
-        watches.leave_due(now + GRACE * 9);
+        watches.changed(None, bob(&["phone"]), now + OFFLINE_GRACE / 2);
+        watches.expire_grace_periods(now + OFFLINE_GRACE * 9);
         assert!(notifications(&notifier).is_empty(), "it came back in time");
     }
 
@@ -390,14 +391,14 @@ mod tests {
         watches.changed(None, bob(&["phone", "web"]), now);
         watches.changed(None, bob(&["phone"]), now);
         assert_eq!(notifications(&notifier), ["+phone", "+web"]);
-        let due = watches.next_leaving().expect("one is leaving");
-        watches.leave_due(due);
+        let due = watches.next_grace_expiry().expect("one is leaving");
+        watches.expire_grace_periods(due);
         assert_eq!(notifications(&notifier), ["-web"]);
         watches.changed(None, bob(&[]), now);
         assert_eq!(watches.online_devices(&[user("bob")], now), bob(&[]));
         assert_eq!(notifications(&notifier), ["-phone"]);
-        watches.leave_due(now + GRACE * 9);
-        assert!(notifications(&notifier).is_empty() && watches.next_leaving().is_none());
+        watches.expire_grace_periods(now + OFFLINE_GRACE * 9);
+        assert!(notifications(&notifier).is_empty() && watches.next_grace_expiry().is_none());
     }
 
     #[test]
@@ -407,7 +408,7 @@ mod tests {
         watches.changed(Some(2), bob(&["web"]), now);
         assert_eq!(notifications(&notifier), ["+phone", "+web"]);
         watches.lost(Some(2), now);
-        watches.leave_due(now + GRACE);
+        watches.expire_grace_periods(now + OFFLINE_GRACE);
         assert_eq!(notifications(&notifier), ["-web"]);
     }
 
@@ -415,13 +416,13 @@ mod tests {
     fn a_response_does_not_override_a_newer_report() {
         let (mut watches, notifier, now) = watched();
         let bobs = [user("bob")];
-        let question = watches.ask(&bobs).unwrap();
+        let query_id = watches.ask(&bobs).unwrap();
         watches.changed(Some(1), bob(&[]), now);
-        watches.answered(question, Some(1), &bobs, bob(&["phone"]), now);
-        watches.answered(question, Some(2), &bobs, bob(&["web"]), now);
+        watches.answered(query_id, Some(1), &bobs, bob(&["phone"]), now);
+        watches.answered(query_id, Some(2), &bobs, bob(&["web"]), now);
         assert_eq!(notifications(&notifier), ["+web"]);
-        let question = watches.ask(&bobs).unwrap();
-        watches.answered(question, Some(1), &bobs, bob(&["phone"]), now);
+        let query_id = watches.ask(&bobs).unwrap();
+        watches.answered(query_id, Some(1), &bobs, bob(&["phone"]), now);
         assert_eq!(notifications(&notifier), ["+phone"]);
     }
 
@@ -433,10 +434,10 @@ mod tests {
             let first = (watches.ask(&bobs).unwrap(), bob(&[]));
             let second = (watches.ask(&bobs).unwrap(), bob(&["phone"]));
             let answers = if later_first { [second, first] } else { [first, second] };
-            for (question, devices) in answers {
-                watches.answered(question, Some(1), &bobs, devices, now);
+            for (query_id, devices) in answers {
+                watches.answered(query_id, Some(1), &bobs, devices, now);
             }
-            watches.leave_due(now + GRACE);
+            watches.expire_grace_periods(now + OFFLINE_GRACE);
             assert_eq!(notifications(&notifier), ["+phone"], "{later_first}");
         }
     }
@@ -447,13 +448,13 @@ mod tests {
         watches.ask(&[user("alice"), user("zoe")]).unwrap();
         let users: Vec<UserId> = (0..25_000).map(|n| user(&format!("u{n}"))).collect();
         watches.ask(&users).unwrap();
-        watches.turn();
+        watches.next_round();
         watches.changed(None, bob(&["phone"]), now);
-        assert!(!watches.turn().contains(&user("bob")), "this node knows its own devices");
+        assert!(!watches.next_round().contains(&user("bob")), "this node knows its own devices");
         watches.changed(Some(1), bob(&["phone"]), now);
-        let turn = watches.turn();
-        assert_eq!(turn.iter().filter(|known| **known == user("bob")).count(), 1);
-        assert!(!watches.turn().contains(&user("bob")));
+        let poll_cursor = watches.next_round();
+        assert_eq!(poll_cursor.iter().filter(|known| **known == user("bob")).count(), 1);
+        assert!(!watches.next_round().contains(&user("bob")));
     }
 
     #[test]
@@ -462,7 +463,8 @@ mod tests {
         let users: Vec<UserId> = (0..25_000).map(|n| user(&format!("u{n}"))).collect();
         watches.ask(&users).unwrap();
         watches.watch(&notifier, &users);
-        let mut asked: Vec<UserId> = (0..TURNS).flat_map(|_| watches.turn()).collect();
+        let mut asked: Vec<UserId> =
+            (0..ROUNDS_PER_CYCLE).flat_map(|_| watches.next_round()).collect();
         asked.sort();
         asked.dedup();
         assert_eq!(asked.len(), 25_001);

@@ -40,7 +40,7 @@ impl Content for Profile {
         *self != Self::default()
     }
 
-    fn question(&self) -> Value {
+    fn filter_payload(&self) -> Value {
         json!(self)
     }
 }

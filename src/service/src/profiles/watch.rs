@@ -21,9 +21,9 @@ use crate::presence::MAX_WATCHED;
 /// Maximum watches of all of a node's sessions.
 const MAX_WATCHES: usize = 2_000_000;
 /// Profiles that are read at a time.
-const STEP: usize = 256;
+const BATCH_SIZE: usize = 256;
 /// The delay between batches, which coalesces frequent profile changes.
-const PAUSE: Duration = Duration::from_millis(100);
+const BATCH_DELAY: Duration = Duration::from_millis(100);
 
 /// Who watches whose profile.
 #[derive(Debug, Default)]
@@ -34,11 +34,11 @@ pub(crate) struct ProfileWatches {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Each user's watchers, by their numbers.
+    /// Each user's watchers, by watcher ID.
     watchers: HashMap<UserId, BTreeMap<u64, Arc<Notifier>>>,
-    /// Each watcher's number and users, by its address.
+    /// Each watcher's ID and watched users, by its notifier's address.
     sessions: HashMap<usize, (u64, BTreeSet<UserId>)>,
-    numbers: u64,
+    last_id: u64,
     watches: usize,
     changed: BTreeSet<UserId>,
 }
@@ -53,10 +53,10 @@ impl ProfileWatches {
         notifier: &Arc<Notifier>,
         users: &[UserId],
     ) -> Result<(), ErrorBody> {
-        let State { watchers, sessions, numbers, watches, .. } = &mut *self.state.lock();
-        *numbers += 1;
-        let (number, own) =
-            sessions.entry(Arc::as_ptr(notifier).addr()).or_insert((*numbers, BTreeSet::new()));
+        let State { watchers, sessions, last_id, watches, .. } = &mut *self.state.lock();
+        *last_id += 1;
+        let (watcher_id, own) =
+            sessions.entry(Arc::as_ptr(notifier).addr()).or_insert((*last_id, BTreeSet::new()));
         let new: BTreeSet<&UserId> = users.iter().filter(|user| !own.contains(*user)).collect();
         if own.len() + new.len() > MAX_WATCHED {
             let message = format!(
@@ -71,7 +71,7 @@ impl ProfileWatches {
         *watches += new.len();
         for user in new {
             own.insert(user.clone());
-            watchers.entry(user.clone()).or_default().insert(*number, Arc::clone(notifier));
+            watchers.entry(user.clone()).or_default().insert(*watcher_id, Arc::clone(notifier));
         }
         notifier.mail.watch_profiles(own.len());
         Ok(())
@@ -80,7 +80,7 @@ impl ProfileWatches {
     /// Ends all watches of a session.
     pub(crate) fn unwatch(&self, notifier: &Arc<Notifier>) {
         let mut state = self.state.lock();
-        let Some((number, users)) = state.sessions.remove(&Arc::as_ptr(notifier).addr()) else {
+        let Some((watcher_id, users)) = state.sessions.remove(&Arc::as_ptr(notifier).addr()) else {
             return;
         };
         state.watches -= users.len();
@@ -88,7 +88,7 @@ impl ProfileWatches {
             if state
                 .watchers
                 .get_mut(user)
-                .is_some_and(|all| all.remove(&number).is_some() && all.is_empty())
+                .is_some_and(|all| all.remove(&watcher_id).is_some() && all.is_empty())
             {
                 state.watchers.remove(user);
             }
@@ -119,15 +119,15 @@ pub(crate) async fn run(service: &Service) {
     loop {
         let users: Vec<UserId> = {
             let changed = &mut watches.state.lock().changed;
-            std::iter::from_fn(|| changed.pop_first()).take(STEP).collect()
+            std::iter::from_fn(|| changed.pop_first()).take(BATCH_SIZE).collect()
         };
         if users.is_empty() {
             jobs::idle(watches.work.notified()).await;
             continue;
         }
-        let asked = users.clone();
+        let to_read = users.clone();
         let records = service.reads.view(move |view| {
-            asked
+            to_read
                 .into_iter()
                 .map(|user| view.metadata(&MetadataKey::User(user)))
                 .collect::<Result<Vec<_>, _>>()
@@ -146,6 +146,6 @@ pub(crate) async fn run(service: &Service) {
             }
             Err(_) => users.iter().for_each(|user| watches.changed(user)),
         }
-        jobs::tick_after(PAUSE).await;
+        jobs::tick_after(BATCH_DELAY).await;
     }
 }

@@ -6,7 +6,7 @@ use roost_protocol::{Framing, build};
 use roost_storage::model::UserId;
 use roost_storage::queues::{PlainMessage, QueueBounds};
 
-use crate::convert::mark_out;
+use crate::convert::encode_resume_token;
 use crate::reads::{Reads, shown_ms};
 
 /// The approximate size of a push with several items: about a second at 30 kbit/s.
@@ -42,7 +42,7 @@ impl Reads {
                 let bytes: usize =
                     messages.iter().map(|it| ITEM_BYTES + it.message.body.len()).sum();
                 (messages.len() <= limit && bytes <= FRAME_BYTES).then(|| {
-                    let (items, mark) = (messages.iter().map(item), mark.map(mark_out));
+                    let (items, mark) = (messages.iter().map(item), mark.map(encode_resume_token));
                     let frame =
                         framing.write_plain_items(items, bounds.tail, applied, mark.as_deref());
                     EncodedPage { frame, count: messages.len(), bounds, applied }

@@ -12,8 +12,8 @@ use roost_storage::model::{self, UserId};
 use roost_storage::store::QueueBounds;
 use tokio::time::Instant;
 
-use self::pages::{QueuePiece, queue_piece};
-use crate::convert::{mark_out, user_id};
+use self::pages::{QueueSlice, read_queue_slice};
+use crate::convert::{encode_resume_token, user_id};
 use crate::errors::{fault, submit_error};
 use crate::members::change_out;
 use crate::messages::message_out;
@@ -85,7 +85,7 @@ impl Reads {
             Err(refusal) => return Some(Err(refusal)),
         };
         let found = self.queue_now(user, pull.after, limit)?;
-        Some(found.map(|(piece, applied)| piece.into_page(applied).into()))
+        Some(found.map(|(chunk, applied)| chunk.into_page(applied).into()))
     }
 
     /// A page for pushing, if it can be read inline.
@@ -96,7 +96,7 @@ impl Reads {
         limit: usize,
     ) -> Option<Result<PushPage, ErrorBody>> {
         let found = self.queue_now(user, after, limit)?;
-        Some(found.map(|(piece, applied)| piece.into_push(applied)))
+        Some(found.map(|(chunk, applied)| chunk.into_push(applied)))
     }
 
     /// A page of a user's queue.
@@ -113,8 +113,8 @@ impl Reads {
         }
         self.wait(seen, deadline).await?;
         self.catch_up(pull.applied, deadline).await?;
-        let (piece, applied) = self.queue(user, pull.after, limit).await?;
-        Ok(piece.into_page(applied))
+        let (chunk, applied) = self.queue(user, pull.after, limit).await?;
+        Ok(chunk.into_page(applied))
     }
 
     /// A page for pushing.
@@ -124,8 +124,8 @@ impl Reads {
         after: u64,
         limit: usize,
     ) -> Result<PushPage, ErrorBody> {
-        let (piece, applied) = self.queue(user, after, limit).await?;
-        Ok(piece.into_push(applied))
+        let (chunk, applied) = self.queue(user, after, limit).await?;
+        Ok(chunk.into_push(applied))
     }
 
     async fn queue(
@@ -133,15 +133,15 @@ impl Reads {
         user: UserId,
         after: u64,
         limit: usize,
-    ) -> Result<(QueuePiece, u64), ErrorBody> {
+    ) -> Result<(QueueSlice, u64), ErrorBody> {
         if let Some(found) = self.queue_now(&user, after, limit) {
             return found;
         }
-        // Asked before the page: the page reflects at least this.
+        // Read before the page, so that the page reflects at least this index.
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
-        let piece = self.view(move |view| queue_piece(view, clock_ms, &user, after, limit));
-        Ok((piece.await?, applied))
+        let chunk = self.view(move |view| read_queue_slice(view, clock_ms, &user, after, limit));
+        Ok((chunk.await?, applied))
     }
 
     /// A page near the queue's tail; `None` for one that begins deeper, or must wait.
@@ -150,15 +150,16 @@ impl Reads {
         user: &UserId,
         after: u64,
         limit: usize,
-    ) -> Option<Result<(QueuePiece, u64), ErrorBody>> {
+    ) -> Option<Result<(QueueSlice, u64), ErrorBody>> {
         let store = self.cluster.store();
         let applied = self.cluster.applied();
         let found = store.try_view(|view| {
             let near = view.queue_bounds(user)?.tail.saturating_sub(after) <= MAX_INLINE_DISTANCE;
-            near.then(|| queue_piece(view, self.cluster.unix_ms(), user, after, limit)).transpose()
+            near.then(|| read_queue_slice(view, self.cluster.unix_ms(), user, after, limit))
+                .transpose()
         });
         match found? {
-            Ok(piece) => piece.map(|piece| Ok((piece, applied))),
+            Ok(chunk) => chunk.map(|chunk| Ok((chunk, applied))),
             Err(why) => Some(Err(fault(&why))),
         }
     }
@@ -169,11 +170,13 @@ impl Reads {
     }
 
     /// A queue's bounds, with the matching resume token.
-    pub(crate) fn marked_bounds(
+    pub(crate) fn bounds_with_resume_token(
         &self,
         user: &UserId,
     ) -> Result<(QueueBounds, Option<CompactString>), ErrorBody> {
-        self.read_inline(|view| Ok((view.queue_bounds(user)?, view.mark().map(mark_out))))
+        self.read_inline(|view| {
+            Ok((view.queue_bounds(user)?, view.mark().map(encode_resume_token)))
+        })
     }
 }
 

@@ -1,4 +1,4 @@
-//! Builds queue pages that fit into a frame, reading in small pieces to bound memory.
+//! Builds queue pages that fit into a frame, reading in small batches to bound memory.
 
 use roost_protocol::current::{Item, ItemContent, QueuePage};
 use roost_protocol::size::MAX_PAGE_BYTES;
@@ -8,14 +8,14 @@ use roost_storage::model::{self, UserId};
 use roost_storage::store::{self, QueueBounds, View};
 
 use super::{PushPage, item_out};
-use crate::convert::mark_out;
+use crate::convert::encode_resume_token;
 use crate::reactions::mark_own;
-use crate::reads::paging::{PIECE, PageSpace};
+use crate::reads::paging::{BATCH_SIZE, PageSpace};
 use crate::reads::shown_ms;
 use crate::relations::relation_out;
 
-/// A piece of a queue, cut to what fits into a frame.
-pub(crate) struct QueuePiece {
+/// Consecutive queue items that fit into a frame.
+pub(crate) struct QueueSlice {
     items: Vec<Item>,
     bounds: QueueBounds,
     more: bool,
@@ -23,7 +23,7 @@ pub(crate) struct QueuePiece {
     mark: Option<CompactString>,
 }
 
-impl QueuePiece {
+impl QueueSlice {
     pub(crate) fn into_page(self, applied: u64) -> QueuePage {
         let QueueBounds { head, tail } = self.bounds;
         build!(QueuePage {
@@ -54,7 +54,7 @@ impl ItemSpace {
         Self::Rough(PageSpace(MAX_PAGE_BYTES))
     }
 
-    /// Whether `item` goes in after `items`.
+    /// Reserves space for `item` after `items`, and returns whether it fits.
     fn take(&mut self, items: &[Item], item: &Item) -> bool {
         if let Self::Rough(space) = self {
             if space.take(item.encoded_most(), false) {
@@ -68,54 +68,54 @@ impl ItemSpace {
     }
 }
 
-pub(crate) fn queue_piece(
+pub(crate) fn read_queue_slice(
     view: &View<'_>,
     clock_ms: u64,
     user: &UserId,
     after: u64,
     limit: usize,
-) -> Result<QueuePiece, Fault> {
+) -> Result<QueueSlice, Fault> {
     let now_ms = shown_ms(view, clock_ms);
     let read = |after, limit| view.queue_page(user, after, limit, now_ms);
-    let piece = gather(after, limit, read, |item| own_item(view, user, item, now_ms))?;
-    Ok(QueuePiece { mark: view.mark().map(mark_out), ..piece })
+    let chunk = collect_page(after, limit, read, |item| item_for_reader(view, user, item, now_ms))?;
+    Ok(QueueSlice { mark: view.mark().map(encode_resume_token), ..chunk })
 }
 
-/// Joins pieces of a queue into a page without a gap, although the queue may be trimmed between two of them.
-fn gather(
+/// Joins batches into a page without gaps, even if the queue is trimmed between two reads.
+fn collect_page(
     after: u64,
     limit: usize,
     mut read: impl FnMut(u64, usize) -> Result<store::QueuePage, Fault>,
     convert: impl Fn(model::Item) -> Result<Item, Fault>,
-) -> Result<QueuePiece, Fault> {
+) -> Result<QueueSlice, Fault> {
     let mut space = ItemSpace::new();
     let mut items: Vec<Item> = Vec::new();
     let mut first_head = None;
     loop {
         let after = items.last().map_or(after, |item| item.seq);
-        let page = read(after, PIECE.min(limit - items.len()))?;
+        let page = read(after, BATCH_SIZE.min(limit - items.len()))?;
         let head = *first_head.get_or_insert(page.bounds.head);
         let bounds = QueueBounds { head, ..page.bounds };
         if !items.is_empty() && page.bounds.head > after + 1 {
-            return Ok(QueuePiece { items, bounds, more: true, mark: None });
+            return Ok(QueueSlice { items, bounds, more: true, mark: None });
         }
         let empty = page.items.is_empty();
         items.reserve(page.items.len());
         for item in page.items {
             let item = convert(item)?;
             if !space.take(&items, &item) {
-                return Ok(QueuePiece { items, bounds, more: true, mark: None });
+                return Ok(QueueSlice { items, bounds, more: true, mark: None });
             }
             items.push(item);
         }
         if !page.more || empty || items.len() >= limit {
-            return Ok(QueuePiece { items, bounds, more: page.more, mark: None });
+            return Ok(QueueSlice { items, bounds, more: page.more, mark: None });
         }
     }
 }
 
 /// An item with its reader-specific fields: own reactions and relations.
-fn own_item(
+fn item_for_reader(
     view: &View<'_>,
     user: &UserId,
     mut item: model::Item,
@@ -150,7 +150,7 @@ mod tests {
 
     #[test]
     fn a_queue_that_is_trimmed_between_two_pieces_gives_a_page_without_a_gap() {
-        for (later_head, last) in [(10, 200), (100, PIECE as u64)] {
+        for (later_head, last) in [(10, 200), (100, BATCH_SIZE as u64)] {
             let read = |after: u64, limit| {
                 let head = if after == 0 { 1 } else { later_head };
                 let seqs = (head.max(after + 1)..=200).take(limit);
@@ -159,7 +159,7 @@ mod tests {
                 let more = items.last().is_some_and(|item| item.seq < 200);
                 Ok(store::QueuePage { items, bounds: QueueBounds { head, tail: 200 }, more })
             };
-            let page = gather(0, 500, read, |item| Ok(item_out(item))).unwrap();
+            let page = collect_page(0, 500, read, |item| Ok(item_out(item))).unwrap();
             assert!(page.items.iter().map(|item| item.seq).eq(1..=last));
             assert_eq!((page.bounds.head, page.more), (1, last < 200));
         }

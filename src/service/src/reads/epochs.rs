@@ -9,7 +9,7 @@ use roost_storage::planted::{self, Bug};
 use tokio::time::Instant;
 
 use super::Reads;
-use crate::convert::mark_in;
+use crate::convert::decode_resume_token;
 use crate::devices::resume::Numbers;
 use crate::errors::submit_error;
 
@@ -37,7 +37,7 @@ impl Reads {
 
     /// Whether this node recognizes a resume token. If so, it has applied all that the client had seen by then.
     pub(crate) fn knows(&self, mark: &str) -> Result<bool, ErrorBody> {
-        match mark_in(mark) {
+        match decode_resume_token(mark) {
             Some(mark) => self.read_inline(|view| Ok(view.gave(mark))),
             None => Ok(false),
         }

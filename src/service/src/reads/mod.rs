@@ -30,7 +30,7 @@ use tokio::time::Instant;
 use crate::devices::resume::Numbers;
 use crate::errors::{bad_request, error, fault, submit_error};
 
-/// Reads that may block, at once.
+/// Maximum concurrent blocking reads.
 const MAX_BLOCKING: usize = 16;
 
 /// Reads for clients; cheap to clone.
@@ -116,11 +116,11 @@ impl Reads {
             let _permit = permit;
             ask(&store)
         });
-        asked.await.map_err(|why| ended_early(&why))
+        asked.await.map_err(|why| blocking_task_error(&why))
     }
 }
 
-pub(crate) fn ended_early(why: &io::Error) -> ErrorBody {
+pub(crate) fn blocking_task_error(why: &io::Error) -> ErrorBody {
     tracing::error!(%why, "a read ended early");
     error(ErrorCode::Internal, "the read ended early")
 }
@@ -148,7 +148,7 @@ pub(crate) fn page_limit(limit: Option<u32>) -> Result<usize, ErrorBody> {
     }
 }
 
-/// Lets a conversation's members read it, and backends.
+/// Checks that the reader is a member of the conversation, or a backend.
 pub(crate) fn check_reader(
     view: &View<'_>,
     id: &ConversationId,

@@ -3,7 +3,7 @@
 use roost_protocol::size::MAX_PAGE_BYTES;
 
 /// Elements read per batch while building a page.
-pub(crate) const PIECE: usize = 64;
+pub(crate) const BATCH_SIZE: usize = 64;
 
 /// The remaining bytes of a page.
 pub(crate) struct PageSpace(pub(crate) usize);
@@ -18,7 +18,7 @@ impl PageSpace {
 }
 
 /// Truncates a page to one frame, and returns whether more elements remain.
-pub(crate) fn fitting<T>(
+pub(crate) fn fit_to_frame<T>(
     page: impl Iterator<Item = T>,
     bound: fn(&T) -> usize,
     more: bool,

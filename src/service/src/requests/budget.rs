@@ -1,7 +1,7 @@
 //! Admission control for commands: an AIMD limit on concurrency.
 //!
 //! Queued commands take memory and finish too late to be useful, so those above the limit are rejected before they are
-//! proposed. The limit shrinks while latency exceeds [`TARGET`], and grows otherwise. Heavy senders
+//! proposed. The limit shrinks while latency exceeds [`TARGET_LATENCY`], and grows otherwise. Heavy senders
 //! [wait](super::shares) long before they reach it.
 //!
 //! Acknowledgements are counted separately, against the fixed limit only. A connection has at most one in flight, and a
@@ -25,7 +25,7 @@ use super::shares::Shares;
 use crate::EdgeOptions;
 
 /// The latency above which the limit shrinks.
-const TARGET: Duration = Duration::from_millis(500);
+const TARGET_LATENCY: Duration = Duration::from_millis(500);
 /// The limit's floor, unless the configured maximum is lower.
 const MIN_COMMANDS: usize = 256;
 /// References that commands of one user may have under way; a single command may pass it.
@@ -40,7 +40,7 @@ const COMMAND_BYTES: usize = 256;
 pub(crate) struct Budget {
     max_commands: usize,
     max_bytes: usize,
-    /// [`TARGET`], scaled for the links and disks.
+    /// [`TARGET_LATENCY`], scaled for the links and disks.
     target: Duration,
     state: Mutex<State>,
     pub(crate) shares: Arc<Shares>,
@@ -55,16 +55,16 @@ struct State {
     /// The nonzero counts by user.
     users: HashMap<UserId, usize>,
     limit: usize,
-    is_crowded: bool,
+    is_congested: bool,
     /// When the limit was lowered last.
-    lowered: Option<Instant>,
+    last_decrease: Option<Instant>,
 }
 
 /// A command's reservation, released on drop.
 #[derive(Debug)]
-pub(crate) struct Ticket {
+pub(crate) struct Permit {
     budget: Arc<Budget>,
-    taken: Instant,
+    acquired_at: Instant,
     bytes: usize,
     is_ack: bool,
     /// Its user, and its estimated queue references.
@@ -81,13 +81,13 @@ impl Budget {
             references: 0,
             users: HashMap::new(),
             limit: max_commands,
-            lowered: None,
-            is_crowded: false,
+            last_decrease: None,
+            is_congested: false,
         };
         Arc::new(Self {
             max_commands,
             max_bytes,
-            target: timing.scale(TARGET),
+            target: timing.scale(TARGET_LATENCY),
             state: Mutex::new(state),
             shares: Shares::new(max_bytes),
         })
@@ -103,13 +103,13 @@ impl Budget {
         command: &Command,
         references: usize,
         now: Instant,
-    ) -> Result<Ticket, SubmitError> {
+    ) -> Result<Permit, SubmitError> {
         let bytes = COMMAND_BYTES + command.encoded_len();
         let mut state = self.state.lock();
         let is_ack = matches!(command, Command::Acknowledge { .. });
         let is_full = match is_ack {
             true => state.acks >= self.max_commands,
-            // A lowered limit is overdrawn for a while, by the heavy senders.
+            // After a decrease, heavy senders keep the count above the limit for a while.
             false => {
                 state.commands >= self.max_commands
                     || state.commands >= state.limit
@@ -121,7 +121,8 @@ impl Budget {
         }
         if references > 0 {
             let own = state.users.get(user).copied().unwrap_or(0);
-            let is_over = |taken: usize, max: usize| taken > 0 && taken + references > max;
+            let is_over =
+                |acquired_at: usize, max: usize| acquired_at > 0 && acquired_at + references > max;
             if is_over(own, USER_REFERENCES) {
                 return Err(SubmitError::RateLimited);
             }
@@ -133,35 +134,35 @@ impl Budget {
         }
         *state.count(is_ack) += 1;
         state.bytes += bytes;
-        self.record_crowding(&mut state);
+        self.update_congestion(&mut state);
         let references = (references > 0).then(|| (user.clone(), references));
-        Ok(Ticket { budget: Arc::clone(self), taken: now, bytes, is_ack, references })
+        Ok(Permit { budget: Arc::clone(self), acquired_at: now, bytes, is_ack, references })
     }
 
-    fn record_crowding(&self, state: &mut State) {
-        let is_crowded =
+    fn update_congestion(&self, state: &mut State) {
+        let is_congested =
             2 * state.commands > state.limit.max(MIN_COMMANDS) || 2 * state.bytes > self.max_bytes;
-        if std::mem::replace(&mut state.is_crowded, is_crowded) != is_crowded {
-            self.shares.set_crowded(is_crowded);
+        if std::mem::replace(&mut state.is_congested, is_congested) != is_congested {
+            self.shares.set_congested(is_congested);
         }
     }
 
-    fn learn(&self, taken: Instant, now: Instant) {
-        self.shares.learn(taken, now);
-        let age = now.saturating_duration_since(taken);
+    fn record_latency(&self, acquired_at: Instant, now: Instant) {
+        self.shares.record_latency(acquired_at, now);
+        let age = now.saturating_duration_since(acquired_at);
         let mut state = self.state.lock();
         if age <= self.target {
             state.limit = self.max_commands.min(state.limit + 1);
             return;
         }
         // Commands admitted before the last decrease must not cause another.
-        if state.lowered.is_none_or(|at| taken >= at) {
+        if state.last_decrease.is_none_or(|at| acquired_at >= at) {
             let in_progress = state.commands.min(state.limit);
             // Scale the limit to what would have met the target latency, assuming that other load is constant.
             let share = (self.target.as_secs_f64() / age.as_secs_f64()).clamp(0.25, 0.75);
             let timely = (in_progress as f64 * share) as usize;
             state.limit = MIN_COMMANDS.max(timely).min(self.max_commands);
-            state.lowered = Some(now);
+            state.last_decrease = Some(now);
         }
     }
 }
@@ -172,21 +173,21 @@ impl State {
     }
 }
 
-impl Ticket {
-    /// The command has its outcome.
+impl Permit {
+    /// Releases the reservation when the command completes.
     pub(crate) fn done(self, now: Instant) {
         if !self.is_ack {
-            self.budget.learn(self.taken, now);
+            self.budget.record_latency(self.acquired_at, now);
         }
     }
 }
 
-impl Drop for Ticket {
+impl Drop for Permit {
     fn drop(&mut self) {
         let mut state = self.budget.state.lock();
         *state.count(self.is_ack) -= 1;
         state.bytes -= self.bytes;
-        self.budget.record_crowding(&mut state);
+        self.budget.update_congestion(&mut state);
         if let Some((user, references)) = self.references.take() {
             state.references -= references;
             let own = state.users.get_mut(&user).map(|own| {
@@ -235,7 +236,7 @@ mod tests {
     }
 
     /// Takes all available tickets.
-    fn fill(budget: &Arc<Budget>, body: usize, now: Instant) -> Vec<Ticket> {
+    fn fill(budget: &Arc<Budget>, body: usize, now: Instant) -> Vec<Permit> {
         std::iter::from_fn(|| budget.take(&user("alice"), &send(body), 0, now).ok()).collect()
     }
 
@@ -254,8 +255,8 @@ mod tests {
         use crate::requests::shares::Sender;
         let (budget, now) = (new(), Instant::now());
         let _charge = budget.shares.charge(Sender::User(user("alice")), MAX_BYTES);
-        let mut tickets = fill(&budget, 16_000, now);
-        tickets.pop().unwrap().done(now + 4 * TARGET);
+        let mut permits = fill(&budget, 16_000, now);
+        permits.pop().unwrap().done(now + 4 * TARGET_LATENCY);
         let admits = |name| budget.take(&user(name), &send(200), 0, now).is_ok();
         assert_eq!(["alice", "bob"].map(admits), [false, true]);
     }
@@ -287,9 +288,9 @@ mod tests {
         let mut now = Instant::now();
         let mut slots = vec![fill(&budget, 0, now).len()];
         for _ in 0..20 {
-            let taken = fill(&budget, 0, now);
-            now += TARGET * 2;
-            taken.into_iter().for_each(|ticket| ticket.done(now));
+            let acquired_at = fill(&budget, 0, now);
+            now += TARGET_LATENCY * 2;
+            acquired_at.into_iter().for_each(|permit| permit.done(now));
             slots.push(fill(&budget, 0, now).len());
         }
         // Twice the target latency halves the limit.
@@ -304,9 +305,9 @@ mod tests {
         let device = "phone".parse().unwrap();
         let ack = Command::Acknowledge { user: user("bob"), device, seq: 1 };
         let acks = || std::iter::from_fn(|| budget.take(&user("bob"), &ack, 0, now).ok());
-        let taken: Vec<_> = acks().collect();
-        assert_eq!((taken.len(), fill(&budget, 0, now).len()), (MAX_COMMANDS, MIN_COMMANDS));
-        drop(taken);
+        let acquired_at: Vec<_> = acks().collect();
+        assert_eq!((acquired_at.len(), fill(&budget, 0, now).len()), (MAX_COMMANDS, MIN_COMMANDS));
+        drop(acquired_at);
         assert!(acks().next().is_some());
     }
 
@@ -315,14 +316,14 @@ mod tests {
         let budget = new();
         let mut now = Instant::now();
         for _ in 0..20 {
-            let taken = fill(&budget, 0, now);
-            now += TARGET * 2;
-            taken.into_iter().for_each(|ticket| ticket.done(now));
+            let acquired_at = fill(&budget, 0, now);
+            now += TARGET_LATENCY * 2;
+            acquired_at.into_iter().for_each(|permit| permit.done(now));
         }
         while fill(&budget, 0, now).len() < MAX_COMMANDS {
-            let taken = fill(&budget, 0, now);
-            now += TARGET / 2;
-            taken.into_iter().for_each(|ticket| ticket.done(now));
+            let acquired_at = fill(&budget, 0, now);
+            now += TARGET_LATENCY / 2;
+            acquired_at.into_iter().for_each(|permit| permit.done(now));
         }
     }
 
@@ -331,6 +332,6 @@ mod tests {
         let budget = new();
         let now = Instant::now();
         drop(fill(&budget, 0, now));
-        assert_eq!(fill(&budget, 0, now + TARGET * 9).len(), MAX_COMMANDS);
+        assert_eq!(fill(&budget, 0, now + TARGET_LATENCY * 9).len(), MAX_COMMANDS);
     }
 }

@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 const COMMAND_COST: usize = 1024;
 const REFERENCE_COST: usize = 16;
 const MIN_SHARE: usize = 32 * 1024;
-const FIRST_SHARE: usize = 1024 * 1024;
+const INITIAL_SHARE: usize = 1024 * 1024;
 const MAX_SHARE: usize = 4 * 1024 * 1024;
 /// The tolerated queueing delay is this part of the time without a heavy sender, plus [`MIN_TOLERANCE`].
 const TOLERANCE: f64 = 0.4;
@@ -26,7 +26,7 @@ const MIN_TOLERANCE: Duration = Duration::from_millis(5);
 /// Rounds within which an unusually fast one is forgotten.
 const BASE_ROUNDS: u32 = 128;
 /// A decrease aims at this part of what the path holds without a queue. The queue must drain, or the base would creep up.
-const DRAIN: f64 = 0.55;
+const DRAIN_FACTOR: f64 = 0.55;
 
 pub(crate) fn cost(bytes: usize, references: usize) -> usize {
     COMMAND_COST + bytes + REFERENCE_COST * references
@@ -51,7 +51,7 @@ struct State {
     share: usize,
     max: usize,
     /// Whether the node's budget is half used. The rest is then kept for light senders.
-    is_crowded: bool,
+    is_congested: bool,
     /// How long a command takes without a heavy sender.
     base: Duration,
     round: Round,
@@ -93,9 +93,9 @@ impl Shares {
         let (accounts, round) = (HashMap::new(), Round::from(Instant::now()));
         Arc::new(Self(Mutex::new(State {
             accounts,
-            share: FIRST_SHARE.min(max),
+            share: INITIAL_SHARE.min(max),
             max,
-            is_crowded: false,
+            is_congested: false,
             base: Duration::MAX,
             round,
             was_light: true,
@@ -103,12 +103,12 @@ impl Shares {
         })))
     }
 
-    /// Charges a sender that will itself wait while its share [is used up](Self::is_used_up).
+    /// Charges a sender that will itself wait while its share [is used up](Self::is_exhausted).
     pub(crate) fn charge(self: &Arc<Self>, sender: Sender, cost: usize) -> Charge {
         self.0.lock().charge(self, sender, cost)
     }
 
-    pub(crate) fn is_used_up(&self, sender: &Sender) -> bool {
+    pub(crate) fn is_exhausted(&self, sender: &Sender) -> bool {
         let state = self.0.lock();
         state.accounts.get(sender).is_some_and(|it| it.in_flight >= state.limit())
     }
@@ -144,12 +144,12 @@ impl Shares {
         own <= MIN_SHARE && all_bytes.checked_div(accounts.len()).is_some_and(|mean| 4 * own < mean)
     }
 
-    pub(super) fn set_crowded(&self, is_crowded: bool) {
-        self.0.lock().is_crowded = is_crowded;
+    pub(super) fn set_congested(&self, is_congested: bool) {
+        self.0.lock().is_congested = is_congested;
     }
 
     /// Records a command's latency, and adjusts the share once per round.
-    pub(super) fn learn(&self, began: Instant, now: Instant) {
+    pub(super) fn record_latency(&self, began: Instant, now: Instant) {
         let mut state = self.0.lock();
         if began >= state.round.began && state.round.commands > 0 {
             state.adjust(now);
@@ -167,7 +167,7 @@ impl From<Instant> for Round {
 
 impl State {
     fn limit(&self) -> usize {
-        if self.is_crowded { MIN_SHARE } else { self.share }
+        if self.is_congested { MIN_SHARE } else { self.share }
     }
 
     fn charge(&mut self, shares: &Arc<Shares>, sender: Sender, cost: usize) -> Charge {
@@ -181,7 +181,7 @@ impl State {
     fn adjust(&mut self, now: Instant) {
         let Round { commands, total, peak, .. } = std::mem::replace(&mut self.round, now.into());
         let mean = total / commands;
-        // What is slow without a heavy sender is due to the links, the disks or the number of users.
+        // Latency without a heavy sender is due to the links, the disks or the number of users.
         let is_light = peak.min(self.share) <= MIN_SHARE && self.was_light;
         self.was_light = peak.min(self.share) <= MIN_SHARE;
         self.base = if is_light { mean } else { self.base.min(mean) };
@@ -194,10 +194,10 @@ impl State {
         }
         let share = if delay > tolerated {
             self.was_lowered = true;
-            (self.share.min(peak) as f64 * DRAIN * self.base.div_duration_f64(mean)) as usize
+            (self.share.min(peak) as f64 * DRAIN_FACTOR * self.base.div_duration_f64(mean)) as usize
         } else {
             let step = if delay > tolerated / 2 { self.share / 8 } else { self.share / 2 };
-            (self.share + step).min(FIRST_SHARE.max(2 * peak))
+            (self.share + step).min(INITIAL_SHARE.max(2 * peak))
         };
         self.share = share.clamp(MIN_SHARE, self.max);
     }
@@ -250,7 +250,7 @@ mod tests {
         let (mut in_flight, mut free, mut since, mut total) =
             (VecDeque::new(), *now, *now, Duration::ZERO);
         for count in 0..2 * COMMANDS {
-            while !shares.is_used_up(&Sender::Import) {
+            while !shares.is_exhausted(&Sender::Import) {
                 free = free.max(*now) + service;
                 in_flight.push_back((
                     *now,
@@ -260,7 +260,7 @@ mod tests {
             }
             let (began, done, _charge) = in_flight.pop_front().unwrap();
             *now = done;
-            shares.learn(began, done);
+            shares.record_latency(began, done);
             total += done - began;
             if count == COMMANDS {
                 (since, total) = (done, Duration::ZERO);

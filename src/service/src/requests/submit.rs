@@ -23,7 +23,7 @@ use roost_storage::version;
 use tokio::time::Instant;
 
 use self::check::Check;
-use super::budget::Ticket;
+use super::budget::Permit;
 use super::caller::{Caller, Checks};
 use super::shares::{self, Charge, Sender};
 use super::table::{self, Row};
@@ -85,9 +85,9 @@ impl Started {
 
 enum Stage {
     /// Submitted without a condition.
-    Submitted(Ticket, Pending),
+    Submitted(Permit, Pending),
     /// Submitted on the condition that this node's settings are current.
-    Conditional(Submission, Ticket, Pending),
+    Conditional(Submission, Permit, Pending),
     /// To be checked against this copy of the settings first.
     Optimistic(Submission, (Arc<Active>, Slot)),
     /// To be checked against fresh settings; with the result of counting it against the rate limits.
@@ -127,13 +127,13 @@ impl Service {
         command: Command,
         deadline: Instant,
     ) -> Result<Committed, SubmitError> {
-        let ticket = self.ticket(&UserId::feed(), &command, Instant::now())?;
+        let permit = self.permit(&UserId::feed(), &command, Instant::now())?;
         let result = self.propose(command, deadline).await;
-        ticket.done(Instant::now());
+        permit.done(Instant::now());
         result
     }
 
-    /// Submits a command past the budget; its entry becomes a part of the trace of the HTTP request that is being answered.
+    /// Submits a command, bypassing the budget. Its log entry joins the current HTTP request's trace.
     pub(crate) async fn propose(
         &self,
         command: Command,
@@ -170,8 +170,9 @@ impl Service {
             self.budget.shares.charge(Sender::User(it.user.clone()), self.cost(&command))
         });
         let (rates, deadline) = (rates::of(&known.policies), now + self.options.request_timeout);
-        let paced = checks.device.map_or(Ok(()), |it| self.pace(it, rates, &row, now));
-        let is_admitted = paced.is_ok()
+        let rate_result =
+            checks.device.map_or(Ok(()), |it| self.charge_rate_limit(it, rates, &row, now));
+        let is_admitted = rate_result.is_ok()
             && !needs_text
             && checks.device.is_none_or(|device| device.check(self, known.version).is_ok());
         let passes = is_admitted
@@ -186,13 +187,13 @@ impl Service {
             }
             let submission =
                 Submission { origin, request, rates, turn: turns.next(None), deadline };
-            return Ok(Started(Stage::Unchecked(submission, paced), charge));
+            return Ok(Started(Stage::Unchecked(submission, rate_result), charge));
         };
-        let ticket = self.ticket(&origin.user, &command, now)?;
+        let permit = self.permit(&origin.user, &command, now)?;
         let pending = self.cluster.submit(command.only_if(Condition::Settings(version)), deadline);
         let submission =
             Submission { origin, request, rates, turn: turns.next(Some(version)), deadline };
-        Ok(Started(Stage::Conditional(submission, ticket, pending), charge))
+        Ok(Started(Stage::Conditional(submission, permit, pending), charge))
     }
 
     /// Submits a command that needs no further check, within this user's share of the budget.
@@ -202,9 +203,9 @@ impl Service {
         command: Command,
         now: Instant,
     ) -> Result<Started, SubmitError> {
-        let ticket = self.ticket(user, &command, now)?;
+        let permit = self.permit(user, &command, now)?;
         let pending = self.cluster.submit(command, now + self.options.request_timeout);
-        Ok(Started(Stage::Submitted(ticket, pending), None))
+        Ok(Started(Stage::Submitted(permit, pending), None))
     }
 
     /// Validates and checks the send of a bot or a bridge. These store it in one command with their own progress, which
@@ -240,9 +241,9 @@ impl Service {
     ) -> Result<Started, SubmitError> {
         let command =
             Command::Acknowledge { user: device.user.clone(), device: device.device.clone(), seq };
-        let ticket = self.ticket(&device.user, &command, now)?;
+        let permit = self.permit(&device.user, &command, now)?;
         let pending = device.submit(self, notifier, command, now + self.options.request_timeout);
-        Ok(Started(Stage::Submitted(ticket, pending), None))
+        Ok(Started(Stage::Submitted(permit, pending), None))
     }
 
     /// Waits for a command's outcome.
@@ -251,43 +252,43 @@ impl Service {
     /// What a check, the budget or the cluster says.
     pub async fn finish(&self, started: Started) -> Result<Committed, Failure> {
         let Started(stage, _charge) = started;
-        let (request, paced, copy) = match stage {
-            Stage::Submitted(ticket, pending) => {
-                return outcome(ticket, pending).await.map_err(Failure::Submit);
+        let (request, rate_result, copy) = match stage {
+            Stage::Submitted(permit, pending) => {
+                return outcome(permit, pending).await.map_err(Failure::Submit);
             }
-            Stage::Conditional(mut request, ticket, pending) => {
-                let result = outcome(ticket, pending).await;
+            Stage::Conditional(mut request, permit, pending) => {
+                let result = outcome(permit, pending).await;
                 if !is_stale(&result) {
                     request.turn.wait_for_earlier().await;
                     return result.map_err(Failure::Submit);
                 }
                 (request, Ok(()), None)
             }
-            Stage::Unchecked(request, paced) => (request, paced, None),
+            Stage::Unchecked(request, rate_result) => (request, rate_result, None),
             Stage::Optimistic(request, copy) => (request, Ok(()), Some(copy)),
         };
         // Boxed, so that the usual command does not carry this future's size.
-        Box::pin(self.check_and_submit(request, paced, copy)).await
+        Box::pin(self.check_and_submit(request, rate_result, copy)).await
     }
 
     /// Checks a request, against fresh settings unless the `copy` is enough, and submits it in its turn.
     async fn check_and_submit(
         &self,
         submission: Submission,
-        paced: Result<(), ErrorBody>,
+        rate_result: Result<(), ErrorBody>,
         copy: Option<(Arc<Active>, Slot)>,
     ) -> Result<Committed, Failure> {
         let Submission { origin, request, rates, mut turn, deadline } = submission;
         let (row, checks) = (table::row(&request)?, origin.caller.checks());
         let check = Check { service: self, origin: &origin, row: &row, deadline };
-        let mut answered = None;
+        let mut filter_result = None;
         if let Some(copy) = copy
-            && let Some(result) = check.try_optimistic(&mut turn, copy, &mut answered).await
+            && let Some(result) = check.try_optimistic(&mut turn, copy, &mut filter_result).await
         {
             turn.wait_for_earlier().await;
             return result;
         }
-        let passed = check.pass(&mut turn, rates, paced, answered).await;
+        let passed = check.run_checks(&mut turn, rates, rate_result, filter_result).await;
         turn.wait_for_earlier().await;
         let (mut command, mut grounds) = passed?;
         let is_rewritten = matches!(
@@ -305,7 +306,7 @@ impl Service {
             }
             command = command.only_if(Condition::Grounds { user: device.user.clone(), grounds });
         }
-        let ticket = self.ticket(&origin.user, &command, Instant::now())?;
+        let permit = self.permit(&origin.user, &command, Instant::now())?;
         let submitted = match checks.device {
             Some(device) => Some(device.submitted.read().await),
             None => None,
@@ -313,13 +314,13 @@ impl Service {
         let pending = self.cluster.submit(command, deadline);
         // This command's order is fixed, so the next may proceed.
         drop(turn);
-        let result = outcome(ticket, pending).await;
+        let result = outcome(permit, pending).await;
         drop(submitted);
         if guarded.is_some() && is_stale(&result) {
-            return Err(check.why_stale().await.into());
+            return Err(check.stale_error().await.into());
         }
         if is_rewritten && result == Err(Rejection::ClientIdReused.into()) {
-            return check.repeat_original().await;
+            return check.resubmit_original().await;
         }
         Ok(result?)
     }
@@ -373,7 +374,7 @@ impl Service {
     }
 
     /// Counts a write against a device's rate limits.
-    fn pace(
+    fn charge_rate_limit(
         &self,
         device: &DeviceSession,
         rates: Rates,
@@ -390,11 +391,11 @@ impl Service {
 
     /// Whether a user's connections may start more writes.
     pub fn is_within_share(&self, user: &UserId) -> bool {
-        !self.budget.shares.is_used_up(&Sender::User(user.clone()))
+        !self.budget.shares.is_exhausted(&Sender::User(user.clone()))
     }
 
-    /// Has a backend's write wait for its user's share, and then for that of all backends. That is twice as large, so that a
-    /// flood in one name leaves space for the others.
+    /// Waits for the user's share, and then for the share of all backends. The latter is twice as large, so that a flood
+    /// on behalf of one user leaves capacity for the others.
     pub(super) async fn await_share(
         &self,
         user: &UserId,
@@ -407,12 +408,12 @@ impl Service {
     }
 
     /// Reserves capacity for a command in the node's budget.
-    fn ticket(
+    fn permit(
         &self,
         user: &UserId,
         command: &Command,
         now: Instant,
-    ) -> Result<Ticket, SubmitError> {
+    ) -> Result<Permit, SubmitError> {
         let references = self.cluster.references(command);
         self.budget.take(user, command, references, now).inspect_err(|_| {
             if planted::is(Bug::RefusedYetDone) {
@@ -422,9 +423,9 @@ impl Service {
     }
 }
 
-async fn outcome(ticket: Ticket, pending: Pending) -> Result<Committed, SubmitError> {
+async fn outcome(permit: Permit, pending: Pending) -> Result<Committed, SubmitError> {
     let result = pending.await;
-    ticket.done(Instant::now());
+    permit.done(Instant::now());
     result
 }
 

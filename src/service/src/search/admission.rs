@@ -83,7 +83,7 @@ impl Admission {
     }
 
     /// Waits for an admitted search's turn.
-    pub(super) async fn turn(&self) -> OwnedSemaphorePermit {
+    pub(super) async fn run_permit(&self) -> OwnedSemaphorePermit {
         Arc::clone(&self.running).acquire_owned().await.expect("the semaphore is never closed")
     }
 }

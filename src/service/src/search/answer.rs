@@ -20,8 +20,8 @@ use crate::Service;
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, error, fault, field};
 use crate::limits::check_bytes;
-use crate::messages::own_message;
-use crate::reads::{check_reader, ended_early, shown_ms};
+use crate::messages::message_for_reader;
+use crate::reads::{blocking_task_error, check_reader, shown_ms};
 use crate::requests::query::{self, Reader};
 
 impl query::Query for Search {
@@ -66,7 +66,7 @@ pub(crate) async fn search(
     if let Some(id) = &request.conversation {
         service.reads.read_inline(|view| check_reader(view, id, request.reader.as_ref()))??;
     }
-    let patient_until = deadline.min(Instant::now() + MAX_LAG);
+    let index_deadline = deadline.min(Instant::now() + MAX_LAG);
     let slot = match &request.reader {
         Some(user) => Some(admission.acquire_slot(user, deadline).await?),
         None => None,
@@ -75,12 +75,12 @@ pub(crate) async fn search(
     let (index, applied) = (Arc::clone(service.hub.search_index()), service.cluster.applied());
     // An `applied` from before a restore may be ahead of this cluster.
     let required = seen.max(params.applied.unwrap_or(0)).min(applied);
-    wait_for(&index, required, patient_until).await;
-    let turn = admission.turn().await;
+    wait_for(&index, required, index_deadline).await;
+    let run_permit = admission.run_permit().await;
     let (store, clock_ms) = (Arc::clone(service.cluster.store()), service.cluster.unix_ms());
     let found = host::run_blocking(move || {
         // The caller may be gone by now; the search counts until it is done.
-        let _permits = (turn, admitted, slot);
+        let _permits = (run_permit, admitted, slot);
         // Before and after: a build may end during the search, or begin.
         let was_complete = index.is_complete(required);
         let mut page = find(&index, &store, request, clock_ms)?;
@@ -88,14 +88,14 @@ pub(crate) async fn search(
         page.applied = applied;
         Ok(page)
     });
-    let page = found.await.map_err(|why| ended_early(&why))?.map_err(refusal)?;
+    let page = found.await.map_err(|why| blocking_task_error(&why))?.map_err(search_error)?;
     service.metrics.search.answered(page.complete, began.elapsed());
     Ok(page)
 }
 
 fn validate(params: &Search) -> Result<Request, ErrorBody> {
     check_bytes("text", params.text.len(), MAX_SEARCH_BYTES)?;
-    let query = Query::parse(&params.text).map_err(|why| refusal(why.into()))?;
+    let query = Query::parse(&params.text).map_err(|why| search_error(why.into()))?;
     let limit = params.limit.map_or(DEFAULT_SEARCH_HITS, |limit| limit as usize);
     if !(1..=MAX_SEARCH_HITS).contains(&limit) {
         return Err(bad_request(format!("`limit` must be between 1 and {MAX_SEARCH_HITS}")));
@@ -126,7 +126,7 @@ pub(crate) async fn check_enabled(service: &Service) -> Result<(), ErrorBody> {
     Ok(())
 }
 
-/// Waits until the index is complete up to a log index, unless that is hopeless.
+/// Waits until the index is complete up to a log index, unless it cannot catch up in time.
 async fn wait_for(index: &Index, required: u64, until: Instant) {
     let mut pause = Duration::from_millis(1);
     while !index.is_complete(required) && Instant::now() + pause < until && index.hurry() {
@@ -165,7 +165,7 @@ fn hit_out(view: &View<'_>, request: &Request, hit: Hit) -> Result<SearchHit, Fa
         ranges.into_iter().map(|range| (range.start as u32, range.end as u32)).collect()
     };
     let message =
-        own_message(view, request.reader.as_ref(), &conversation, message, request.now_ms)?;
+        message_for_reader(view, request.reader.as_ref(), &conversation, message, request.now_ms)?;
     let mut hit = SearchHit::new(conversation.into(), message);
     hit.ranges = offsets(body);
     for (index, ranges) in (0..).zip(files).filter(|(_, ranges)| !ranges.is_empty()) {
@@ -176,7 +176,7 @@ fn hit_out(view: &View<'_>, request: &Request, hit: Hit) -> Result<SearchHit, Fa
     Ok(hit)
 }
 
-fn refusal(why: FindError) -> ErrorBody {
+fn search_error(why: FindError) -> ErrorBody {
     match why {
         FindError::Query(why @ QueryError::TooManyTerms) => {
             error(ErrorCode::TooLarge, why.to_string())

@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Poll interval of the setting while search is off.
 const DISABLED_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// A build pauses when this much of the disk is used, in percent. Eviction begins at 90.
-const PAUSE_FROM: u64 = 85;
+const PAUSE_AT_DISK_PERCENT: u64 = 85;
 /// A deletion that is older gets a warning, as in `monitoring/alerts.yml`.
 const PURGE_OVERDUE: Duration = Duration::from_secs(45 * 60);
 
@@ -101,7 +101,7 @@ async fn follow(service: &Arc<Service>) {
 }
 
 fn space(space: DiskSpace) -> Space {
-    if space.used >= space.most / 100 * PAUSE_FROM {
+    if space.used >= space.most / 100 * PAUSE_AT_DISK_PERCENT {
         Space::NearlyFull
     } else if space.is_scarce() {
         Space::Scarce

@@ -47,22 +47,22 @@ impl Cache {
 /// Brings the copy, and the accepted token keys, up to date with this node's store.
 pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     let (cache, store) = (&service.settings, service.cluster.store());
-    let known = cache.get();
-    if known.version.is_some() && known.version == store.settings_version() {
-        return Ok(known);
+    let cached = cache.get();
+    if cached.version.is_some() && cached.version == store.settings_version() {
+        return Ok(cached);
     }
     let _loading = cache.loading.lock();
     // Read both before the settings, which are then at least as new.
     let applied = store.applied_state().applied.map(|position| position.index);
     let version = store.settings_version();
-    let known = cache.get();
-    if known.version == version && (version.is_some() || known.applied == applied) {
-        return Ok(known);
+    let cached = cache.get();
+    if cached.version == version && (version.is_some() || cached.applied == applied) {
+        return Ok(cached);
     }
     let policies = stored(service, &crate::policies::metadata_key())?.unwrap_or_default();
     let filter = stored(service, &filter::Settings::metadata_key())?;
     signers::load_keys(service)?;
-    if filter != known.filter {
+    if filter != cached.filter {
         service.filter.reset();
     }
     let active = Arc::new(Active { version, applied, policies, filter });

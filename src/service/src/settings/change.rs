@@ -18,10 +18,10 @@ use crate::errors::{bad_request, submit_error};
 /// A command and its precondition; `None` if nothing changes.
 pub(crate) type Write = Option<(Command, Condition)>;
 
-/// Calls `plan` on a fresh state and submits its write, until no concurrent change gets in between.
+/// Calls `plan` on fresh state and submits its write, retrying on conflict.
 ///
-/// It does not count against the command budget: an overloaded node must still take a rate limit. One change at a
-/// time is under way at a node, which also keeps conflicts few.
+/// It bypasses the command budget, so that an overloaded node still accepts a new rate limit. A node makes one change at
+/// a time, which also reduces conflicts.
 pub(crate) async fn update<R, E: From<ErrorBody>>(
     service: &Service,
     mut plan: impl FnMut() -> Result<(Write, R), E>,
@@ -32,14 +32,14 @@ pub(crate) async fn update<R, E: From<ErrorBody>>(
     let _turn = turn.map_err(|_| failed(SubmitError::NotAvailable))?;
     loop {
         service.cluster.read_barrier(deadline).await.map_err(failed)?;
-        let (write, answer) = plan()?;
-        let Some((command, condition)) = write else { return Ok(answer) };
+        let (write, output) = plan()?;
+        let Some((command, condition)) = write else { return Ok(output) };
         match service.propose(guarded(service, command.clone(), condition), deadline).await {
             Ok(done) => {
                 // Token keys change here before the answer. If this fails, the change is committed all the same.
                 let _ = service.cluster.wait_applied(done.index, deadline).await;
                 let _ = active::load(service);
-                return Ok(answer);
+                return Ok(output);
             }
             Err(SubmitError::Rejected(Rejection::Changed)) => {}
             // A command that is repeated after a change of leader may conflict with its own first attempt.
@@ -47,14 +47,14 @@ pub(crate) async fn update<R, E: From<ErrorBody>>(
                 if service.cluster.read_barrier(deadline).await.is_ok()
                     && is_applied(service, &command) =>
             {
-                return Ok(answer);
+                return Ok(output);
             }
             Err(why) => return Err(failed(why)),
         }
     }
 }
 
-/// A command with its condition; without it while some node runs a version that knows no conditions.
+/// Makes a command conditional, unless some node's version does not support conditions.
 pub(crate) fn guarded(service: &Service, command: Command, condition: Condition) -> Command {
     match service.cluster.store().settings_version() {
         Some(_) => command.only_if(condition),
@@ -85,8 +85,8 @@ pub(crate) async fn change_metadata<R, E: From<ErrorBody>>(
 ) -> Result<R, E> {
     update(service, || {
         let old = service.reads.metadata(&key)?;
-        let (new, answer) = change(old.as_ref())?;
-        Ok((swap(&key, old, new), answer))
+        let (new, output) = change(old.as_ref())?;
+        Ok((swap(&key, old, new), output))
     })
     .await
 }
@@ -107,8 +107,8 @@ pub(crate) async fn change<T: Serialize + DeserializeOwned, R, E: From<ErrorBody
 ) -> Result<R, E> {
     change_metadata(service, key, |old| {
         let mut value = decode(old);
-        let answer = change(&mut value)?;
-        Ok((value.as_ref().map(encode).transpose()?, answer))
+        let output = change(&mut value)?;
+        Ok((value.as_ref().map(encode).transpose()?, output))
     })
     .await
 }
@@ -118,7 +118,7 @@ pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Bytes, ErrorBody> {
     serde_json::to_vec(value).map(Bytes::from).map_err(|why| bad_request(why.to_string()))
 }
 
-/// Replaces a webhook's settings by what `change` makes of them, with the event after which it goes on, if that changes.
+/// Replaces a webhook's settings with the result of `change`, which may also move its cursor.
 pub(crate) async fn change_webhook<R, E: From<ErrorBody>>(
     service: &Service,
     id: &WebhookId,
@@ -126,10 +126,10 @@ pub(crate) async fn change_webhook<R, E: From<ErrorBody>>(
 ) -> Result<R, E> {
     update(service, || {
         let old = webhook(service, id);
-        let (settings, after, answer) = change(old.clone())?;
+        let (settings, after, output) = change(old.clone())?;
         let command = Command::SetWebhook { id: id.clone(), settings, after };
         let condition = Condition::Webhook { id: id.clone(), settings: old.map(Box::new) };
-        Ok((Some((command, condition)), answer))
+        Ok((Some((command, condition)), output))
     })
     .await
 }

@@ -10,13 +10,13 @@ use roost_storage::{Fault, version};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::texts::Key;
-use super::{still_writes, streaming_message};
+use super::{may_still_write, streaming_message};
 use crate::Service;
 use crate::errors::error;
 use crate::hub::registry::Hub;
 
 /// Retry delay for reaching the leader.
-const RETRY: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Calls [`answer`] on the leader, or locally until all nodes are upgraded.
 pub(super) async fn ask(
@@ -32,7 +32,7 @@ pub(super) async fn ask(
                 Ok(text) => return Ok(text),
                 // The piece may have been added, so no later refusal would be true.
                 Err(_) if matches!(request, TextRequest::Extend { .. }) => return Err(silent()),
-                Err(_) => sleep(RETRY).await,
+                Err(_) => sleep(RETRY_DELAY).await,
             }
         }
         let (hub, key) = (service.hub.clone(), key.clone());
@@ -61,7 +61,7 @@ pub(crate) fn answer(
     let Some(message) = streaming_message(view, key, view.shown_ms())? else { return Ok(None) };
     // The sender may have been muted while the filter was asked.
     if matches!(request, TextRequest::Extend { .. })
-        && !still_writes(hub, view, &message.sender, &key.0)?
+        && !may_still_write(hub, view, &message.sender, &key.0)?
     {
         return Ok(None);
     }

@@ -55,11 +55,11 @@ pub(crate) struct Live {
 
 impl Live {
     fn pace(&self, user: &UserId) -> Result<(), ErrorBody> {
-        let (mut paces, now) = (self.rate_limiters.lock(), Instant::now());
-        if paces.len() >= EVICT_ABOVE_USERS && paces.len() == paces.capacity() {
-            paces.retain(|_, pace| !pace.is_idle(now));
+        let (mut limiters, now) = (self.rate_limiters.lock(), Instant::now());
+        if limiters.len() >= EVICT_ABOVE_USERS && limiters.len() == limiters.capacity() {
+            limiters.retain(|_, pace| !pace.is_idle(now));
         }
-        paces.entry(user.clone()).or_default().take(SIGNALS_PER_MINUTE, now).map_err(|left| {
+        limiters.entry(user.clone()).or_default().take(SIGNALS_PER_MINUTE, now).map_err(|left| {
             let message = format!("a user can send {SIGNALS_PER_MINUTE} signals a minute");
             error(ErrorCode::RateLimited, message).after_ms(left.as_millis() as u64 + 1)
         })
@@ -71,7 +71,7 @@ fn refused(why: Rejection) -> ErrorBody {
 }
 
 /// Whether a user whom the sender's node has admitted may still write.
-fn still_writes(
+fn may_still_write(
     hub: &Hub,
     view: &View<'_>,
     user: &UserId,
@@ -127,7 +127,7 @@ impl Query for protocol::Signal {
     }
 }
 
-/// Pushes events to the sessions of this node; returns what is missing before some of the pieces.
+/// Pushes events to local sessions. Returns the gaps that precede any out-of-order pieces.
 pub(crate) fn deliver(
     hub: &Hub,
     view: &View<'_>,
@@ -136,7 +136,7 @@ pub(crate) fn deliver(
     let mut gaps = Vec::new();
     for LiveEvent { conversation, user, device, content } in events {
         // The sender may have lost the right while the event was on its way.
-        if !still_writes(hub, view, &user, &conversation)? {
+        if !may_still_write(hub, view, &user, &conversation)? {
             continue;
         }
         let from = (&user, device.as_ref());
@@ -158,7 +158,8 @@ pub(crate) fn deliver(
     Ok(gaps)
 }
 
-/// The connected members who get a signal: nobody who blocks its sender, and under strict blocks nobody whom that blocks.
+/// A signal's connected recipients. Excludes members who block the sender and, under strict blocks, those whom the
+/// sender blocks.
 fn signal_recipients(
     hub: &Hub,
     view: &View<'_>,
@@ -225,5 +226,5 @@ fn deliver_piece(
 
 fn notify(hub: &Hub, recipients: &[UserId], from: (&UserId, Option<&DeviceId>), push: Push) {
     let push = Arc::new(push);
-    hub.signals_except(recipients, from).iter().for_each(|signal| signal.put_best_effort(&push));
+    hub.notifiers_except(recipients, from).iter().for_each(|signal| signal.put_best_effort(&push));
 }

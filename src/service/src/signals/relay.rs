@@ -29,29 +29,29 @@ const BATCH_DELAY: Duration = Duration::from_millis(40);
 
 /// The nodes with queued or in-flight events. Each has a task.
 #[derive(Debug, Default)]
-pub(super) struct Relay(Mutex<BTreeMap<NodeId, Waiting>>);
+pub(super) struct Relay(Mutex<BTreeMap<NodeId, PeerQueue>>);
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct PeerQueue {
     signals: VecDeque<LiveEvent>,
     /// The texts that have grown. Their bytes are read when they are sent.
-    texts: BTreeMap<Key, Grown>,
+    texts: BTreeMap<Key, TextUpdate>,
     /// The keys of `texts`, in FIFO order.
-    turns: VecDeque<Key>,
+    order: VecDeque<Key>,
 }
 
 /// The writer of a text, and the offset from which a node may lack it.
 #[derive(Debug, Clone)]
-pub(super) struct Grown {
+pub(super) struct TextUpdate {
     pub(super) user: UserId,
     pub(super) device: Option<DeviceId>,
     pub(super) offset: u64,
 }
 
-impl Waiting {
-    fn grew(&mut self, key: &Key, grown: &Grown) {
+impl PeerQueue {
+    fn grew(&mut self, key: &Key, grown: &TextUpdate) {
         let known = self.texts.entry(key.clone()).or_insert_with(|| {
-            self.turns.push_back(key.clone());
+            self.order.push_back(key.clone());
             grown.clone()
         });
         known.offset = known.offset.min(grown.offset);
@@ -64,9 +64,9 @@ impl Waiting {
         let (texts, mut bytes) = (hub.live.texts.lock(), 0);
         while events.len() - signals < PIECES_PER_CALL.0
             && bytes < PIECES_PER_CALL.1
-            && let Some(key) = self.turns.pop_front()
+            && let Some(key) = self.order.pop_front()
         {
-            if let Some(Grown { user, device, offset }) = self.texts.remove(&key)
+            if let Some(TextUpdate { user, device, offset }) = self.texts.remove(&key)
                 && let Some(text) =
                     texts.text(&key).and_then(|text| text.get(usize::try_from(offset).ok()?..))
             {
@@ -84,12 +84,12 @@ impl Waiting {
 /// # Errors
 /// `overloaded` if this node is far behind with its own sessions.
 pub(super) fn signal(service: &Service, event: &LiveEvent) -> Result<(), ErrorBody> {
-    let is_full = |waiting: &Waiting| waiting.signals.len() >= MAX_WAITING;
+    let is_full = |waiting: &PeerQueue| waiting.signals.len() >= MAX_WAITING;
     if service.hub.live.relay.0.lock().get(&service.node_id()).is_some_and(is_full) {
         let message = "too many signals are waiting on this node";
         return Err(error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS));
     }
-    for_all(service, |waiting| {
+    enqueue_for_all(service, |waiting| {
         if !is_full(waiting) {
             waiting.signals.push_back(event.clone());
         }
@@ -98,18 +98,18 @@ pub(super) fn signal(service: &Service, event: &LiveEvent) -> Result<(), ErrorBo
 }
 
 /// Broadcasts a text from an offset on, even if that part is empty.
-pub(super) fn grew(service: &Service, key: &Key, grown: &Grown) {
-    for_all(service, |waiting| waiting.grew(key, grown));
+pub(super) fn grew(service: &Service, key: &Key, grown: &TextUpdate) {
+    enqueue_for_all(service, |waiting| waiting.grew(key, grown));
 }
 
-fn for_all(service: &Service, add: impl Fn(&mut Waiting)) {
+fn enqueue_for_all(service: &Service, add: impl Fn(&mut PeerQueue)) {
     let nodes = service.cluster.peers().into_iter().chain([service.node_id()]);
     let mut all = service.hub.live.relay.0.lock();
     for node in nodes {
         add(all.entry(node).or_insert_with(|| {
             let (cluster, reads) = (service.cluster.clone(), service.reads.clone());
             host::spawn(send_all(cluster, reads, Arc::clone(&service.hub), node));
-            Waiting::default()
+            PeerQueue::default()
         }));
     }
 }
@@ -126,7 +126,7 @@ async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
                 all.remove(&node);
                 return;
             }
-            (events, waiting.signals.is_empty() && waiting.turns.is_empty())
+            (events, waiting.signals.is_empty() && waiting.order.is_empty())
         };
         let writers = writers(&events);
         let gaps = if node == cluster.node_id() {
@@ -144,7 +144,7 @@ async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
                 let key = (conversation, seq);
                 if let Some(grown) = writers.get(&key).filter(|grown| offset < grown.offset) {
                     // Resend the whole text, so that the node can check it against its own prefix.
-                    waiting.grew(&key, &Grown { offset: 0, ..grown.clone() });
+                    waiting.grew(&key, &TextUpdate { offset: 0, ..grown.clone() });
                 }
             }
         }
@@ -155,12 +155,12 @@ async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
 }
 
 /// The pieces among these events, without their texts.
-fn writers(events: &[LiveEvent]) -> BTreeMap<Key, Grown> {
+fn writers(events: &[LiveEvent]) -> BTreeMap<Key, TextUpdate> {
     let pieces = events.iter().filter_map(|LiveEvent { conversation, user, device, content }| {
         let LiveContent::Piece { seq, offset, .. } = *content else { return None };
         Some((
             (conversation.clone(), seq),
-            Grown { user: user.clone(), device: device.clone(), offset },
+            TextUpdate { user: user.clone(), device: device.clone(), offset },
         ))
     });
     pieces.collect()

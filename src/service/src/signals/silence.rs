@@ -24,7 +24,7 @@ use crate::settings::active;
 /// Poll interval for ended and abandoned messages.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Messages that the leader checks per step.
-const STEP: usize = 256;
+const BATCH_SIZE: usize = 256;
 
 pub(crate) fn start(service: &Arc<Service>) {
     service.spawn(Job::every("streamed_replies", POLL_INTERVAL), |it| clean_up(it).boxed());
@@ -61,7 +61,7 @@ async fn interrupt_abandoned(service: &Service) {
 
 async fn drop_ended(service: &Service) -> Result<(), ErrorBody> {
     let (keys, clock_ms) = (service.hub.live.texts.lock().keys(), service.cluster.unix_ms());
-    for keys in keys.chunks(STEP).map(<[Key]>::to_vec) {
+    for keys in keys.chunks(BATCH_SIZE).map(<[Key]>::to_vec) {
         let ended = service.reads.view(move |view| {
             let mut ended = Vec::new();
             for key in keys {
@@ -84,7 +84,7 @@ async fn interrupt_silent(
 ) -> Result<Option<Streaming>, ErrorBody> {
     let (hub, clock_ms) = (service.hub.clone(), service.cluster.unix_ms());
     let found = service.reads.view(move |view| {
-        let mut open = view.streaming(after.as_ref(), STEP)?;
+        let mut open = view.streaming(after.as_ref(), BATCH_SIZE)?;
         let mut silent = Vec::new();
         for Streaming { conversation, seq, at_ms } in &open {
             let (key, age) = ((conversation.clone(), *seq), clock_ms.abs_diff(*at_ms));
@@ -96,7 +96,7 @@ async fn interrupt_silent(
                 );
             }
         }
-        let has_more = open.len() == STEP;
+        let has_more = open.len() == BATCH_SIZE;
         Ok((silent, open.pop().filter(|_| has_more)))
     });
     let (mut silent, next) = found.await?;

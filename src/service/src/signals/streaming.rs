@@ -11,8 +11,8 @@ use roost_storage::store::View;
 use tokio::time::sleep_until;
 
 use super::leader;
-use super::relay::{self, Grown};
-use super::texts::{Key, LimitReached, beyond};
+use super::relay::{self, TextUpdate};
+use super::texts::{Key, LimitReached, new_suffix};
 use crate::convert::conversation_id;
 use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::filter;
@@ -60,7 +60,8 @@ fn limit_error(_: LimitReached) -> ErrorBody {
     error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS)
 }
 
-/// Has the filter and the leader accept a text that is new from `known` on. Returns what the leader has then, with its offset.
+/// Submits a text, whose first `known` bytes are already accepted, to the filter and then the leader. Returns the
+/// leader's resulting text and its offset.
 async fn extend(
     by: &Reader<'_>,
     key: &Key,
@@ -105,7 +106,7 @@ impl Query for Append {
         let text = texts.lock().text(&key).map(str::to_owned);
         let mut text = text.unwrap_or_else(|| String::from_utf8_lossy(&message.body).into_owned());
         let known = text.len();
-        text.push_str(beyond(known, (self.offset, &self.body)));
+        text.push_str(new_suffix(known, (self.offset, &self.body)));
         if text.len() > MAX_BODY_BYTES {
             let message = format!("the text would be longer than {MAX_BODY_BYTES} bytes");
             return Err(error(ErrorCode::TooLarge, message));
@@ -113,8 +114,11 @@ impl Query for Append {
         let show = |from: usize, piece: &str| {
             let offset =
                 texts.lock().append(&key.0, &message, (from as u64, piece)).map_err(limit_error)?;
-            let grown =
-                Grown { user: by.user.clone(), device: by.device.clone(), offset: from as u64 };
+            let grown = TextUpdate {
+                user: by.user.clone(),
+                device: by.device.clone(),
+                offset: from as u64,
+            };
             relay::grew(by.service, &key, &grown);
             Ok(build!(Appended { offset }))
         };

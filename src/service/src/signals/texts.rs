@@ -15,7 +15,7 @@ const OVERHEAD_BYTES: usize = 512;
 /// A message, by its conversation and sequence.
 pub(super) type Key = (ConversationId, u64);
 
-/// The sender, or all together, have too much text streaming.
+/// The sender's or the node's memory limit for streaming text is reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct LimitReached;
 
@@ -40,7 +40,7 @@ pub(super) struct Texts {
 }
 
 /// The part of a piece at `offset` that goes beyond a text of `length` bytes. Empty if there is a gap between them.
-pub(super) fn beyond(length: usize, (offset, piece): (u64, &str)) -> &str {
+pub(super) fn new_suffix(length: usize, (offset, piece): (u64, &str)) -> &str {
     let known = usize::try_from(offset).ok().and_then(|offset| length.checked_sub(offset));
     known.and_then(|known| piece.get(known..)).unwrap_or_default()
 }
@@ -56,7 +56,7 @@ impl Texts {
     ) -> Result<u64, LimitReached> {
         let known = self.open(conversation, message)?;
         known.last_piece_at = Some(Instant::now());
-        let new = beyond(known.text.len(), piece);
+        let new = new_suffix(known.text.len(), piece);
         let new =
             if known.text.ends_with(&piece.1[..piece.1.len() - new.len()]) { new } else { "" };
         let sender = known.sender.clone();

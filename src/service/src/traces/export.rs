@@ -16,7 +16,7 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep_until};
 use url::Url;
 
-use crate::outbound::{STALL, TRACES};
+use crate::outbound::{STALL_TIMEOUT, TRACES};
 
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
 
@@ -28,7 +28,7 @@ pub(super) fn provider(
     health: &Health,
 ) -> Result<SdkTracerProvider, String> {
     let collector = Collector {
-        http: Arc::new(Client::new(network, Profile::own(Reach::Any, STALL))?),
+        http: Arc::new(Client::new(network, Profile::own(Reach::Any, STALL_TIMEOUT))?),
         runtime: Handle::current(),
         monitor: health.of(TRACES, ""),
         pause: Mutex::new((0, Instant::now())),

@@ -35,7 +35,10 @@ impl Service {
 
 impl Reads {
     /// Why a token is refused, if it is that of a user who was deleted.
-    pub(crate) fn deleted_token(&self, token: &Identity) -> Result<Option<ErrorBody>, ErrorBody> {
+    pub(crate) fn deleted_user_error(
+        &self,
+        token: &Identity,
+    ) -> Result<Option<ErrorBody>, ErrorBody> {
         let deleted_to_ms = self.read_inline(|view| view.deleted_to_ms(&token.user))?;
         let message = match (deleted_to_ms, token.issued_at_ms) {
             (None, _) => return Ok(None),
@@ -88,8 +91,9 @@ impl Reads {
     ) -> Result<(), ErrorBody> {
         let Identity { user, issued_at_ms, .. } = token;
         self.check_access(user, device.or(token.device.as_ref()), *issued_at_ms)?;
-        let is_users = device.is_some() || token.rights == Rights::User;
-        let Some(issued_at_ms) = issued_at_ms.filter(|_| is_users && token.device.is_none()) else {
+        let is_user_token = device.is_some() || token.rights == Rights::User;
+        let Some(issued_at_ms) = issued_at_ms.filter(|_| is_user_token && token.device.is_none())
+        else {
             return Ok(());
         };
         let signed_out_ms = self.read_inline(|view| view.access(user))?.device_signed_out_ms;

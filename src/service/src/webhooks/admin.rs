@@ -25,7 +25,7 @@ use crate::settings::change::{change_webhook, update, webhook};
 use crate::{Admin, Service, settings, webhooks};
 
 /// How many secrets sign a request: the newest, and the previous one.
-const SECRETS: usize = 2;
+const MAX_SECRETS: usize = 2;
 
 impl Service {
     /// Sets the feed's retention, creating the feed if needed.
@@ -184,7 +184,7 @@ pub(crate) fn validate_url(service: &Service, url: &str) -> Result<(), ErrorBody
 /// Makes `new` the newest of these secrets.
 pub(crate) fn rotate(secrets: &mut Vec<String>, new: &str) {
     secrets.insert(0, new.to_owned());
-    secrets.truncate(SECRETS);
+    secrets.truncate(MAX_SECRETS);
 }
 
 /// A webhook gets either events or push notifications.

@@ -13,7 +13,7 @@ use crate::relations::relation_out;
 use crate::reports::report_out;
 
 /// Items that are read at a time.
-const PIECE: usize = 50;
+const BATCH_SIZE: usize = 50;
 /// Approximate limit on the body bytes in one batch.
 const MAX_BYTES: usize = 512 * 1024;
 /// Maximum events scanned per batch when few match.
@@ -143,13 +143,14 @@ pub(crate) fn batch(
     let (end, mut bytes) = (last.min(bounds.tail), 0);
     let mut batch = Batch { events: Vec::new(), last: after.min(end), more: false, missed };
     // A batch with a fixed end must reach it, whatever its size.
-    let is_given = last != u64::MAX;
+    let has_fixed_end = last != u64::MAX;
     let furthest = after.saturating_add(MAX_SCANNED);
-    let has_room = |batch: &Batch, bytes| {
-        is_given || batch.events.len() < limit && bytes < MAX_BYTES && batch.last < furthest
+    let has_capacity = |batch: &Batch, bytes| {
+        has_fixed_end || batch.events.len() < limit && bytes < MAX_BYTES && batch.last < furthest
     };
-    while batch.last < end && has_room(&batch, bytes) {
-        let space = if is_given { PIECE } else { PIECE.min(limit - batch.events.len()) };
+    while batch.last < end && has_capacity(&batch, bytes) {
+        let space =
+            if has_fixed_end { BATCH_SIZE } else { BATCH_SIZE.min(limit - batch.events.len()) };
         let page = view.queue_page(&owner, batch.last, space, now_ms)?;
         let Some(newest) = page.items.last().map(|item| item.seq) else { break };
         for item in page.items.into_iter().filter(|item| item.seq <= end && source.is_event(item)) {
@@ -210,12 +211,12 @@ fn event(view: &View<'_>, id: String, item: Item) -> Result<Event, Fault> {
             },
             None => new(EventKind::Expired),
         },
-        content => as_clients_see(item_out(Item { seq: item.seq, content }).content, new),
+        content => from_queue_item(item_out(Item { seq: item.seq, content }).content, new),
     })
 }
 
 /// The event of an item that has the same fields in a user's queue.
-fn as_clients_see(item: protocol::ItemContent, new: impl FnOnce(EventKind) -> Event) -> Event {
+fn from_queue_item(item: protocol::ItemContent, new: impl FnOnce(EventKind) -> Event) -> Event {
     use protocol::ItemContent as Shown;
     let (conversation, event) = match item {
         Shown::Message { conversation, message } => {

@@ -17,22 +17,22 @@ use crate::limits::MAX_RECEIVER_RESPONSE_BYTES;
 use crate::{EdgeOptions, outbound};
 
 /// The prefix of a secret, before its base64.
-const SECRET: &str = "whsec_";
+const SECRET_PREFIX: &str = "whsec_";
 /// Timeout for a stalled transfer.
-const STALL: Duration = Duration::from_secs(20);
+const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A new secret.
 pub(crate) fn new_secret() -> String {
-    format!("{SECRET}{}", STANDARD.encode(rand::random::<[u8; 32]>()))
+    format!("{SECRET_PREFIX}{}", STANDARD.encode(rand::random::<[u8; 32]>()))
 }
 
 /// Decodes a secret's key; a secret in another format is used as it is.
 fn key(secret: &str) -> Vec<u8> {
-    let encoded = secret.strip_prefix(SECRET).and_then(|text| STANDARD.decode(text).ok());
+    let encoded = secret.strip_prefix(SECRET_PREFIX).and_then(|text| STANDARD.decode(text).ok());
     encoded.unwrap_or_else(|| secret.as_bytes().to_vec())
 }
 
-/// The signature header: one for each secret, so that a receiver may change over when it likes.
+/// The signature header, with one signature per secret, so that a receiver can rotate at any time.
 fn signatures(secrets: &[String], id: &str, seconds: u64, body: &str) -> String {
     let signed = secrets.iter().filter_map(|secret| {
         let mut mac = Hmac::<Sha256>::new_from_slice(&key(secret)).ok()?;
@@ -75,7 +75,7 @@ pub(crate) enum Failure {
     TooLarge,
     /// The receiver accepted the call, but its response is too long.
     #[error("the response is longer than {MAX_RECEIVER_RESPONSE_BYTES} bytes")]
-    LongAnswer,
+    ResponseTooLong,
     /// A temporary failure, with the minimum retry delay.
     #[error("{why}")]
     Other { why: Problem, retry_after: Duration },
@@ -91,7 +91,7 @@ impl From<String> for Failure {
 impl From<Error> for Failure {
     fn from(why: Error) -> Self {
         match why {
-            Error::TooLong(_) => Self::LongAnswer,
+            Error::TooLong(_) => Self::ResponseTooLong,
             why => Self::Other { why: why.into(), retry_after: Duration::ZERO },
         }
     }
@@ -110,7 +110,7 @@ impl Failure {
 
 impl Caller {
     pub(crate) fn new(network: &Network, options: &EdgeOptions) -> Result<Self, String> {
-        let profile = Profile::own(outbound::receivers(options), STALL);
+        let profile = Profile::own(outbound::receivers(options), STALL_TIMEOUT);
         Ok(Self::Http(Arc::new(Client::new(network, profile)?)))
     }
 

@@ -29,7 +29,7 @@ use super::call::Failure;
 use super::receiver::{Options, Receiver};
 use crate::Service;
 use crate::bots::chain::Chains;
-use crate::bots::replies::{self, Answered};
+use crate::bots::replies::{self, ParsedReplies};
 use crate::notifications::badges::Badges;
 use crate::notifications::{backlog, notify, push, senders};
 use crate::outbound::WEBHOOK;
@@ -41,13 +41,13 @@ pub(crate) use super::call::{Caller, new_secret};
 /// Maximum events per call.
 const BATCH: usize = 100;
 /// Maximum events per call to a bot: each may get several replies.
-const ANSWERED_BATCH: usize = MAX_ANSWERS / 4;
+const BOT_BATCH: usize = MAX_ANSWERS / 4;
 /// Successful calls before a reduced batch size doubles.
 const CALLS_TO_GROW: u32 = 32;
 /// Poll interval for webhooks and leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Retry delay for submitting a bot's replies.
-const REPLY_PAUSE: Duration = Duration::from_millis(100);
+const REPLY_RETRY_DELAY: Duration = Duration::from_millis(100);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(5 * 60));
 
 /// A webhook's call statistics since this node became leader.
@@ -110,12 +110,12 @@ async fn run(service: &Arc<Service>, caller: &Caller) {
 
 /// Calls one webhook as long as it is there and this node leads.
 async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
-    let (mut failures, mut memory) = (0, TaskState::default());
+    let (mut failures, mut task_state) = (0, TaskState::default());
     while let Some((hook, status)) = current(&service, &id) {
         let mut grown = service.hub.queue_grew(&hook.settings.queue());
         let source = Source::of(&id, &hook, status, service.version());
         let to = Receiver { service: &service, caller: &caller, id: &id, settings: &hook.settings };
-        match (Turn { to, hook: &hook, source, memory: &mut memory }).take().await {
+        match (DeliveryStep { to, hook: &hook, source, task_state: &mut task_state }).take().await {
             Ok(Step::Done) => {
                 failures = 0;
                 jobs::end_step().await;
@@ -157,7 +157,7 @@ enum Step {
 #[derive(Default)]
 struct TaskState {
     /// The reduced batch size after a call was too large, and the successful calls since it changed.
-    shortened: Option<(u64, u32)>,
+    reduced_batch: Option<(u64, u32)>,
     badges: Badges,
 }
 
@@ -178,27 +178,27 @@ async fn wait(service: &Service, id: &WebhookId, pause: Duration) {
 }
 
 /// One step of a webhook.
-struct Turn<'a> {
+struct DeliveryStep<'a> {
     to: Receiver<'a>,
     hook: &'a Webhook,
     source: Source,
-    memory: &'a mut TaskState,
+    task_state: &'a mut TaskState,
 }
 
-impl Turn<'_> {
+impl DeliveryStep<'_> {
     /// Makes the call that the log has as pending, or commits the next call's range.
     async fn take(mut self) -> Result<Step, Failure> {
         let Webhook { taken, next, .. } = *self.hook;
         let is_push = notify::wants_only_notifications(self.to.settings);
         let mut idle = Step::Nothing;
         if is_push {
-            notify::update_badges(&self.to, &mut self.memory.badges).await?;
-            if backlog::send_next(&self.to, &self.source, &mut self.memory.badges).await? {
+            notify::update_badges(&self.to, &mut self.task_state.badges).await?;
+            if backlog::send_next(&self.to, &self.source, &mut self.task_state.badges).await? {
                 idle = Step::Done;
             }
         }
         if next == taken {
-            return Ok(match self.end_of_call(taken).await {
+            return Ok(match self.batch_end(taken).await {
                 Some(next) if next > taken => self.deliver(taken, next, Vec::new()).await,
                 _ => idle,
             });
@@ -206,12 +206,12 @@ impl Turn<'_> {
         if !is_push {
             return self.call().await;
         }
-        notify::notify(&self.to, &self.source, self.hook, &mut self.memory.badges).await?;
+        notify::notify(&self.to, &self.source, self.hook, &mut self.task_state.badges).await?;
         Ok(self.advance(Vec::new()).await)
     }
 
     /// The last event of the call that begins after this one.
-    async fn end_of_call(&self, after: u64) -> Option<u64> {
+    async fn batch_end(&self, after: u64) -> Option<u64> {
         let service = self.to.service;
         if notify::wants_only_notifications(self.to.settings) {
             let now_ms = service.cluster.unix_ms();
@@ -219,14 +219,14 @@ impl Turn<'_> {
             return due.await.ok();
         }
         let end = self.read(after, u64::MAX, Filter::default()).await?.last;
-        let shortened = self.memory.shortened.map(|(max, _)| after.saturating_add(max));
+        let reduced_batch = self.task_state.reduced_batch.map(|(max, _)| after.saturating_add(max));
         // In a replay, no call mixes events that have their replies with events that have none.
-        let borders = self.answered().await?.into_iter().flat_map(<[u64; 2]>::from);
-        Some(borders.filter(|border| *border > after).chain(shortened).fold(end, u64::min))
+        let boundaries = self.replied_ranges().await?.into_iter().flat_map(<[u64; 2]>::from);
+        Some(boundaries.filter(|border| *border > after).chain(reduced_batch).fold(end, u64::min))
     }
 
     /// The ranges of events that a bot has replied to.
-    async fn answered(&self) -> Option<Vec<(u64, u64)>> {
+    async fn replied_ranges(&self) -> Option<Vec<(u64, u64)>> {
         let Some(bot) = self.to.settings.user.clone() else { return Some(Vec::new()) };
         let id = self.to.id.clone();
         self.to.service.reads.view(move |view| view.answered(&bot, &id)).await.ok()
@@ -235,7 +235,7 @@ impl Turn<'_> {
     async fn read(&self, after: u64, last: u64, filter: Filter) -> Option<Batch> {
         let (service, source) = (self.to.service, self.source.clone());
         let now_ms = service.cluster.unix_ms();
-        let max = if source.is_feed() { BATCH } else { ANSWERED_BATCH };
+        let max = if source.is_feed() { BATCH } else { BOT_BATCH };
         let read =
             service.reads.view(move |view| batch(view, &source, after, last, max, &filter, now_ms));
         read.await.ok()
@@ -256,7 +256,7 @@ impl Turn<'_> {
         let name = format!("{}-{next:x}", self.source.event_id(taken + 1).replace("evt_", "msg_"));
         match (self.to.post(&name, &events, missed).await, &events[..]) {
             (Ok(answer), _) => {
-                if let Some((max, calls)) = &mut self.memory.shortened {
+                if let Some((max, calls)) = &mut self.task_state.reduced_batch {
                     *calls = (*calls + 1) % CALLS_TO_GROW;
                     *max = max.saturating_mul(if *calls == 0 { 2 } else { 1 });
                 }
@@ -265,11 +265,11 @@ impl Turn<'_> {
                 };
                 return Ok(self.advance(replies).await);
             }
-            (Err(why @ Failure::LongAnswer), _) => self.to.record(vec![why.to_string()]).await,
+            (Err(why @ Failure::ResponseTooLong), _) => self.to.record(vec![why.to_string()]).await,
             (Err(Failure::TooLarge), [event]) => self.to.drop_event(event).await,
-            (Err(Failure::TooLarge), [_, _, ..]) if self.to.is_upgraded() => {
+            (Err(Failure::TooLarge), [_, _, ..]) if self.to.supports_bot_replies() => {
                 let max = (next - taken) / 2;
-                self.memory.shortened = Some((max, 0));
+                self.task_state.reduced_batch = Some((max, 0));
                 let command =
                     Command::ShortenCall { id: self.to.id.clone(), next, to: taken + max };
                 let service = self.to.service;
@@ -286,14 +286,14 @@ impl Turn<'_> {
         let Receiver { service, id, settings, .. } = self.to;
         let Webhook { taken, next, .. } = *self.hook;
         let Some(bot) = &settings.user else { return Some(Vec::new()) };
-        if self.answered().await?.iter().any(|&(from, to)| from < next && taken < to) {
+        if self.replied_ranges().await?.iter().any(|&(from, to)| from < next && taken < to) {
             return Some(Vec::new());
         }
         let Options { max_bot_chain } = Options::of(service, id).await.ok()?;
         let (hooks, chains) = (service.cluster.store().feed().webhooks, &service.webhooks.chains);
         let bots = hooks.iter().filter_map(|(_, hook)| hook.settings.user.as_ref());
         let link = chains.lock().link(events, |user| bots.clone().any(|it| it.as_str() == user));
-        let Answered { replies: sends, mut unusable } =
+        let ParsedReplies { replies: sends, mut invalid } =
             replies::read(answer, |index| link.client_id(id, next, index));
         let mut replies = Vec::new();
         for send in sends {
@@ -307,34 +307,34 @@ impl Turn<'_> {
                 .await
             {
                 Ok(reply) => replies.push(reply),
-                Err(why) => unusable.push(format!("a reply was not sent: {}", why.message)),
+                Err(why) => invalid.push(format!("a reply was not sent: {}", why.message)),
             }
         }
         let too_new =
             replies.extract_if(.., |reply| replies::required_version(reply) > service.version());
-        unusable.extend(
+        invalid.extend(
             too_new.map(|_| "a reply was not sent: not all nodes are upgraded yet".to_owned()),
         );
         let is_admitted = chains.lock().admit(link, replies.len(), max_bot_chain);
         if !is_admitted {
             let why = format!("a reply to a bot was not sent: `max_bot_chain` is {max_bot_chain}");
-            unusable.extend(replies.drain(..).map(|_| why.clone()));
+            invalid.extend(replies.drain(..).map(|_| why.clone()));
         }
-        self.to.record(unusable).await;
+        self.to.record(invalid).await;
         Some(replies)
     }
 
     /// Commits the call's success and the next call's range.
     async fn advance(&self, replies: Vec<FullAnswer>) -> Step {
         let taken = self.hook.next;
-        self.deliver(taken, self.end_of_call(taken).await.unwrap_or(taken), replies).await
+        self.deliver(taken, self.batch_end(taken).await.unwrap_or(taken), replies).await
     }
 
     async fn deliver(&self, taken: u64, next: u64, answers: Vec<FullAnswer>) -> Step {
         let Receiver { service, id, settings, .. } = self.to;
         let bot = settings.user.as_ref().filter(|_| !answers.is_empty());
         let has_extras = answers.iter().any(|full| full.extras != Extras::default());
-        let command = if has_extras && self.to.is_upgraded() {
+        let command = if has_extras && self.to.supports_bot_replies() {
             Command::DeliverFull { id: id.clone(), taken, next, answers }
         } else {
             let answers = answers.into_iter().map(|full| full.answer).collect();
@@ -391,12 +391,12 @@ async fn reply(
                 service.webhooks.update_status(id, |status| status.error = why);
             }
         }
-        sleep(REPLY_PAUSE).await;
+        sleep(REPLY_RETRY_DELAY).await;
         service.webhooks.update_status(id, |status| status.error = None);
     }
 }
 
-/// Pauses a webhook whose receiver wants no more.
+/// Pauses a webhook whose receiver responded with 410 Gone.
 async fn pause(service: &Service, id: &WebhookId, hook: Webhook) {
     let paused = Some("its receiver answered 410 Gone".to_owned());
     let settings = WebhookSettings { paused, ..hook.settings.clone() };

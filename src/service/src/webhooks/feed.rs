@@ -47,7 +47,7 @@ impl Service {
     ) -> Result<EventsPage, ErrorBody> {
         let page = webhooks::next(self, reader.question.clone(), wait).await?;
         reader.question.after = Some(page.place);
-        Ok(webhooks::shown(page))
+        Ok(webhooks::page_out(page))
     }
 }
 

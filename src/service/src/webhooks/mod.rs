@@ -129,7 +129,7 @@ pub async fn next(
 }
 
 /// A page as the API shows it.
-pub(crate) fn shown(
+pub(crate) fn page_out(
     Page { batch: Batch { events, more, .. }, place: position }: Page,
 ) -> EventsPage {
     EventsPage { events, next: position.to_text(), more }
@@ -194,15 +194,17 @@ async fn read(
         found = read().await?;
     }
     match found {
-        (false, ..) => Err(gone(RESTORED)),
-        (_, false, _) => Err(gone("the feed was disabled")),
-        (.., page) if page.batch.missed => Err(gone("the feed was trimmed past this cursor")),
+        (false, ..) => Err(cursor_error(RESTORED)),
+        (_, false, _) => Err(cursor_error("the feed was disabled")),
+        (.., page) if page.batch.missed => {
+            Err(cursor_error("the feed was trimmed past this cursor"))
+        }
         (.., page) => Ok(page),
     }
 }
 
 /// The error for an unusable cursor, with how to recover.
-fn gone(why: &str) -> ErrorBody {
+fn cursor_error(why: &str) -> ErrorBody {
     let message = format!("{why}: omit `after` to get a new cursor, then list the current state");
     error(ErrorCode::NotFound, message)
 }

@@ -53,7 +53,7 @@ pub(crate) struct Receiver<'a> {
 
 impl Receiver<'_> {
     /// Whether state machine version 7 is active.
-    pub(crate) fn is_upgraded(&self) -> bool {
+    pub(crate) fn supports_bot_replies(&self) -> bool {
         self.service.version() >= version::BOT_REPLIES
     }
 
@@ -71,7 +71,7 @@ impl Receiver<'_> {
         let answer = caller.attempt(call).await;
         let failure = answer.as_ref().err().filter(|why| matches!(why, Failure::Other { .. }));
         service.health.of(WEBHOOK, id.as_str()).request("", failure.map(Failure::problem));
-        if matches!(answer, Ok(_) | Err(Failure::LongAnswer)) {
+        if matches!(answer, Ok(_) | Err(Failure::ResponseTooLong)) {
             service.metrics.webhook_called(id, "taken");
             service.webhooks.update_status(id, |status| {
                 status.taken += 1;
@@ -107,7 +107,7 @@ impl Receiver<'_> {
         if let Ok(record) = crate::settings::metadata_command(
             MetadataKey::WebhookDrops((*id).clone()),
             Some(&drops),
-        ) && self.is_upgraded()
+        ) && self.supports_bot_replies()
         {
             // Delivery goes on without it; the log has the reason too.
             let _ = service.cluster.submit(record, service.deadline()).await;

@@ -17,9 +17,9 @@ use crate::errors::{bad_request, error, field};
 use crate::{EdgeOptions, Service, outbound, settings};
 
 /// The name prefix of these settings.
-const SETTING: &str = "wechat/";
+const SETTING_PREFIX: &str = "wechat/";
 /// The ID prefix of followers' devices and users.
-pub(super) const FOLLOWERS: &str = "wx-";
+pub(super) const FOLLOWER_PREFIX: &str = "wx-";
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Account {
@@ -90,7 +90,9 @@ impl Account {
 
     /// An account's metadata key.
     pub(crate) fn metadata_key(name: &str) -> Result<MetadataKey, ErrorBody> {
-        SettingId::new(format!("{SETTING}{name}")).map(MetadataKey::Setting).map_err(|_| missing())
+        SettingId::new(format!("{SETTING_PREFIX}{name}"))
+            .map(MetadataKey::Setting)
+            .map_err(|_| missing())
     }
 
     /// An account, as this node has it.
@@ -99,13 +101,14 @@ impl Account {
     }
 
     pub(crate) fn all(view: &View<'_>) -> Result<Vec<Self>, Fault> {
-        let own = view.settings()?.into_iter().filter(|(id, _)| id.as_str().starts_with(SETTING));
+        let own =
+            view.settings()?.into_iter().filter(|(id, _)| id.as_str().starts_with(SETTING_PREFIX));
         Ok(own.filter_map(|(_, record)| settings::decode(Some(&record))).collect())
     }
 
     /// The ID prefix of its followers. No account's prefix is a prefix of another's.
     pub(crate) fn prefix(&self) -> String {
-        format!("{FOLLOWERS}{}-", self.name)
+        format!("{FOLLOWER_PREFIX}{}-", self.name)
     }
 
     /// A follower's device, and its own user, which has the same ID.

@@ -15,7 +15,7 @@ use super::failure::Failure;
 use crate::Service;
 use crate::access_token::AccessToken;
 use crate::limits::MAX_WECHAT_MEDIA_BYTES;
-use crate::outbound::{self, STALL, vendors};
+use crate::outbound::{self, STALL_TIMEOUT, vendors};
 
 const URL: &str = "https://api.weixin.qq.com";
 
@@ -41,7 +41,7 @@ fn checked(json: Value) -> Result<Value, Failure> {
         Some(code) => Err(Failure::Code(code)),
         None => {
             let why = "WeChat's response is not JSON";
-            Err(Failure::Later(
+            Err(Failure::Temporary(
                 Problem::new(Scope::Request, why, "Check the bridge's URL and outbound_proxy"),
                 Duration::ZERO,
             ))
@@ -54,7 +54,7 @@ fn check_status(status: StatusCode, retry_after: Option<Duration>) -> Result<(),
         return Ok(());
     }
     let why = Problem::of_status(Scope::Request, format!("WeChat returned {status}"), status);
-    Err(Failure::Later(why, retry_after.unwrap_or_default()))
+    Err(Failure::Temporary(why, retry_after.unwrap_or_default()))
 }
 
 impl Api {
@@ -62,7 +62,7 @@ impl Api {
         let client = |allows_private| {
             Client::new(
                 &service.network,
-                Profile::vendor(vendors(&service.options, allows_private), STALL),
+                Profile::vendor(vendors(&service.options, allows_private), STALL_TIMEOUT),
             )
         };
         let (http, videos) = (client(true)?, client(account.url.is_some())?);

@@ -43,7 +43,7 @@ const CONTENT_TYPE: &str = "application/vnd.wechat+json";
 const RETRIED_AFTER: Duration = Duration::from_millis(5_500);
 /// How long to retry a callback that the cluster rejects.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(4);
-const PAUSE: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// How long media may take while it cannot follow its message. It spans WeChat's retries, and ends before the last one is given up.
 const MEDIA_TIMEOUT: Duration = Duration::from_secs(12);
 /// The fields that every ID covers, or that say nothing of the event.
@@ -97,11 +97,11 @@ impl Callback {
     }
 
     /// Whether the follower has unsubscribed. The backend must learn of that, since it must delete their data.
-    fn is_leaving(&self) -> bool {
+    fn is_unsubscribe(&self) -> bool {
         self.event == "unsubscribe"
     }
 
-    fn occasion(&self) -> Option<ReplyTrigger> {
+    fn trigger(&self) -> Option<ReplyTrigger> {
         match self.event.as_str() {
             "" => Some(ReplyTrigger::Message),
             "subscribe" | "scan" | "click" | "scancode_push" | "scancode_waitmsg" => {
@@ -117,12 +117,12 @@ impl Callback {
             (Follower::of(link), link.and_then(|link| link.user.clone()));
         follower.remember(self.short_id());
         let is_late = self.created_s < follower.changed_s;
-        match self.occasion() {
-            None if self.is_leaving() && !is_late => {
+        match self.trigger() {
+            None if self.is_unsubscribe() && !is_late => {
                 return Some(follower.left(self.created_s, now_ms).link(None));
             }
-            Some(occasion) if user.is_some() || !is_late => {
-                follower.open(occasion, now_ms);
+            Some(trigger) if user.is_some() || !is_late => {
+                follower.open(trigger, now_ms);
                 follower.left_at_ms = None;
                 if self.event == "subscribe" {
                     follower.changed_s = follower.changed_s.max(self.created_s);
@@ -226,7 +226,7 @@ impl Service {
 /// Stores a callback, and counts the outcome.
 async fn store(service: &Arc<Service>, name: &str, callback: &Callback) -> Result<(), ErrorBody> {
     let mut storing =
-        Storing { service, name, callback, is_fresh: false, message: None, file: None };
+        CallbackWriter { service, name, callback, is_fresh: false, message: None, file: None };
     let mut retry_until = None;
     let result = loop {
         match storing.attempt().await {
@@ -237,7 +237,7 @@ async fn store(service: &Arc<Service>, name: &str, callback: &Callback) -> Resul
                     && Instant::now()
                         < *retry_until.get_or_insert(Instant::now() + RETRY_TIMEOUT) =>
             {
-                sleep(PAUSE).await;
+                sleep(RETRY_DELAY).await;
             }
             Err(why) => break Err(why),
         }
@@ -287,7 +287,7 @@ async fn store(service: &Arc<Service>, name: &str, callback: &Callback) -> Resul
 /// A sender, and a version of the settings.
 type PreparedFor = (UserId, Option<u64>);
 
-struct Storing<'a> {
+struct CallbackWriter<'a> {
     service: &'a Arc<Service>,
     name: &'a str,
     callback: &'a Callback,
@@ -299,7 +299,7 @@ struct Storing<'a> {
     file: Option<(UserId, FileId)>,
 }
 
-impl Storing<'_> {
+impl CallbackWriter<'_> {
     /// The outcome; `None` to decide again on the newest state.
     async fn attempt(&mut self) -> Result<Option<&'static str>, ErrorBody> {
         let Self { service, callback, .. } = *self;
@@ -322,7 +322,7 @@ impl Storing<'_> {
         }
         let is_ignored =
             (is_deleted || expected == Some(Link::default())) && callback.event != "subscribe";
-        if is_ignored || is_suspended && !callback.is_leaving() {
+        if is_ignored || is_suspended && !callback.is_unsubscribe() {
             return Ok(self.is_fresh.then_some("ignored"));
         }
         if is_deleted {
@@ -358,7 +358,7 @@ impl Storing<'_> {
             Ok(_) => Ok(Some("refused")),
             Err(SubmitError::Rejected(Rejection::Changed)) => Ok(None),
             Err(SubmitError::Rejected(_)) if !self.is_fresh => Ok(None),
-            Err(SubmitError::Rejected(_)) if is_to_other && callback.is_leaving() => {
+            Err(SubmitError::Rejected(_)) if is_to_other && callback.is_unsubscribe() => {
                 // The follower is blocked, so the account's user gets the event as a note to self.
                 if let Some((_, Some(message))) = &mut self.message {
                     message.sender = message.recipient.clone();

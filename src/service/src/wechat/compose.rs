@@ -19,7 +19,7 @@ const MAX_PICTURE_BYTES: u64 = 10 * 1024 * 1024;
 
 /// The content of one reply.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Piece {
+pub(super) enum ReplyPart {
     Text(String),
     /// A file of a message.
     Picture(Attachment, ConversationId, u64),
@@ -27,24 +27,24 @@ pub(super) enum Piece {
 
 /// A message that is for the follower.
 #[derive(Debug)]
-struct Waiting {
+struct PendingMessage {
     /// Its item in the queue.
     seq: u64,
     /// None if WeChat cannot show it.
-    pieces: Vec<Piece>,
+    pieces: Vec<ReplyPart>,
 }
 
 /// A message that is partly sent: its item, how many of its pieces are sent, and their fingerprint.
 pub(super) type Partial = (u64, usize, u32);
 
-impl Waiting {
+impl PendingMessage {
     /// The progress record after `done` pieces are sent.
     fn partial(&self, done: usize) -> Partial {
         let mut hash = Sha256::new();
         for piece in self.pieces.iter().take(done) {
             match piece {
-                Piece::Text(text) => hash.update(text),
-                Piece::Picture(..) => hash.update([0]),
+                ReplyPart::Text(text) => hash.update(text),
+                ReplyPart::Picture(..) => hash.update([0]),
             }
         }
         (
@@ -58,7 +58,7 @@ impl Waiting {
 /// The next items of a follower's queue.
 #[derive(Debug)]
 pub(crate) struct Backlog {
-    waiting: Vec<Waiting>,
+    waiting: Vec<PendingMessage>,
     /// The last item scanned.
     pub(super) last: u64,
     pub(super) more: bool,
@@ -68,7 +68,7 @@ pub(crate) struct Backlog {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Reply {
     /// `None` if the next message is one that WeChat cannot show.
-    pub(super) piece: Option<Piece>,
+    pub(super) piece: Option<ReplyPart>,
     /// Whether it has texts of several messages.
     pub(super) is_joined: bool,
     /// The device's cursor once it is sent, and the message that is partly sent then.
@@ -107,7 +107,7 @@ impl Backlog {
             if message.progress() == Progress::Streaming {
                 return Ok(Self { waiting, last: item.seq - 1, more: false });
             }
-            // In WeChat all of it comes from the account.
+            // WeChat shows every message as coming from the account.
             let mut label = String::new();
             if record.kind != ConversationKind::Direct || message.sender != *account {
                 let profile = view
@@ -120,7 +120,7 @@ impl Backlog {
                     + &sender
                     + ": ";
             }
-            waiting.push(Waiting {
+            waiting.push(PendingMessage {
                 seq: item.seq,
                 pieces: pieces(&id, &message, &label, message.sender == *account),
             });
@@ -132,12 +132,12 @@ impl Backlog {
         self.waiting.len()
     }
 
-    /// The reply after what is `partial`. If it `joins`, it has as many texts as fit.
+    /// The next reply, continuing after `partial`. With `joins`, it combines as many texts as fit.
     pub(super) fn next(&self, partial: Option<Partial>, joins: bool) -> Option<Reply> {
         let first = self.waiting.first()?;
         // If an edit has changed what was sent, the new text is sent from its start.
         let done = partial.filter(|it| *it == first.partial(it.1)).map_or(0, |it| it.1);
-        let after = |message: &Waiting, done: usize| match done < message.pieces.len() {
+        let after = |message: &PendingMessage, done: usize| match done < message.pieces.len() {
             true => (message.seq - 1, Some(message.partial(done))),
             false => (message.seq, None),
         };
@@ -146,7 +146,7 @@ impl Backlog {
             Reply { piece: first.pieces.get(done).cloned(), is_joined: false, cursor, partial };
         for message in self.waiting[1..].iter().filter(|_| joins) {
             match (&mut reply.piece, message.pieces.first()) {
-                (Some(Piece::Text(text)), Some(Piece::Text(more)))
+                (Some(ReplyPart::Text(text)), Some(ReplyPart::Text(more)))
                     if reply.partial.is_none()
                         && text.len() + 1 + more.len() <= MAX_WECHAT_REPLY_BYTES =>
                 {
@@ -164,7 +164,10 @@ impl Backlog {
 /// The placeholder text for a file that is not sent.
 pub(super) fn placeholder(file: &Attachment) -> String {
     // Also the account's user may forward a file that somebody else has named.
-    inert(&format!("[{}]", if file.name.is_empty() { &file.content_type } else { &file.name }))
+    escape_markup(&format!(
+        "[{}]",
+        if file.name.is_empty() { &file.content_type } else { &file.name }
+    ))
 }
 
 /// WeChat shows JSON's `\u` escapes as they are, and control characters need one.
@@ -174,25 +177,26 @@ fn printable(text: &str) -> String {
 
 /// Like [`printable`], without markup. WeChat shows `<a href>` as a link and has no escape for it, so `<` becomes its
 /// full-width form.
-fn inert(text: &str) -> String {
+fn escape_markup(text: &str) -> String {
     printable(text).replace('<', "＜")
 }
 
-fn pieces(id: &ConversationId, message: &Message, label: &str, is_own: bool) -> Vec<Piece> {
+fn pieces(id: &ConversationId, message: &Message, label: &str, is_own: bool) -> Vec<ReplyPart> {
     let is_picture = |file: &&Attachment| {
         FORMATS.contains(&file.content_type.as_str()) && file.size <= MAX_PICTURE_BYTES
     };
     let (pictures, others): (Vec<_>, Vec<_>) = message.files().iter().partition(is_picture);
-    let body = roost_search::body_text(message).map(if is_own { printable } else { inert });
+    let body = roost_search::body_text(message).map(if is_own { printable } else { escape_markup });
     let lines = body
         .into_iter()
         .filter(|body| !body.trim().is_empty())
         .chain(others.into_iter().map(placeholder));
     let text = lines.collect::<Vec<_>>().join("\n");
-    let text = if text.is_empty() && pictures.is_empty() { text } else { inert(label) + &text };
+    let text =
+        if text.is_empty() && pictures.is_empty() { text } else { escape_markup(label) + &text };
     let pictures =
-        pictures.into_iter().map(|file| Piece::Picture(file.clone(), id.clone(), message.seq));
-    split(&text).map(|text| Piece::Text(text.to_owned())).chain(pictures).collect()
+        pictures.into_iter().map(|file| ReplyPart::Picture(file.clone(), id.clone(), message.seq));
+    split(&text).map(|text| ReplyPart::Text(text.to_owned())).chain(pictures).collect()
 }
 
 /// A text in pieces that WeChat takes, cut between characters.
@@ -228,20 +232,20 @@ mod tests {
     fn short_texts_are_joined_and_long_ones_split_between_characters() {
         let long = "汉".repeat(700);
         let texts = ["a", "b", &long, "c", "", "d"];
-        let message = |(seq, text)| Waiting {
+        let message = |(seq, text)| PendingMessage {
             seq,
-            pieces: split(text).map(|it| Piece::Text(it.to_owned())).collect(),
+            pieces: split(text).map(|it| ReplyPart::Text(it.to_owned())).collect(),
         };
         let mut backlog =
             Backlog { waiting: (1..).zip(texts).map(message).collect(), last: 6, more: false };
-        assert_eq!(backlog.next(None, false).unwrap().piece, Some(Piece::Text("a".to_owned())));
+        assert_eq!(backlog.next(None, false).unwrap().piece, Some(ReplyPart::Text("a".to_owned())));
         let (mut sent, mut partial) = (Vec::new(), None);
         while let Some(reply) = backlog.next(partial, true) {
             backlog.waiting.retain(|message| message.seq > reply.cursor);
             partial = reply.partial;
             sent.push((reply.piece, reply.cursor));
         }
-        let text = |text: &str| Some(Piece::Text(text.to_owned()));
+        let text = |text: &str| Some(ReplyPart::Text(text.to_owned()));
         let expected = [
             (text("a\nb"), 2),
             (text(&long[..2_046]), 2),
@@ -255,13 +259,13 @@ mod tests {
     #[test]
     fn a_text_that_is_edited_while_partly_sent_loses_nothing() {
         let backlog = |text: &str| {
-            let pieces = split(text).map(|it| Piece::Text(it.to_owned())).collect();
-            Backlog { waiting: vec![Waiting { seq: 1, pieces }], last: 1, more: false }
+            let pieces = split(text).map(|it| ReplyPart::Text(it.to_owned())).collect();
+            Backlog { waiting: vec![PendingMessage { seq: 1, pieces }], last: 1, more: false }
         };
         let start = "a".repeat(MAX_WECHAT_REPLY_BYTES);
         let partial = backlog(&format!("{start}pay 100")).next(None, true).unwrap().partial;
         let next = |text: &str| backlog(text).next(partial, true).unwrap().piece;
-        assert_eq!(next(&format!("{start}pay 200")), Some(Piece::Text("pay 200".to_owned())));
-        assert_eq!(next("short"), Some(Piece::Text("short".to_owned())));
+        assert_eq!(next(&format!("{start}pay 200")), Some(ReplyPart::Text("pay 200".to_owned())));
+        assert_eq!(next("short"), Some(ReplyPart::Text("short".to_owned())));
     }
 }

@@ -90,9 +90,9 @@ pub(super) fn open(
     let Some(key) = key else { return Ok(outer) };
     let ciphertext = outer.text("Encrypt").ok_or_else(|| malformed("`Encrypt` is missing"))?;
     verify(account, query, query.msg_signature.as_deref(), &ciphertext, now_ms)?;
-    unseal(account, &key, &ciphertext).or_else(|why| {
+    decrypt_fields(account, &key, &ciphertext).or_else(|why| {
         let previous = account.previous_key.as_deref().and_then(self::key);
-        previous.and_then(|key| unseal(account, &key, &ciphertext).ok()).ok_or(why)
+        previous.and_then(|key| decrypt_fields(account, &key, &ciphertext).ok()).ok_or(why)
     })
 }
 
@@ -103,7 +103,11 @@ pub(super) fn was_signed(query: &WeChatQuery, body: &[u8], why: &ErrorBody) -> b
             || Fields::parse(body).is_ok_and(|it| it.text("Encrypt").is_some()))
 }
 
-fn unseal(account: &Account, key: &[u8; 32], ciphertext: &str) -> Result<Fields, ErrorBody> {
+fn decrypt_fields(
+    account: &Account,
+    key: &[u8; 32],
+    ciphertext: &str,
+) -> Result<Fields, ErrorBody> {
     let plain = decrypt(key, ciphertext)
         .ok_or_else(|| malformed("it does not decrypt: check the EncodingAESKey"))?;
     // 16 random bytes, the message's length, the message, the AppID.

@@ -9,14 +9,14 @@ use roost_protocol::ErrorBody;
 /// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {
-    #[error("WeChat returned error {0}{meaning}", meaning = meaning(*.0).1)]
+    #[error("WeChat returned error {0}{meaning}", meaning = classify_code(*.0).1)]
     Code(i64),
     /// An error code from the access token request, which is not specific to a follower.
     #[error("{}", Self::Code(*.0))]
     NoToken(i64),
     /// A temporary failure, with the minimum retry delay.
     #[error("{0}")]
-    Later(Problem, Duration),
+    Temporary(Problem, Duration),
     /// A failure that may be permanent.
     #[error("{0}")]
     Other(String),
@@ -32,13 +32,13 @@ impl From<Error> for Failure {
     fn from(why: Error) -> Self {
         match why {
             Error::TooLong(_) => Self::Other(why.to_string()),
-            why => Self::Later(why.into(), Duration::ZERO),
+            why => Self::Temporary(why.into(), Duration::ZERO),
         }
     }
 }
 
-/// Whose fault an error is, its cause, and the remedy.
-fn meaning(code: i64) -> (Scope, &'static str, &'static str) {
+/// An error code's scope, cause and remedy.
+fn classify_code(code: i64) -> (Scope, &'static str, &'static str) {
     use Scope::{Device, Request, Service, Settings};
     const SET: &str = "Check it in WeChat's console, and run `roost wechat set` again";
     const CONSOLE: &str = "See the account's status and permissions in WeChat's console";
@@ -81,7 +81,7 @@ impl Failure {
         if !why.retry {
             return Self::Other(why.message);
         }
-        Self::Later(
+        Self::Temporary(
             Problem::new(Scope::Request, why.message, "See the cluster's other warnings"),
             Duration::ZERO,
         )
@@ -102,9 +102,9 @@ impl Failure {
 
     /// The problem to report to the operator.
     pub(super) fn problem(&self) -> Problem {
-        let (scope, _, remedy) = meaning(self.code());
+        let (scope, _, remedy) = classify_code(self.code());
         let mut problem = match self {
-            Self::Later(why, _) => return why.clone(),
+            Self::Temporary(why, _) => return why.clone(),
             Self::Other(why) => Problem::new(
                 Scope::Request,
                 why,
@@ -120,14 +120,15 @@ impl Failure {
     /// The least pause before the next attempt. WeChat counts requests by the minute.
     pub(super) fn pause(&self) -> Duration {
         match self {
-            Self::Later(_, pause) => *pause,
+            Self::Temporary(_, pause) => *pause,
             _ => Duration::from_secs(if self.code() == 45011 { 60 } else { 0 }),
         }
     }
 
     /// Whether the error lasts only until an outage ends or an administrator acts. Others get only a few retries.
     pub(super) fn is_transient(&self) -> bool {
-        matches!(self, Self::Later(..) | Self::NoToken(_)) || meaning(self.code()).0 < Scope::Device
+        matches!(self, Self::Temporary(..) | Self::NoToken(_))
+            || classify_code(self.code()).0 < Scope::Device
     }
 
     /// Why nothing reaches this follower until the follower writes again.

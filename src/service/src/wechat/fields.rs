@@ -59,7 +59,7 @@ fn escaped(mut rest: &str) -> String {
 
 /// An element that has begun.
 #[derive(Default)]
-struct Open {
+struct OpenElement {
     name: String,
     text: String,
     children: Map<String, Value>,
@@ -69,7 +69,7 @@ fn from_xml(text: &str) -> Result<Map<String, Value>, &'static str> {
     const MALFORMED: &str = "it is not well-formed XML";
     let mut reader = Reader::from_str(text);
     reader.config_mut().expand_empty_elements = true;
-    let (mut document, mut open) = (Open::default(), Vec::<Open>::new());
+    let (mut document, mut open) = (OpenElement::default(), Vec::<OpenElement>::new());
     loop {
         let piece = match reader.read_event().map_err(|_| MALFORMED)? {
             Event::DocType(_) => return Err("it has a DTD"),
@@ -78,11 +78,11 @@ fn from_xml(text: &str) -> Result<Map<String, Value>, &'static str> {
             }
             Event::Start(start) => {
                 let name = String::from_utf8_lossy(start.name().as_ref()).into_owned();
-                open.push(Open { name, ..Open::default() });
+                open.push(OpenElement { name, ..OpenElement::default() });
                 continue;
             }
             Event::End(_) => {
-                let Open { name, text, children } = open.pop().ok_or(MALFORMED)?;
+                let OpenElement { name, text, children } = open.pop().ok_or(MALFORMED)?;
                 let value = if children.is_empty() { text.into() } else { children.into() };
                 add(&mut open.last_mut().unwrap_or(&mut document).children, name, value);
                 continue;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::compose::Partial;
 
 /// Callbacks remembered for deduplication, independently of the store's per-user window of client IDs.
-const RECENT: usize = 16;
+const MAX_RECENT_CALLBACKS: usize = 16;
 
 /// A follower's action that opens a reply window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,7 +70,7 @@ impl Follower {
     }
 
     pub(super) fn remember(&mut self, callback: u64) {
-        self.recent.drain(..self.recent.len().saturating_sub(RECENT - 1));
+        self.recent.drain(..self.recent.len().saturating_sub(MAX_RECENT_CALLBACKS - 1));
         self.recent.push(callback);
     }
 
@@ -85,9 +85,9 @@ impl Follower {
     }
 
     /// Opens a reply window. Quotas do not accumulate.
-    pub(super) fn open(&mut self, occasion: ReplyTrigger, now_ms: u64) {
-        let (replies, ms) = occasion.allows();
-        self.windows[occasion as usize] = Window(replies, now_ms + ms);
+    pub(super) fn open(&mut self, trigger: ReplyTrigger, now_ms: u64) {
+        let (replies, ms) = trigger.allows();
+        self.windows[trigger as usize] = Window(replies, now_ms + ms);
         (self.opened, self.refused) = (self.opened + 1, None);
     }
 

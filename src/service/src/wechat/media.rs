@@ -25,7 +25,7 @@ use crate::requests::caller::Caller;
 use crate::settings::active;
 
 /// Maximum concurrent downloads. Retries may use half of them, as may a single follower.
-pub(super) const DOWNLOADS: usize = 8;
+pub(super) const MAX_DOWNLOADS: usize = 8;
 /// Poll interval for pending media.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Pending messages read per scan.
@@ -82,7 +82,7 @@ impl Source {
     }
 
     /// Asks the filter again, since it has not seen the file.
-    async fn passes(
+    async fn passes_filter(
         &self,
         service: &Service,
         message: &Message,
@@ -104,13 +104,13 @@ impl Source {
     }
 }
 
-/// Ends a message's wait, with its media unless that `is_hopeless` or no longer wanted. The media is given up only under
-/// this version of the `settings`: a change may have corrected the bridge or the filter.
-async fn settle(
+/// Ends a message's wait for its media, attaching the file unless `should_give_up` is set or it is no longer needed.
+/// Giving up is conditional on this `settings` version, since a change may have fixed the bridge or the filter.
+async fn finish_media(
     service: Arc<Service>,
     (conversation, seq): MessageRef,
     source: Source,
-    is_hopeless: bool,
+    should_give_up: bool,
     settings: u64,
 ) -> Result<(), Failure> {
     let (id, now_ms) = (conversation.clone(), service.cluster.unix_ms());
@@ -129,7 +129,7 @@ async fn settle(
     };
     let attached = match message.await.map_err(Failure::of_cluster)? {
         None => attach(None).await,
-        Some(message) if is_hopeless || now_ms.saturating_sub(message.at_ms) > MEDIA_TTL_MS => {
+        Some(message) if should_give_up || now_ms.saturating_sub(message.at_ms) > MEDIA_TTL_MS => {
             tracing::warn!(
                 account = source.account,
                 seq,
@@ -139,7 +139,7 @@ async fn settle(
         }
         Some(message) => {
             let id = source.store(&service, &message.sender).await?;
-            let (is_wanted, attached) = match source.passes(&service, &message, id).await {
+            let (is_wanted, attached) = match source.passes_filter(&service, &message, id).await {
                 Ok(passes) => (passes, attach(passes.then_some(id)).await),
                 Err(why) => (false, Err(why)),
             };
@@ -197,14 +197,14 @@ impl Downloads {
         let mut ranked: Vec<_> = ranked.collect();
         ranked.sort_by_key(|(tried, rank, ..)| (tried.failures, *rank));
         for (tried, _, key, source) in ranked {
-            let max = if tried.failures == 0 { DOWNLOADS } else { DOWNLOADS / 2 };
+            let max = if tried.failures == 0 { MAX_DOWNLOADS } else { MAX_DOWNLOADS / 2 };
             if self.running.len() < max
                 && tried.retry_at <= Some(Instant::now())
                 && self.running.values().all(|it| *it != key)
-                && self.running.values().filter(|it| it.0 == key.0).count() < DOWNLOADS / 2
+                && self.running.values().filter(|it| it.0 == key.0).count() < MAX_DOWNLOADS / 2
             {
                 let source = serde_json::from_str(source).unwrap_or_default();
-                let task = settle(
+                let task = finish_media(
                     Arc::clone(service),
                     key.clone(),
                     source,
@@ -238,7 +238,7 @@ pub(crate) async fn run(service: &Arc<Service>) {
         if newest != version
             && let Ok(all) = service.reads.read_inline(Account::all)
         {
-            // Every node takes callbacks, so each forgets how they went under other settings.
+            // Every node receives callbacks, so each resets its health records when the settings change.
             for changed in accounts.iter().filter(|it| !all.contains(it)) {
                 service.health.forget(WECHAT, &changed.name);
                 downloads.tried.clear();

@@ -60,7 +60,7 @@ impl Default for Bridges {
         Self {
             clients: Mutex::default(),
             uploads: Semaphore::new(UPLOAD_BYTES),
-            downloads: Semaphore::new(media::DOWNLOADS),
+            downloads: Semaphore::new(media::MAX_DOWNLOADS),
         }
     }
 }

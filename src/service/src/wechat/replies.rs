@@ -15,7 +15,7 @@ use roost_storage::model::{ConversationId, DeviceId, UserId};
 use tokio::task::{Id, JoinSet};
 use tokio::time::Instant;
 
-use super::account::{Account, FOLLOWERS};
+use super::account::{Account, FOLLOWER_PREFIX};
 use super::follower::Follower;
 use super::turn::{self, Next};
 use crate::Service;
@@ -24,7 +24,7 @@ use crate::outbound::WECHAT;
 /// Poll interval for accounts, leadership and timers.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Maximum concurrent turns. Retries may use half of them.
-const TURNS: usize = 64;
+const MAX_CONCURRENT_TURNS: usize = 64;
 /// Links that are read at a time.
 const PAGE: usize = 500;
 pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
@@ -52,7 +52,7 @@ struct Replies {
     /// The cursor of the scan of all links.
     sweep: Option<Option<DeviceId>>,
     known: HashMap<DeviceId, TrackedFollower>,
-    line: VecDeque<DeviceId>,
+    ready_queue: VecDeque<DeviceId>,
     timers: BTreeSet<(Instant, DeviceId)>,
     turns: JoinSet<(Option<UserId>, Next)>,
     running: HashMap<Id, DeviceId>,
@@ -63,7 +63,7 @@ pub(crate) fn job() -> Job {
 }
 
 pub(crate) async fn run(service: &Arc<Service>) {
-    let (known, line, timers, turns, running) = Default::default();
+    let (known, ready_queue, timers, turns, running) = Default::default();
     let (accounts, version, sweep) = Default::default();
     let mut replies = Replies {
         service: Arc::clone(service),
@@ -71,7 +71,7 @@ pub(crate) async fn run(service: &Arc<Service>) {
         version,
         sweep,
         known,
-        line,
+        ready_queue,
         timers,
         turns,
         running,
@@ -85,7 +85,7 @@ pub(crate) async fn run(service: &Arc<Service>) {
                 let (id, (user, next)) = ended.unwrap_or_else(|why| (why.id(), (None, Next::Failed(Duration::ZERO, 0))));
                 replies.end_turn(id, user, next);
             }
-            () = service.hub.bridged.changed.notified() => {}
+            () = service.hub.wechat_watches.changed.notified() => {}
             _ = jobs::tick_after(if is_sweeping { Duration::ZERO } else { POLL_INTERVAL }) => {}
         }
     }
@@ -97,8 +97,8 @@ impl Replies {
     /// Finds out whose turn is due.
     async fn poll(&mut self) -> Result<(), ErrorBody> {
         self.follow_accounts()?;
-        let changes = self.service.hub.bridged.take();
-        if changes.is_everything {
+        let changes = self.service.hub.wechat_watches.take();
+        if changes.needs_full_scan {
             self.sweep = Some(None);
         }
         let mut due = Vec::from_iter(changes.devices);
@@ -112,18 +112,18 @@ impl Replies {
             );
         }
         due.iter().for_each(|device| self.wake(device));
-        while self.line.len() + self.running.len() < TURNS / 2
+        while self.ready_queue.len() + self.running.len() < MAX_CONCURRENT_TURNS / 2
             && self.timers.first().is_some_and(|(at, _)| *at <= Instant::now())
             && let Some((_, device)) = self.timers.pop_first()
         {
             self.known.entry(device.clone()).and_modify(|known| known.timer = None);
             self.wake(&device);
         }
-        if let Some(after) = self.sweep.clone().filter(|_| self.line.len() < PAGE) {
+        if let Some(after) = self.sweep.clone().filter(|_| self.ready_queue.len() < PAGE) {
             let links = self
                 .service
                 .reads
-                .view(move |view| view.links(FOLLOWERS, after.as_ref(), PAGE))
+                .view(move |view| view.links(FOLLOWER_PREFIX, after.as_ref(), PAGE))
                 .await?;
             self.sweep = links.last().map(|(device, _)| Some(device.clone()));
             let now_ms = self.service.cluster.unix_ms();
@@ -154,7 +154,7 @@ impl Replies {
             for ended in self.accounts.iter().filter(|it| !active.contains(it)) {
                 service.health.forget(WECHAT, &ended.name);
             }
-            service.hub.bridged.reset(!active.is_empty());
+            service.hub.wechat_watches.reset(!active.is_empty());
             self.sweep = (!active.is_empty()).then_some(None);
             // A change of one account ends no pause of another's followers.
             self.accounts.retain(|it| active.contains(it));
@@ -165,24 +165,24 @@ impl Replies {
                     || is_pausing && self.accounts.iter().any(|it| it.openid(device).is_some())
             });
             self.timers.retain(|(_, device)| self.known.contains_key(device));
-            self.line.clear();
+            self.ready_queue.clear();
             self.accounts = active;
         }
         Ok(())
     }
 
-    /// Has a follower get a turn, unless it is pausing after a failure.
+    /// Schedules a turn for a follower, unless it is backing off after a failure.
     fn wake(&mut self, device: &DeviceId) {
         let known = self.known.entry(device.clone()).or_default();
         let is_pausing = known.failures > 0 && known.timer.is_some();
         if !is_pausing && !std::mem::replace(&mut known.is_due, true) && !known.is_running {
-            self.line.push_back(device.clone());
+            self.ready_queue.push_back(device.clone());
         }
     }
 
     fn start_turns(&mut self) {
-        while self.running.len() < TURNS
-            && let Some(device) = self.line.pop_front()
+        while self.running.len() < MAX_CONCURRENT_TURNS
+            && let Some(device) = self.ready_queue.pop_front()
         {
             let account = self.accounts.iter().find(|account| account.openid(&device).is_some());
             let (Some(account), Some(known)) = (account, self.known.get_mut(&device)) else {

@@ -16,7 +16,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::account::Account;
-use super::compose::{Backlog, Piece, Reply, placeholder};
+use super::compose::{Backlog, Reply, ReplyPart, placeholder};
 use super::failure::Failure;
 use super::follower::Follower;
 use crate::Service;
@@ -25,13 +25,13 @@ use crate::outbound::WECHAT;
 use crate::settings::active;
 
 /// How long an unsubscription is remembered, in milliseconds: longer than a callback's timestamp is accepted.
-const LEFT_MS: u64 = 10 * 60 * 1_000;
+const TOMBSTONE_TTL_MS: u64 = 10 * 60 * 1_000;
 /// Poll interval for a suspended user.
-const SUSPENDED: Duration = Duration::from_secs(10);
+const SUSPENDED_POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Retry delay for recording a reply.
-const PAUSE: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// How often a picture is uploaded before its name is sent instead.
-const UPLOADS: u32 = 3;
+const MAX_UPLOAD_ATTEMPTS: u32 = 3;
 
 /// When a follower needs another turn, besides when its link changes.
 pub(super) enum Next {
@@ -72,7 +72,7 @@ struct Turn<'a> {
 
 impl Turn<'_> {
     fn watch(&mut self, user: Option<&UserId>) {
-        let watches = &self.service.hub.bridged;
+        let watches = &self.service.hub.wechat_watches;
         if let Some(old) = self.watched.take().filter(|old| Some(old) != user) {
             watches.unwatch(&old, self.device);
         }
@@ -87,14 +87,14 @@ impl Turn<'_> {
 
     async fn take(&mut self) -> Result<Next, ErrorBody> {
         let (service, name) = (self.service, &self.account.name);
-        let (outlet, mut is_fresh, mut joins) = (&service.metrics.outbound.wechat, false, true);
+        let (counters, mut is_fresh, mut joins) = (&service.metrics.outbound.wechat, false, true);
         loop {
             let (link, now_ms) = (self.link().await?, service.cluster.unix_ms());
             let follower = Follower::of(link.as_ref());
             let user = link.as_ref().and_then(|link| link.user.clone());
             let (Some(user), Some((_, until_ms))) = (user, follower.allowance(now_ms)) else {
                 self.watch(None);
-                return self.forget_if_left(link, &follower, now_ms).await;
+                return self.expire_tombstone(link, &follower, now_ms).await;
             };
             // Before the queue is read, so that nothing after that is missed.
             self.watch(Some(&user));
@@ -111,7 +111,7 @@ impl Turn<'_> {
                 Ok(Some((record.cursor, backlog, view.streams_of(&reader)?)))
             });
             let Some((cursor, backlog, streams)) = read.await? else {
-                return Ok(Next::After(SUSPENDED, Vec::new()));
+                return Ok(Next::After(SUSPENDED_POLL_INTERVAL, Vec::new()));
             };
             let Some(reply) = backlog.next(follower.partial, joins) else {
                 if backlog.last > cursor {
@@ -161,7 +161,7 @@ impl Turn<'_> {
                     if why.is_transient()
                         || !why.is_content_error() && self.strikes + 1 < MAX_ATTEMPTS =>
                 {
-                    outlet.add(name, "failed", 1);
+                    counters.add(name, "failed", 1);
                     return Ok(Next::Failed(
                         why.pause(),
                         self.strikes + u32::from(!why.is_transient()),
@@ -181,7 +181,7 @@ impl Turn<'_> {
                     "held"
                 }
             };
-            outlet.add(name, outcome, 1);
+            counters.add(name, outcome, 1);
             self.strikes = 0;
             let is_spent = result.is_ok() && piece.is_some();
             let change = |now: &mut Follower, is_same_user: bool| {
@@ -203,13 +203,13 @@ impl Turn<'_> {
         }
     }
 
-    async fn send(&mut self, user: &UserId, piece: &Piece) -> Result<(), Failure> {
+    async fn send(&mut self, user: &UserId, piece: &ReplyPart) -> Result<(), Failure> {
         let service = self.service;
         let api = service.bridges.api(service, self.account)?;
         let openid = self.account.openid(self.device).unwrap_or_default();
         let text = match piece {
-            Piece::Text(text) => text.clone(),
-            Piece::Picture(file, conversation, seq) => {
+            ReplyPart::Text(text) => text.clone(),
+            ReplyPart::Picture(file, conversation, seq) => {
                 let permit = service.bridges.uploads.acquire_many(file.size as u32).await;
                 let bytes = service
                     .read_file(user, file.id, Holder::Message(conversation.clone(), *seq))
@@ -230,7 +230,9 @@ impl Turn<'_> {
                         return api.send(openid, "image", json!({ "media_id": id })).await;
                     }
                     Err(why) if !why.pause().is_zero() => return Err(why),
-                    Err(why) if !why.is_content_error() && self.strikes + 1 < UPLOADS => {
+                    Err(why)
+                        if !why.is_content_error() && self.strikes + 1 < MAX_UPLOAD_ATTEMPTS =>
+                    {
                         self.strikes += u32::from(why.is_transient());
                         return Err(why);
                     }
@@ -267,7 +269,7 @@ impl Turn<'_> {
             match attempt.await {
                 Err(why) if why.retry && service.leads() => {
                     if service.read_barrier().await.is_err() {
-                        sleep(PAUSE).await;
+                        sleep(RETRY_DELAY).await;
                     }
                 }
                 result => return result,
@@ -276,13 +278,13 @@ impl Turn<'_> {
     }
 
     /// Removes the link of one who has unsubscribed, once it is time.
-    async fn forget_if_left(
+    async fn expire_tombstone(
         &self,
         link: Option<Link>,
         follower: &Follower,
         now_ms: u64,
     ) -> Result<Next, ErrorBody> {
-        match follower.left_at_ms.map(|at_ms| (at_ms + LEFT_MS).saturating_sub(now_ms)) {
+        match follower.left_at_ms.map(|at_ms| (at_ms + TOMBSTONE_TTL_MS).saturating_sub(now_ms)) {
             None => Ok(Next::Nothing),
             Some(0) => self.swap(link, None, 0).await.map(|()| Next::Nothing),
             Some(ms) => Ok(Next::After(Duration::from_millis(ms), Vec::new())),
@@ -302,7 +304,7 @@ impl Turn<'_> {
             Ok(done) => service.reads.wait(done.index, service.deadline()).await,
             Err(why @ SubmitError::Rejected(Rejection::Changed)) => Err(submit_error(&why)),
             Err(why) => {
-                sleep(PAUSE).await;
+                sleep(RETRY_DELAY).await;
                 Err(submit_error(&why))
             }
         }

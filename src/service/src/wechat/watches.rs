@@ -15,7 +15,7 @@ pub(super) struct Changes {
     pub(super) devices: HashSet<DeviceId>,
     pub(super) streams: HashSet<ConversationId>,
     /// Whether a snapshot has replaced the state.
-    pub(super) is_everything: bool,
+    pub(super) needs_full_scan: bool,
 }
 
 #[derive(Debug, Default)]
@@ -85,6 +85,6 @@ impl Watches {
     }
 
     pub(crate) fn state_replaced(&self) {
-        self.state.lock().iter_mut().for_each(|state| state.changes.is_everything = true);
+        self.state.lock().iter_mut().for_each(|state| state.changes.needs_full_scan = true);
     }
 }

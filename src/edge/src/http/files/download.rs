@@ -83,7 +83,7 @@ async fn respond(request: &Parts, mut download: Download) -> Result<Response, Ap
     }
     let is_known = |known: &str| known == "*" || known.trim_start_matches("W/") == tag;
     if text(IF_NONE_MATCH).is_some_and(|known| known.split(',').map(str::trim).any(is_known)) {
-        // These would replace what the browser has stored.
+        // In a 304, these headers would overwrite the browser's cached ones.
         let mut head = headers::of(&download.file, None);
         head.remove(CONTENT_TYPE);
         head.remove(CONTENT_DISPOSITION);
@@ -106,7 +106,7 @@ async fn respond(request: &Parts, mut download: Download) -> Result<Response, Ap
                 head.extend(content_range.map(|content_range| (CONTENT_RANGE, content_range)));
                 (StatusCode::PARTIAL_CONTENT, range)
             }
-            RequestedRange::PastTheEnd => {
+            RequestedRange::Unsatisfiable => {
                 let why = ApiError::new(
                     ErrorCode::BadRequest,
                     format!("the range begins after the file's {size} bytes"),

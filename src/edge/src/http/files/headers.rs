@@ -52,7 +52,7 @@ fn sniff(declared: &str, bytes: &[u8]) -> Option<(String, bool)> {
     Some((kind, matches))
 }
 
-/// `Content-Disposition`, with a name that is neither a path nor hidden, and does not change how it is shown.
+/// `Content-Disposition`, with a file name stripped of path separators, leading dots and control characters.
 fn disposition(kind: &str, name: &str) -> String {
     let name =
         name.trim_start_matches(['.', ' ']).replace(|c| is_control(c) || "/\\".contains(c), "_");
@@ -90,7 +90,7 @@ pub(super) enum RequestedRange {
     /// The whole file, because the header is malformed or has several ranges.
     All,
     Some(Range<u64>),
-    PastTheEnd,
+    Unsatisfiable,
 }
 
 /// Reads a `Range` header (RFC 9110, section 14.1.2).
@@ -112,7 +112,7 @@ pub(super) fn range(header: &str, size: u64) -> RequestedRange {
     });
     match range {
         None => RequestedRange::All,
-        Some(range) if range.is_empty() => RequestedRange::PastTheEnd,
+        Some(range) if range.is_empty() => RequestedRange::Unsatisfiable,
         Some(range) => RequestedRange::Some(range),
     }
 }
@@ -129,8 +129,8 @@ mod tests {
             ("Bytes=90-99999999999999999999999", RequestedRange::Some(90..100)),
             ("bytes=-10", RequestedRange::Some(90..100)),
             ("bytes=-1000", RequestedRange::Some(0..100)),
-            ("bytes=100-", RequestedRange::PastTheEnd),
-            ("bytes=-0", RequestedRange::PastTheEnd),
+            ("bytes=100-", RequestedRange::Unsatisfiable),
+            ("bytes=-0", RequestedRange::Unsatisfiable),
             ("bytes=0-1,5-6", RequestedRange::All),
             ("bytes=5-4", RequestedRange::All),
             ("bytes=+1-2", RequestedRange::All),

@@ -81,14 +81,14 @@ async fn file_field(body: Body, boundary: String, size: u64) -> Result<Field<'st
     // The parser keeps a field's headers in memory, however long they are.
     let allowed = Arc::new(AtomicU64::new(MAX_REQUEST_BODY_BYTES as u64));
     let (limit, mut read) = (Arc::clone(&allowed), 0);
-    let pieces = bytes_of(body).map(move |piece| {
-        read += piece.as_ref().map_or(0, |piece| piece.len() as u64);
-        piece
+    let chunks = bytes_of(body).map(move |chunk| {
+        read += chunk.as_ref().map_or(0, |chunk| chunk.len() as u64);
+        chunk
             .ok()
             .filter(|_| read <= limit.load(Ordering::Relaxed))
             .ok_or("the form cannot be read")
     });
-    let mut form = Multipart::new(pieces, boundary);
+    let mut form = Multipart::new(chunks, boundary);
     while let Some(field) = form.next_field().await.map_err(|_| malformed())? {
         if field.file_name().is_some() {
             allowed.store(size.saturating_add(MAX_REQUEST_BODY_BYTES as u64), Ordering::Relaxed);

@@ -23,7 +23,7 @@ use crate::http::input::{By, Path};
 use crate::http::route::{Route, Shape, binary, delete, head, patch, post};
 
 const VERSION: HeaderValue = HeaderValue::from_static("1.0.0");
-const BYTES: &str = "application/offset+octet-stream";
+const UPLOAD_CONTENT_TYPE: &str = "application/offset+octet-stream";
 
 const RESUMABLE: &str = "tus-resumable";
 const VERSIONS: &str = "tus-version";
@@ -66,7 +66,7 @@ pub(super) fn routes() -> Vec<Route> {
             .errors(&[404, 409, 412, 415, 429])
             .with(|shape: &mut Shape| {
                 shape.header("Upload-Offset", "The bytes that are stored so far");
-                shape.raw_body = Some((BYTES, binary()));
+                shape.raw_body = Some((UPLOAD_CONTENT_TYPE, binary()));
             }),
         delete(UPLOAD_PATH, "cancelUpload", cancel)
             .summary("Delete an upload, or a file that was never sent")
@@ -105,7 +105,7 @@ pub(in crate::http) async fn versioned(
     response
 }
 
-fn bad(message: impl Into<String>) -> ApiError {
+fn bad_request(message: impl Into<String>) -> ApiError {
     ApiError::new(ErrorCode::BadRequest, message)
 }
 
@@ -113,15 +113,18 @@ fn check_version(headers: &HeaderMap) -> Result<(), ApiError> {
     match headers.get(RESUMABLE) == Some(&VERSION) {
         true => Ok(()),
         false => {
-            Err(bad("Tus-Resumable must be 1.0.0").with_status(StatusCode::PRECONDITION_FAILED))
+            Err(bad_request("Tus-Resumable must be 1.0.0")
+                .with_status(StatusCode::PRECONDITION_FAILED))
         }
     }
 }
 
 /// Parses `Upload-Metadata`. Unknown names are ignored, since clients add their own.
 fn metadata(header: &[u8]) -> Result<NewFile, ApiError> {
-    let malformed = |name: &str| bad(format!("Upload-Metadata: `{}` is malformed", excerpt(name)));
-    let header = std::str::from_utf8(header).map_err(|_| bad("Upload-Metadata is not ASCII"))?;
+    let malformed =
+        |name: &str| bad_request(format!("Upload-Metadata: `{}` is malformed", excerpt(name)));
+    let header =
+        std::str::from_utf8(header).map_err(|_| bad_request("Upload-Metadata is not ASCII"))?;
     let mut file = NewFile::default();
     for pair in header.split(',').map(str::trim).filter(|pair| !pair.is_empty()) {
         let (name, value) = pair.split_once(' ').unwrap_or((pair, ""));
@@ -170,7 +173,7 @@ async fn create(
     let mut requested = metadata(headers.get(METADATA).map_or(&[], HeaderValue::as_bytes))?;
     requested.size = Some(
         number(&headers, LENGTH)
-            .ok_or_else(|| bad("Upload-Length is missing, or is not a number"))?,
+            .ok_or_else(|| bad_request("Upload-Length is missing, or is not a number"))?,
     );
     let given = headers.get(METADATA).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let upload = context.create_upload(&by, requested, given).await?;
@@ -207,14 +210,14 @@ async fn append(
 ) -> Result<Response, ApiError> {
     let (head, body) = request.into_parts();
     check_version(&head.headers)?;
-    if head.headers.get(CONTENT_TYPE).is_none_or(|kind| kind != BYTES) {
-        return Err(bad(format!("Content-Type must be {BYTES}"))
+    if head.headers.get(CONTENT_TYPE).is_none_or(|kind| kind != UPLOAD_CONTENT_TYPE) {
+        return Err(bad_request(format!("Content-Type must be {UPLOAD_CONTENT_TYPE}"))
             .with_status(StatusCode::UNSUPPORTED_MEDIA_TYPE));
     }
     let offset = number(&head.headers, OFFSET)
-        .ok_or_else(|| bad("Upload-Offset is missing, or is not a number"))?;
+        .ok_or_else(|| bad_request("Upload-Offset is missing, or is not a number"))?;
     let range = (offset, content_length(&head.headers));
-    // On a task of its own, so that the bytes that came are kept if the connection breaks.
+    // Runs in its own task, so that received bytes are kept if the connection breaks.
     let appended =
         tokio::spawn(async move { context.continue_upload(&by, &id, range, bytes_of(body)).await });
     match appended
@@ -224,7 +227,7 @@ async fn append(
         Ok(upload) => Ok(progress(StatusCode::NO_CONTENT, &upload, &[])),
         Err(UploadError::Other(why)) => Err(why.into()),
         Err(UploadError::Offset) => {
-            Err(bad("the upload is at another offset; ask for it with HEAD")
+            Err(bad_request("the upload is at another offset; ask for it with HEAD")
                 .with_status(StatusCode::CONFLICT))
         }
     }
@@ -252,6 +255,6 @@ async fn overridden(
         Some(b"PATCH") => append(context, by, id, request).await,
         Some(b"HEAD") => show(context, by, id, headers).await,
         Some(b"DELETE") => cancel(context, by, id, headers).await,
-        _ => Err(bad("X-HTTP-Method-Override must be PATCH, HEAD or DELETE")),
+        _ => Err(bad_request("X-HTTP-Method-Override must be PATCH, HEAD or DELETE")),
     }
 }

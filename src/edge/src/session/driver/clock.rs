@@ -14,26 +14,26 @@ use crate::session::event::Event;
 use crate::session::machine::Held;
 
 /// Caps the token expiry timer, which is rearmed when it fires.
-const LONGEST_TIMER: Duration = Duration::from_secs(24 * 60 * 60);
+const MAX_TIMER: Duration = Duration::from_secs(24 * 60 * 60);
 /// The longest that a push waits for the next command of a client that has just sent a message.
 const ECHO_HOLD: Duration = Duration::from_millis(10);
 
 impl<L: Link> Driver<L> {
     /// Handles expired deadlines. Returns whether there were any.
     pub(super) fn poll_deadlines(&mut self) -> ControlFlow<CloseReason, bool> {
-        self.plan_release();
+        self.schedule_release();
         let Poll::Ready(now) = self.timer.poll(self.deadlines.first()) else {
             return ControlFlow::Continue(false);
         };
         self.now = now;
-        self.due_now()?;
+        self.handle_expired()?;
         ControlFlow::Continue(true)
     }
 
     /// Sets the deadline for flushing the session's delayed output.
-    fn plan_release(&mut self) {
+    fn schedule_release(&mut self) {
         let held = self.session.held();
-        // The command has come: the push now waits for its reply.
+        // The client's next command has arrived, so the push now waits for its reply.
         if std::mem::replace(&mut self.held, held) == Some(Held::Echo) && held == Some(Held::Push) {
             self.deadlines.release = None;
         }
@@ -46,7 +46,7 @@ impl<L: Link> Driver<L> {
         });
     }
 
-    fn due_now(&mut self) -> ControlFlow<CloseReason> {
+    fn handle_expired(&mut self) -> ControlFlow<CloseReason> {
         let now = self.now;
         let context = Arc::clone(&self.context);
         if self.deadlines.write.is_some_and(|at| at <= now) {
@@ -71,7 +71,7 @@ impl<L: Link> Driver<L> {
             self.deadlines.probe = now + context.options.keep_alive;
             // The link notices a stalled frame only when it is polled.
             self.input.reset();
-            if L::WATCH_SILENCE {
+            if L::NEEDS_KEEP_ALIVE {
                 self.link.probe();
             }
         }
@@ -104,7 +104,7 @@ impl<L: Link> Driver<L> {
             return Event::End(CloseCode::ShuttingDown);
         }
         if !self.session.is_open() {
-            // Looked at again only if an admission is under way.
+            // This deadline matters again only if admission is in progress.
             self.deadlines.alarm = self.now + self.context.options.connect_timeout;
             return Event::ConnectTimeout;
         }
@@ -117,6 +117,6 @@ impl<L: Link> Driver<L> {
 
     pub(super) fn set_token_alarm(&mut self) {
         let left = Duration::from_millis(self.expires_at_ms.saturating_sub(self.context.unix_ms()));
-        self.deadlines.alarm = self.now + left.min(LONGEST_TIMER);
+        self.deadlines.alarm = self.now + left.min(MAX_TIMER);
     }
 }

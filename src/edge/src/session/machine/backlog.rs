@@ -50,7 +50,7 @@ fn size(item: &Item) -> usize {
 }
 
 /// How many of the first items share a frame: at least one.
-fn fitting(items: &[Item]) -> usize {
+fn items_per_frame(items: &[Item]) -> usize {
     if items.len() == 1 {
         return 1;
     }
@@ -76,7 +76,7 @@ impl Session {
         self.queued_bytes >= BURST_BYTES
     }
 
-    /// How others may encode a page for this client; `None` if its sequences are not the queue's own.
+    /// The framing for pre-encoded pages; `None` if this client has a sequence offset.
     pub(crate) fn page_framing(&self) -> Option<Framing> {
         (self.numbers == Numbers::default()).then_some(self.framing)
     }
@@ -113,7 +113,7 @@ impl Session {
         out: &mut Vec<Action>,
     ) -> bool {
         let Phase::Open(open) = &mut self.phase else { return false };
-        open.known = open.known.max(tail);
+        open.known_tail = open.known_tail.max(tail);
         open.hold.echo &= applied < open.seen;
         let follows = open.push.page(head, seqs, tail).is_ok();
         if !follows {
@@ -125,14 +125,14 @@ impl Session {
 
     /// Pushes a page. The backlog is empty, since no page is read before that.
     fn push_items(&mut self, push: ItemsPush, out: &mut Vec<Action>) {
-        if fitting(&push.items) == push.items.len() {
+        if items_per_frame(&push.items) == push.items.len() {
             return self.send(&Push::Items(push), out);
         }
         let Phase::Open(open) = &mut self.phase else { return };
         let ItemsPush { items, tail, applied, mark, .. } = push;
         let mut rest = items.into_iter();
         while !rest.as_slice().is_empty() {
-            let count = fitting(rest.as_slice());
+            let count = items_per_frame(rest.as_slice());
             let items = rest.by_ref().take(count).collect();
             let push = Push::Items(build!(ItemsPush { items, tail, applied, mark: mark.clone() }));
             let frame = self.framing.write_push(&push);

@@ -30,7 +30,7 @@ pub(crate) enum Held {
     Acks,
 }
 
-/// The state of holding, for one connection.
+/// One connection's delayed work.
 #[derive(Debug, Default)]
 pub(super) struct Hold {
     /// Whether the waiting acknowledgements are held.
@@ -53,16 +53,16 @@ impl Open {
         self.acks.push(id, seq);
         self.hold.acks = may_hold
             && joins
-            && seq <= self.known
+            && seq <= self.known_tail
             && self.push.can_wait(seq)
             && self.acks.waiting() < MAX_HELD_ACKS;
     }
 
     /// Submits the acknowledgements that wait, unless they are held or others are in flight.
     pub(super) fn submit_acks(&mut self, may_hold: bool, out: &mut Vec<Action>) {
-        self.hold.acks &= may_hold && self.push.is_wide_open();
+        self.hold.acks &= may_hold && self.push.is_mostly_free();
         if !self.hold.acks
-            && let Some(run) = self.acks.next(self.known)
+            && let Some(run) = self.acks.next(self.known_tail)
         {
             out.push(Action::Acknowledge { ids: run.ids, seq: run.seq });
         }
@@ -104,7 +104,7 @@ impl Session {
         open.acks.done();
         if let Ok(Committed { reply: Reply::Cursor { cursor }, .. }) = &result {
             open.push.acknowledge(seq, *cursor);
-            open.known = open.known.max(*cursor);
+            open.known_tail = open.known_tail.max(*cursor);
         }
         let holds =
             self.busy && ids.len() < MAX_HELD_ACKS && open.push.can_wait(open.acks.newest());

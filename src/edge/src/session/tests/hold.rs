@@ -52,7 +52,7 @@ fn a_held_reply_leaves_by_the_timer_or_before_the_connection_closes() {
 
 #[test]
 fn a_held_acknowledgement_is_submitted_when_the_connection_ends() {
-    for event in [Event::Gone, Event::End(CloseCode::Replaced), Event::ShuttingDown] {
+    for event in [Event::Disconnected, Event::End(CloseCode::Replaced), Event::ShuttingDown] {
         let mut s = busy(1);
         assert!(s.client(&ack(2, 1)).is_empty());
         assert_eq!(s.step(event)[0], "submit [2]: acknowledge 1");
@@ -61,7 +61,7 @@ fn a_held_acknowledgement_is_submitted_when_the_connection_ends() {
 
 #[test]
 fn an_acknowledgement_behind_one_in_flight_is_submitted_when_the_connection_ends() {
-    for event in [Event::Gone, Event::End(CloseCode::Replaced)] {
+    for event in [Event::Disconnected, Event::End(CloseCode::Replaced)] {
         let mut s = busy(2);
         s.0.set_busy(false);
         assert_eq!(s.client(&ack(2, 1)), ["submit [2]: acknowledge 1"]);

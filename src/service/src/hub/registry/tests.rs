@@ -48,12 +48,12 @@ fn only_the_users_own_sessions_are_woken() {
 #[test]
 fn the_same_device_is_replaced_and_others_stay() {
     let hub = Hub::new();
-    let (old, old_seat) = register(&hub, "alice", "phone");
+    let (old, old_registration) = register(&hub, "alice", "phone");
     let (laptop, _b) = register(&hub, "alice", "laptop");
     let (new, _c) = register(&hub, "alice", "phone");
     assert_eq!(old.take().end, Some(CloseCode::Replaced));
     assert_eq!(laptop.take().end, None);
-    drop(old_seat);
+    drop(old_registration);
     assert_eq!(hub.devices(), 2);
     hub.applied(1, &[grew("alice", 1)]);
     assert_eq!(new.take().tail, 1);
@@ -64,12 +64,12 @@ fn an_older_connection_admitted_later_yields_to_the_newer_one() {
     let hub = Hub::new();
     let device = DeviceId::new("phone").unwrap();
     let (gave_up, notifier) = ((hub.arrival(), Some(SINCE)), Arc::new(Notifier::default()));
-    let (living, _registration) = register(&hub, "alice", "phone");
-    let sits = (&device, DeviceKind::App);
-    let late = hub.register(&user("alice"), sits, gave_up, 0, Arc::clone(&notifier));
+    let (current, _registration) = register(&hub, "alice", "phone");
+    let app_device = (&device, DeviceKind::App);
+    let late = hub.register(&user("alice"), app_device, gave_up, 0, Arc::clone(&notifier));
     assert_eq!(notifier.take().end, Some(CloseCode::Replaced));
     drop(late);
-    assert_eq!((living.take().end, hub.devices()), (None, 1));
+    assert_eq!((current.take().end, hub.devices()), (None, 1));
 }
 
 #[test]
@@ -92,9 +92,9 @@ fn a_seat_taken_without_a_leader_yields_to_a_later_claim_only() {
     let device = DeviceId::new("phone").unwrap();
     for (claimed, dated, replaced) in [(5, 6, false), (6, 5, true)] {
         let notifier = Arc::new(Notifier::default());
-        let sits = (&device, DeviceKind::App);
+        let app_device = (&device, DeviceKind::App);
         let when = (hub.arrival(), None);
-        let registration = hub.register(&user("alice"), sits, when, 0, Arc::clone(&notifier));
+        let registration = hub.register(&user("alice"), app_device, when, 0, Arc::clone(&notifier));
         let untimestamped = registration.untimestamped();
         hub.device_claimed(&user("alice"), &device, ClaimTime { term: 1, count: claimed });
         assert_eq!(notifier.take().end, None, "nobody knows yet who came later");
@@ -196,71 +196,71 @@ impl TestSessions {
 
 #[test]
 fn a_few_sessions_are_woken_by_apply_itself() {
-    let crowd = TestSessions::of(MIN_WAVE - 1);
-    crowd.grow(1);
-    assert_eq!(crowd.woken().len(), MIN_WAVE - 1);
+    let fixture = TestSessions::of(MIN_WAVE - 1);
+    fixture.grow(1);
+    assert_eq!(fixture.woken().len(), MIN_WAVE - 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn many_sessions_are_woken_outside_apply_in_slices_and_a_direct_message_passes_them() {
-    let crowd = TestSessions::of(10_000);
-    crowd.hub.queues_grew(&crowd.users);
-    assert!(crowd.woken().is_empty());
-    let mut waves = pin!(crowd.hub.run_waves());
+    let fixture = TestSessions::of(10_000);
+    fixture.hub.queues_grew(&fixture.users);
+    assert!(fixture.woken().is_empty());
+    let mut waves = pin!(fixture.hub.run_waves());
     let mut slice = || {
         assert!(waves.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
     };
     slice();
-    let first = crowd.woken();
+    let first = fixture.woken();
     assert!((1..=MIN_WAVE).contains(&first.len()) && first.iter().all(|marks| marks.longer));
-    crowd.hub.applied(1, &[grew("u9999", 5)]);
-    assert_eq!(crowd.woken().iter().map(|marks| marks.tail).collect::<Vec<_>>(), [5]);
+    fixture.hub.applied(1, &[grew("u9999", 5)]);
+    assert_eq!(fixture.woken().iter().map(|marks| marks.tail).collect::<Vec<_>>(), [5]);
     (0..10_000).for_each(|_| slice());
-    assert_eq!(first.len() + crowd.woken().len(), 10_000);
+    assert_eq!(first.len() + fixture.woken().len(), 10_000);
 }
 
 #[tokio::test(start_paused = true)]
 async fn messages_that_come_one_by_one_wait_for_no_timer() {
-    let (crowd, began) = (TestSessions::of(500), Instant::now());
-    crowd.run_waves();
+    let (fixture, began) = (TestSessions::of(500), Instant::now());
+    fixture.run_waves();
     for seq in 1..=20 {
-        crowd.grow(seq);
-        assert_eq!(crowd.wave().await, [seq; 500]);
+        fixture.grow(seq);
+        assert_eq!(fixture.wave().await, [seq; 500]);
     }
     assert_eq!(began.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
 async fn messages_that_come_faster_than_waves_share_wake_ups_until_they_stop() {
-    let crowd = TestSessions::of(500);
-    crowd.run_waves();
-    crowd.grow(1);
-    assert_eq!(poll_fn(|cx| crowd.sessions[0].0.poll_marks(cx)).await.tail, 1);
+    let fixture = TestSessions::of(500);
+    fixture.run_waves();
+    fixture.grow(1);
+    assert_eq!(poll_fn(|cx| fixture.sessions[0].0.poll_marks(cx)).await.tail, 1);
     // During the wave.
-    crowd.grow(2);
-    assert_eq!(poll_fn(|cx| crowd.sessions[499].0.poll_marks(cx)).await.tail, 2);
-    crowd.woken();
+    fixture.grow(2);
+    assert_eq!(poll_fn(|cx| fixture.sessions[499].0.poll_marks(cx)).await.tail, 2);
+    fixture.woken();
     for seq in 3..=10 {
-        crowd.grow(seq);
+        fixture.grow(seq);
         sleep(Duration::from_millis(1)).await;
-        assert!(crowd.woken().is_empty());
+        assert!(fixture.woken().is_empty());
     }
-    assert_eq!(crowd.wave().await, [10; 500]);
+    assert_eq!(fixture.wave().await, [10; 500]);
     sleep(Duration::from_millis(25)).await;
     let started = Instant::now();
-    crowd.grow(11);
-    assert_eq!(crowd.wave().await, [11; 500]);
+    fixture.grow(11);
+    assert_eq!(fixture.wave().await, [11; 500]);
     assert_eq!(started.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_pause_ends_soon_after_the_last_message() {
-    let (crowd, began) = (TestSessions::of(5_000), Instant::now());
-    crowd.run_waves();
+    let (fixture, began) = (TestSessions::of(5_000), Instant::now());
+    fixture.run_waves();
     for seq in [2, 4] {
-        crowd.grow(seq - 1);
-        crowd.grow(seq);
-        assert_eq!(crowd.wave().await, [seq; 5_000]);
+        fixture.grow(seq - 1);
+        fixture.grow(seq);
+        assert_eq!(fixture.wave().await, [seq; 5_000]);
     }
     assert!(began.elapsed() <= Duration::from_millis(5));
 }

@@ -10,19 +10,19 @@ use serde_json::{Value, json};
 
 use super::notification::Notification;
 use super::settings::Apns;
-use super::transport::{Failure, describe, judge, problem, unusable_token};
+use super::transport::{Failure, classify, describe, problem, unusable_token};
 use crate::Service;
-use crate::outbound::{self, STALL, vendors};
+use crate::outbound::{self, STALL_TIMEOUT, vendors};
 
 pub(super) const URL: &str = "https://api.push.apple.com";
 pub(super) const SANDBOX_URL: &str = "https://api.sandbox.push.apple.com";
 const MAX_PAYLOAD_BYTES: usize = 4_096;
 /// How long a provider token is used, in seconds. Apple allows 20 to 60 minutes.
-const TOKEN_S: u64 = 40 * 60;
+const TOKEN_LIFETIME_S: u64 = 40 * 60;
 /// How long a token is kept that replaced an expired one, in seconds.
 const REPLACEMENT_S: u64 = 20 * 60;
 /// The pause that Apple asks for before a notification is repeated after a server error.
-const AFTER_SERVER_ERROR: Duration = Duration::from_secs(15 * 60);
+const SERVER_ERROR_DELAY: Duration = Duration::from_secs(15 * 60);
 
 pub(super) fn check_token(token: &str) -> Result<(), String> {
     let is_hex = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -71,7 +71,7 @@ pub(crate) struct Client {
 
 impl Client {
     pub(super) fn new(service: &Service, settings: Apns) -> Result<Self, String> {
-        let mut profile = Profile::vendor(vendors(&service.options, true), STALL);
+        let mut profile = Profile::vendor(vendors(&service.options, true), STALL_TIMEOUT);
         // Apple treats frequent reconnecting as an attack.
         profile.adapt = Box::new(|http| {
             http.http2_prior_knowledge()
@@ -87,7 +87,7 @@ impl Client {
     fn provider_token(&self, expired: Option<&str>) -> Result<String, String> {
         let (mut signed, now_s) = (self.signed.lock(), unix_ms() / 1_000);
         if let Some((token, at_s, is_replacement)) = &*signed
-            && (*at_s..at_s + TOKEN_S).contains(&now_s)
+            && (*at_s..at_s + TOKEN_LIFETIME_S).contains(&now_s)
             && (expired != Some(token)
                 || *at_s == now_s
                 || *is_replacement && now_s < at_s + REPLACEMENT_S)
@@ -110,7 +110,7 @@ impl Client {
     ) -> Result<(), Failure> {
         check_token(token).map_err(unusable_token)?;
         let payload = notification
-            .fitted(MAX_PAYLOAD_BYTES, |it| json!({ "aps": aps(it), "roost": it.data() }));
+            .encode_within(MAX_PAYLOAD_BYTES, |it| json!({ "aps": aps(it), "roost": it.data() }));
         let (url, signed) =
             (format!("{}/3/device/{token}", self.settings.url), self.provider_token(None)?);
         let request = post(url).bearer_auth(&signed).header("apns-topic", &self.settings.topic);
@@ -123,17 +123,18 @@ impl Client {
             self.provider_token(Some(&signed))?;
         }
         match (answer.status, code) {
-            (StatusCode::GONE, _) => {
-                Err(Failure::Dead(describe(&answer, code), answer.json["timestamp"].as_u64()))
-            }
+            (StatusCode::GONE, _) => Err(Failure::InvalidToken(
+                describe(&answer, code),
+                answer.json["timestamp"].as_u64(),
+            )),
             // Apple's own errors have a reason, unlike a gateway's.
             (status, _)
                 if status.is_server_error() && !code.is_empty() && answer.retry_after.is_none() =>
             {
-                Err(Failure::Deferred(problem(&answer, code), AFTER_SERVER_ERROR))
+                Err(Failure::Deferred(problem(&answer, code), SERVER_ERROR_DELAY))
             }
             // `BadDeviceToken` is also what a mix-up of the two environments gives, so it removes nothing.
-            _ => judge(&answer, code),
+            _ => classify(&answer, code),
         }
     }
 }

@@ -7,7 +7,7 @@ use roost_storage::store::MetadataKey;
 use roost_storage::version;
 
 use super::notification::Notification;
-use super::queue::To;
+use super::queue::Recipient;
 use super::transport::{Failure, Transport};
 use crate::errors::submit_error;
 use crate::notifications::push::PushToken;
@@ -18,19 +18,19 @@ use crate::{Service, settings};
 pub(super) async fn make(
     service: &Service,
     (name, transport): (&str, &Transport),
-    (to, token): (To, &str),
+    (to, token): (Recipient, &str),
     notification: &Notification,
 ) -> Result<(), Failure> {
     let monitor = service.health.of(PUSH, name);
     let result = transport.send(token, notification).await;
     let (outcome, problem) = match &result {
         Ok(()) => ("delivered", None),
-        Err(Failure::Dead(_, at_ms)) => {
+        Err(Failure::InvalidToken(_, at_ms)) => {
             let removed = remove_token(service, to.clone(), (token, name), *at_ms).await;
             (if removed.map_err(|why| why.message)? { "removed" } else { "dropped" }, None)
         }
         Err(Failure::Refused(why)) => ("dropped", Some(why)),
-        Err(Failure::Credentials(why) | Failure::Later(why, _) | Failure::Deferred(why, _)) => {
+        Err(Failure::Credentials(why) | Failure::Temporary(why, _) | Failure::Deferred(why, _)) => {
             ("failed", Some(why))
         }
     };
@@ -43,7 +43,7 @@ pub(super) async fn make(
 /// `invalid_at_ms`. Returns whether it did.
 async fn remove_token(
     service: &Service,
-    (user, device): To,
+    (user, device): Recipient,
     (token, name): (&str, &str),
     invalid_at_ms: Option<u64>,
 ) -> Result<bool, ErrorBody> {

@@ -10,10 +10,10 @@ use serde_json::{Map, Value, json};
 use super::apns;
 use super::notification::Notification;
 use super::settings::Fcm;
-use super::transport::{Failure, describe, judge};
+use super::transport::{Failure, classify, describe};
 use crate::Service;
 use crate::access_token::AccessToken;
-use crate::outbound::{self, Answer, STALL, vendors};
+use crate::outbound::{self, Answer, STALL_TIMEOUT, vendors};
 
 pub(super) const URL: &str = "https://fcm.googleapis.com";
 /// Also the audience of every assertion, wherever it is sent.
@@ -21,8 +21,8 @@ pub(super) const TOKEN_URL: &str = "https://oauth2.googleapis.com/token";
 const SCOPE: &str = "https://www.googleapis.com/auth/firebase.messaging";
 const MAX_PAYLOAD_BYTES: usize = 4_096;
 /// The pauses that Google asks for where it sends no `Retry-After`: after 429, and after its other errors.
-const AFTER_QUOTA: Duration = Duration::from_secs(60);
-const AFTER_ERROR: Duration = Duration::from_secs(10);
+const QUOTA_DELAY: Duration = Duration::from_secs(60);
+const ERROR_DELAY: Duration = Duration::from_secs(10);
 
 /// A message without its token.
 fn message(notification: &Notification) -> Value {
@@ -67,7 +67,7 @@ pub(crate) struct Client {
 
 impl Client {
     pub(super) fn new(service: &Service, settings: Fcm) -> Result<Self, String> {
-        let profile = Profile::vendor(vendors(&service.options, true), STALL);
+        let profile = Profile::vendor(vendors(&service.options, true), STALL_TIMEOUT);
         let http = roost_outbound::Client::new(&service.network, profile)?;
         Ok(Self { http, settings, token: AccessToken::default() })
     }
@@ -107,7 +107,7 @@ impl Client {
                 why.remedy = "Check the service account's key and this node's clock, and run `roost push set` again";
                 Err(Failure::Credentials(why))
             }
-            _ => Err(Failure::Later(why, answer.retry_after.unwrap_or_default())),
+            _ => Err(Failure::Temporary(why, answer.retry_after.unwrap_or_default())),
         }
     }
 
@@ -116,7 +116,7 @@ impl Client {
         token: &str,
         notification: &Notification,
     ) -> Result<(), Failure> {
-        let mut body = json!({ "message": notification.fitted(MAX_PAYLOAD_BYTES, message) });
+        let mut body = json!({ "message": notification.encode_within(MAX_PAYLOAD_BYTES, message) });
         body["message"]["token"] = token.into();
         let url =
             format!("{}/v1/projects/{}/messages:send", self.settings.url, self.settings.project);
@@ -129,13 +129,13 @@ impl Client {
             answer = post(&self.access_token(Some(&access)).await?).await?;
         }
         if answer.status == StatusCode::TOO_MANY_REQUESTS {
-            answer.retry_after.get_or_insert(AFTER_QUOTA);
+            answer.retry_after.get_or_insert(QUOTA_DELAY);
         } else if !code_of(&answer).is_empty() {
-            answer.retry_after.get_or_insert(AFTER_ERROR);
+            answer.retry_after.get_or_insert(ERROR_DELAY);
         }
         match code_of(&answer) {
-            code @ "UNREGISTERED" => Err(Failure::Dead(describe(&answer, code), None)),
-            code => judge(&answer, code),
+            code @ "UNREGISTERED" => Err(Failure::InvalidToken(describe(&answer, code), None)),
+            code => classify(&answer, code),
         }
     }
 }

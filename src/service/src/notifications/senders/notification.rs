@@ -78,7 +78,7 @@ impl Notification {
     }
 
     /// Encodes it in at most `max` bytes, shortening its texts as far as that takes.
-    pub(super) fn fitted(&self, max: usize, encode: impl Fn(&Self) -> Value) -> Value {
+    pub(super) fn encode_within(&self, max: usize, encode: impl Fn(&Self) -> Value) -> Value {
         let mut shorter = self.clone();
         for name in TEXTS {
             loop {
@@ -114,7 +114,7 @@ mod tests {
         let event =
             json!({ "preview": "汉😀".repeat(60), "sender_name": "Ann", "token": "secret" });
         let notification = Notification::new(event, "New", Some(1_999));
-        let fitted = notification.fitted(200, |it| it.fields.clone().into());
+        let fitted = notification.encode_within(200, |it| it.fields.clone().into());
         assert!(fitted.to_string().len() <= 200);
         assert!(fitted["preview"].as_str().unwrap().starts_with("汉😀汉😀"));
         assert_eq!((&fitted["sender_name"], &fitted["token"]), (&json!("Ann"), &Value::Null));

@@ -24,7 +24,7 @@ const BURST: usize = 4;
 const SPACING: Duration = Duration::from_millis(750);
 
 /// A user's device.
-pub(super) type To = (UserId, DeviceId);
+pub(super) type Recipient = (UserId, DeviceId);
 
 /// A pending notification. Its content is read again for each attempt.
 #[derive(Debug, Clone, PartialEq)]
@@ -85,9 +85,9 @@ impl Device {
             })
         };
         let oldest = self.waiting.iter().position(is_free)?;
-        let is_alike = |it: &Job| it.seq().is_some() && it.collapses_with(&self.waiting[oldest]);
-        match self.waiting.iter().filter(|it| is_alike(it)).count() >= BURST {
-            true => self.waiting.iter().rposition(is_alike),
+        let collapses = |it: &Job| it.seq().is_some() && it.collapses_with(&self.waiting[oldest]);
+        match self.waiting.iter().filter(|it| collapses(it)).count() >= BURST {
+            true => self.waiting.iter().rposition(collapses),
             false => Some(oldest),
         }
     }
@@ -96,10 +96,10 @@ impl Device {
 /// Each device is either in flight or in one of the three waiting lists.
 #[derive(Debug, Default)]
 pub(super) struct Queue {
-    devices: HashMap<To, Device>,
-    ready: VecDeque<To>,
-    retries: BTreeSet<(Instant, To)>,
-    held: BTreeSet<(Instant, To)>,
+    devices: HashMap<Recipient, Device>,
+    ready: VecDeque<Recipient>,
+    retries: BTreeSet<(Instant, Recipient)>,
+    held: BTreeSet<(Instant, Recipient)>,
     len: usize,
 }
 
@@ -115,7 +115,7 @@ impl Queue {
     }
 
     /// Adds a notification; says whether it replaced an older one.
-    pub(super) fn push(&mut self, to: To, job: Job) -> bool {
+    pub(super) fn push(&mut self, to: Recipient, job: Job) -> bool {
         let device = self.devices.entry(to.clone()).or_insert_with_key(|to| {
             self.ready.push_back(to.clone());
             Device::default()
@@ -127,9 +127,9 @@ impl Queue {
         }
         let woken = device.wake_at.take().and_then(|at| self.held.take(&(at, to)));
         self.ready.extend(woken.map(|(_, to)| to));
-        let is_alike = |it: &Job| it.collapses_with(&job);
-        let is_full = device.waiting.iter().filter(|it| is_alike(it)).count() >= PER_CONVERSATION;
-        match device.waiting.iter().position(is_alike).filter(|_| is_full) {
+        let collapses = |it: &Job| it.collapses_with(&job);
+        let is_full = device.waiting.iter().filter(|it| collapses(it)).count() >= PER_CONVERSATION;
+        match device.waiting.iter().position(collapses).filter(|_| is_full) {
             Some(oldest) => drop(device.waiting.remove(oldest)),
             None => self.len += 1,
         }
@@ -138,8 +138,9 @@ impl Queue {
     }
 
     /// The next notification to attempt, whose result must be reported. With `may_retry`, retries that are due come first.
-    pub(super) fn take(&mut self, now: Instant, may_retry: bool) -> Option<(To, Job)> {
-        let is_due = |line: &BTreeSet<(Instant, To)>| line.first().is_some_and(|it| it.0 <= now);
+    pub(super) fn take(&mut self, now: Instant, may_retry: bool) -> Option<(Recipient, Job)> {
+        let is_due =
+            |line: &BTreeSet<(Instant, Recipient)>| line.first().is_some_and(|it| it.0 <= now);
         while is_due(&self.held) {
             self.ready.push_back(self.held.pop_first()?.1);
         }
@@ -163,7 +164,7 @@ impl Queue {
     }
 
     /// Drops a notification that has become obsolete.
-    pub(super) fn finish(&mut self, to: To) {
+    pub(super) fn finish(&mut self, to: Recipient) {
         let Some(device) = self.devices.get_mut(&to) else { return };
         self.len -= usize::from(device.in_flight.take().is_some());
         device.failures = 0;
@@ -171,7 +172,7 @@ impl Queue {
     }
 
     /// Completes a notification after its final response. Returns how many older ones it superseded.
-    pub(super) fn sent(&mut self, to: To, now: Instant) -> usize {
+    pub(super) fn sent(&mut self, to: Recipient, now: Instant) -> usize {
         let Some(device) = self.devices.get_mut(&to) else { return 0 };
         let before = device.waiting.len();
         if let Some(job) = device.in_flight.clone().filter(|job| job.seq().is_some()) {
@@ -185,7 +186,7 @@ impl Queue {
     }
 
     /// Defers a notification by at least `min`, without blocking the device's others. A newer one may replace it.
-    pub(super) fn defer(&mut self, to: To, min: Duration, now: Instant) {
+    pub(super) fn defer(&mut self, to: Recipient, min: Duration, now: Instant) {
         let Some(device) = self.devices.get_mut(&to) else { return };
         if let Some(job) = device.in_flight.clone() {
             device.holds.push((job, now + BACKOFF.pause(device.failures, min), false));
@@ -194,7 +195,7 @@ impl Queue {
     }
 
     /// Backs off a device for at least `min`.
-    pub(super) fn retry(&mut self, to: To, min: Duration, now: Instant) {
+    pub(super) fn retry(&mut self, to: Recipient, min: Duration, now: Instant) {
         let Some(device) = self.devices.get_mut(&to) else { return };
         if let Some(job) = device.in_flight.take() {
             let older = device
@@ -210,7 +211,7 @@ impl Queue {
     }
 
     /// Records a device's token. A new one does not wait for the pause of the one before.
-    pub(super) fn set_token(&mut self, to: To, token: &str) {
+    pub(super) fn set_token(&mut self, to: Recipient, token: &str) {
         let token = self.devices.hasher().hash_one(token);
         let Some(device) = self.devices.get_mut(&to) else { return };
         if device.token.replace(token) != Some(token) {
@@ -250,7 +251,7 @@ impl Queue {
     }
 
     /// All unfinished notifications.
-    pub(super) fn jobs(&self) -> impl Iterator<Item = (&To, &Job)> {
+    pub(super) fn jobs(&self) -> impl Iterator<Item = (&Recipient, &Job)> {
         self.devices
             .iter()
             .flat_map(|(to, it)| it.in_flight.iter().chain(&it.waiting).map(move |job| (to, job)))
@@ -263,7 +264,7 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(120);
 
-    fn to(n: usize) -> To {
+    fn to(n: usize) -> Recipient {
         (format!("u{n}").parse().unwrap(), "phone".parse().unwrap())
     }
 

@@ -208,7 +208,7 @@ impl Apns {
             let is_id = |text: &str| text.len() == 10 && consists_of(text, "");
             required(name, value.as_deref(), "10 letters or digits", is_id)
         };
-        let usual = if request.sandbox { apns::SANDBOX_URL } else { apns::URL };
+        let default_url = if request.sandbox { apns::SANDBOX_URL } else { apns::URL };
         Ok(Self {
             key: key.ok_or_else(|| {
                 wrong("key", "must be the contents of a .p8 file: a P-256 private key in PEM")
@@ -218,7 +218,7 @@ impl Apns {
             topic: required("topic", request.topic.as_deref(), "the app's bundle ID", |it| {
                 consists_of(it, ".-_")
             })?,
-            url: url.unwrap_or_else(|| usual.to_owned()),
+            url: url.unwrap_or_else(|| default_url.to_owned()),
         })
     }
 }

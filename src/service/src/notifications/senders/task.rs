@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::attempt;
 use super::notification::Notification;
 use super::progress::{Progress, ScanPosition};
-use super::queue::{Job, Queue, Subject, To};
+use super::queue::{Job, Queue, Recipient, Subject};
 use super::settings::Settings;
 use super::transport::{Failure, Transport};
 use crate::Service;
@@ -33,15 +33,15 @@ use crate::webhooks::batch::Source;
 /// Poll interval of an idle feed.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval for saving progress.
-const SAVE: Duration = Duration::from_millis(500);
-/// Maximum requests at a time. One that takes longer than [`SLOW`] no longer counts, up to the second limit.
+const SAVE_INTERVAL: Duration = Duration::from_millis(500);
+/// Maximum requests at a time. One that takes longer than [`SLOW_REQUEST`] no longer counts, up to the second limit.
 const MAX_IN_FLIGHT: (usize, usize) = (128, 512);
-const SLOW: Duration = Duration::from_millis(500);
-/// The requests that a burst begins with. Each may need a TLS handshake, and 128 at once can delay Raft's heartbeats. One
-/// more is allowed for each that has ended or is slow.
-const FIRST: usize = 8;
-/// Devices that may be ready before the feed is left unread: for small conversations, and for large ones.
-const READY: (usize, usize) = (2_000, 500);
+const SLOW_REQUEST: Duration = Duration::from_millis(500);
+/// The concurrency at the start of a burst. Each request may need a TLS handshake, and 128 at once can delay Raft's
+/// heartbeats. It grows by one for each request that completes or becomes slow.
+const INITIAL_CONCURRENCY: usize = 8;
+/// Reading the feed pauses when this many devices are ready: for small conversations, and for large ones.
+const MAX_READY_DEVICES: (usize, usize) = (2_000, 500);
 /// Maximum store scans per read, which also stops at this many notifications.
 const MAX_SCANS: usize = 200;
 
@@ -72,7 +72,7 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         ended: 0,
     };
     while task.resume().await.is_err() {
-        jobs::tick_after(SAVE).await;
+        jobs::tick_after(SAVE_INTERVAL).await;
     }
     let (mut next_poll, mut next_save) = (Instant::now(), Instant::now());
     loop {
@@ -83,7 +83,7 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         if next_save <= Instant::now() {
             drop(task.update_badges().await);
             drop(task.save().await);
-            next_save = Instant::now() + SAVE;
+            next_save = Instant::now() + SAVE_INTERVAL;
         }
         let has_started = task.start_requests().await;
         jobs::end_step().await;
@@ -107,7 +107,7 @@ struct Task<'a> {
     badges: Badges,
     requests: JoinSet<Result<(), Failure>>,
     /// Each request's recipient and start time.
-    in_flight: HashMap<Id, (To, Instant)>,
+    in_flight: HashMap<Id, (Recipient, Instant)>,
     /// The requests that have ended since there was nothing to send.
     ended: usize,
 }
@@ -127,7 +127,7 @@ impl Reader {
     }
 
     /// A user's notifications of an event, as far as they are still wanted.
-    fn again(&self, view: &View<'_>, seq: u64, user: &UserId) -> Result<Vec<Notice>, Fault> {
+    fn reread(&self, view: &View<'_>, seq: u64, user: &UserId) -> Result<Vec<Notice>, Fault> {
         let mut found =
             push::notices_for_user(view, &self.source, seq, user, self.style, self.now_ms)?;
         found.retain(|notice| self.is_ours(&notice.event));
@@ -213,7 +213,8 @@ impl Task<'_> {
         self.last_large = self.read.small.seq - 1;
         for (seq, user) in std::mem::take(&mut self.read.unfinished) {
             let reader = self.reader()?;
-            let found = self.service.reads.view(move |view| reader.again(view, seq, &user)).await?;
+            let found =
+                self.service.reads.view(move |view| reader.reread(view, seq, &user)).await?;
             // Without space in the record, both kinds of conversations would be read again from here.
             let is_large = found.first().is_some_and(|notice| {
                 self.service.reads.read_inline(|view| Ok(view.has_stream(&notice.conversation)))
@@ -241,13 +242,13 @@ impl Task<'_> {
         }
     }
 
-    /// Reads a piece of the feed; says whether there was any.
+    /// Reads a batch of the feed. Returns whether it made progress.
     async fn read_feed(&mut self) -> Result<bool, ErrorBody> {
         let before = self.read.clone();
         if self.queue.len() > 10 * MAX_PUSH_RETRIES {
             return Ok(false);
         }
-        if self.queue.ready() < READY.0 {
+        if self.queue.ready() < MAX_READY_DEVICES.0 {
             let (reader, position) = (self.reader()?, self.read.small.clone());
             let read = self.service.reads.view(move |view| {
                 // The feed may have been trimmed while the sender was paused.
@@ -260,7 +261,7 @@ impl Task<'_> {
             self.read.small = next;
             self.enqueue_notices(notices, false);
         }
-        if self.read.large.seq <= self.last_large && self.queue.ready() < READY.1 {
+        if self.read.large.seq <= self.last_large && self.queue.ready() < MAX_READY_DEVICES.1 {
             let (reader, position, last) =
                 (self.reader()?, self.read.large.clone(), self.last_large);
             let (notices, next) = self
@@ -278,13 +279,15 @@ impl Task<'_> {
     }
 
     fn enqueue_notices(&mut self, notices: Vec<(ScanPosition, Notices)>, is_large: bool) {
-        for (position, Notices { found, lowered, is_large: was_skipped, .. }) in notices {
+        for (position, Notices { found, badge_checks, is_large: was_skipped, .. }) in notices {
             if was_skipped {
                 self.last_large = position.seq;
             }
             self.enqueue(found, &position, is_large);
             if self.has_badges() {
-                lowered.into_iter().for_each(|(user, at_ms)| self.badges.check_after(user, at_ms));
+                badge_checks
+                    .into_iter()
+                    .for_each(|(user, at_ms)| self.badges.check_after(user, at_ms));
             }
         }
     }
@@ -300,7 +303,7 @@ impl Task<'_> {
                 if let (Ok(user), Ok(device), Ok(conversation)) =
                     (text("user").parse(), text("device").parse(), text("conversation").parse())
                 {
-                    let (to, token): (To, _) = ((user, device), text("token"));
+                    let (to, token): (Recipient, _) = ((user, device), text("token"));
                     let job = Job { conversation, at_ms, subject: Subject::Badge(event) };
                     self.queue.push(to.clone(), job);
                     self.queue.set_token(to, &token);
@@ -314,9 +317,13 @@ impl Task<'_> {
     /// Starts requests up to the concurrency limit. Returns whether it started any.
     async fn start_requests(&mut self) -> bool {
         let now = Instant::now();
-        let young = self.in_flight.values().filter(|(_, began)| now - *began < SLOW).count();
-        let slots = MAX_IN_FLIGHT.0.min(FIRST + self.ended + self.in_flight.len() - young);
-        let space = slots.saturating_sub(young).min(MAX_IN_FLIGHT.1 - self.in_flight.len());
+        let recent_requests =
+            self.in_flight.values().filter(|(_, began)| now - *began < SLOW_REQUEST).count();
+        let slots = MAX_IN_FLIGHT
+            .0
+            .min(INITIAL_CONCURRENCY + self.ended + self.in_flight.len() - recent_requests);
+        let space =
+            slots.saturating_sub(recent_requests).min(MAX_IN_FLIGHT.1 - self.in_flight.len());
         // Devices that have failed get half of the slots at most.
         let retries = if self.in_flight.len() < MAX_IN_FLIGHT.1 / 2 { space / 2 } else { 0 };
         let taken: Vec<_> = (0..space).map_while(|n| self.queue.take(now, n < retries)).collect();
@@ -348,8 +355,8 @@ impl Task<'_> {
     /// The token and the notification for each of these, unless it was read, recalled or the like meanwhile.
     async fn prepare(
         &self,
-        jobs: Vec<(To, Job)>,
-    ) -> Result<HashMap<To, (String, Notification)>, ErrorBody> {
+        jobs: Vec<(Recipient, Job)>,
+    ) -> Result<HashMap<Recipient, (String, Notification)>, ErrorBody> {
         let (reader, policy) = (self.reader()?, active::load(self.service)?.policies.push_tokens);
         let now_ms = reader.now_ms;
         let read = self.service.reads.view(move |view| {
@@ -357,7 +364,7 @@ impl Task<'_> {
             for ((user, device), job) in jobs {
                 match job.subject {
                     Subject::Message { position, .. } => {
-                        let found = reader.again(view, position.seq, &user)?;
+                        let found = reader.reread(view, position.seq, &user)?;
                         notices.extend(found.into_iter().find(|notice| notice.device == device));
                     }
                     Subject::Badge(mut event) => {
@@ -383,7 +390,8 @@ impl Task<'_> {
             .iter()
             .map(|it| ((it.user.clone(), it.device.clone()), it.expires_at_ms))
             .collect();
-        let events = badges::show(self.service, self.id, notices, self.has_badges()).await?;
+        let events =
+            badges::attach_badges(self.service, self.id, notices, self.has_badges()).await?;
         let all =
             subject.into_iter().zip(events).map(|((to, ends_ms), event)| (to, ends_ms, event));
         let now_ms = self.service.cluster.unix_ms();
@@ -395,7 +403,7 @@ impl Task<'_> {
         Ok(prepared.collect())
     }
 
-    /// Takes in the results of all requests that have ended; waits for the first one until this time.
+    /// Handles the results of all completed requests, waiting until `until` for the first.
     async fn collect(&mut self, until: Instant) {
         let max_wait = until.saturating_duration_since(Instant::now());
         let mut ended = self.requests.try_join_next_with_id();
@@ -414,12 +422,12 @@ impl Task<'_> {
             let Some((to, _)) = self.in_flight.remove(&id) else { continue };
             self.ended = MAX_IN_FLIGHT.0.min(self.ended + 1);
             match result {
-                Ok(()) | Err(Failure::Refused(_) | Failure::Dead(..)) => {
+                Ok(()) | Err(Failure::Refused(_) | Failure::InvalidToken(..)) => {
                     let merged = self.queue.sent(to, Instant::now());
                     self.count("collapsed", merged);
                 }
                 Err(Failure::Deferred(_, pause)) => self.queue.defer(to, pause, Instant::now()),
-                Err(Failure::Later(_, pause)) => self.queue.retry(to, pause, Instant::now()),
+                Err(Failure::Temporary(_, pause)) => self.queue.retry(to, pause, Instant::now()),
                 Err(Failure::Credentials(_)) => {
                     self.queue.retry(to, Duration::ZERO, Instant::now());
                 }

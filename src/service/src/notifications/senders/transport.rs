@@ -15,7 +15,7 @@ use crate::{EdgeOptions, Service};
 pub(crate) enum Failure {
     /// The token was invalid at this time, in milliseconds since the Unix epoch, or will never work again.
     #[error("the token is no longer valid: {0}")]
-    Dead(String, Option<u64>),
+    InvalidToken(String, Option<u64>),
     /// This notification will never be accepted. The cause may be the sender's settings, so the token stays.
     #[error("{0}")]
     Refused(Problem),
@@ -24,21 +24,21 @@ pub(crate) enum Failure {
     Credentials(Problem),
     /// A temporary failure, with the minimum retry delay.
     #[error("{0}")]
-    Later(Problem, Duration),
-    /// Like `Later`, but the device may be sent other notifications meanwhile.
+    Temporary(Problem, Duration),
+    /// Like `Temporary`, but the device may be sent other notifications meanwhile.
     #[error("{0}")]
     Deferred(Problem, Duration),
 }
 
 impl From<String> for Failure {
     fn from(why: String) -> Self {
-        Self::Later(Problem::new(Scope::Request, why, "See this node's log"), Duration::ZERO)
+        Self::Temporary(Problem::new(Scope::Request, why, "See this node's log"), Duration::ZERO)
     }
 }
 
 impl From<roost_outbound::Error> for Failure {
     fn from(why: roost_outbound::Error) -> Self {
-        Self::Later(why.into(), Duration::ZERO)
+        Self::Temporary(why.into(), Duration::ZERO)
     }
 }
 
@@ -50,7 +50,7 @@ pub(super) fn unusable_token(why: String) -> Failure {
     ))
 }
 
-/// Whose fault an error is, and the remedy. `code` is the service's own name for it.
+/// Determines an error's scope and remedy. `code` is the push service's error code.
 pub(super) fn problem(answer: &Answer, code: &str) -> Problem {
     let mut problem = Problem::of_status(Scope::Request, describe(answer, code), answer.status);
     (problem.scope, problem.remedy) = match code {
@@ -83,15 +83,15 @@ pub(super) fn problem(answer: &Answer, code: &str) -> Problem {
 }
 
 /// Classifies a response from any of the three services.
-pub(super) fn judge(answer: &Answer, code: &str) -> Result<(), Failure> {
+pub(super) fn classify(answer: &Answer, code: &str) -> Result<(), Failure> {
     if answer.status.is_success() {
         return Ok(());
     }
     // Microsoft's service throttles with 406.
-    let may_pass = is_temporary(answer.status) || answer.status == 406 || code == "IdleTimeout";
+    let is_retryable = is_temporary(answer.status) || answer.status == 406 || code == "IdleTimeout";
     Err(match problem(answer, code) {
         why if why.is_rejection => Failure::Credentials(why),
-        why if may_pass => Failure::Later(why, answer.retry_after.unwrap_or_default()),
+        why if is_retryable => Failure::Temporary(why, answer.retry_after.unwrap_or_default()),
         why => Failure::Refused(why),
     })
 }

@@ -18,8 +18,8 @@ use serde_json::{Value, json};
 use super::keys::decode;
 use super::notification::Notification;
 use super::settings::WebPush;
-use super::transport::{Failure, describe, judge, unusable_token};
-use crate::outbound::{self, STALL, vendors};
+use super::transport::{Failure, classify, describe, unusable_token};
+use crate::outbound::{self, STALL_TIMEOUT, vendors};
 use crate::{EdgeOptions, Service};
 
 /// The push services of Chrome, Firefox, Safari and Edge.
@@ -34,7 +34,7 @@ pub(super) const HOSTS: [&str; 5] = [
 const MAX_PAYLOAD_BYTES: usize = 3_993;
 const RECORD_BYTES: u32 = 4_096;
 /// How long a VAPID token is valid, in seconds. It is used for half of that; Apple wants a new one at most hourly.
-const VAPID_S: u64 = 12 * 60 * 60;
+const VAPID_LIFETIME_S: u64 = 12 * 60 * 60;
 /// Maximum origins whose tokens are kept.
 const MAX_ORIGINS: usize = 1_024;
 
@@ -139,8 +139,10 @@ pub(crate) struct Client {
 impl Client {
     pub(super) fn new(service: &Service, settings: WebPush) -> Result<Self, String> {
         let reach = vendors(&service.options, settings.allow_private);
-        let http =
-            roost_outbound::Client::new(&service.network, Profile::vendor(reach.clone(), STALL))?;
+        let http = roost_outbound::Client::new(
+            &service.network,
+            Profile::vendor(reach.clone(), STALL_TIMEOUT),
+        )?;
         Ok(Self { http, hosts: settings.hosts(), settings, reach, signed: Mutex::default() })
     }
 
@@ -156,12 +158,12 @@ impl Client {
         let (origin, now_s) = (endpoint.origin().ascii_serialization(), unix_ms() / 1_000);
         let mut signed = self.signed.lock();
         if let Some((header, at_s)) = signed.get(&origin)
-            && (*at_s..at_s + VAPID_S / 2).contains(&now_s)
+            && (*at_s..at_s + VAPID_LIFETIME_S / 2).contains(&now_s)
         {
             return Ok(header.clone());
         }
         let WebPush { key, subject, .. } = &self.settings;
-        let claims = json!({ "aud": origin, "exp": now_s + VAPID_S, "sub": subject });
+        let claims = json!({ "aud": origin, "exp": now_s + VAPID_LIFETIME_S, "sub": subject });
         let token = key.sign(&json!({ "typ": "JWT", "alg": "ES256" }), &claims)?;
         let header = format!("vapid t={token}, k={}", key.public_text());
         if signed.len() >= MAX_ORIGINS {
@@ -177,7 +179,7 @@ impl Client {
         notification: &Notification,
     ) -> Result<(), Failure> {
         let to = Subscription::parse(token, &self.hosts, &self.reach).map_err(unusable_token)?;
-        let payload = notification.fitted(MAX_PAYLOAD_BYTES, |it| {
+        let payload = notification.encode_within(MAX_PAYLOAD_BYTES, |it| {
             let mut payload = it.alert();
             payload.as_object_mut().into_iter().for_each(|fields| fields.extend(it.fields.clone()));
             payload
@@ -194,9 +196,9 @@ impl Client {
         let answer = outbound::ask(&self.http, request).await?;
         let code = outbound::error_code(&answer.json["reason"]);
         if matches!(answer.status, StatusCode::NOT_FOUND | StatusCode::GONE) {
-            return Err(Failure::Dead(describe(&answer, code), None));
+            return Err(Failure::InvalidToken(describe(&answer, code), None));
         }
-        let mut result = judge(&answer, code);
+        let mut result = classify(&answer, code);
         if let Err(Failure::Credentials(why)) = &mut result
             && code != "BadJwtToken"
         {

@@ -20,7 +20,7 @@ use crate::requests::table::Row;
 use crate::settings::active::{self, Active};
 
 /// A filter's answer, with the settings that named the filter.
-pub(super) type Answered = Option<(Arc<Active>, Result<Option<Rewrite>, ErrorBody>)>;
+pub(super) type FilterResult = Option<(Arc<Active>, Result<Option<Rewrite>, ErrorBody>)>;
 
 /// The check of one write against the settings.
 pub(super) struct Check<'a> {
@@ -37,7 +37,7 @@ impl Check<'_> {
         &self,
         turn: &mut Turn,
         (known, mut slot): (Arc<Active>, Slot),
-        answered: &mut Answered,
+        filter_result: &mut FilterResult,
     ) -> Option<Result<Committed, Failure>> {
         let Self { service, origin, row, deadline } = *self;
         let version =
@@ -51,7 +51,7 @@ impl Check<'_> {
         {
             Some((filter, content)) if !service.is_retry(&origin.user, row).await.ok()? => {
                 let answer = filter::ask(service, filter, &origin.user, content).await;
-                answered.insert((known.clone(), answer)).1.as_ref().ok()?.as_ref()
+                filter_result.insert((known.clone(), answer)).1.as_ref().ok()?.as_ref()
             }
             _ => None,
         };
@@ -65,43 +65,43 @@ impl Check<'_> {
             ),
         };
         slot.wait(turn).await;
-        let ticket = service.ticket(&origin.user, &command, Instant::now());
-        let started = ticket.map(|ticket| (ticket, service.cluster.submit(command, deadline)));
+        let permit = service.permit(&origin.user, &command, Instant::now());
+        let started = permit.map(|permit| (permit, service.cluster.submit(command, deadline)));
         slot.submitted();
         let result = match started {
-            Ok((ticket, pending)) => outcome(ticket, pending).await,
+            Ok((permit, pending)) => outcome(permit, pending).await,
             Err(why) => Err(why),
         };
         Some(match result {
             Err(SubmitError::Rejected(Rejection::Changed)) => return None,
             Err(SubmitError::Rejected(Rejection::ClientIdReused)) if rewrite.is_some() => {
-                self.repeat_original().await
+                self.resubmit_original().await
             }
             Err(why @ SubmitError::Rejected(Rejection::Forbidden(_))) if !grounds.is_empty() => {
                 Err(match self.authorize_again().await {
                     Ok(same) if same == grounds => why.into(),
-                    other => other.err().unwrap_or_else(grounds_changed).into(),
+                    other => other.err().unwrap_or_else(preconditions_changed).into(),
                 })
             }
             result => result.map_err(Failure::Submit),
         })
     }
 
-    /// Returns the write's command and preconditions. `paced` is the result of charging the rate limits in `counted`.
-    pub(super) async fn pass(
+    /// Returns the write's command and preconditions. `rate_result` is the result of charging the rate limits in `counted`.
+    pub(super) async fn run_checks(
         &self,
         turn: &mut Turn,
         counted: Rates,
-        paced: Result<(), ErrorBody>,
-        answered: Answered,
+        rate_result: Result<(), ErrorBody>,
+        filter_result: FilterResult,
     ) -> Result<(Command, Vec<Ground>), ErrorBody> {
         let Self { service, origin, row, .. } = *self;
         let (checks, fresh) = (origin.caller.checks(), self.fresh_settings().await?);
         if let Some(device) = checks.device {
             device.check(service, fresh.version)?;
             match rates::of(&fresh.policies) {
-                same if same == counted => paced?,
-                other => service.pace(device, other, row, Instant::now())?,
+                same if same == counted => rate_result?,
+                other => service.charge_rate_limit(device, other, row, Instant::now())?,
             }
         }
         let grounds = match (self.authorize(&fresh).await, checks.device) {
@@ -113,7 +113,7 @@ impl Check<'_> {
             }
             (result, _) => result?,
         };
-        let rewrite = match answered.filter(|(known, _)| known.filter == fresh.filter) {
+        let rewrite = match filter_result.filter(|(known, _)| known.filter == fresh.filter) {
             Some((_, answer)) if !service.is_retry(&origin.user, row).await? => answer?,
             _ => service.ask_filter(checks, &origin.user, row, &fresh).await?,
         };
@@ -147,7 +147,7 @@ impl Check<'_> {
 
     /// The outcome of a rewritten write whose client ID is taken. An overlapping attempt may have been stored unchanged, with a
     /// fingerprint that only the original content matches.
-    pub(super) async fn repeat_original(&self) -> Result<Committed, Failure> {
+    pub(super) async fn resubmit_original(&self) -> Result<Committed, Failure> {
         let Self { service, origin, row, deadline } = *self;
         let settings = self.fresh_settings().await?;
         if !service.is_retry(&origin.user, row).await? {
@@ -158,11 +158,11 @@ impl Check<'_> {
 
     /// The error for a write whose preconditions failed at apply time. It is not resubmitted, since later writes may
     /// already be in the log.
-    pub(super) async fn why_stale(&self) -> ErrorBody {
-        self.authorize_again().await.err().unwrap_or_else(grounds_changed)
+    pub(super) async fn stale_error(&self) -> ErrorBody {
+        self.authorize_again().await.err().unwrap_or_else(preconditions_changed)
     }
 }
 
-fn grounds_changed() -> ErrorBody {
+fn preconditions_changed() -> ErrorBody {
     error(ErrorCode::NotAvailable, "contacts or memberships changed at the same time; retry")
 }
