@@ -372,7 +372,7 @@ impl JsonClient {
             let envelope = self.next().await.expect("an answer before the end");
             match envelope["id"].as_u64() {
                 Some(id) => {
-                    assert_eq!(self.early_responses.insert(id, envelope), None, "answered twice")
+                    assert_eq!(self.early_responses.insert(id, envelope), None, "answered twice");
                 }
                 None => self.pushed.push(envelope),
             }

@@ -115,7 +115,7 @@ impl ReconcileQueue {
     /// Schedules a comparison of a file with a missing or extra part.
     pub(super) fn recheck(&self, id: FileId) {
         self.change(|state| {
-            state.schedule(id, DueFile { at: Instant::now() + RECONCILE_DELAY, from: 0 })
+            state.schedule(id, DueFile { at: Instant::now() + RECONCILE_DELAY, from: 0 });
         });
     }
 

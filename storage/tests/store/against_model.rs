@@ -286,14 +286,14 @@ fn the_store_matches_the_model_with_more_messages_than_the_cache_holds() {
 #[test]
 fn the_store_matches_the_model_with_more_messages_than_a_step_handles() {
     cases(3, rotating_medium, |plan| {
-        after_a_burst(plan, Burst::Messages, Burst::Messages.past_step())
+        after_a_burst(plan, Burst::Messages, Burst::Messages.past_step());
     });
 }
 
 #[test]
 fn the_store_matches_the_model_with_more_members_than_a_step_handles() {
     cases(3, rotating_medium, |plan| {
-        after_a_burst(plan, Burst::Members, Burst::Members.past_step())
+        after_a_burst(plan, Burst::Members, Burst::Members.past_step());
     });
 }
 

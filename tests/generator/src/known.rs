@@ -193,7 +193,7 @@ impl KnownState {
             }
             (Command::RemoveMembers { conversation, members, .. }, _) => {
                 self.change(conversation, |chat| {
-                    members.iter().for_each(|user| chat.remove_member(user))
+                    members.iter().for_each(|user| chat.remove_member(user));
                 });
             }
             (
@@ -230,7 +230,7 @@ impl KnownState {
             }
             (Command::SetEviction { .. } | Command::Evict { .. }, _) => self.eviction_version += 1,
             (Command::Rules { version }, _) => {
-                self.state_version = self.state_version.max(*version)
+                self.state_version = self.state_version.max(*version);
             }
             (Command::SetWebhook { id, settings, after }, _) => {
                 let known =

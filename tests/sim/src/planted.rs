@@ -39,7 +39,7 @@ pub(crate) fn run_all(first: u64, seeds: u64, jobs: usize) -> anyhow::Result<boo
     for bug in Bug::ALL {
         match catch(*bug, first, seeds, jobs)? {
             Some((needed, rule)) => {
-                print_line(&format!("| `{}` | {rule} | {needed} |", bug.name()))
+                print_line(&format!("| `{}` | {rule} | {needed} |", bug.name()));
             }
             None => {
                 print_line(&format!("| `{}` | NOTHING | {seeds} |", bug.name()));

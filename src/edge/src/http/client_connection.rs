@@ -77,7 +77,7 @@ impl HttpClient {
         tracker: PhaseTracker,
     ) -> Self {
         let held = Mutex::new(HeldSlot { slot, is_provisional: true });
-        Self { context, routes, client_info: client_info, tracker, held }
+        Self { context, routes, client_info, tracker, held }
     }
 
     pub(super) fn context(&self) -> &Arc<Context> {

@@ -51,7 +51,7 @@ pub(super) async fn relations(
             "{it}; if that is wrong, remove it with `set_relation` in the HTTP API"
         )),
         false => {
-            findings.count_and_print("imported relations that the input lacks, which stay", it)
+            findings.count_and_print("imported relations that the input lacks, which stay", it);
         }
     };
     let mut users = plan.related.read(0);
