@@ -20,19 +20,19 @@ pub(crate) const PORTS: u16 = 30;
 /// Poll interval.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Which Roost, and where.
+/// Options for starting a Roost cluster.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Roost {
-    /// The program [default: beside this one]
+    /// The `roost` binary [default: in this executable's directory]
     #[arg(long, value_name = "FILE")]
     pub(crate) roost: Option<PathBuf>,
     /// The first port that nodes listen on; they take ten each
     #[arg(long, value_name = "PORT", default_value_t = 7_070)]
     pub(crate) port: u16,
-    /// The folder for the nodes' data [default: that for temporary files]
+    /// The folder for the nodes' data [default: the temporary directory]
     #[arg(long, value_name = "DIR")]
     scratch: Option<PathBuf>,
-    /// The cold tier's engine [default: the program's]
+    /// The storage engine [default: the server's default]
     #[arg(long, value_name = "NAME")]
     engine: Option<String>,
     /// Settings for the nodes, as environment variables.

@@ -16,16 +16,16 @@ use super::lines::append;
 use super::peers::{Peers, redis};
 use super::process;
 
-/// What to run.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct Compare {
     /// Configurations: `roost-N`, `redis-always` and `redis-everysec`
     #[arg(value_delimiter = ',', default_values_t = ["roost-3", "roost-1", "redis-always", "redis-everysec"].map(String::from))]
     configurations: Vec<String>,
-    /// The groups
+    /// The group sizes to measure
     #[arg(long, value_delimiter = ',', default_values_t = ["2", "10", "100", "mix"].map(String::from))]
     groups: Vec<String>,
-    /// How often each is run
+    /// Number of rounds
     #[arg(long, default_value_t = 3)]
     rounds: usize,
     /// Sends in flight
@@ -37,16 +37,16 @@ pub(crate) struct Compare {
     /// Connections to Redis, which the senders share
     #[arg(long, default_value_t = 1)]
     peer_connections: usize,
-    /// Seconds that are measured
+    /// Measurement time per run, in seconds
     #[arg(long, default_value_t = 2.5)]
     seconds: f64,
-    /// Seconds before
+    /// Warm-up time, in seconds
     #[arg(long, default_value_t = 0.7)]
     warmup: f64,
-    /// Seconds of pulls after; 0 for none
+    /// Duration of the pull phase, in seconds; 0 skips it
     #[arg(long, default_value_t = 0.0)]
     pull_seconds: f64,
-    /// Where the lines go; they are added to what is there
+    /// The file to append results to, as JSON lines
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
     #[command(flatten)]

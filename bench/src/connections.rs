@@ -36,7 +36,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long all clients may take to connect.
 const CONNECT_ALL_TIMEOUT: Duration = Duration::from_secs(900);
 
-/// What to run.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct Connections {
     /// How many connections; fewer are made if the open file limit is too low for them
@@ -45,7 +45,7 @@ pub(crate) struct Connections {
     /// Seconds for which they stay idle before memory is read; pings come every 25
     #[arg(long, default_value_t = 30)]
     idle_seconds: u64,
-    /// The program [default: beside this one]
+    /// The `roost` binary [default: in this executable's directory]
     #[arg(long, value_name = "FILE")]
     roost: Option<PathBuf>,
     /// The node's client port; its peer port is the next one

@@ -19,12 +19,12 @@ const IN_FLIGHT: usize = 32;
 const ROUNDS: usize = 9;
 const IDLE: Duration = Duration::from_secs(20);
 
-/// What to run.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct FileDeletion {
     #[command(flatten)]
     roost: Roost,
-    /// The numbers of other files
+    /// Counts of stored files to measure at
     #[arg(long, value_delimiter = ',', default_value = "10000,100000")]
     files: Vec<usize>,
 }

@@ -27,7 +27,7 @@ const MIB: usize = 1 << 20;
 const SIZE: usize = 100;
 const CHUNK: usize = 8;
 
-/// What to run.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct Files {
     #[command(flatten)]

@@ -34,7 +34,7 @@ const BATCH_SIZE: usize = 100;
 /// How long a node may take to become idle, or to send its notifications.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What to run.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct Growth {
     #[command(flatten)]

@@ -32,7 +32,7 @@ const WRITER: &str = "writer";
 /// How long a node may take to become idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What to run.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct Lists {
     #[command(flatten)]
@@ -40,7 +40,7 @@ pub(crate) struct Lists {
     /// Users, and replies in the thread, of the first node; one user in 20 has a name and a conversation with a key
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(2_000..))]
     small: u32,
-    /// The same of the second node
+    /// Users, and replies in the thread, of the second node
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(2_000..))]
     large: u32,
     /// Rounds of 50 requests for each kind of page; medians are shown

@@ -55,34 +55,34 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Measure deliveries, sends and large channels beside ejabberd, JetStream, Redis and an earlier build
+    /// Measure deliveries, sends and large channels against ejabberd, JetStream, Redis and an earlier build
     Targets(targets::Targets),
     /// Run sends on Redis and Roost in turn, round after round
     Compare(compare::Compare),
-    /// Print medians and ratios of what `compare` wrote
+    /// Print medians and ratios of the results of `compare`
     Report {
-        /// The lines
+        /// The results file, in JSON lines
         file: PathBuf,
     },
     /// Measure against users, group size, queue length, stored messages and connections
     Sweep(sweep::Sweep),
-    /// Measure sends while a node is backed up or mended
+    /// Measure sends while a node is backed up or repaired
     Upkeep(upkeep::Upkeep),
-    /// Measure idle WebSocket connections on one node, and their return after its restart
+    /// Measure idle WebSocket connections on one node, and reconnection after a restart
     Connections(connections::Connections),
     /// Measure pages, lists and notifications at one size and at ten times that
     Growth(growth::Growth),
     /// Measure a page of users, of conversations and of a thread at two sizes
     Lists(lists::Lists),
-    /// Measure uploads beside dd, downloads beside nginx, their memory, and sends meanwhile
+    /// Measure uploads against dd and downloads against nginx, with memory use and concurrent sends
     Files(files::Files),
-    /// Measure the deletion of a file, and an idle node, beside many other files
+    /// Measure the deletion of a file, and an idle node, with many files stored
     FileDeletion(file_deletion::FileDeletion),
-    /// Draw what `sweep` wrote
+    /// Plot the results of `sweep`
     Plot {
-        /// The lines
+        /// The results file, in JSON lines
         file: PathBuf,
-        /// The folder for the drawings
+        /// The output directory for the plots
         folder: PathBuf,
     },
 }

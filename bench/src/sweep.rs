@@ -11,25 +11,25 @@ use serde_json::{Value, json};
 use super::cluster::{Cluster, Roost};
 use super::lines::{append, number_at};
 
-/// What to run.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct Sweep {
-    /// Which series [default: all]
+    /// The series to run [default: all]
     #[arg(value_delimiter = ',')]
     series: Vec<String>,
-    /// The values of x [default: the series' own]; for what is stored, the number of runs
+    /// The values of x [default: the series' own]; for stored data, the number of runs
     #[arg(long, value_delimiter = ',')]
     at: Vec<usize>,
     /// Nodes of each cluster
     #[arg(long, default_value_t = 3)]
     nodes: usize,
-    /// Seconds that each run measures
+    /// Measurement time per run, in seconds
     #[arg(long, default_value_t = 4.0)]
     seconds: f64,
-    /// Seconds before
+    /// Warm-up time, in seconds
     #[arg(long, default_value_t = 1.0)]
     warmup: f64,
-    /// Where the lines go; they are added to what is there
+    /// The file to append results to, as JSON lines
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
     #[command(flatten)]

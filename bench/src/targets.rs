@@ -28,7 +28,7 @@ const SENDERS: usize = 64;
 /// The pause between two lone messages.
 const LONE_INTERVAL: Duration = Duration::from_millis(20);
 
-/// What to run.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct Targets {
     /// The systems; those of the baseline run only with --baseline
@@ -43,13 +43,13 @@ pub(crate) struct Targets {
     /// An earlier build of Roost to compare with
     #[arg(long, value_name = "FILE")]
     baseline: Option<PathBuf>,
-    /// How often each is run
+    /// Number of rounds
     #[arg(long, default_value_t = 3, value_parser = at_least(1))]
     rounds: usize,
-    /// Seconds that are measured in each run
+    /// Measurement time per run, in seconds
     #[arg(long, default_value = "2", value_parser = seconds)]
     seconds: Duration,
-    /// Seconds of warm-up before that
+    /// Warm-up time, in seconds
     #[arg(long, default_value = "0.5", value_parser = seconds)]
     warmup: Duration,
     /// Users online in `direct` and `groups`
@@ -97,31 +97,31 @@ pub(crate) enum System {
     EjabberdPostgres,
     /// Three NATS servers; streams have three replicas, and consumers one in memory
     Jetstream,
-    /// The same, with a sync on every write
+    /// Like the previous system, with a sync on every write
     JetstreamSync,
     /// Three NATS servers; streams and consumers have three replicas on disk
     JetstreamReplicated,
-    /// The same, with a sync on every write
+    /// Like the previous system, with a sync on every write
     JetstreamReplicatedSync,
     /// One Redis with `appendfsync always`, and a connection for each sender
     Redis,
-    /// The same, with all senders on one connection
+    /// Like `redis`, with all senders on one connection
     RedisPipelined,
     /// Like `redis`, with two replicas and `WAITAOF 1 1` after each send
     #[value(name = "redis-3")]
     Redis3,
 }
 
-/// A load.
+/// A benchmark workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Workload {
     /// Deliveries in direct chats, acknowledged as the JavaScript SDK does
     Direct,
-    /// The same in groups
+    /// Like the previous workload, but in groups
     Groups,
     /// Deliveries in direct chats, acknowledged at once; three Roost nodes only
     DirectAtOnce,
-    /// The same in groups
+    /// Like the previous workload, but in groups
     GroupsAtOnce,
     /// One message at a time on an idle cluster; three Roost nodes only
     Lone,

@@ -17,15 +17,15 @@ const MESSAGES: &str = r#"roost_stored{kind="messages"}"#;
 const BASELINE_TIME: Duration = Duration::from_secs(15);
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// What to run.
+/// The benchmark's options.
 #[derive(Debug, Args)]
 pub(crate) struct Upkeep {
-    /// What is done to a node
+    /// The maintenance operation to run
     work: Work,
     /// Messages that are stored before anything is measured
     #[arg(long, default_value_t = 600_000)]
     messages: u32,
-    /// Seconds that the sends go on in all
+    /// Total duration of the send load, in seconds
     #[arg(long, default_value_t = 115)]
     seconds: u32,
     #[command(flatten)]

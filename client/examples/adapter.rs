@@ -29,23 +29,23 @@ type Request = (u64, String, Value);
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut lines = BufReader::new(stdin()).lines();
     let first = lines.next_line().await?.ok_or("the runner said nothing")?;
-    let (give, tokens) = mpsc::unbounded_channel();
+    let (token_sender, tokens) = mpsc::unbounded_channel();
     let options = options(&serde_json::from_str::<Value>(&first)?["start"], tokens)?;
     let (client, items) = Client::start(options)?;
-    tokio::spawn(follow(client.clone(), items));
+    tokio::spawn(report_deliveries(client.clone(), items));
 
     let mut lanes: HashMap<CompactString, mpsc::UnboundedSender<Request>> = HashMap::new();
     while let Some(line) = lines.next_line().await? {
         let mut line: Map<String, Value> = serde_json::from_str(&line)?;
         if let Some(token) = line.get("token").and_then(Value::as_str) {
-            give.send(Token::from(token))?;
+            token_sender.send(Token::from(token))?;
             continue;
         }
         let id = line.remove("id").and_then(|id| id.as_u64()).ok_or("a request has an id")?;
         let (operation, fields) = line.into_iter().next().ok_or("a request has an operation")?;
         let lane = lanes.entry(conversation(&fields)).or_insert_with(|| {
             let (lane, requests) = mpsc::unbounded_channel();
-            tokio::spawn(answer(client.clone(), requests));
+            tokio::spawn(serve_requests(client.clone(), requests));
             lane
         });
         lane.send((id, operation, fields))?;
@@ -78,14 +78,14 @@ fn options(
 }
 
 /// Reports the client's deliveries to the runner.
-async fn follow(client: Client, mut items: Items) {
+async fn report_deliveries(client: Client, mut items: Items) {
     if client.link().wait_for(|link| matches!(link, Link::Up(_))).await.is_ok() {
         emit(&json!({"online": true}));
     }
     while let Some(delivery) = items.next().await {
         let Delivery::Item(item) = delivery else { continue };
         let kind = item.kind();
-        let seen = match &item.content {
+        let event = match &item.content {
             ItemContent::Message { conversation, message }
             | ItemContent::Edit { conversation, message } => json!({
                 "kind": kind, "conversation": conversation, "seq": message.seq,
@@ -99,21 +99,21 @@ async fn follow(client: Client, mut items: Items) {
             }),
             _ => continue,
         };
-        emit(&json!({"seen": seen}));
+        emit(&json!({"seen": event}));
     }
 }
 
 /// Executes one conversation's requests sequentially, as the client requires when order matters.
-async fn answer(client: Client, mut requests: mpsc::UnboundedReceiver<Request>) {
+async fn serve_requests(client: Client, mut requests: mpsc::UnboundedReceiver<Request>) {
     while let Some((id, operation, fields)) = requests.recv().await {
-        emit(&match ask(&client, &operation, &fields).await {
+        emit(&match execute(&client, &operation, &fields).await {
             Ok(ok) => json!({"id": id, "ok": ok}),
             Err(error) => json!({"id": id, "error": error.to_string()}),
         });
     }
 }
 
-async fn ask(client: &Client, operation: &str, fields: &Value) -> Result<Value, ClientError> {
+async fn execute(client: &Client, operation: &str, fields: &Value) -> Result<Value, ClientError> {
     let conversation = conversation(fields);
     let seq = fields["seq"].as_u64().unwrap_or_default();
     let body = fields["body"].as_str().unwrap_or_default().into();

@@ -20,9 +20,9 @@ use crate::backoff::Backoff;
 use crate::driver::Driver;
 use crate::error::{ClientError, CloseReason};
 use crate::items::{Feed, Items};
-use crate::notices::{Notices, Source, Watched};
+use crate::notices::{Notices, PresenceTracker, Source};
 use crate::options::{ConnectOptions, Endpoint, Transport, Trust};
-use crate::pending::Refusal;
+use crate::pending::LastRejection;
 use crate::released::added::{AddedPushes, Listeners, released};
 use crate::requests::Requests;
 use crate::traffic::{Deadline, Traffic};
@@ -176,7 +176,7 @@ pub(crate) enum Command {
     Call {
         operation: Box<Request>,
         reply: oneshot::Sender<Result<Response, ClientError>>,
-        refusal: Refusal,
+        rejection: LastRejection,
     },
     /// Acknowledge what was consumed, then end.
     Close,
@@ -200,7 +200,7 @@ impl Client {
     /// Why the last attempt failed, if none succeeds within `call_timeout`, or at once if no
     /// attempt can succeed.
     pub async fn connect(options: ClientOptions) -> Result<(Self, Items), ClientError> {
-        Self::first_link(Self::start(options)?).await
+        Self::await_connected(Self::start(options)?).await
     }
 
     /// Connects over `wss`, or over QUIC with `wss` as the fallback.
@@ -211,10 +211,10 @@ impl Client {
         options: ClientOptions,
         wss: Wss,
     ) -> Result<(Self, Items), ClientError> {
-        Self::first_link(Self::start_with(options, wss)?).await
+        Self::await_connected(Self::start_with(options, wss)?).await
     }
 
-    async fn first_link((client, items): (Self, Items)) -> Result<(Self, Items), ClientError> {
+    async fn await_connected((client, items): (Self, Items)) -> Result<(Self, Items), ClientError> {
         let mut link = client.link.clone();
         let up = link.wait_for(|link| !matches!(link, Link::Connecting(_)));
         let settled = tokio::time::timeout(client.call_timeout, up).await;
@@ -255,16 +255,19 @@ impl Client {
             return Err(ClientError::Invalid("no endpoint to connect to".into()));
         }
         let (commands, queue) = mpsc::channel(limits::MAX_IN_FLIGHT);
-        let (link, watched) = watch::channel(Link::Connecting(None));
+        let (link, link_receiver) = watch::channel(Link::Connecting(None));
         let window = limits::window_size(options.window) as usize;
         let (feed, items) = Feed::new(window, commands.clone());
         let call_timeout = options.call_timeout;
-        let (presence, notices) = Watched::new();
+        let (presence, notices) = PresenceTracker::new();
         let listeners = Listeners::default();
         let driver = Driver::new((options, wss), queue, link, feed, presence, listeners.clone());
         let traffic = driver.traffic.clone();
         tokio::spawn(driver.run());
-        Ok((Self { commands, link: watched, notices, listeners, traffic, call_timeout }, items))
+        Ok((
+            Self { commands, link: link_receiver, notices, listeners, traffic, call_timeout },
+            items,
+        ))
     }
 
     /// Watches the connection state.
@@ -278,7 +281,7 @@ impl Client {
         self.notices.notices()
     }
 
-    /// Signals, pieces of streaming messages and changes of watched profiles: from now on, and over all connections. A
+    /// Signals, chunks of streaming messages and changes of watched profiles: from now on, and over all connections. A
     /// watch of profiles ends with its connection, so ask again whenever the [link](Self::link) is up.
     pub fn added_pushes(&self) -> AddedPushes {
         self.listeners.listen()
@@ -307,18 +310,20 @@ impl Client {
         if matches!(operation, Request::Connect(_)) {
             return Err(ClientError::Invalid("the client sends `connect` automatically".into()));
         }
-        let refusal = Refusal::default();
+        let rejection = LastRejection::default();
         let called = async {
             let (reply, answer) = oneshot::channel();
-            let call =
-                Command::Call { operation: Box::new(operation), reply, refusal: refusal.clone() };
-            self.commands.send(call).await.map_err(|_| self.ended())?;
-            answer.await.unwrap_or_else(|_| Err(self.unanswered()))
+            let call = Command::Call {
+                operation: Box::new(operation),
+                reply,
+                rejection: rejection.clone(),
+            };
+            self.commands.send(call).await.map_err(|_| self.stopped_error())?;
+            answer.await.unwrap_or_else(|_| Err(self.no_response_error()))
         };
-        deadline
-            .limit(called)
-            .await
-            .unwrap_or_else(|| Err(refusal.lock().take().unwrap_or(ClientError::DeadlineExceeded)))
+        deadline.limit(called).await.unwrap_or_else(|| {
+            Err(rejection.lock().take().unwrap_or(ClientError::DeadlineExceeded))
+        })
     }
 
     /// Acknowledges what was consumed, if that is automatic, and ends the client; waits for both.
@@ -331,14 +336,14 @@ impl Client {
     }
 
     /// The error for a submitted call that got no result. On a clean shutdown, the client completes every accepted call.
-    fn unanswered(&self) -> ClientError {
+    fn no_response_error(&self) -> ClientError {
         match &*self.link.borrow() {
             Link::Down(error) => error.clone(),
             _ => ClientError::Lost(CloseReason::local()),
         }
     }
 
-    fn ended(&self) -> ClientError {
+    fn stopped_error(&self) -> ClientError {
         match &*self.link.borrow() {
             Link::Down(error) => error.clone(),
             _ => ClientError::Closed(CloseReason::local()),

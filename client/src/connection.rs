@@ -31,7 +31,7 @@ use crate::wss::Wss;
 /// Maximum requests per write.
 const WRITE_BATCH: usize = 64;
 /// Buffer capacity for pushes other than items. Beyond it, typing notices are dropped.
-const SOFT_PUSHES: usize = 64;
+const EXTRA_PUSH_CAPACITY: usize = 64;
 /// Timeout for receiving the node's close reason after a failed write, and for a graceful close.
 const CLOSE_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -49,7 +49,7 @@ struct Shared {
     call_timeout: Duration,
     permits: Arc<Semaphore>,
     next_id: AtomicU64,
-    table: Mutex<Table>,
+    table: Mutex<PendingRequests>,
     closed: watch::Sender<Option<CloseReason>>,
     close: Notify,
     listeners: Listeners,
@@ -58,7 +58,7 @@ struct Shared {
 
 /// Pending requests.
 #[derive(Debug)]
-struct Table {
+struct PendingRequests {
     waiting: HashMap<u64, Waiter>,
     /// The close reason that the node announced.
     closing: Option<CloseReason>,
@@ -135,7 +135,7 @@ impl Connection {
             let shared = Arc::new(Shared::new(options, transport, listeners, traffic));
             let (requests, queue) = mpsc::channel(limits::MAX_IN_FLIGHT);
             let window = limits::window_size(options.window) as usize;
-            let (pushes, pushed) = mpsc::channel(window + SOFT_PUSHES);
+            let (pushes, pushed) = mpsc::channel(window + EXTRA_PUSH_CAPACITY);
             let driver = Driver {
                 shared: shared.clone(),
                 encoding: transport.encoding(),
@@ -209,7 +209,7 @@ impl Connection {
         Ok(Some(pending))
     }
 
-    /// Signals, pieces of streaming messages and changes of watched profiles, from now on.
+    /// Signals, chunks of streaming messages and changes of watched profiles, from now on.
     pub fn added_pushes(&self) -> AddedPushes {
         self.shared.listeners.listen()
     }
@@ -279,7 +279,7 @@ impl Shared {
             call_timeout: options.call_timeout,
             permits: Arc::new(Semaphore::new(limits::MAX_IN_FLIGHT)),
             next_id: AtomicU64::new(1),
-            table: Mutex::new(Table { waiting: HashMap::new(), closing: None }),
+            table: Mutex::new(PendingRequests { waiting: HashMap::new(), closing: None }),
             closed: watch::Sender::new(None),
             close: Notify::new(),
             listeners,
@@ -315,7 +315,7 @@ impl Shared {
 
     async fn ended(&self) {
         let mut closed = self.closed.subscribe();
-        // The sender lives as long as `self`: an error cannot come.
+        // The sender lives as long as `self`: this cannot fail.
         let _ = closed.wait_for(Option::is_some).await;
     }
 
@@ -431,7 +431,7 @@ impl Driver {
     async fn read(&self, source: &mut Source, pushes: &mpsc::Sender<Push>) -> CloseReason {
         loop {
             let traffic = &self.shared.traffic;
-            let bytes = match traffic.unless_silent(self.idle_timeout, source.next()).await {
+            let bytes = match traffic.with_idle_timeout(self.idle_timeout, source.next()).await {
                 Some(Ok(bytes)) => bytes,
                 Some(Err(reason)) => return reason,
                 None => return CloseReason::lost("the node stopped responding"),
@@ -440,8 +440,8 @@ impl Driver {
             if bytes.is_empty() {
                 continue;
             }
-            let asked = |id| Some(self.shared.table.lock().waiting.get(&id)?.kind);
-            match self.encoding.read_frame(&bytes, &asked) {
+            let request_kind = |id| Some(self.shared.table.lock().waiting.get(&id)?.kind);
+            match self.encoding.read_frame(&bytes, &request_kind) {
                 Ok(Some(Frame::Outcome(id, outcome))) => self.shared.answer(id, outcome),
                 Ok(Some(Frame::Push(push))) => match AnyPush::from_current(push) {
                     Some(AnyPush::Released(push)) => self.push(push, pushes).await,

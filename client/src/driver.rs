@@ -17,8 +17,8 @@ use crate::client::{ClientOptions, Command, Link, TokenSource};
 use crate::connection::{Connection, Pushes};
 use crate::error::{ClientError, CloseReason};
 use crate::items::{Feed, OfferResult};
-use crate::notices::{Notice, Presence, Watched};
-use crate::pending::{PendingCalls, Settled};
+use crate::notices::{Notice, Presence, PresenceTracker};
+use crate::pending::{AttemptOutcome, PendingCalls};
 use crate::probe::{ProbeTimeout, probe};
 use crate::released::added::Listeners;
 use crate::released::calls::Calls as _;
@@ -32,9 +32,9 @@ const FIRST_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Consecutive token rejections before the client gives up. The second attempt uses a fresh token.
 const UNAUTHORIZED_LIMIT: u32 = 2;
 /// Delay before retrying a failed presence request.
-const WATCH_PAUSE: Duration = Duration::from_secs(1);
+const PRESENCE_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Timeout of the final acknowledgement on close.
-const LAST_ACK: Duration = Duration::from_secs(2);
+const FINAL_ACK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The state of a client.
 pub(crate) struct Driver {
@@ -43,7 +43,7 @@ pub(crate) struct Driver {
     commands: mpsc::Receiver<Command>,
     link: watch::Sender<Link>,
     feed: Feed,
-    watched: Watched,
+    watched: PresenceTracker,
     listeners: Listeners,
     pub(crate) traffic: Traffic,
     probe_timeout: ProbeTimeout,
@@ -68,13 +68,13 @@ struct AckState {
     /// The deadline for acknowledging consumed items.
     deadline: Option<Instant>,
     /// The sequence of the acknowledgement in flight.
-    asked: u64,
+    pending_seq: u64,
     /// The acknowledgement in flight.
     pending: Option<BoxFuture<'static, Result<OkBody, ClientError>>>,
 }
 
 /// Why a connection is no longer served.
-enum End {
+enum SessionEnd {
     /// Reconnect to any node.
     Reconnect(CloseReason),
     /// End the client.
@@ -82,7 +82,7 @@ enum End {
 }
 
 /// One connection being served.
-struct Live {
+struct Session {
     connection: Connection,
     pushes: Pushes,
     probe: Option<BoxFuture<'static, Option<Duration>>>,
@@ -97,7 +97,7 @@ impl Driver {
         commands: mpsc::Receiver<Command>,
         link: watch::Sender<Link>,
         feed: Feed,
-        watched: Watched,
+        watched: PresenceTracker,
         listeners: Listeners,
     ) -> Self {
         Self {
@@ -128,12 +128,12 @@ impl Driver {
             };
             let end = self.serve(connection, pushes).await;
             match end {
-                End::Reconnect(reason) => {
+                SessionEnd::Reconnect(reason) => {
                     tracing::debug!(%reason, "connection ended");
                     self.calls.disconnected(&reason);
                     self.link.send_replace(Link::Connecting(Some(ClientError::Closed(reason))));
                 }
-                End::Stop(error) => break error,
+                SessionEnd::Stop(error) => break error,
             }
         };
         let reason = match &error {
@@ -153,8 +153,8 @@ impl Driver {
                 Err(error) => error,
             };
             tracing::debug!(%error, "cannot connect");
-            self.check_final(&error)?;
-            let wait = self.wait_after(&error);
+            self.check_retryable(&error)?;
+            let wait = self.retry_delay(&error);
             self.link.send_replace(Link::Connecting(Some(error)));
             self.pause(wait).await?;
         }
@@ -165,8 +165,8 @@ impl Driver {
         self.next_endpoint = index + 1;
         let token = token(self.options.tokens.clone()).await?;
         let mut options = self.options.connection(self.options.endpoints[index].clone(), token);
-        let asked = self.feed.resume_after().or(self.options.after);
-        options.after = asked;
+        let resume_after = self.feed.resume_after().or(self.options.after);
+        options.after = resume_after;
         options.applied = (self.applied > 0).then_some(self.applied);
         options.mark.clone_from(&self.mark);
         if self.failures.saturating_add(1) < self.nodes() {
@@ -187,27 +187,27 @@ impl Driver {
         self.mark.clone_from(&connected.mark);
         self.unauthorized = 0;
         if self.options.window != Some(0) {
-            self.feed.connected(asked, connected);
+            self.feed.connected(resume_after, connected);
         }
         // A consumer that starts below the cursor is also limited by the window, so it acknowledges again.
-        let begins = self.feed.resume_after().unwrap_or(connected.cursor);
-        self.ack.acknowledged = connected.cursor.min(begins);
+        let start_seq = self.feed.resume_after().unwrap_or(connected.cursor);
+        self.ack.acknowledged = connected.cursor.min(start_seq);
         self.link.send_replace(Link::Up(Arc::new(connected.clone())));
         Ok((connection, pushes))
     }
 
     /// Fails if a connect error or close is permanent.
-    fn check_final(&mut self, error: &ClientError) -> Result<(), ClientError> {
+    fn check_retryable(&mut self, error: &ClientError) -> Result<(), ClientError> {
         let unauthorized = error.code() == Some(ErrorCode::Unauthorized)
             || matches!(error, ClientError::Closed(reason) if reason.code == Some(CloseCode::Unauthorized));
-        let again = if unauthorized {
+        let can_retry = if unauthorized {
             self.unauthorized += 1;
             matches!(self.options.tokens, TokenSource::Fetch(_))
                 && self.unauthorized < UNAUTHORIZED_LIMIT
         } else {
             error.retry()
         };
-        if again { Ok(()) } else { Err(error.clone()) }
+        if can_retry { Ok(()) } else { Err(error.clone()) }
     }
 
     fn nodes(&self) -> u32 {
@@ -215,12 +215,12 @@ impl Driver {
     }
 
     /// The delay before the next attempt, which is short while untried nodes remain.
-    fn wait_after(&mut self, error: &ClientError) -> Duration {
+    fn retry_delay(&mut self, error: &ClientError) -> Duration {
         let nodes = self.nodes();
         let wait = self.options.backoff().delay(self.failures / nodes);
         self.failures = self.failures.saturating_add(1);
         match error.retry_after() {
-            Some(asked) if nodes == 1 || self.failures.is_multiple_of(nodes) => wait.max(asked),
+            Some(delay) if nodes == 1 || self.failures.is_multiple_of(nodes) => wait.max(delay),
             _ => wait,
         }
     }
@@ -241,8 +241,8 @@ impl Driver {
     /// Accepts a command; fails if the client must stop.
     fn take(&mut self, command: Option<Command>) -> Result<(), ClientError> {
         match command {
-            Some(Command::Call { operation, reply, refusal }) => {
-                self.calls.add(*operation, reply, refusal);
+            Some(Command::Call { operation, reply, rejection }) => {
+                self.calls.add(*operation, reply, rejection);
                 Ok(())
             }
             Some(Command::Close) | None => Err(ClientError::Closed(CloseReason::local())),
@@ -250,47 +250,48 @@ impl Driver {
     }
 
     /// Serves the calls over one connection until its end.
-    async fn serve(&mut self, connection: Connection, pushes: Pushes) -> End {
+    async fn serve(&mut self, connection: Connection, pushes: Pushes) -> SessionEnd {
         let users = self.watched.requests();
-        let online = (!users.is_empty()).then(|| watch_again(connection.clone(), users).boxed());
-        let mut live = Live { connection, pushes, probe: None, online, retryable_errors: 0 };
+        let online =
+            (!users.is_empty()).then(|| resubscribe_presence(connection.clone(), users).boxed());
+        let mut session = Session { connection, pushes, probe: None, online, retryable_errors: 0 };
         // Any acknowledgement in flight was lost.
         self.ack.pending = None;
         self.consumed();
         let end = loop {
-            if live.probe.is_none() && !self.calls.any_sent() {
+            if session.probe.is_none() && !self.calls.any_sent() {
                 self.probe_timeout.relax(self.traffic.last_received());
             }
-            self.calls.send_due(&live.connection);
-            self.start_ack(&live.connection);
-            if let Some(end) = self.step(&mut live).await {
+            self.calls.send_due(&session.connection);
+            self.start_ack(&session.connection);
+            if let Some(end) = self.step(&mut session).await {
                 break end;
             }
         };
-        live.connection.close();
+        session.connection.close();
         end
     }
 
     /// Waits for the next event and deals with it.
-    async fn step(&mut self, live: &mut Live) -> Option<End> {
+    async fn step(&mut self, session: &mut Session) -> Option<SessionEnd> {
         let has_capacity = self.calls.len() < limits::MAX_IN_FLIGHT;
-        let wake = self.next_wake(live);
+        let wake = self.next_wake(session);
         let progress = self.feed.progress().clone();
         let auto_ack = self.options.auto_ack.is_some();
         tokio::select! {
-            push = live.pushes.next() => match push {
+            push = session.pushes.next() => match push {
                 Some(push) => self.pushed(push),
-                None => Some(self.ended(live.connection.closed().await)),
+                None => Some(self.on_closed(session.connection.closed().await)),
             },
-            attempt = self.calls.next_ended() => {
+            attempt = self.calls.next_completed() => {
                 if let Some(online) = attempt.online() {
                     self.watched.answered(&online); } let settled = self.calls.settle(attempt, self.options.backoff());
-                self.settled(live, settled)
+                self.settled(session, settled)
             }
             command = self.commands.recv(), if has_capacity => {
                 let stop = self.take(command).err()?;
-                self.last_ack(&live.connection).await;
-                Some(End::Stop(stop))
+                self.send_final_ack(&session.connection).await;
+                Some(SessionEnd::Stop(stop))
             }
             () = self.feed.deliver(), if self.feed.has_backlog() => None,
             () = progress.moved(), if auto_ack => {
@@ -302,30 +303,31 @@ impl Driver {
                 self.acknowledged(result);
                 None
             }
-            online = optional(&mut live.online) => {
-                live.online = None;
-                self.watched.answered_again(online);
+            online = optional(&mut session.online) => {
+                session.online = None;
+                self.watched.on_resubscribed(online);
                 None
             }
-            took = optional(&mut live.probe) => {
-                live.probe = None;
+            took = optional(&mut session.probe) => {
+                session.probe = None;
                 self.probe_timeout.probed(took);
-                let silent = || End::Reconnect(CloseReason::lost("the node stopped responding"));
+                let silent = || SessionEnd::Reconnect(CloseReason::lost("the node stopped responding"));
                 took.is_none().then(silent)
             }
             () = tokio::time::sleep_until(wake) => {
-                self.start_probe(live);
+                self.start_probe(session);
                 None
             }
         }
     }
 
     /// The next timer deadline.
-    fn next_wake(&self, live: &Live) -> Instant {
-        let quiet = self.probe_after().saturating_sub(live.connection.silent_for());
+    fn next_wake(&self, session: &Session) -> Instant {
+        let probe_delay = self.probe_after().saturating_sub(session.connection.silent_for());
         // While a probe is under way, its own time-out counts.
-        let quiet = if live.probe.is_some() { self.options.probe_timeout } else { quiet };
-        let mut wake = Instant::now() + quiet;
+        let probe_delay =
+            if session.probe.is_some() { self.options.probe_timeout } else { probe_delay };
+        let mut wake = Instant::now() + probe_delay;
         if self.ack.pending.is_none() {
             wake = self.ack.deadline.map_or(wake, |due| wake.min(due));
         }
@@ -336,13 +338,14 @@ impl Driver {
         if self.calls.any_sent() { self.options.probe_after } else { self.options.idle_probe_after }
     }
 
-    fn start_probe(&self, live: &mut Live) {
-        if live.probe.is_none() && live.connection.silent_for() >= self.probe_after() {
-            live.probe = Some(probe(live.connection.clone(), self.probe_timeout.get()).boxed());
+    fn start_probe(&self, session: &mut Session) {
+        if session.probe.is_none() && session.connection.silent_for() >= self.probe_after() {
+            session.probe =
+                Some(probe(session.connection.clone(), self.probe_timeout.get()).boxed());
         }
     }
 
-    fn pushed(&mut self, push: Push) -> Option<End> {
+    fn pushed(&mut self, push: Push) -> Option<SessionEnd> {
         let push = match push {
             Push::Items(push) => push,
             Push::Typing(push) => {
@@ -350,14 +353,14 @@ impl Driver {
                 return None;
             }
             Push::Presence(push) => {
-                self.watched.changed(push, self.calls.asks_presence());
+                self.watched.changed(push, self.calls.has_presence_request());
                 return None;
             }
             Push::Closing(_) => return None,
         };
         for item in push.items {
             if self.feed.offer(item, push.mark.as_ref()) == OfferResult::Gap {
-                return Some(End::Reconnect(CloseReason::lost("the node skipped an item")));
+                return Some(SessionEnd::Reconnect(CloseReason::lost("the node skipped an item")));
             }
         }
         self.mark = push.mark;
@@ -366,31 +369,31 @@ impl Driver {
         None
     }
 
-    fn settled(&mut self, live: &mut Live, settled: Settled) -> Option<End> {
+    fn settled(&mut self, session: &mut Session, settled: AttemptOutcome) -> Option<SessionEnd> {
         match settled {
-            Settled::Answered(applied) => {
+            AttemptOutcome::Answered(applied) => {
                 self.applied = self.applied.max(applied);
                 self.failures = 0;
-                live.retryable_errors = 0;
+                session.retryable_errors = 0;
                 None
             }
-            Settled::Deferred => {
-                live.retryable_errors += 1;
-                let elsewhere = live.retryable_errors >= MAX_RETRYABLE_ERRORS
+            AttemptOutcome::Deferred => {
+                session.retryable_errors += 1;
+                let should_fail_over = session.retryable_errors >= MAX_RETRYABLE_ERRORS
                     && self.options.endpoints.len() > 1;
                 let reason = || CloseReason::lost("the node is not available");
-                (elsewhere && live.connection.close_reason().is_none())
-                    .then(|| End::Reconnect(reason()))
+                (should_fail_over && session.connection.close_reason().is_none())
+                    .then(|| SessionEnd::Reconnect(reason()))
             }
         }
     }
 
-    /// The connection ended by itself.
-    fn ended(&mut self, reason: CloseReason) -> End {
+    /// Handles a close by the node or the network.
+    fn on_closed(&mut self, reason: CloseReason) -> SessionEnd {
         let error = ClientError::Closed(reason.clone());
-        match self.check_final(&error) {
-            Ok(()) => End::Reconnect(reason),
-            Err(error) => End::Stop(error),
+        match self.check_retryable(&error) {
+            Ok(()) => SessionEnd::Reconnect(reason),
+            Err(error) => SessionEnd::Stop(error),
         }
     }
 
@@ -419,7 +422,7 @@ impl Driver {
         }
         if let Ok(Some(ack)) = connection.try_submit(&Operation::Ack(Ack { seq })) {
             self.ack.deadline = None;
-            self.ack.asked = seq;
+            self.ack.pending_seq = seq;
             self.ack.pending = Some(ack.wait().boxed());
         } else {
             self.defer_ack();
@@ -430,7 +433,7 @@ impl Driver {
         match result {
             Ok(OkBody::Acked(acked)) => {
                 self.applied = self.applied.max(acked.applied);
-                self.ack.acknowledged = self.ack.acknowledged.max(self.ack.asked);
+                self.ack.acknowledged = self.ack.acknowledged.max(self.ack.pending_seq);
                 self.failures = 0;
                 self.consumed();
             }
@@ -444,7 +447,7 @@ impl Driver {
     }
 
     /// Acknowledges what was consumed before the client ends.
-    async fn last_ack(&mut self, connection: &Connection) {
+    async fn send_final_ack(&mut self, connection: &Connection) {
         if self.options.auto_ack.is_none() {
             return;
         }
@@ -453,13 +456,16 @@ impl Driver {
             && let Ok(pending) = connection.submit(&Operation::Ack(Ack { seq })).await
         {
             // If it fails, the device sees these items again: no harm.
-            let _ = tokio::time::timeout(LAST_ACK, pending.wait()).await;
+            let _ = tokio::time::timeout(FINAL_ACK_TIMEOUT, pending.wait()).await;
         }
     }
 }
 
 /// Resubscribes to presence on a new connection, retrying until the node responds.
-async fn watch_again(connection: Connection, requests: Vec<Vec<CompactString>>) -> Presence {
+async fn resubscribe_presence(
+    connection: Connection,
+    requests: Vec<Vec<CompactString>>,
+) -> Presence {
     let mut online = Presence::new();
     for users in requests {
         while connection.close_reason().is_none() {
@@ -468,7 +474,7 @@ async fn watch_again(connection: Connection, requests: Vec<Vec<CompactString>>) 
                     online.extend(answer);
                     break;
                 }
-                Err(error) if error.retry() => tokio::time::sleep(WATCH_PAUSE).await,
+                Err(error) if error.retry() => tokio::time::sleep(PRESENCE_RETRY_DELAY).await,
                 Err(_) => break,
             }
         }

@@ -4,7 +4,7 @@
 //! requests the next one.
 //!
 //! Sequences can go backwards after a restore from a backup. Both ends therefore count in monotonic positions (`position`):
-//! the sequence plus an offset, [`Feed::shift`].
+//! the sequence plus an offset, [`Feed::offset`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ impl Progress {
         self.consumed.load(Ordering::Acquire)
     }
 
-    /// Waits until the consumer gets further.
+    /// Waits until the consumer advances.
     pub(crate) async fn moved(&self) {
         self.moved.notified().await;
     }
@@ -66,7 +66,7 @@ impl Progress {
 pub struct Items {
     deliveries: mpsc::Receiver<Buffered>,
     progress: Arc<Progress>,
-    given: u64,
+    last_returned: u64,
     mark: Option<CompactString>,
     /// Keeps the client running after its other handles are dropped.
     _commands: mpsc::Sender<Command>,
@@ -76,12 +76,12 @@ impl Items {
     /// The next item; the one before counts as consumed from now on. `None` when the client has
     /// ended.
     pub async fn next(&mut self) -> Option<Delivery> {
-        if self.given > self.progress.consumed() {
-            self.progress.consumed.store(self.given, Ordering::Release);
+        if self.last_returned > self.progress.consumed() {
+            self.progress.consumed.store(self.last_returned, Ordering::Release);
             self.progress.moved.notify_one();
         }
         let Buffered { delivery, position, mark } = self.deliveries.recv().await?;
-        self.given = position;
+        self.last_returned = position;
         self.mark = mark;
         Some(delivery)
     }
@@ -96,8 +96,8 @@ impl Items {
 /// The result of offering a pushed item.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OfferResult {
-    /// New, or known already.
-    Taken,
+    /// The item was buffered, or was a duplicate.
+    Accepted,
     /// Items before it are missing: the connection is broken.
     Gap,
 }
@@ -113,7 +113,7 @@ pub(crate) struct Feed {
     /// The newest position buffered or delivered; at least `base`.
     delivered: u64,
     /// The offset from a sequence to its position.
-    shift: u64,
+    offset: u64,
 }
 
 impl Feed {
@@ -124,7 +124,7 @@ impl Feed {
         let items = Items {
             deliveries,
             progress: progress.clone(),
-            given: 0,
+            last_returned: 0,
             mark: None,
             _commands: commands,
         };
@@ -134,7 +134,7 @@ impl Feed {
             progress,
             base: None,
             delivered: 0,
-            shift: 0,
+            offset: 0,
         };
         (feed, items)
     }
@@ -144,13 +144,13 @@ impl Feed {
     /// This is the last consumed item, not the last delivered one. The node counts the window from there, so the backlog
     /// stays within one window across reconnections. Duplicates are skipped.
     pub(crate) fn resume_after(&self) -> Option<u64> {
-        self.base.map(|base| base.max(self.progress.consumed()) - self.shift)
+        self.base.map(|base| base.max(self.progress.consumed()) - self.offset)
     }
 
     /// The newest consumed sequence; 0 for none, or while the consumer is still reading items from before a restore.
     pub(crate) fn consumed(&self) -> u64 {
         let consumed = self.progress.consumed();
-        if self.base.is_some_and(|base| consumed >= base) { consumed - self.shift } else { 0 }
+        if self.base.is_some_and(|base| consumed >= base) { consumed - self.offset } else { 0 }
     }
 
     /// The consumer's progress.
@@ -158,20 +158,20 @@ impl Feed {
         &self.progress
     }
 
-    /// Handles a new connection that requested to resume after `asked`.
-    pub(crate) fn connected(&mut self, asked: Option<u64>, connected: &Connected) {
-        let expected = asked.unwrap_or(connected.cursor);
+    /// Handles a new connection that requested to resume after `requested`.
+    pub(crate) fn connected(&mut self, requested: Option<u64>, connected: &Connected) {
+        let expected = requested.unwrap_or(connected.cursor);
         if self.base.is_none() {
             self.base = Some(expected);
             self.delivered = expected;
         }
         let before_head = connected.head.saturating_sub(1);
-        let after = self.delivered - self.shift;
+        let after = self.delivered - self.offset;
         let position = if connected.restored {
             // Exceed all earlier positions, to detect when the consumer reaches this point.
             (self.delivered + 1).max(before_head)
         } else if !connected.resumed && before_head > after {
-            before_head + self.shift
+            before_head + self.offset
         } else {
             return;
         };
@@ -179,12 +179,12 @@ impl Feed {
         self.backlog.push_back(Buffered { delivery, position, mark: connected.mark.clone() });
         self.base = Some(position);
         self.delivered = position;
-        self.shift = position - before_head;
+        self.offset = position - before_head;
     }
 
     /// Accepts a pushed item and its resume token (`mark`), if the item is next in sequence.
     pub(crate) fn offer(&mut self, item: Item, mark: Option<&CompactString>) -> OfferResult {
-        let position = item.seq.saturating_add(self.shift);
+        let position = item.seq.saturating_add(self.offset);
         let next = self.delivered + 1;
         if position > next {
             return OfferResult::Gap;
@@ -194,10 +194,10 @@ impl Feed {
             let delivery = Delivery::Item(item);
             self.backlog.push_back(Buffered { delivery, position, mark: mark.cloned() });
         }
-        OfferResult::Taken
+        OfferResult::Accepted
     }
 
-    /// Whether something waits for the consumer.
+    /// Whether deliveries are buffered for the consumer.
     pub(crate) fn has_backlog(&self) -> bool {
         !self.backlog.is_empty()
     }
@@ -259,8 +259,8 @@ mod tests {
     fn an_item_is_taken_once_and_only_as_the_next_one() {
         let (mut feed, _items) = feed();
         feed.connected(None, &connected(1, 7, true));
-        assert_eq!(feed.offer(item(8), None), OfferResult::Taken);
-        assert_eq!(feed.offer(item(8), None), OfferResult::Taken);
+        assert_eq!(feed.offer(item(8), None), OfferResult::Accepted);
+        assert_eq!(feed.offer(item(8), None), OfferResult::Accepted);
         assert_eq!(feed.offer(item(10), None), OfferResult::Gap);
         assert_eq!(feed.backlog.len(), 1);
     }
@@ -272,7 +272,7 @@ mod tests {
         feed.connected(None, &connected(1, 7, true));
         assert_eq!(feed.resume_after(), Some(7));
         for seq in 8..=10 {
-            assert_eq!(feed.offer(item(seq), None), OfferResult::Taken);
+            assert_eq!(feed.offer(item(seq), None), OfferResult::Accepted);
         }
         feed.deliver().await;
         items.next().await;
@@ -281,7 +281,7 @@ mod tests {
         assert_eq!(feed.resume_after(), Some(8));
         feed.connected(Some(8), &connected(1, 7, true));
         for seq in 9..=11 {
-            assert_eq!(feed.offer(item(seq), None), OfferResult::Taken);
+            assert_eq!(feed.offer(item(seq), None), OfferResult::Accepted);
         }
         feed.deliver().await;
         assert_eq!(items.next().await, Some(Delivery::Item(item(10))));
@@ -292,7 +292,7 @@ mod tests {
     async fn a_trimmed_queue_is_reported_and_resumes_from_its_head() {
         let (mut feed, mut items) = feed();
         feed.connected(Some(3), &connected(50, 0, false));
-        assert_eq!(feed.offer(item(50), None), OfferResult::Taken);
+        assert_eq!(feed.offer(item(50), None), OfferResult::Accepted);
         feed.deliver().await;
         assert_eq!(items.next().await, Some(Delivery::Skipped { after: 3, head: 50 }));
         assert_eq!(items.next().await, Some(Delivery::Item(item(50))));
@@ -318,7 +318,7 @@ mod tests {
             // Also while the consumer has not got there yet.
             assert_eq!((feed.resume_after(), feed.consumed()), (Some(0), 0));
             for seq in 1..=9 {
-                assert_eq!(feed.offer(item(seq), Some(&mark)), OfferResult::Taken);
+                assert_eq!(feed.offer(item(seq), Some(&mark)), OfferResult::Accepted);
             }
             let (consumer, ()) = tokio::join!(
                 async {

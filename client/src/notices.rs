@@ -1,6 +1,6 @@
 //! Typing and presence notices.
 //!
-//! A presence subscription lasts for one connection. [`Watched`] tracks the watched users and their last reported state,
+//! A presence subscription lasts for one connection. [`PresenceTracker`] tracks the watched users and their last reported state,
 //! so that the client can resubscribe after reconnecting and report missed changes.
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 
 /// Maximum notices buffered for the slowest reader.
-const MAX_WAITING: usize = 1_024;
+const MAX_BUFFERED: usize = 1_024;
 
 /// An ephemeral notice.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub enum Notice {
 pub struct Notices(broadcast::Receiver<Notice>);
 
 impl Notices {
-    /// The next one; `None` when the client has ended.
+    /// The next event; `None` when the client has ended.
     pub async fn next(&mut self) -> Option<Notice> {
         match self.0.recv().await {
             Ok(notice) => Some(notice),
@@ -54,20 +54,20 @@ impl Source {
 
 /// Watched users and their devices, as last reported to the application.
 #[derive(Debug)]
-pub(crate) struct Watched {
+pub(crate) struct PresenceTracker {
     notices: broadcast::Sender<Notice>,
     online: Presence,
     /// Pushes received before a new connection's presence response was processed. They are newer than it.
-    held: Option<Vec<PresencePush>>,
+    deferred: Option<Vec<PresencePush>>,
     /// Pushes received while the application awaited a response, which may be older.
     recent: Vec<PresencePush>,
 }
 
-impl Watched {
+impl PresenceTracker {
     /// Starts with no watched users.
     pub(crate) fn new() -> (Self, Source) {
-        let (notices, source) = broadcast::channel(MAX_WAITING);
-        let watched = Self { notices, online: Presence::new(), held: None, recent: Vec::new() };
+        let (notices, source) = broadcast::channel(MAX_BUFFERED);
+        let watched = Self { notices, online: Presence::new(), deferred: None, recent: Vec::new() };
         (watched, Source(Arc::new(source)))
     }
 
@@ -87,33 +87,36 @@ impl Watched {
     pub(crate) fn requests(&mut self) -> Vec<Vec<CompactString>> {
         let users: Vec<_> = self.online.keys().cloned().collect();
         self.recent.clear();
-        self.held = (!users.is_empty()).then(Vec::new);
+        self.deferred = (!users.is_empty()).then(Vec::new);
         users.chunks(MAX_USERS_PER_REQUEST).map(<[_]>::to_vec).collect()
     }
 
     /// Handles a new connection's presence response, and reports the differences.
-    pub(crate) fn answered_again(&mut self, online: Presence) {
+    pub(crate) fn on_resubscribed(&mut self, online: Presence) {
         for (user, devices) in online {
-            let Some(known) = self.online.insert(user.clone(), devices.clone()) else { continue };
+            let Some(previous) = self.online.insert(user.clone(), devices.clone()) else {
+                continue;
+            };
             let missing = |from: &[OnlineDevice], one: &OnlineDevice| {
                 !from.iter().any(|other| other.device == one.device)
             };
-            let gone =
-                known.iter().filter(|device| missing(&devices, device)).map(|it| (it, false));
-            let come = devices.iter().filter(|device| missing(&known, device)).map(|it| (it, true));
-            for (OnlineDevice { device, kind, .. }, online) in gone.chain(come) {
+            let disconnected =
+                previous.iter().filter(|device| missing(&devices, device)).map(|it| (it, false));
+            let connected =
+                devices.iter().filter(|device| missing(&previous, device)).map(|it| (it, true));
+            for (OnlineDevice { device, kind, .. }, online) in disconnected.chain(connected) {
                 let (user, device, kind) = (user.clone(), device.clone(), *kind);
                 self.notify(Notice::Presence(PresencePush { user, device, kind, online }));
             }
         }
-        for push in self.held.take().into_iter().flatten() {
+        for push in self.deferred.take().into_iter().flatten() {
             self.pushed(Notice::Presence(push));
         }
     }
 
     /// Handles a presence push, possibly while a `presence` request is pending.
-    pub(crate) fn changed(&mut self, push: PresencePush, is_asking: bool) {
-        if is_asking {
+    pub(crate) fn changed(&mut self, push: PresencePush, is_request_pending: bool) {
+        if is_request_pending {
             self.recent.push(push.clone());
         } else {
             self.recent.clear();
@@ -123,8 +126,8 @@ impl Watched {
 
     /// Handles a pushed notice.
     pub(crate) fn pushed(&mut self, notice: Notice) {
-        if let (Notice::Presence(push), Some(held)) = (&notice, &mut self.held) {
-            return held.push(push.clone());
+        if let (Notice::Presence(push), Some(deferred)) = (&notice, &mut self.deferred) {
+            return deferred.push(push.clone());
         }
         if let Notice::Presence(push) = &notice {
             apply_push(&mut self.online, push);
@@ -141,7 +144,7 @@ impl Watched {
 /// Applies a push to the devices of its user, if that user is watched.
 fn apply_push(online: &mut Presence, push: &PresencePush) {
     let Some(devices) = online.get_mut(&push.user) else { return };
-    devices.retain(|known| known.device != push.device);
+    devices.retain(|previous| previous.device != push.device);
     if push.online {
         devices.push(OnlineDevice { device: push.device.clone(), kind: push.kind, since_ms: 0 });
     }
@@ -162,54 +165,54 @@ mod tests {
         [(user.into(), devices.iter().map(device).collect())].into()
     }
 
-    fn news(user: &str, device: &str, online: bool) -> Notice {
+    fn presence_notice(user: &str, device: &str, online: bool) -> Notice {
         let (user, device, kind) = (user.into(), device.into(), DeviceKind::App);
         Notice::Presence(PresencePush { user, device, kind, online })
     }
 
     #[tokio::test]
     async fn after_a_reconnect_only_changes_are_reported() {
-        let (mut watched, source) = Watched::new();
+        let (mut watched, source) = PresenceTracker::new();
         let mut notices = source.notices();
         watched.answered(&online("bob", &["phone", "web"]));
-        watched.pushed(news("bob", "web", false));
-        watched.pushed(news("bob", "till", true));
+        watched.pushed(presence_notice("bob", "web", false));
+        watched.pushed(presence_notice("bob", "till", true));
         assert_eq!(watched.requests(), [["bob"]]);
         // A push that arrives before the new connection's response is processed takes precedence.
-        watched.pushed(news("bob", "desk", false));
-        watched.answered_again(online("bob", &["phone", "desk"]));
+        watched.pushed(presence_notice("bob", "desk", false));
+        watched.on_resubscribed(online("bob", &["phone", "desk"]));
         drop(watched);
         let notice =
             [("web", false), ("till", true), ("till", false), ("desk", true), ("desk", false)];
         for (device, online) in notice {
-            assert_eq!(notices.next().await, Some(news("bob", device, online)));
+            assert_eq!(notices.next().await, Some(presence_notice("bob", device, online)));
         }
         assert_eq!(notices.next().await, None);
     }
 
     #[tokio::test]
     async fn an_answer_does_not_undo_a_push_that_overtook_it() {
-        let (mut watched, source) = Watched::new();
+        let (mut watched, source) = PresenceTracker::new();
         let mut notices = source.notices();
         let (user, device, kind) = ("bob".into(), "phone".into(), DeviceKind::App);
         watched.changed(PresencePush { user, device, kind, online: true }, true);
         watched.answered(&online("bob", &[]));
         watched.requests();
-        watched.answered_again(online("bob", &[]));
+        watched.on_resubscribed(online("bob", &[]));
         drop(watched);
-        assert_eq!(notices.next().await, Some(news("bob", "phone", true)));
-        assert_eq!(notices.next().await, Some(news("bob", "phone", false)));
+        assert_eq!(notices.next().await, Some(presence_notice("bob", "phone", true)));
+        assert_eq!(notices.next().await, Some(presence_notice("bob", "phone", false)));
     }
 
     #[tokio::test]
     async fn an_empty_response_ends_the_watch_and_a_slow_reader_is_notified() {
-        let (mut watched, source) = Watched::new();
+        let (mut watched, source) = PresenceTracker::new();
         let mut notices = source.notices();
         watched.answered(&online("bob", &[]));
         watched.answered(&Presence::new());
         assert!(watched.requests().is_empty());
-        for _ in 0..=MAX_WAITING {
-            watched.pushed(news("bob", "phone", true));
+        for _ in 0..=MAX_BUFFERED {
+            watched.pushed(presence_notice("bob", "phone", true));
         }
         assert_eq!(notices.next().await, Some(Notice::Missed(1)));
     }

@@ -19,32 +19,32 @@ use crate::error::{ClientError, CloseReason};
 use crate::notices::Presence;
 
 /// A call's number, which determines the send order on every connection.
-type Ticket = u64;
+type CallId = u64;
 
 /// The last rejection of a call that has had no effect, returned if the caller times out before the retry.
-pub(crate) type Refusal = Arc<Mutex<Option<ClientError>>>;
+pub(crate) type LastRejection = Arc<Mutex<Option<ClientError>>>;
 
-/// A call without an answer.
+/// A pending call.
 #[derive(Debug)]
 struct Call {
     operation: Request,
     reply: oneshot::Sender<Result<Response, ClientError>>,
     attempts: u32,
     /// Whether an earlier attempt may have taken effect.
-    unknown: bool,
+    may_have_applied: bool,
     not_before: Option<Instant>,
-    refusal: Refusal,
+    rejection: LastRejection,
 }
 
 impl Call {
     /// Completes the call. An error that leaves an earlier attempt's outcome unknown is reported as lost.
     fn end(self, result: Result<Response, ClientError>) {
         // A request without a `client_id` may be rejected because an earlier attempt succeeded.
-        let is_named = self.operation.kind().effect() == Effect::Idempotent;
-        let known = !self.unknown || is_named;
+        let is_idempotent = self.operation.kind().effect() == Effect::Idempotent;
+        let is_definitive = !self.may_have_applied || is_idempotent;
         let result = result.map_err(|error| match error {
-            ClientError::Refused(_) if known => error,
-            _ if !self.unknown || error.outcome_unknown() => error,
+            ClientError::Refused(_) if is_definitive => error,
+            _ if !self.may_have_applied || error.outcome_unknown() => error,
             _ => ClientError::Lost(CloseReason::after_unknown(&error)),
         });
         // The caller may have dropped the receiver.
@@ -54,7 +54,7 @@ impl Call {
 
 /// How one attempt of a call ended.
 pub(crate) struct Attempt {
-    ticket: Ticket,
+    call_id: CallId,
     result: Result<Response, ClientError>,
 }
 
@@ -74,9 +74,9 @@ impl Attempt {
 /// Pending calls, both unsent and in flight.
 #[derive(Default)]
 pub(crate) struct PendingCalls {
-    next_ticket: Ticket,
-    waiting: BTreeMap<Ticket, Call>,
-    sent: HashMap<Ticket, Call>,
+    next_call_id: CallId,
+    waiting: BTreeMap<CallId, Call>,
+    sent: HashMap<CallId, Call>,
     attempts: FuturesUnordered<BoxFuture<'static, Attempt>>,
 }
 
@@ -92,7 +92,7 @@ impl PendingCalls {
     }
 
     /// Whether a `presence` response is pending.
-    pub(crate) fn asks_presence(&self) -> bool {
+    pub(crate) fn has_presence_request(&self) -> bool {
         self.sent.values().any(|call| call.operation.kind() == RequestKind::Presence)
     }
 
@@ -101,41 +101,41 @@ impl PendingCalls {
         &mut self,
         operation: Request,
         reply: oneshot::Sender<Result<Response, ClientError>>,
-        refusal: Refusal,
+        rejection: LastRejection,
     ) {
-        let ticket = self.next_ticket;
-        self.next_ticket += 1;
-        let (attempts, unknown, not_before) = (0, false, None);
-        let call = Call { operation, reply, attempts, unknown, not_before, refusal };
-        self.waiting.insert(ticket, call);
+        let call_id = self.next_call_id;
+        self.next_call_id += 1;
+        let (attempts, may_have_applied, not_before) = (0, false, None);
+        let call = Call { operation, reply, attempts, may_have_applied, not_before, rejection };
+        self.waiting.insert(call_id, call);
     }
 
     /// Sends due calls, oldest first, until the connection is at capacity.
     pub(crate) fn send_due(&mut self, connection: &Connection) {
         let now = Instant::now();
-        let due: Vec<Ticket> = self
+        let due: Vec<CallId> = self
             .waiting
             .iter()
             .filter(|(_, call)| call.not_before.is_none_or(|time| time <= now))
-            .map(|(ticket, _)| *ticket)
+            .map(|(call_id, _)| *call_id)
             .collect();
-        for ticket in due {
-            let Some(call) = self.waiting.get(&ticket) else { continue };
+        for call_id in due {
+            let Some(call) = self.waiting.get(&call_id) else { continue };
             // The call timed out or was cancelled.
             if call.reply.is_closed() {
-                self.waiting.remove(&ticket);
+                self.waiting.remove(&call_id);
                 continue;
             }
             match connection.try_submit_request(&call.operation) {
                 Ok(Some(pending)) => {
-                    call.refusal.lock().take();
-                    let attempt = pending.response().map(move |result| Attempt { ticket, result });
+                    call.rejection.lock().take();
+                    let attempt = pending.response().map(move |result| Attempt { call_id, result });
                     self.attempts.push(attempt.boxed());
-                    self.sent.extend(self.waiting.remove_entry(&ticket));
+                    self.sent.extend(self.waiting.remove_entry(&call_id));
                 }
                 Ok(None) | Err(ClientError::Closed(_)) => return,
                 Err(error) => {
-                    if let Some(call) = self.waiting.remove(&ticket) {
+                    if let Some(call) = self.waiting.remove(&call_id) {
                         call.end(Err(error));
                     }
                 }
@@ -149,7 +149,7 @@ impl PendingCalls {
     }
 
     /// Waits for an attempt to complete; stays pending if none is in flight.
-    pub(crate) async fn next_ended(&mut self) -> Attempt {
+    pub(crate) async fn next_completed(&mut self) -> Attempt {
         match self.attempts.next().await {
             Some(attempt) => attempt,
             None => std::future::pending().await,
@@ -157,12 +157,12 @@ impl PendingCalls {
     }
 
     /// Completes the call or schedules a retry. The result indicates the node's health.
-    pub(crate) fn settle(&mut self, attempt: Attempt, backoff: Backoff) -> Settled {
-        let Some(mut call) = self.sent.remove(&attempt.ticket) else {
-            return Settled::Answered(0);
+    pub(crate) fn settle(&mut self, attempt: Attempt, backoff: Backoff) -> AttemptOutcome {
+        let Some(mut call) = self.sent.remove(&attempt.call_id) else {
+            return AttemptOutcome::Answered(0);
         };
         match attempt.result {
-            Err(error) if repeatable(&error) => {
+            Err(error) if is_retryable(&error) => {
                 let delay = match &error {
                     ClientError::Lost(_) | ClientError::Closed(_) => Duration::ZERO,
                     _ => error.retry_after().unwrap_or_else(|| backoff.delay(call.attempts)),
@@ -170,19 +170,19 @@ impl PendingCalls {
                 // A user's rate limit applies on every node.
                 let node_answered = error.code() == Some(ErrorCode::RateLimited);
                 call.attempts += 1;
-                call.unknown |= error.outcome_unknown();
+                call.may_have_applied |= error.outcome_unknown();
                 call.not_before = Some(Instant::now() + delay);
                 // Record only rejections: a closed connection does not explain the delay.
-                if !call.unknown && matches!(error, ClientError::Refused(_)) {
-                    *call.refusal.lock() = Some(error);
+                if !call.may_have_applied && matches!(error, ClientError::Refused(_)) {
+                    *call.rejection.lock() = Some(error);
                 }
-                self.waiting.insert(attempt.ticket, call);
-                if node_answered { Settled::Answered(0) } else { Settled::Deferred }
+                self.waiting.insert(attempt.call_id, call);
+                if node_answered { AttemptOutcome::Answered(0) } else { AttemptOutcome::Deferred }
             }
             result => {
                 let applied = result.as_ref().map_or(0, Response::applied);
                 call.end(result);
-                Settled::Answered(applied)
+                AttemptOutcome::Answered(applied)
             }
         }
     }
@@ -190,11 +190,11 @@ impl PendingCalls {
     /// Requeues in-flight calls after a disconnect, if they are safe to retry.
     pub(crate) fn disconnected(&mut self, reason: &CloseReason) {
         self.attempts.clear();
-        for (ticket, mut call) in self.sent.drain() {
+        for (call_id, mut call) in self.sent.drain() {
             let lost = ClientError::Lost(CloseReason { reconnect: true, ..reason.clone() });
-            if repeatable(&lost) {
-                call.unknown = true;
-                self.waiting.insert(ticket, call);
+            if is_retryable(&lost) {
+                call.may_have_applied = true;
+                self.waiting.insert(call_id, call);
             } else {
                 call.end(Err(lost));
             }
@@ -208,13 +208,13 @@ impl PendingCalls {
     pub(crate) fn forget_sequences(&mut self) {
         let reason = "the cluster was restored from a backup, and its sequences may be others now";
         let reason = CloseReason { reconnect: false, ..CloseReason::lost(reason) };
-        let named: Vec<Ticket> = self
+        let affected: Vec<CallId> = self
             .waiting
             .iter()
             .filter(|(_, call)| call.operation.names_sequence())
-            .map(|(ticket, _)| *ticket)
+            .map(|(call_id, _)| *call_id)
             .collect();
-        for call in named.iter().filter_map(|ticket| self.waiting.remove(ticket)) {
+        for call in affected.iter().filter_map(|call_id| self.waiting.remove(call_id)) {
             call.end(Err(ClientError::Closed(reason.clone())));
         }
     }
@@ -226,7 +226,7 @@ impl PendingCalls {
         }
         for call in std::mem::take(&mut self.waiting).into_values() {
             let lost = || ClientError::Lost(reason.clone());
-            let error = if call.unknown { lost() } else { error.clone() };
+            let error = if call.may_have_applied { lost() } else { error.clone() };
             call.end(Err(error));
         }
     }
@@ -234,7 +234,7 @@ impl PendingCalls {
 
 /// The outcome of an attempt.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Settled {
+pub(crate) enum AttemptOutcome {
     /// The node responded, with this applied index (or 0).
     Answered(u64),
     /// The node could not answer now; the call waits for another attempt.
@@ -242,7 +242,7 @@ pub(crate) enum Settled {
 }
 
 /// Whether the same request may be sent again after this error.
-fn repeatable(error: &ClientError) -> bool {
+fn is_retryable(error: &ClientError) -> bool {
     error.retry() && !matches!(error, ClientError::DeadlineExceeded)
 }
 
@@ -266,14 +266,18 @@ mod tests {
             let extras = Box::new(Extras { reply_to, silent: true, ..Extras::default() });
             let (reply, _answer) = oneshot::channel();
             let mut calls = PendingCalls::default();
-            calls.add(Operation::Post(Post { message, extras }).into(), reply, Refusal::default());
+            calls.add(
+                Operation::Post(Post { message, extras }).into(),
+                reply,
+                LastRejection::default(),
+            );
             calls.forget_sequences();
             assert_eq!(calls.len(), left);
         }
     }
 
     #[tokio::test]
-    async fn a_refusal_after_an_attempt_without_an_answer_holds_for_that_one_only_by_its_name() {
+    async fn a_rejected_retry_is_definitive_only_with_a_client_id() {
         let change = ChangeMembers { conversation: "c".into(), members: vec!["alice".into()] };
         let recall = Recall { conversation: "c".into(), seq: 1, client_id: "1".into() };
         let cases = [
@@ -281,13 +285,19 @@ mod tests {
             (Operation::RemoveMembers(change), false, false),
             (Operation::Recall(recall), true, false),
         ];
-        for (operation, unknown, expected) in cases {
+        for (operation, may_have_applied, expected) in cases {
             let (reply, answer) = oneshot::channel();
-            let (attempts, not_before, refusal) = (1, None, Refusal::default());
-            let call =
-                Call { operation: operation.into(), reply, attempts, unknown, not_before, refusal };
-            let refusal = ErrorBody::new(ErrorCode::NotAMember, "not a member");
-            call.end(Err(ClientError::Refused(refusal)));
+            let (attempts, not_before, rejection) = (1, None, LastRejection::default());
+            let call = Call {
+                operation: operation.into(),
+                reply,
+                attempts,
+                may_have_applied,
+                not_before,
+                rejection,
+            };
+            let rejection = ErrorBody::new(ErrorCode::NotAMember, "not a member");
+            call.end(Err(ClientError::Refused(rejection)));
             let error = answer.await.unwrap().unwrap_err();
             assert_eq!(error.outcome_unknown(), expected, "{error}");
         }
@@ -297,8 +307,8 @@ mod tests {
     async fn a_rate_limited_user_waits_without_blaming_the_node() {
         let backoff = Backoff { min: Duration::ZERO, max: Duration::from_secs(1) };
         for (code, expected) in [
-            (ErrorCode::RateLimited, Settled::Answered(0)),
-            (ErrorCode::Overloaded, Settled::Deferred),
+            (ErrorCode::RateLimited, AttemptOutcome::Answered(0)),
+            (ErrorCode::Overloaded, AttemptOutcome::Deferred),
         ] {
             let recall = Recall { conversation: "c".into(), seq: 1, client_id: "1".into() };
             let (reply, _answer) = oneshot::channel();
@@ -306,15 +316,15 @@ mod tests {
                 operation: Operation::Recall(recall).into(),
                 reply,
                 attempts: 0,
-                unknown: false,
+                may_have_applied: false,
                 not_before: None,
-                refusal: Refusal::default(),
+                rejection: LastRejection::default(),
             };
-            let refused = call.refusal.clone();
+            let refused = call.rejection.clone();
             let mut calls = PendingCalls::default();
             calls.sent.insert(0, call);
-            let refusal = ErrorBody::new(code, "later");
-            let attempt = Attempt { ticket: 0, result: Err(ClientError::Refused(refusal)) };
+            let rejection = ErrorBody::new(code, "later");
+            let attempt = Attempt { call_id: 0, result: Err(ClientError::Refused(rejection)) };
             assert_eq!(calls.settle(attempt, backoff), expected);
             assert_eq!(calls.waiting.len(), 1);
             // A caller that times out before the retry gets the last rejection.

@@ -42,10 +42,10 @@ impl ProbeTimeout {
         opening: impl Future<Output = T>,
     ) -> Option<T> {
         let (mut opening, before) = (pin!(opening), traffic.last_received());
-        let mut opened = traffic.unless_silent(timeout, &mut opening).await;
+        let mut opened = traffic.with_idle_timeout(timeout, &mut opening).await;
         if opened.is_none() && traffic.last_received() > before {
             let extra = self.get().saturating_sub(self.configured);
-            opened = traffic.unless_silent(extra, opening).await;
+            opened = traffic.with_idle_timeout(extra, opening).await;
             if opened.is_none() {
                 self.probed(None);
             }

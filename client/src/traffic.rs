@@ -21,16 +21,18 @@ struct State {
     is_in_frame: bool,
     /// Whether `connect` was answered. Handshake round trips do not count as transfer time.
     is_connected: bool,
-    /// The time that the latest bytes took, unless they began a frame.
-    pace: Duration,
+    /// The gap before the latest bytes; zero if they began a frame.
+    last_gap: Duration,
     /// The total time that frames took to arrive.
-    receiving: Duration,
+    receive_time: Duration,
 }
 
 impl Traffic {
     pub(crate) fn new() -> Self {
-        let (received_at, pace, receiving) = (Instant::now(), Duration::ZERO, Duration::ZERO);
-        let state = State { received_at, is_in_frame: false, is_connected: false, pace, receiving };
+        let (received_at, last_gap, receive_time) =
+            (Instant::now(), Duration::ZERO, Duration::ZERO);
+        let state =
+            State { received_at, is_in_frame: false, is_connected: false, last_gap, receive_time };
         Self(Arc::new(Mutex::new(state)))
     }
 
@@ -39,17 +41,17 @@ impl Traffic {
         self.0.lock().is_connected = is_connected;
     }
 
-    /// Bytes have arrived.
+    /// Records that bytes arrived.
     pub(crate) fn record_received(&self) {
         let (state, now) = (&mut *self.0.lock(), Instant::now());
         let gap = if state.is_connected { now - state.received_at } else { Duration::ZERO };
-        // The wait for a frame's first bytes is transfer only as far as the previous frame was slow.
-        state.receiving += if state.is_in_frame { gap } else { gap.min(state.pace) };
-        state.pace = if state.is_in_frame { gap } else { Duration::ZERO };
+        // The wait for a frame's first bytes counts as transfer time only up to the previous gap.
+        state.receive_time += if state.is_in_frame { gap } else { gap.min(state.last_gap) };
+        state.last_gap = if state.is_in_frame { gap } else { Duration::ZERO };
         (state.received_at, state.is_in_frame) = (now, true);
     }
 
-    /// A frame is complete.
+    /// Records the end of a frame.
     pub(crate) fn end_frame(&self) {
         self.0.lock().is_in_frame = false;
     }
@@ -59,18 +61,18 @@ impl Traffic {
     }
 
     /// The result of `work`; `None` once nothing has arrived for `timeout`.
-    pub(crate) async fn unless_silent<T>(
+    pub(crate) async fn with_idle_timeout<T>(
         &self,
         timeout: Duration,
         work: impl Future<Output = T>,
     ) -> Option<T> {
-        let (mut work, mut left) = (pin!(work), timeout);
+        let (mut work, mut remaining) = (pin!(work), timeout);
         loop {
-            if let Ok(result) = tokio::time::timeout(left, &mut work).await {
+            if let Ok(result) = tokio::time::timeout(remaining, &mut work).await {
                 return Some(result);
             }
-            left = timeout.saturating_sub(self.last_received().elapsed());
-            if left.is_zero() {
+            remaining = timeout.saturating_sub(self.last_received().elapsed());
+            if remaining.is_zero() {
                 return None;
             }
         }
@@ -78,7 +80,7 @@ impl Traffic {
 
     /// Starts the timeout of a call.
     pub(crate) fn deadline(&self, timeout: Duration) -> Deadline {
-        let extension = Some((self.clone(), self.0.lock().receiving));
+        let extension = Some((self.clone(), self.0.lock().receive_time));
         Deadline { at: Instant::now() + timeout, extension }
     }
 }
@@ -104,7 +106,7 @@ impl Deadline {
                 return Some(result);
             }
             let (traffic, before) = self.extension.as_ref()?;
-            at = self.at + traffic.0.lock().receiving.saturating_sub(*before);
+            at = self.at + traffic.0.lock().receive_time.saturating_sub(*before);
             if at <= Instant::now() {
                 return None;
             }

@@ -39,18 +39,22 @@ impl Default for Wss {
 }
 
 /// The parameters of one TLS handshake.
-pub(crate) struct Secured {
+pub(crate) struct TlsParameters {
     pub(crate) connector: TlsConnector,
     pub(crate) name: ServerName<'static>,
 }
 
 impl Wss {
-    pub(crate) fn secured(&self, options: &ConnectOptions) -> Result<Secured, ClientError> {
-        let is_clusters = self.trust.is_none() && !options.trust.is_public();
-        let usual = if is_clusters { &options.server_name } else { &options.endpoint.host };
-        let name = ServerName::try_from(self.server_name.as_ref().unwrap_or(usual).clone())
+    pub(crate) fn tls_parameters(
+        &self,
+        options: &ConnectOptions,
+    ) -> Result<TlsParameters, ClientError> {
+        let uses_cluster_ca = self.trust.is_none() && !options.trust.is_public();
+        let default_name =
+            if uses_cluster_ca { &options.server_name } else { &options.endpoint.host };
+        let name = ServerName::try_from(self.server_name.as_ref().unwrap_or(default_name).clone())
             .map_err(|error| ClientError::Invalid(format!("server name: {error}")))?;
         let config = tls::wss_config(self.trust.as_ref().unwrap_or(&options.trust))?;
-        Ok(Secured { connector: Arc::new(config).into(), name })
+        Ok(TlsParameters { connector: Arc::new(config).into(), name })
     }
 }

@@ -2,11 +2,11 @@
 
 /// A set of small numbers, with one bit for each.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Bits {
+pub(crate) struct BitVector {
     words: Vec<u64>,
 }
 
-impl Bits {
+impl BitVector {
     pub(crate) fn insert(&mut self, number: u32) {
         let word = number as usize / 64;
         if word >= self.words.len() {

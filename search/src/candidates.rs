@@ -102,7 +102,7 @@ impl Source<'_> {
             }
             let number = segment.conversation_number(document);
             let visible = match self.conversations.entry(number) {
-                Entry::Occupied(known) => known.into_mut(),
+                Entry::Occupied(cached) => cached.into_mut(),
                 Entry::Vacant(unknown) => {
                     let id = segment.conversation(number)?;
                     unknown.insert(scope(&id)?.map(|first| (id, first)))

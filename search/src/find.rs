@@ -54,9 +54,9 @@ pub struct Request {
     pub query: Query,
     /// The user whose view is searched; `None` for everything.
     pub reader: Option<UserId>,
-    /// The only conversation.
+    /// Restricts the search to this conversation.
     pub conversation: Option<ConversationId>,
-    /// The only sender.
+    /// Restricts the search to this sender.
     pub sender: Option<UserId>,
     /// When the messages were sent, in milliseconds since the Unix epoch.
     pub times: RangeInclusive<u64>,
@@ -64,7 +64,7 @@ pub struct Request {
     pub after: Option<Position>,
     /// Maximum number of hits; at least 1.
     pub limit: usize,
-    /// The time by which messages have expired.
+    /// The current time, for message expiry.
     pub now_ms: u64,
 }
 
@@ -144,10 +144,10 @@ impl Index {
             conversations: listed.as_deref(),
             times: *request.times.start()..=until_ms.min(*request.times.end()),
         };
-        let mut known: HashMap<ConversationId, Option<u64>> = HashMap::new();
+        let mut visibility: HashMap<ConversationId, Option<u64>> = HashMap::new();
         let (mut listed_later, mut max) = (None, MAX_LISTED);
         let mut scope = |id: &ConversationId| {
-            if listed.is_none() && listed_later.is_none() && known.len() > max {
+            if listed.is_none() && listed_later.is_none() && visibility.len() > max {
                 max *= 4;
                 listed_later = listed_conversations(store, request, max)?;
             }
@@ -155,11 +155,11 @@ impl Index {
             if listed.is_some_and(|listed| listed.binary_search(id).is_err()) {
                 return Ok(None);
             }
-            if !known.contains_key(id) {
-                known
+            if !visibility.contains_key(id) {
+                visibility
                     .insert(id.clone(), with_view(store, |view| first_visible(view, request, id))?);
             }
-            Ok(known[id])
+            Ok(visibility[id])
         };
         let parts = &published.parts;
         let mut candidates = Error::catch(|| Ok::<_, Error>(Candidates::new(parts, conditions)))?;
@@ -170,14 +170,14 @@ impl Index {
             if request.after.as_ref().is_some_and(|after| candidate >= *after) {
                 continue;
             }
-            let (began, is_full) = (Instant::now(), hits == request.limit);
-            let is_spent = examined == MAX_CANDIDATES || spent >= MAX_PAGE_TIME;
+            let (started, is_full) = (Instant::now(), hits == request.limit);
+            let is_over_budget = examined == MAX_CANDIDATES || spent >= MAX_PAGE_TIME;
             let visible = with_view(store, |view| {
                 let message = readable(view, request, &candidate)?;
                 let message = message.filter(|it| {
                     is_fingerprint_of(it, fingerprint) || request.query.find(&texts(it)).is_some()
                 });
-                let accepted = message.map(|message| match is_spent {
+                let accepted = message.map(|message| match is_over_budget {
                     true => Ok(Some(false)),
                     false => verify(message, request, &candidate)
                         .map(|hit| Ok(!is_full && accept(view, hit)?))
@@ -186,7 +186,7 @@ impl Index {
                 accepted.transpose()
             })?;
             let Some(accepted) = visible else { continue };
-            (examined, spent) = (examined + 1, spent + began.elapsed());
+            (examined, spent) = (examined + 1, spent + started.elapsed());
             match accepted {
                 Some(false) => return Ok(end),
                 Some(true) => (hits, end) = (hits + 1, Some(candidate)),
@@ -198,12 +198,12 @@ impl Index {
     }
 }
 
-/// Runs `ask` in a short-lived store view, so that a snapshot installation is not blocked for long.
+/// Runs `query` in a short-lived store view, so that a snapshot installation is not blocked for long.
 fn with_view<T>(
     store: &Store,
-    ask: impl FnOnce(&View<'_>) -> Result<T, Fault>,
+    query: impl FnOnce(&View<'_>) -> Result<T, Fault>,
 ) -> Result<T, FindError> {
-    Ok(store.try_view(ask).ok_or(FindError::Installing)?.map_err(Error::from)?)
+    Ok(store.try_view(query).ok_or(FindError::Installing)?.map_err(Error::from)?)
 }
 
 /// The only conversations that can have hits, in ascending order, if they are not more than `max`.

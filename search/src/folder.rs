@@ -29,7 +29,7 @@ const MANIFEST: &str = "manifest";
 /// Removes an index that nothing has open, if there is one.
 ///
 /// # Errors
-/// The file system's.
+/// If a file cannot be removed.
 pub fn remove(folder: &Path) -> io::Result<()> {
     // The manifest first: without it, what an interruption leaves is not an index.
     [folder.join(MANIFEST), folder.to_owned()].iter().try_for_each(|path| remove_entry(path))
@@ -88,11 +88,11 @@ impl Folder {
         being_written: Option<u64>,
     ) -> Result<(), Error> {
         fs::create_dir_all(&self.0)?;
-        let draft = self.0.join("manifest.tmp");
-        let mut file = File::create(&draft)?;
+        let temp_path = self.0.join("manifest.tmp");
+        let mut file = File::create(&temp_path)?;
         file.write_all(manifest.encode().as_bytes())?;
         file.sync_data()?;
-        fs::rename(draft, self.0.join(MANIFEST))?;
+        fs::rename(temp_path, self.0.join(MANIFEST))?;
         File::open(&self.0)?.sync_all()?;
         self.remove_others(manifest.segments.iter().map(|entry| entry.number).chain(being_written))
     }
@@ -120,7 +120,7 @@ impl Folder {
     }
 
     /// The length and checksum of a segment's files. They are read, not mapped, so that a bad sector is an ordinary error.
-    fn measure(&self, number: u64) -> io::Result<(u64, u64)> {
+    fn size_and_checksum(&self, number: u64) -> io::Result<(u64, u64)> {
         let names = fs::read_dir(self.path(number))?.map(|entry| entry.map(|it| it.file_name()));
         let (mut bytes, mut hash, mut buffer) = (0, Xxh3::new(), vec![0; 256 * 1024]);
         for name in names.collect::<io::Result<BTreeSet<_>>>()? {
@@ -136,7 +136,7 @@ impl Folder {
 
     /// Checks that a segment's files are as they were written; returns their length.
     pub(crate) fn verify(&self, number: u64, checksum: u64) -> Result<u64, Error> {
-        match self.measure(number) {
+        match self.size_and_checksum(number) {
             Ok((bytes, found)) if found == checksum => Ok(bytes),
             Ok(_) => Err(Error::index(format!("segment {number} is corrupt"))),
             Err(why) => Err(Error::index(format!("segment {number} cannot be read: {why}"))),
@@ -173,7 +173,7 @@ impl Folder {
         fs::create_dir_all(&path)?;
         fill(map(&path)?)?;
         File::open(&path)?.sync_all()?;
-        let (bytes, checksum) = self.measure(number)?;
+        let (bytes, checksum) = self.size_and_checksum(number)?;
         Segment::open(map(&path)?, Location::Disk { number, bytes, checksum })
     }
 }

@@ -68,7 +68,7 @@ impl Forms {
         heads.extend(stem.strip_suffix("ம்").map(str::to_owned));
         heads.retain(|head| is_long(head) && is_long(&stem));
         heads.sort_unstable();
-        heads.dedup_by(|longer, kept| longer.starts_with(kept.as_str()));
+        heads.dedup_by(|longer, previous| longer.starts_with(previous.as_str()));
         Self { heads, rule: Rule::Stem { stemmer, word: word.to_owned(), stem } }
     }
 

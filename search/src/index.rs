@@ -15,12 +15,12 @@ use crate::segment::Part;
 /// An index's lifecycle state.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum State {
-    /// There is none.
+    /// Search is disabled.
     #[default]
     Off,
     /// It is being opened, built, or compared with the store.
     Building,
-    /// It follows the store.
+    /// It is built, and updated incrementally.
     Ready,
     /// Its build waits for disk space.
     Paused,
@@ -81,11 +81,11 @@ pub(crate) struct Control {
     pub(crate) space: Space,
     /// The index after the last entry of the log that the node started with.
     pub(crate) log_end: Option<u64>,
-    pub(crate) rebuilds: bool,
-    pub(crate) verifies: bool,
+    pub(crate) rebuild_requested: bool,
+    pub(crate) verify_requested: bool,
     /// Text that left the store before this is purged at once.
-    pub(crate) purges_before: Option<Instant>,
-    pub(crate) stops: bool,
+    pub(crate) purge_before: Option<Instant>,
+    pub(crate) stop_requested: bool,
     pub(crate) repairs: u64,
     pub(crate) problem: Option<String>,
 }
@@ -137,7 +137,7 @@ impl Index {
 
     /// Records that a snapshot has replaced the store's state.
     pub fn state_replaced(&self) {
-        self.journal.mark_everything();
+        self.journal.mark_all_changed();
     }
 
     /// Whether a search that begins now finds everything up to this log index, and the index is not far behind.
@@ -161,7 +161,7 @@ impl Index {
 
     /// Requests a full rebuild.
     pub fn rebuild(&self) {
-        self.control.lock().rebuilds = true;
+        self.control.lock().rebuild_requested = true;
         self.journal.hurry();
     }
 
@@ -171,7 +171,7 @@ impl Index {
         // In this order: the indexer publishes deletions before it reports their changes as done.
         let (waiting, published) = (self.journal.stale_since(), self.published());
         let mut control = self.control.lock();
-        control.purges_before.take_if(|_| is_first);
+        control.purge_before.take_if(|_| is_first);
         match published.state {
             // A saved index that is not open yet has the log's end.
             State::Off => return control.log_end.is_none(),
@@ -179,13 +179,13 @@ impl Index {
             State::Failed => return published.stale_since.is_none(),
             State::Ready | State::Paused => {}
         }
-        let before = *control.purges_before.get_or_insert_with(Instant::now);
+        let before = *control.purge_before.get_or_insert_with(Instant::now);
         waiting.into_iter().chain(published.stale_since).all(|since| since > before)
     }
 
     /// Requests verification of all file checksums.
     pub fn verify(&self) {
-        self.control.lock().verifies = true;
+        self.control.lock().verify_requested = true;
         self.journal.hurry();
     }
 
@@ -197,13 +197,13 @@ impl Index {
     /// The index's state and size.
     pub fn status(&self) -> Status {
         let control = self.control.lock();
-        let (repairs, problem, rebuilds) =
-            (control.repairs, control.problem.clone(), control.rebuilds);
+        let (repairs, problem, rebuild_requested) =
+            (control.repairs, control.problem.clone(), control.rebuild_requested);
         drop(control);
         let published = self.published();
         let on_disk = || published.parts.iter().filter(|part| part.segment.number().is_some());
         let stale_since = published.stale_since.into_iter().chain(self.journal.stale_since()).min();
-        let is_discarded = rebuilds && published.state == State::Ready;
+        let is_discarded = rebuild_requested && published.state == State::Ready;
         Status {
             state: if is_discarded { State::Building } else { published.state },
             percent: if is_discarded { 0 } else { published.percent },

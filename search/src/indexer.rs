@@ -17,14 +17,14 @@ use crate::journal::{Backlog, Changes};
 use crate::limits::{PURGE_AFTER, PURGE_DEADLINE};
 use crate::manifest::{self, Entry, Manifest};
 use crate::merging::{self, Merge};
-use crate::reconcile::{Batch, Walk};
+use crate::reconcile::{Batch, FullScan};
 use crate::segment::{self, Location, Part};
 use crate::{Error, Index, Space, State};
 
 /// Changes are saved after this long even without a checkpoint.
-const SAVE_AT_LATEST: Duration = Duration::from_secs(60);
+const MAX_SAVE_INTERVAL: Duration = Duration::from_secs(60);
 /// A build that adds fewer documents than this goes on although the disk is nearly full.
-const FEW_DOCUMENTS: u64 = 50_000;
+const SMALL_BUILD_DOCUMENTS: u64 = 50_000;
 
 /// How an index is maintained. Only tests change these.
 #[derive(Debug, Clone)]
@@ -60,9 +60,9 @@ pub struct Indexer {
     parts: Vec<Part>,
     next_number: u64,
     /// The index that the store must reach before a saved index is modified, and the mark that it must then recognize.
-    awaited: Option<(u64, Option<Mark>)>,
+    catch_up_target: Option<(u64, Option<Mark>)>,
     changes: Option<(Changes, Backlog)>,
-    walk: Option<Walk>,
+    scan: Option<FullScan>,
     merge: Option<Merge>,
     /// The segments whose checksums are still to be verified.
     unverified: Vec<u64>,
@@ -97,9 +97,9 @@ impl Indexer {
             options,
             parts: Vec::new(),
             next_number: 1,
-            awaited: None,
+            catch_up_target: None,
             changes: None,
-            walk: None,
+            scan: None,
             merge: None,
             unverified: Vec::new(),
             building_since: Some(now),
@@ -143,21 +143,21 @@ impl Indexer {
             }
         }
         self.folder.remove_others(self.parts.iter().filter_map(|part| part.segment.number()))?;
-        self.awaited = Some((seen, mark.map(|(life, at)| Mark { life, at })));
+        self.catch_up_target = Some((seen, mark.map(|(life, at)| Mark { life, at })));
         self.saved.0 = covered;
         if covered.is_none_or(|covered| covered < self.index.journal.first()) {
             self.compare_all(now);
         } else if is_outdated {
-            self.walk = Some(Walk::new(None));
+            self.scan = Some(FullScan::new(None));
         }
         Ok(true)
     }
 
     /// Deletes the index, and starts building it again.
     fn discard(&mut self) -> Result<(), Error> {
-        (self.merge, self.changes, self.awaited) = (None, None, None);
+        (self.merge, self.changes, self.catch_up_target) = (None, None, None);
         self.parts.clear();
-        self.walk = Some(Walk::new(None));
+        self.scan = Some(FullScan::new(None));
         self.building_since = Some(Instant::now());
         self.publish();
         folder::remove(&self.folder.0)?;
@@ -170,8 +170,9 @@ impl Indexer {
 
     /// Starts comparing all messages, of which some may have left the store since `stale_since`.
     fn compare_all(&mut self, stale_since: Instant) {
-        let earlier = self.walk.as_ref().and_then(|walk| walk.stale_since);
-        self.walk = Some(Walk::new(Some(earlier.map_or(stale_since, |it| it.min(stale_since)))));
+        let earlier = self.scan.as_ref().and_then(|scan| scan.stale_since);
+        self.scan =
+            Some(FullScan::new(Some(earlier.map_or(stale_since, |it| it.min(stale_since)))));
         self.building_since.get_or_insert_with(Instant::now);
     }
 
@@ -180,12 +181,12 @@ impl Indexer {
     /// # Errors
     /// The store has stopped, or the index cannot be read or written.
     pub fn step(&mut self) -> Result<bool, Error> {
-        let (rebuilds, space) = self.take_requests();
+        let (rebuild_requested, space) = self.take_requests();
         let stale_since =
             self.stale_since().into_iter().chain(self.index.journal.stale_since()).min();
-        if rebuilds {
+        if rebuild_requested {
             self.discard()?;
-            self.index.control.lock().rebuilds = false;
+            self.index.control.lock().rebuild_requested = false;
         } else if stale_since.is_some_and(|since| since.elapsed() >= self.options.purge_deadline) {
             self.index.record_problem(&"deleted text could not be purged in time");
             self.discard()?;
@@ -193,9 +194,9 @@ impl Indexer {
         if !self.has_store_caught_up()? {
             return Ok(false);
         }
-        let is_followed = self.follow()?;
+        let is_caught_up = self.apply_changes()?;
         self.publish();
-        if is_followed {
+        if is_caught_up {
             self.index.journal.done();
         }
         self.verify_one();
@@ -207,25 +208,25 @@ impl Indexer {
         }
         self.start_merge(space)?;
         self.publish();
-        Ok(!is_followed || has_built || !self.unverified.is_empty())
+        Ok(!is_caught_up || has_built || !self.unverified.is_empty())
     }
 
     /// Whether a rebuild is wanted, and the disk space.
     fn take_requests(&mut self) -> (bool, Space) {
         let mut control = self.index.control.lock();
-        if std::mem::take(&mut control.verifies) {
+        if std::mem::take(&mut control.verify_requested) {
             self.unverified = self.parts.iter().filter_map(|part| part.segment.number()).collect();
         }
-        (control.rebuilds, control.space)
+        (control.rebuild_requested, control.space)
     }
 
     /// A store that replays its log is older than a saved index, and may turn out to have another history.
     fn has_store_caught_up(&mut self) -> Result<bool, Error> {
-        let Some((seen, mark)) = self.awaited else { return Ok(true) };
+        let Some((seen, mark)) = self.catch_up_target else { return Ok(true) };
         if end_of(&self.store.applied_state()) < seen {
             return Ok(false);
         }
-        self.awaited = None;
+        self.catch_up_target = None;
         if mark.is_some_and(|mark| !self.store.lineage().gave(mark)) {
             self.index.record_problem(&"it is of another cluster, or from before a restore");
             self.discard()?;
@@ -234,17 +235,17 @@ impl Indexer {
     }
 
     /// Indexes a batch of changes; returns whether all taken changes are done.
-    fn follow(&mut self) -> Result<bool, Error> {
+    fn apply_changes(&mut self) -> Result<bool, Error> {
         let applied = || end_of(&self.store.applied_state());
         let taken = self.changes.take().or_else(|| self.index.journal.take(applied));
         let Some((mut changes, backlog)) = taken else { return Ok(true) };
-        if changes.is_everything {
+        if changes.all_changed {
             self.compare_all(backlog.stale_since.unwrap_or_else(Instant::now));
             return Ok(true);
         }
         let budget = self.options.batch_messages;
         let mut batch = Batch::new(&self.store, &mut self.parts, backlog.stale_since, budget);
-        batch.follow(&mut changes)?;
+        batch.apply_changes(&mut changes)?;
         self.is_dirty |= batch.finish()?;
         self.changes = (!changes.ranges.is_empty()).then_some((changes, backlog));
         Ok(self.changes.is_none())
@@ -253,17 +254,17 @@ impl Indexer {
     /// Compares a batch of all messages, if that is under way; returns whether it did.
     fn build(&mut self) -> Result<bool, Error> {
         let is_paused = self.is_paused();
-        let Some(walk) = self.walk.as_mut().filter(|_| !is_paused) else { return Ok(false) };
+        let Some(scan) = self.scan.as_mut().filter(|_| !is_paused) else { return Ok(false) };
         // Removals that still wait in the journal may be found here first.
         let stale_since =
-            walk.stale_since.into_iter().chain(self.index.journal.stale_since()).min();
+            scan.stale_since.into_iter().chain(self.index.journal.stale_since()).min();
         let mut batch =
             Batch::new(&self.store, &mut self.parts, stale_since, self.options.batch_messages);
-        let has_ended = walk.advance(&mut batch, &|| self.index.control.lock().stops)?;
+        let has_ended = scan.advance(&mut batch, &|| self.index.control.lock().stop_requested)?;
         self.is_dirty |= batch.finish()?;
         if has_ended {
-            tracing::info!(added = walk.added, "the search index is complete");
-            self.walk = None;
+            tracing::info!(added = scan.added, "the search index is complete");
+            self.scan = None;
             self.save()?;
             self.index.control.lock().problem = None;
         }
@@ -271,8 +272,9 @@ impl Indexer {
     }
 
     fn is_paused(&self) -> bool {
-        let grows = |walk: &Walk| walk.stale_since.is_none() || walk.added >= FEW_DOCUMENTS;
-        self.walk.as_ref().is_some_and(grows)
+        let grows =
+            |scan: &FullScan| scan.stale_since.is_none() || scan.added >= SMALL_BUILD_DOCUMENTS;
+        self.scan.as_ref().is_some_and(grows)
             && self.index.control.lock().space == Space::NearlyFull
     }
 
@@ -319,7 +321,7 @@ impl Indexer {
     }
 
     fn merge_in_memory(&mut self) -> Result<(), Error> {
-        while let Some(indexes) = merging::similar(self.parts_on(false)) {
+        while let Some(indexes) = merging::select_similar(self.parts_on(false)) {
             let sources = self.take_parts(indexes);
             if !sources.is_empty() {
                 self.parts.push(Part::new(segment::merge_in_memory(&sources)?));
@@ -332,10 +334,10 @@ impl Indexer {
         let (covered, saved_at) = self.saved;
         let in_memory: u64 = self.parts_on(false).map(|(_, part)| part.weight()).sum();
         let is_behind =
-            self.walk.is_none() && covered < Some(end_of(&self.store.checkpoint_state()));
+            self.scan.is_none() && covered < Some(end_of(&self.store.checkpoint_state()));
         in_memory > self.options.batch_messages / 2
             || is_behind && saved_at.elapsed() >= self.options.save_every
-            || self.is_dirty && saved_at.elapsed() >= SAVE_AT_LATEST
+            || self.is_dirty && saved_at.elapsed() >= MAX_SAVE_INTERVAL
     }
 
     /// Writes the segments in memory as one, and the manifest. Segments that were replaced leave the disk.
@@ -357,7 +359,7 @@ impl Indexer {
         let lineage = self.store.lineage();
         let manifest = Manifest {
             format: manifest::format(),
-            covered: self.walk.is_none().then(|| self.index.journal.covered().0),
+            covered: self.scan.is_none().then(|| self.index.journal.covered().0),
             seen: lineage.applied.map_or(0, |position| position.index + 1),
             mark: lineage.mark().map(|mark| (mark.life, mark.at)),
             segments: self.parts.iter().filter_map(entry).collect(),
@@ -368,12 +370,12 @@ impl Indexer {
     }
 
     fn start_merge(&mut self, space: Space) -> Result<(), Error> {
-        let requested = self.index.control.lock().purges_before.map(|before| before.elapsed());
+        let requested = self.index.control.lock().purge_before.map(|before| before.elapsed());
         let purge_after = self.options.purge_after.min(requested.unwrap_or(Duration::MAX));
         while self.merge.is_none() {
-            let purged = merging::to_purge(self.parts_on(true), purge_after, space);
+            let purged = merging::select_for_purge(self.parts_on(true), purge_after, space);
             let indexes =
-                purged.map(|it| vec![it]).or_else(|| merging::similar(self.parts_on(true)));
+                purged.map(|it| vec![it]).or_else(|| merging::select_similar(self.parts_on(true)));
             let Some(indexes) = indexes else { break };
             if indexes.iter().all(|index| self.parts[*index].live() == 0) {
                 self.take_parts(indexes);
@@ -420,7 +422,7 @@ impl Indexer {
         }
         // One pass for changes already taken, and one for newer ones. A longer backlog must not delay shutdown.
         for _ in 0..2 {
-            if self.follow()? {
+            if self.apply_changes()? {
                 self.publish();
                 self.index.journal.done();
             }
@@ -431,18 +433,18 @@ impl Indexer {
     /// The time of the oldest deletion whose text may still be in the files, excluding pending changes.
     fn stale_since(&self) -> Option<Instant> {
         let parts = self.parts_on(true).filter_map(|(_, part)| part.stale_since);
-        let walk = self.walk.as_ref().and_then(|walk| walk.stale_since);
-        parts.chain(walk).chain(self.merge.as_ref().and_then(Merge::stale_since)).min()
+        let scan = self.scan.as_ref().and_then(|scan| scan.stale_since);
+        parts.chain(scan).chain(self.merge.as_ref().and_then(Merge::stale_since)).min()
     }
 
-    /// Lets searches see the parts as they are now.
+    /// Publishes the current segments to searches.
     fn publish(&mut self) {
-        let (state, percent) = match &self.walk {
-            Some(walk) => {
+        let (state, percent) = match &self.scan {
+            Some(scan) => {
                 let state = if self.is_paused() { State::Paused } else { State::Building };
-                (state, walk.percent(self.store.counts().messages))
+                (state, scan.percent(self.store.counts().messages))
             }
-            None if self.awaited.is_some() => (State::Building, 99),
+            None if self.catch_up_target.is_some() => (State::Building, 99),
             None => (State::Ready, 100),
         };
         self.building_since = self.building_since.filter(|_| state != State::Ready);

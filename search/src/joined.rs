@@ -7,14 +7,14 @@ use crate::terms::{has_single_letter, is_code, parts};
 use crate::tokens::{Kind, Tokens};
 
 /// A number of this many digits may be grouped in any way, and a shorter one only in thousands: `15` is not `1.5`.
-const FREELY_GROUPED: usize = 6;
+const MIN_FREELY_GROUPED_DIGITS: usize = 6;
 
 /// Whether the text may have a token boundary at an offset in the query term.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Cut {
+enum Boundary {
     Never,
     /// After a separator that can stand within a word or a number.
-    Light,
+    InWord,
     /// After any separator, since the term has one there.
     Any,
     Required,
@@ -23,7 +23,7 @@ enum Cut {
 pub(crate) struct Joined {
     tokens: Tokens,
     /// For each byte of the folded term, the boundary before it.
-    cuts: Vec<Cut>,
+    cuts: Vec<Boundary>,
     chars: usize,
     has_digit: bool,
 }
@@ -32,12 +32,12 @@ impl Joined {
     pub(crate) fn new(typed: &str) -> Self {
         let tokens = Tokens::of(typed);
         let folded = tokens.folded.as_str();
-        let mut cuts = vec![Cut::Never; folded.len()];
+        let mut cuts = vec![Boundary::Never; folded.len()];
         for (index, token) in tokens.all.iter().enumerate() {
             let (start, word) = (token.folded.start, tokens.text(index));
             if token.kind == Kind::Word {
                 for (at, _) in word.char_indices().filter(|(at, _)| may_group(folded, start + at)) {
-                    cuts[start + at] = Cut::Light;
+                    cuts[start + at] = Boundary::InWord;
                 }
             }
             // A fraction, a version, an address or a time; not thousands.
@@ -47,12 +47,12 @@ impl Joined {
                     && word.bytes().take_while(u8::is_ascii_digit).count() != 3
             };
             cuts[start] = match (index.checked_sub(1).map(|it| tokens.all[it].kind), token.kind) {
-                (None, _) => Cut::Never,
-                _ if token.continues => Cut::Light,
+                (None, _) => Boundary::Never,
+                _ if token.continues => Boundary::InWord,
                 (Some(Kind::Word), Kind::Word) if may_group(folded, start) && !is_point() => {
-                    Cut::Any
+                    Boundary::Any
                 }
-                _ => Cut::Required,
+                _ => Boundary::Required,
             };
         }
         let has_digit = tokens.all.iter().any(|token| token.has_digit);
@@ -62,13 +62,13 @@ impl Joined {
     /// Each stretch of words may be in the index in any pieces that its cuts allow.
     pub(crate) fn plan(&self) -> Plan<'_> {
         let (tokens, mut all) = (&self.tokens, Vec::new());
-        for stretch in tokens.all.chunk_by(|_, next| self.cuts[next.folded.start] == Cut::Any) {
-            let (start, end) = (stretch[0].folded.start, stretch[stretch.len() - 1].folded.end);
-            if stretch[0].kind != Kind::Character {
-                let inner = (start + 1..end).filter(|at| self.cuts[*at] != Cut::Never);
+        for run in tokens.all.chunk_by(|_, next| self.cuts[next.folded.start] == Boundary::Any) {
+            let (start, end) = (run[0].folded.start, run[run.len() - 1].folded.end);
+            if run[0].kind != Kind::Character {
+                let inner = (start + 1..end).filter(|at| self.cuts[*at] != Boundary::Never);
                 let cuts = [start].into_iter().chain(inner).chain([end]);
                 let cuts = cuts
-                    .map(|at| (at, !self.has_digit && self.cuts.get(at) == Some(&Cut::Light)))
+                    .map(|at| (at, !self.has_digit && self.cuts.get(at) == Some(&Boundary::InWord)))
                     .collect();
                 all.push(Plan::Pieces(&tokens.folded, cuts));
             }
@@ -112,24 +112,24 @@ impl Joined {
         start: usize,
     ) -> Option<Range<usize>> {
         let (end, mut last) = (start + self.cuts.len(), first);
-        let mut required = self.cuts.iter().filter(|cut| **cut == Cut::Required).count();
+        let mut required = self.cuts.iter().filter(|cut| **cut == Boundary::Required).count();
         while tokens.all[last].folded.end < end {
             last += 1;
             match self.cuts[tokens.all[last].folded.start - start] {
-                Cut::Required => required -= 1,
-                Cut::Any => {}
-                Cut::Light if self.is_light(text, tokens, last) => {}
-                Cut::Light | Cut::Never => return None,
+                Boundary::Required => required -= 1,
+                Boundary::Any => {}
+                Boundary::InWord if self.is_optional_separator(text, tokens, last) => {}
+                Boundary::InWord | Boundary::Never => return None,
             }
         }
-        let (word, taken) = (tokens.text(last), end - tokens.all[last].folded.start);
-        let ends =
-            taken == word.len() || self.may_divide(word) && parts(word).any(|it| it.end == taken);
+        let (word, matched_len) = (tokens.text(last), end - tokens.all[last].folded.start);
+        let ends = matched_len == word.len()
+            || self.may_divide(word) && parts(word).any(|it| it.end == matched_len);
         (ends && required == 0).then(|| tokens.source(text, first..=last, start..end))
     }
 
     /// Whether the separator before a token is one that people often omit.
-    fn is_light(&self, text: &str, tokens: &Tokens, index: usize) -> bool {
+    fn is_optional_separator(&self, text: &str, tokens: &Tokens, index: usize) -> bool {
         let (token, gap) = (&tokens.all[index], tokens.gap(text, index));
         if token.kind != Kind::Word || tokens.all[index - 1].kind != Kind::Word {
             // Two characters often meet across a space by chance.
@@ -155,5 +155,5 @@ fn is_in_number(folded: &str, at: usize) -> bool {
 fn may_group(folded: &str, at: usize) -> bool {
     let before = folded[..at].bytes().rev().take_while(u8::is_ascii_digit).count();
     let after = folded[at..].bytes().take_while(u8::is_ascii_digit).count();
-    !is_in_number(folded, at) || after == 3 || before + after >= FREELY_GROUPED
+    !is_in_number(folded, at) || after == 3 || before + after >= MIN_FREELY_GROUPED_DIGITS
 }

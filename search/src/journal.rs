@@ -31,12 +31,12 @@ pub(crate) struct Changes {
     pub(crate) ranges: BTreeMap<ConversationId, Vec<(u64, u64)>>,
     count: usize,
     /// Whether any message may differ.
-    pub(crate) is_everything: bool,
+    pub(crate) all_changed: bool,
 }
 
 impl Changes {
     fn add(&mut self, conversation: &ConversationId, first: u64, last: u64) {
-        if self.is_everything {
+        if self.all_changed {
             return;
         }
         let ranges = match self.ranges.get_mut(conversation) {
@@ -46,8 +46,8 @@ impl Changes {
         self.count -= ranges.len();
         let span = |all: (u64, u64), one: (u64, u64)| (all.0.min(one.0), all.1.max(one.1));
         match ranges.last_mut() {
-            Some(known) if first <= known.1 + 1 && known.0 <= last + 1 => {
-                *known = span(*known, (first, last));
+            Some(previous) if first <= previous.1 + 1 && previous.0 <= last + 1 => {
+                *previous = span(*previous, (first, last));
             }
             _ => ranges.push((first, last)),
         }
@@ -56,7 +56,7 @@ impl Changes {
         }
         self.count += ranges.len();
         // The ranges are freed by the indexer, not on the apply path.
-        self.is_everything = self.count > MAX_PENDING_RANGES;
+        self.all_changed = self.count > MAX_PENDING_RANGES;
     }
 }
 
@@ -71,7 +71,7 @@ struct Inner {
     first: u64,
     /// The index after the newest one.
     next: u64,
-    /// Whether the indexer is to go on without a pause.
+    /// Whether the indexer should skip its batching delay.
     is_urgent: bool,
 }
 
@@ -134,9 +134,9 @@ impl Journal {
     }
 
     /// Records that any message may differ, as after a snapshot.
-    pub(crate) fn mark_everything(&self) {
+    pub(crate) fn mark_all_changed(&self) {
         if let Some(mut inner) = self.recording() {
-            inner.changes.is_everything = true;
+            inner.changes.all_changed = true;
             let entry = inner.next;
             inner.backlog(entry, true);
             drop(inner);
@@ -156,7 +156,7 @@ impl Journal {
         inner.taken = Some(backlog);
         let changes = std::mem::take(&mut inner.changes);
         drop(inner);
-        if changes.is_everything {
+        if changes.all_changed {
             // The entries of a snapshot are never reported, and the comparison that follows covers them.
             let applied = applied();
             let mut inner = self.inner.lock();
@@ -177,7 +177,7 @@ impl Journal {
         oldest.map_or((inner.next, Duration::ZERO), |it| (it.entry, it.since.elapsed()))
     }
 
-    /// When the oldest removal happened that still waits.
+    /// The time of the oldest pending deletion.
     pub(crate) fn stale_since(&self) -> Option<Instant> {
         let inner = self.inner.lock();
         [inner.taken, inner.pending].into_iter().flatten().find_map(|it| it.stale_since)

@@ -34,7 +34,7 @@ pub(crate) struct Entry {
     pub(crate) deleted: Vec<(u32, u32)>,
 }
 
-/// Names all that the meaning of the files depends on. A new version of Unicode changes how some texts are split.
+/// Identifies everything that the index format depends on. A new version of Unicode changes how some texts are split.
 pub(crate) fn format() -> String {
     let ((standard, ..), (normalization, ..)) =
         (char::UNICODE_VERSION, unicode_normalization::UNICODE_VERSION);

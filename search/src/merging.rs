@@ -19,13 +19,15 @@ use crate::{Error, Index, Space};
 /// This many segments of similar weight are merged into one.
 const FAN_IN: usize = 8;
 /// All segments below this weight count as similar.
-const SMALL: u64 = 4_096;
+const BASE_TIER_WEIGHT: u64 = 4_096;
 
 /// Selects parts of similar weight to merge, by index, once there are enough of them.
-pub(crate) fn similar<'a>(parts: impl Iterator<Item = (usize, &'a Part)>) -> Option<Vec<usize>> {
+pub(crate) fn select_similar<'a>(
+    parts: impl Iterator<Item = (usize, &'a Part)>,
+) -> Option<Vec<usize>> {
     let mut tiers: BTreeMap<Option<u32>, Vec<(u64, usize)>> = BTreeMap::new();
     for (index, part) in parts.filter(|(_, part)| part.weight() <= MAX_SEGMENT_DOCUMENTS / 2) {
-        let tier = (part.weight() / SMALL).checked_ilog(FAN_IN as u64);
+        let tier = (part.weight() / BASE_TIER_WEIGHT).checked_ilog(FAN_IN as u64);
         tiers.entry(tier).or_default().push((part.weight(), index));
     }
     tiers.into_values().find_map(|mut tier| {
@@ -41,17 +43,17 @@ pub(crate) fn similar<'a>(parts: impl Iterator<Item = (usize, &'a Part)>) -> Opt
 }
 
 /// The part that should be rewritten first to be rid of its deleted documents, if any is due.
-pub(crate) fn to_purge<'a>(
+pub(crate) fn select_for_purge<'a>(
     parts: impl Iterator<Item = (usize, &'a Part)>,
     purge_after: Duration,
     space: Space,
 ) -> Option<usize> {
     // Many deletions also slow searches down, and waste space.
-    let share = if space == Space::Ample { 3 } else { 20 };
+    let divisor = if space == Space::Ample { 3 } else { 20 };
     let is_due = |part: &Part| {
         part.is_overdue
             || part.stale_since.is_some_and(|since| since.elapsed() >= purge_after)
-            || part.deletions > (part.segment.documents / share).max(SMALL as u32)
+            || part.deletions > (part.segment.documents / divisor).max(BASE_TIER_WEIGHT as u32)
     };
     let due = parts.filter(|(_, part)| is_due(part));
     due.min_by_key(|(_, part)| part.stale_since).map(|(index, _)| index)

@@ -13,21 +13,21 @@ use crate::tokens::{Tokens, is_ignored, is_letter};
 use crate::variants::unified;
 
 /// Within a prefix, these need not be in the name.
-const OPTIONAL: &str = " -‐–_.,'’ʼ・·";
+const OPTIONAL_SEPARATORS: &str = " -‐–_.,'’ʼ・·";
 /// Unicode has no letters from here on.
 const AFTER_LETTERS: char = '\u{40000}';
 
 /// The possible targets of a seek.
 #[derive(Default)]
-struct Targets {
+struct SeekTargets {
     /// The letters that folding changes, each after the first character that it becomes.
     letters: BTreeSet<(char, char)>,
     /// The first of each run of separators.
     separators: BTreeSet<char>,
 }
 
-static TARGETS: LazyLock<Targets> = LazyLock::new(|| {
-    let (mut targets, mut is_in_run) = (Targets::default(), false);
+static SEEK_TARGETS: LazyLock<SeekTargets> = LazyLock::new(|| {
+    let (mut targets, mut is_in_run) = (SeekTargets::default(), false);
     for character in '\0'..AFTER_LETTERS {
         let was_in_run = std::mem::replace(&mut is_in_run, is_separator(character));
         if is_in_run {
@@ -80,7 +80,7 @@ impl NamePrefix {
     pub fn new(typed: &str) -> Self {
         let spell = |text: String| {
             let folded: String = text.chars().map(fold).collect();
-            let is_optional = |it| OPTIONAL.contains(it);
+            let is_optional = |it| OPTIONAL_SEPARATORS.contains(it);
             let inner = folded.trim_matches(is_optional);
             [folded.replacen(inner, &inner.replace(is_optional, ""), 1), folded]
         };
@@ -96,34 +96,34 @@ impl NamePrefix {
 
     /// `None` if the name matches. Otherwise the next key to seek to: no name in between matches.
     pub fn skip(&self, name: &str) -> Option<String> {
-        let mut rests: BTreeSet<&str> = self.spellings.iter().map(String::as_str).collect();
+        let mut suffixes: BTreeSet<&str> = self.spellings.iter().map(String::as_str).collect();
         for (at, character) in name.char_indices() {
-            let mut readings = vec![fold(character)];
+            let mut foldings = vec![fold(character)];
             if !character.is_ascii() {
-                readings.push(with_digraphs(&character.to_string()).chars().map(fold).collect());
+                foldings.push(with_digraphs(&character.to_string()).chars().map(fold).collect());
             }
-            let mut next = if is_separator(character) { rests.clone() } else { BTreeSet::new() };
-            for reading in &readings {
-                if rests.iter().any(|rest| reading.starts_with(rest)) {
+            let mut next = if is_separator(character) { suffixes.clone() } else { BTreeSet::new() };
+            for folding in &foldings {
+                if suffixes.iter().any(|rest| folding.starts_with(rest)) {
                     return None;
                 }
-                next.extend(rests.iter().filter_map(|rest| rest.strip_prefix(reading)));
+                next.extend(suffixes.iter().filter_map(|rest| rest.strip_prefix(folding)));
             }
             if next.is_empty() {
                 let after = (character..=char::MAX).nth(1).unwrap_or(char::MAX);
-                return Some(format!("{}{}", &name[..at], first_possible(&rests, after)));
+                return Some(format!("{}{}", &name[..at], first_possible(&suffixes, after)));
             }
-            rests = next;
+            suffixes = next;
         }
-        (!rests.contains("")).then(|| format!("{name}{}", first_possible(&rests, '\0')))
+        (!suffixes.contains("")).then(|| format!("{name}{}", first_possible(&suffixes, '\0')))
     }
 }
 
 /// The first character from this one on with which a name could continue.
-fn first_possible(rests: &BTreeSet<&str>, from: char) -> char {
-    let letters = rests.iter().filter_map(|rest| rest.chars().next()).flat_map(|requested| {
-        let other = TARGETS.letters.range((requested, from)..=(requested, char::MAX)).next();
+fn first_possible(suffixes: &BTreeSet<&str>, from: char) -> char {
+    let letters = suffixes.iter().filter_map(|rest| rest.chars().next()).flat_map(|requested| {
+        let other = SEEK_TARGETS.letters.range((requested, from)..=(requested, char::MAX)).next();
         other.map(|(_, letter)| *letter).into_iter().chain((requested >= from).then_some(requested))
     });
-    letters.chain(TARGETS.separators.range(from..).next().copied()).min().unwrap_or(from)
+    letters.chain(SEEK_TARGETS.separators.range(from..).next().copied()).min().unwrap_or(from)
 }

@@ -165,9 +165,12 @@ impl Phrase {
     fn find_at(&self, text: &Tokens, start: usize) -> Option<Range<usize>> {
         let found = text.all.get(start..start + self.tokens.all.len())?;
         let matches = |index: usize| {
-            let (expected, there) = (self.tokens.text(index), text.text(start + index));
-            let is_same =
-                if self.is_prefix[index] { there.starts_with(expected) } else { there == expected };
+            let (expected, actual) = (self.tokens.text(index), text.text(start + index));
+            let is_same = if self.is_prefix[index] {
+                actual.starts_with(expected)
+            } else {
+                actual == expected
+            };
             is_same && (index == 0 || found[index].continues == self.tokens.all[index].continues)
         };
         let last = found.last().filter(|_| (0..found.len()).all(matches))?;

@@ -6,7 +6,7 @@ use tantivy::InvertedIndexReader;
 use tantivy::postings::{SegmentPostings, TermInfo};
 use tantivy::schema::IndexRecordOption;
 
-use crate::bits::Bits;
+use crate::bits::BitVector;
 use crate::forms::Forms;
 use crate::limits::INDEXED_WORD_BYTES;
 use crate::terms::{indexed, seam};
@@ -15,7 +15,7 @@ use crate::{Error, segment};
 /// Up to this many posting lists are read lazily. Further ones are read in full, into one bit set.
 const MAX_OPEN_LISTS: usize = 4;
 /// A term of this length may be the beginning of a longer word, since a character has up to four bytes.
-const MAYBE_CUT_BYTES: usize = INDEXED_WORD_BYTES - 3;
+const MIN_TRUNCATED_BYTES: usize = INDEXED_WORD_BYTES - 3;
 
 pub(crate) enum Plan<'a> {
     Term(String),
@@ -36,7 +36,8 @@ impl Plan<'_> {
             Self::Term(term) => union.add_word(term)?,
             Self::Prefix(prefix) => union.add_from(indexed(prefix), "", |_| true)?,
             Self::Forms(forms) => {
-                let is_form = |term: &str| term.len() >= MAYBE_CUT_BYTES || forms.contains(term);
+                let is_form =
+                    |term: &str| term.len() >= MIN_TRUNCATED_BYTES || forms.contains(term);
                 for head in &forms.heads {
                     if is_form(head) {
                         union.add_word(head)?;
@@ -107,7 +108,7 @@ pub(crate) struct Union<'a> {
     /// The most frequent terms, the rarest last.
     open: Vec<TermInfo>,
     /// The documents of the others, and at most how many they are.
-    read: (Bits, u32),
+    read: (BitVector, u32),
 }
 
 impl<'a> Union<'a> {
@@ -119,7 +120,7 @@ impl<'a> Union<'a> {
         self.field.terms().get(term)?.map_or(Ok(()), |found| self.add(found))
     }
 
-    /// Format 1 has more of a long word.
+    /// Adds a word. Format 1 indexed a longer prefix of long words.
     fn add_word(&mut self, word: &str) -> Result<(), Error> {
         match word.len() {
             ..=INDEXED_WORD_BYTES => self.add_term(word),
@@ -182,7 +183,7 @@ pub(crate) struct Documents {
 
 enum Source {
     List(Box<SegmentPostings>),
-    Set(Bits),
+    Set(BitVector),
     /// The rarest first.
     All(Vec<Documents>),
     Any(Vec<Documents>),

@@ -37,11 +37,11 @@ pub struct Query {
     /// Each term as if it were quoted.
     terms: Vec<Phrase>,
     /// One for each term, and then those of several terms.
-    readings: Vec<Reading>,
+    alternatives: Vec<Alternative>,
 }
 
 /// One way for a text to match a term, or adjacent terms joined into one word.
-struct Reading {
+struct Alternative {
     terms: Range<usize>,
     is_quoted: bool,
     patterns: Vec<Pattern>,
@@ -56,7 +56,7 @@ impl Query {
     /// # Errors
     /// It is empty or past a limit.
     pub fn parse(text: &str) -> Result<Self, QueryError> {
-        let (mut terms, mut readings, mut words) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut terms, mut alternatives, mut words) = (Vec::new(), Vec::new(), Vec::new());
         for (text, quoted) in split(text) {
             let exact = Phrase::parse(text, Tokens::exact(text), quoted == Some(true))?;
             if exact.tokens.all.is_empty() {
@@ -79,11 +79,16 @@ impl Query {
             if !is_quoted && !is_prefix && exact.tokens.all.iter().all(|it| it.kind == Kind::Word) {
                 words.push((terms.len(), text));
             }
-            readings.push(Reading { terms: terms.len()..terms.len() + 1, is_quoted, patterns });
+            alternatives.push(Alternative {
+                terms: terms.len()..terms.len() + 1,
+                is_quoted,
+                patterns,
+            });
             terms.push(exact);
         }
-        readings.extend(words.chunk_by(|one, next| one.0 + 1 == next.0).flat_map(together));
-        if terms.is_empty() { Err(QueryError::Empty) } else { Ok(Self { terms, readings }) }
+        alternatives
+            .extend(words.chunk_by(|one, next| one.0 + 1 == next.0).flat_map(joined_alternatives));
+        if terms.is_empty() { Err(QueryError::Empty) } else { Ok(Self { terms, alternatives }) }
     }
 
     /// Where the terms occur in these texts; `None` unless each occurs in one of them.
@@ -92,7 +97,7 @@ impl Query {
         let loose = LazyCell::new(|| Vec::from_iter(texts.iter().copied().map(Tokens::of)));
         let mut is_found = vec![false; self.terms.len()];
         let mut highlights = vec![Vec::new(); texts.len()];
-        for Reading { terms, is_quoted, patterns } in &self.readings {
+        for Alternative { terms, is_quoted, patterns } in &self.alternatives {
             let is_found = &mut is_found[terms.clone()];
             if !is_found.contains(&false) {
                 continue;
@@ -118,11 +123,11 @@ impl Query {
     /// The index lookups that cover every match. With `has_format_1`, they also cover format 1 documents.
     pub(crate) fn plan(&self, has_format_1: bool) -> Plan<'_> {
         let terms = self.terms.iter().enumerate().map(|(index, exact)| {
-            let readings = self.readings.iter().filter(|it| it.terms.contains(&index));
-            let former =
+            let alternatives = self.alternatives.iter().filter(|it| it.terms.contains(&index));
+            let legacy =
                 has_format_1.then(|| exact.plan(|it| it.trim_end_matches(['#', '+']).to_owned()));
             Plan::Any(
-                readings.flat_map(|it| &it.patterns).map(Pattern::plan).chain(former).collect(),
+                alternatives.flat_map(|it| &it.patterns).map(Pattern::plan).chain(legacy).collect(),
             )
         });
         Plan::All(terms.collect())
@@ -131,28 +136,28 @@ impl Query {
 
 /// How a text may write adjacent words as one: any two, all of them, or the groups of a number. Each word comes with its
 /// index among the terms.
-fn together(words: &[(usize, &str)]) -> Vec<Reading> {
+fn joined_alternatives(words: &[(usize, &str)]) -> Vec<Alternative> {
     let has_digit = |(_, word): &(usize, &str)| word.contains(char::is_numeric);
     let numbers = words.chunk_by(|one, next| has_digit(one) && has_digit(next));
     let longer = numbers.filter(|run| run.len() < words.len()).chain([words]);
-    let readings = longer.filter(|run| run.len() > 2).chain(words.windows(2)).map(|run| {
+    let alternatives = longer.filter(|run| run.len() > 2).chain(words.windows(2)).map(|run| {
         let typed = Vec::from_iter(run.iter().map(|(_, word)| *word)).join(" ");
         let patterns = match run.iter().any(has_digit) {
             true => Pattern::loose(&typed),
             false => vec![Pattern::Phrase(Phrase::of(&Tokens::of(&typed).folded))],
         };
-        Reading { terms: run[0].0..run[0].0 + run.len(), is_quoted: false, patterns }
+        Alternative { terms: run[0].0..run[0].0 + run.len(), is_quoted: false, patterns }
     });
-    readings.collect()
+    alternatives.collect()
 }
 
-/// Sorts ranges, and makes one of those that touch.
+/// Sorts ranges, and merges adjacent or overlapping ones.
 fn merge(ranges: &mut Vec<Range<usize>>) {
     ranges.sort_by_key(|range| range.start);
-    ranges.dedup_by(|next, kept| {
-        let touches = next.start <= kept.end;
+    ranges.dedup_by(|next, previous| {
+        let touches = next.start <= previous.end;
         if touches {
-            kept.end = kept.end.max(next.end);
+            previous.end = previous.end.max(next.end);
         }
         touches
     });

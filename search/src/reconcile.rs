@@ -16,9 +16,9 @@ use crate::journal::Changes;
 use crate::segment::{Builder, Part};
 
 /// Messages that are read from the store at a time.
-const CHUNK: u64 = 512;
+const READ_BATCH: u64 = 512;
 /// Conversations that are listed at a time.
-const LISTED: usize = 256;
+const LIST_BATCH: usize = 256;
 /// Looking at a conversation counts as reading this many messages.
 const CONVERSATION_COST: u64 = 4;
 /// A batch ends once its new segment takes this much memory.
@@ -103,13 +103,13 @@ impl<'a> Batch<'a> {
         for part in self.parts.iter_mut() {
             for document in part.segment.documents_of(id, part.segment.sent_in(&times))? {
                 let index = part.segment.seq(document).checked_sub(first.seq);
-                let requested =
+                let expected =
                     index.and_then(|index| missing.get_mut(usize::try_from(index).ok()?));
-                let Some(requested) = requested.filter(|_| !part.deleted.contains(document)) else {
+                let Some(expected) = expected.filter(|_| !part.deleted.contains(document)) else {
                     continue;
                 };
-                if *requested == Some(part.segment.fingerprint(document)) {
-                    *requested = None;
+                if *expected == Some(part.segment.fingerprint(document)) {
+                    *expected = None;
                 } else {
                     part.delete(document, self.stale_since);
                     self.has_deleted = true;
@@ -128,8 +128,8 @@ impl<'a> Batch<'a> {
         Ok(())
     }
 
-    /// Works off changes until there are none or the batch is full.
-    pub(crate) fn follow(&mut self, changes: &mut Changes) -> Result<(), Error> {
+    /// Applies changes until there are none or the batch is full.
+    pub(crate) fn apply_changes(&mut self, changes: &mut Changes) -> Result<(), Error> {
         while !self.is_full()
             && let Some((id, ranges)) = changes.ranges.pop_first()
         {
@@ -144,7 +144,7 @@ impl<'a> Batch<'a> {
                 if first > last {
                     continue;
                 }
-                let from = first.max(last.saturating_sub(CHUNK - 1));
+                let from = first.max(last.saturating_sub(READ_BATCH - 1));
                 let messages = self.read(&id, from..=last)?;
                 self.compare(&id, &messages)?;
                 ranges.extend((first < from).then(|| (first, from - 1)));
@@ -161,10 +161,10 @@ impl<'a> Batch<'a> {
 /// Merges ranges into ascending, disjoint ones.
 fn disjoint(mut ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
     ranges.sort_unstable();
-    ranges.dedup_by(|next, kept| {
-        let touches = next.0 <= kept.1 + 1;
+    ranges.dedup_by(|next, previous| {
+        let touches = next.0 <= previous.1 + 1;
         if touches {
-            kept.1 = kept.1.max(next.1);
+            previous.1 = previous.1.max(next.1);
         }
         touches
     });
@@ -173,7 +173,7 @@ fn disjoint(mut ranges: Vec<(u64, u64)>) -> Vec<(u64, u64)> {
 
 /// A comparison of all messages. It first goes through the newest messages of the active conversations, which people
 /// look for most, and then through everything.
-pub(crate) struct Walk {
+pub(crate) struct FullScan {
     /// Since when the index may have text that has left the store; `None` if it began without any.
     pub(crate) stale_since: Option<Instant>,
     /// The documents that it has added.
@@ -181,14 +181,14 @@ pub(crate) struct Walk {
     is_first_pass: bool,
     listed: VecDeque<ConversationId>,
     last_listed: Option<ConversationId>,
-    /// The conversation at hand, with the sequences that are left.
+    /// The current conversation, and its remaining sequences.
     current: Option<(ConversationId, RangeInclusive<u64>)>,
     /// Messages that were read in both passes, and in the first.
     read: u64,
     read_first: u64,
 }
 
-impl Walk {
+impl FullScan {
     pub(crate) fn new(stale_since: Option<Instant>) -> Self {
         Self {
             stale_since,
@@ -211,10 +211,10 @@ impl Walk {
     pub(crate) fn advance(
         &mut self,
         batch: &mut Batch<'_>,
-        stops: &dyn Fn() -> bool,
+        stop_requested: &dyn Fn() -> bool,
     ) -> Result<bool, Error> {
         let mut has_ended = false;
-        while !batch.is_full() && !stops() {
+        while !batch.is_full() && !stop_requested() {
             if let Some((id, seqs)) = self.current.take().filter(|(_, seqs)| !seqs.is_empty()) {
                 // The conversation may have been deleted since the last chunk.
                 let Some(record) = batch.record(&id)? else { continue };
@@ -223,7 +223,7 @@ impl Walk {
                 if first > last {
                     continue;
                 }
-                let from = first.max(last.saturating_sub(CHUNK - 1));
+                let from = first.max(last.saturating_sub(READ_BATCH - 1));
                 let messages = batch.read(&id, from..=last)?;
                 batch.compare(&id, &messages)?;
                 self.read += messages.len() as u64;
@@ -243,7 +243,7 @@ impl Walk {
     fn next_conversation(&mut self, store: &Store) -> Result<Option<ConversationId>, Error> {
         if self.listed.is_empty() {
             let after = self.last_listed.as_ref();
-            self.listed = store.view(|view| view.stored_conversations(after, LISTED))?.into();
+            self.listed = store.view(|view| view.stored_conversations(after, LIST_BATCH))?.into();
             self.last_listed = self.listed.back().cloned();
         }
         Ok(self.listed.pop_front())
@@ -259,7 +259,7 @@ impl Walk {
             let newest = batch.read(&id, last..=last)?.pop();
             let active_ms = batch.store.now_ms().saturating_sub(ACTIVE_MS);
             if newest.is_some_and(|newest| newest.at_ms >= active_ms) {
-                let first = first.max(last.saturating_sub(CHUNK - 1));
+                let first = first.max(last.saturating_sub(READ_BATCH - 1));
                 self.read_first += last + 1 - first;
                 self.current = Some((id, first..=last));
             }

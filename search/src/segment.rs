@@ -25,7 +25,7 @@ use tantivy::{
 };
 
 use crate::Error;
-use crate::bits::Bits;
+use crate::bits::BitVector;
 use crate::terms::add_terms;
 use crate::tokens::Tokens;
 
@@ -237,7 +237,7 @@ impl Segment {
 
     /// The documents that were sent in this time.
     pub(crate) fn sent_in(&self, times: &RangeInclusive<u64>) -> Range<u32> {
-        let first_that = |is_past: &dyn Fn(u64) -> bool| {
+        let partition_point = |is_past: &dyn Fn(u64) -> bool| {
             let (mut low, mut high) = (0, self.documents);
             // Mostly it is the newest one.
             let mut middle = 0;
@@ -248,7 +248,9 @@ impl Segment {
             }
             low
         };
-        first_that(&|at_ms| at_ms <= *times.end())..first_that(&|at_ms| at_ms < *times.start())
+        partition_point(&|at_ms| at_ms <= *times.end())..partition_point(&|at_ms| {
+            at_ms < *times.start()
+        })
     }
 
     /// The documents of a conversation among these, deleted ones included.
@@ -282,7 +284,7 @@ pub(crate) fn seek(postings: &mut SegmentPostings, from: u32) -> Option<u32> {
 #[derive(Clone)]
 pub(crate) struct Part {
     pub(crate) segment: Arc<Segment>,
-    pub(crate) deleted: Arc<Bits>,
+    pub(crate) deleted: Arc<BitVector>,
     pub(crate) deletions: u32,
     /// The time of the oldest deletion whose text is still in this segment.
     pub(crate) stale_since: Option<Instant>,
@@ -314,7 +316,7 @@ impl Part {
         self.segment.bytes * self.live() / u64::from(self.segment.documents)
     }
 
-    /// How much work a merge has with it, in documents of ordinary length.
+    /// Its merge cost, in documents of ordinary length.
     pub(crate) fn weight(&self) -> u64 {
         self.live().max(self.live_bytes() / BYTES_PER_WEIGHT)
     }

@@ -14,12 +14,12 @@ use crate::{Error, Index, Indexer, Options, State, folder};
 /// Changes gather for this long after a step, unless a search waits for them.
 const BATCH_DELAY: Duration = Duration::from_millis(250);
 /// The time between two steps without any changes.
-const IDLE: Duration = Duration::from_secs(1);
+const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// All files are verified this often, as the store's are.
 const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// The pause after a failure. It doubles with each that follows soon.
-const FIRST_RETRY: Duration = Duration::from_secs(1);
-const LONGEST_RETRY: Duration = Duration::from_secs(10 * 60);
+const MIN_RETRY_DELAY: Duration = Duration::from_secs(1);
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(10 * 60);
 
 /// Maintains an index on a thread of low priority. Dropping it saves the index, and waits for that.
 #[derive(Debug)]
@@ -32,14 +32,14 @@ impl Worker {
     /// Starts maintaining `index` in `folder`.
     ///
     /// # Errors
-    /// The operating system's, if it gives no thread.
+    /// If the thread cannot be spawned.
     pub fn start(
         index: Arc<Index>,
         store: Arc<Store>,
         folder: PathBuf,
         options: Options,
     ) -> io::Result<Self> {
-        index.control.lock().stops = false;
+        index.control.lock().stop_requested = false;
         let building_since = Some(Instant::now());
         index.publish(Published { state: State::Building, building_since, ..Published::default() });
         let shared = Arc::clone(&index);
@@ -50,14 +50,14 @@ impl Worker {
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        self.index.control.lock().stops = true;
+        self.index.control.lock().stop_requested = true;
         self.index.journal.hurry();
     }
 }
 
 fn run(index: &Arc<Index>, store: &Arc<Store>, folder: &Path, options: &Options) {
-    let (mut retry, mut stale_since) = (FIRST_RETRY, None);
-    while !index.control.lock().stops {
+    let (mut retry, mut stale_since) = (MIN_RETRY_DELAY, None);
+    while !index.control.lock().stop_requested {
         let started = Instant::now();
         let open = || {
             let _step = index.indexing.begin();
@@ -70,25 +70,25 @@ fn run(index: &Arc<Index>, store: &Arc<Store>, folder: &Path, options: &Options)
         };
         index.record_problem(&why);
         // If the files outlast this, they lack the changes that the indexer had taken.
-        index.journal.mark_everything();
+        index.journal.mark_all_changed();
         stale_since = folder::remove(folder).err().map(|_| stale_since.unwrap_or(started));
         index.publish(Published { state: State::Failed, stale_since, ..Published::default() });
-        retry = if started.elapsed() > 2 * LONGEST_RETRY { FIRST_RETRY } else { retry };
+        retry = if started.elapsed() > 2 * MAX_RETRY_DELAY { MIN_RETRY_DELAY } else { retry };
         let until = Instant::now() + retry;
-        let is_called_off = || {
+        let is_interrupted = || {
             let mut control = index.control.lock();
-            control.stops || std::mem::take(&mut control.rebuilds)
+            control.stop_requested || std::mem::take(&mut control.rebuild_requested)
         };
-        while Instant::now() < until && !is_called_off() {
+        while Instant::now() < until && !is_interrupted() {
             index.journal.pause(until, until);
         }
-        retry = (2 * retry).min(LONGEST_RETRY);
+        retry = (2 * retry).min(MAX_RETRY_DELAY);
     }
 }
 
 fn maintain(index: &Index, mut indexer: Indexer) -> Result<(), Error> {
     let mut scrubbed = Instant::now();
-    while !index.control.lock().stops {
+    while !index.control.lock().stop_requested {
         let started = Instant::now();
         if scrubbed.elapsed() >= SCRUB_INTERVAL {
             scrubbed = started;
@@ -98,7 +98,7 @@ fn maintain(index: &Index, mut indexer: Indexer) -> Result<(), Error> {
         indexer.finish_merge(false)?;
         if !indexer.step()? {
             drop(step);
-            index.journal.pause(started + BATCH_DELAY, started + IDLE);
+            index.journal.pause(started + BATCH_DELAY, started + IDLE_INTERVAL);
         }
     }
     indexer.close()

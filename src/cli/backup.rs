@@ -20,7 +20,7 @@ use roost_tools::target::Target;
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::list::List;
-use super::restore::chosen::{self, Chosen};
+use super::restore::chosen::{self, Selection};
 
 /// Back up the cluster to a file, without downtime
 ///
@@ -97,27 +97,29 @@ impl Verify {
     async fn run(&self) -> anyhow::Result<()> {
         let cluster = self.cluster.as_deref();
         if !self.all {
-            return self.check(&self.file, &Chosen::find(&self.file, cluster, None).await?).await;
+            return self
+                .check(&self.file, &Selection::find(&self.file, cluster, None).await?)
+                .await;
         }
         let location = Location::parse(&self.file)?;
         let catalog = location.catalog().await?;
-        let (mut all, mut failed) = (0, 0);
+        let (mut total, mut failed) = (0, 0);
         for full in catalog.fulls().filter(|it| cluster.is_none_or(|id| it.cluster() == id)) {
-            all += 1;
-            let chosen = Chosen::of(&location, &catalog.section(full));
+            total += 1;
+            let chosen = Selection::of(&location, &catalog.section(full));
             if let Err(why) = self.check(&location.address(&full.text), &chosen).await {
                 failed += 1;
                 note!("{why:#}");
             }
         }
-        match (all, failed) {
+        match (total, failed) {
             (0, _) => bail!("{} has no full backup", self.file),
             (_, 0) => Ok(()),
-            _ => bail!("{failed} of {all} chains can't be restored"),
+            _ => bail!("{failed} of {total} chains can't be restored"),
         }
     }
 
-    async fn check(&self, what: &str, chosen: &Chosen) -> anyhow::Result<()> {
+    async fn check(&self, what: &str, chosen: &Selection) -> anyhow::Result<()> {
         let key = || self.backup_key.clone().map_or_else(|| self.target.folders.backup_key(), Ok);
         let Restored { last, files, missing_files, .. } = chosen.verify(&key).await?;
         if !missing_files.is_empty() {
@@ -130,8 +132,9 @@ impl Verify {
         let last = number(last.map_or(0, |position| position.index));
         let files =
             if files > 0 { format!(", with {} files", number(files)) } else { String::new() };
-        let reach =
-            chosen.reaches_ms().map_or_else(String::new, |ms| format!(", until {}", time(ms)));
+        let reach = chosen
+            .latest_restorable_ms()
+            .map_or_else(String::new, |ms| format!(", until {}", time(ms)));
         let parts = chosen.log.len();
         say!(
             "{what} is intact, and goes up to entry {last} (a full backup and {parts} log \
@@ -141,15 +144,15 @@ impl Verify {
     }
 }
 
-async fn ask_schedule(target: &Target) -> anyhow::Result<Backups> {
+async fn fetch_schedule(target: &Target) -> anyhow::Result<Backups> {
     ask(target, BACKUPS_PATH).await
 }
 
 async fn ask<T: serde::de::DeserializeOwned>(target: &Target, path: &str) -> anyhow::Result<T> {
     // Each node is asked once, as for the backup itself.
-    let mut answer = Vec::new();
-    target.api()?.each_part(path, |part| append_response(&mut answer, part)).await?;
-    serde_json::from_slice(&answer).context("invalid response from the node")
+    let mut response = Vec::new();
+    target.api()?.each_part(path, |part| append_response(&mut response, part)).await?;
+    serde_json::from_slice(&response).context("invalid response from the node")
 }
 
 /// Resolves at SIGINT or SIGTERM, so that temporary files and unfinished uploads can be removed.
@@ -178,14 +181,15 @@ pub(super) fn reach_buckets(proxy: Option<reqwest::Url>, authorities: &[PathBuf]
 impl Backup {
     /// Makes, lists, verifies or schedules backups.
     pub(crate) async fn run(mut self) -> anyhow::Result<()> {
-        // As for a node that is started here.
+        // Use the network settings that a node started here would use.
         let file = Settings::default().merged(None).unwrap_or_default();
         let proxy = std::env::var("ROOST_OUTBOUND_PROXY").ok().or(file.outbound_proxy);
-        let named = std::env::var("ROOST_WEBHOOK_AUTHORITIES").ok();
-        let named = named.map(|all| all.split_terminator(',').map(|it| it.trim().into()).collect());
+        let authorities = std::env::var("ROOST_WEBHOOK_AUTHORITIES").ok();
+        let authorities =
+            authorities.map(|list| list.split_terminator(',').map(|it| it.trim().into()).collect());
         reach_buckets(
             proxy.and_then(|url| url.parse().ok()),
-            &named.or(file.webhook_authorities).unwrap_or_default(),
+            &authorities.or(file.webhook_authorities).unwrap_or_default(),
         );
         match self.command.take() {
             Some(BackupCommand::Schedule(schedule)) => schedule.run().await,

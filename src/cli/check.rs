@@ -17,7 +17,7 @@ use serde::{Deserialize as _, Serialize};
 use tokio::time::sleep;
 
 /// Poll interval for the result.
-const PAUSE: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Verify a node's data, and show what uses its disk space
 ///
@@ -69,12 +69,12 @@ impl Check {
         } else {
             let api = self.target.api()?;
             loop {
-                let answer: serde_json::Value = api.fetch(Method::GET, CHECK_PATH).await?;
+                let response: serde_json::Value = api.fetch(Method::GET, CHECK_PATH).await?;
                 let invalid = "invalid response from the node";
-                if CheckProgress::deserialize(&answer).context(invalid)?.done {
-                    break CheckReport::deserialize(&answer).context(invalid)?.into();
+                if CheckProgress::deserialize(&response).context(invalid)?.done {
+                    break CheckReport::deserialize(&response).context(invalid)?.into();
                 }
-                sleep(PAUSE).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
         if self.json {
@@ -108,8 +108,8 @@ async fn inspect_directory(data: &Path) -> anyhow::Result<Report> {
 }
 
 fn rows<T>(shares: &[(T, Share)], name: impl Fn(&T) -> &str) -> Vec<Row> {
-    let row = |(of, Share { records, bytes }): &(T, Share)| Row {
-        name: name(of).to_owned(),
+    let row = |(key, Share { records, bytes }): &(T, Share)| Row {
+        name: name(key).to_owned(),
         records: *records,
         bytes: *bytes,
     };

@@ -33,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout of a membership request: the server's own HTTP timeout.
 const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(15);
 /// Interval between membership requests.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Join a cluster as a new node, and run it
 ///
@@ -66,8 +66,8 @@ impl Join {
         let data = settings.data.clone().unwrap_or_else(|| DEFAULT_DATA.into());
         let keys = settings.keys.clone().unwrap_or_else(|| data.join("keys"));
         let has_timing = settings.peer_latency.is_some() || settings.avoid_leading.is_some();
-        let begun = Joined::read(&data)?;
-        if begun.is_none() || !has_keys(&keys) {
+        let previous_join = Joined::read(&data)?;
+        if previous_join.is_none() || !has_keys(&keys) {
             if data.join(IDENTITY_FILE).exists() {
                 bail!(
                     "{} already belongs to a node; a new node needs an empty data directory",
@@ -78,10 +78,12 @@ impl Join {
                 return self.node.run().await;
             }
             // An interrupted join resumes with the same addresses.
-            let settings = settings.or(begun.map(Settings::from).unwrap_or_default());
+            let settings = settings.or(previous_join.map(Settings::from).unwrap_or_default());
             prepare(&self.invitation, self.replica, &settings, &data, &keys).await?;
         } else if self.replica
-            && begun.and_then(|joined| joined.pending).is_some_and(|pending| !pending.replica)
+            && previous_join
+                .and_then(|joined| joined.pending)
+                .is_some_and(|pending| !pending.replica)
         {
             bail!(
                 "this node began to join as a voter: finish that without --replica, and then run \
@@ -124,12 +126,12 @@ async fn prepare(
     data: &Path,
     keys: &Path,
 ) -> anyhow::Result<()> {
-    let own = own_address(&invitation.address).await?;
-    let listen = settings.listen.unwrap_or(SocketAddr::new(own, DEFAULT_LISTEN.port()));
+    let local_ip = own_address(&invitation.address).await?;
+    let listen = settings.listen.unwrap_or(SocketAddr::new(local_ip, DEFAULT_LISTEN.port()));
     let peer_listen =
-        settings.peer_listen.unwrap_or(SocketAddr::new(own, DEFAULT_PEER_LISTEN.port()));
-    let reached_at = if peer_listen.ip().is_unspecified() { own } else { peer_listen.ip() };
-    let peer_addr = SocketAddr::new(reached_at, peer_listen.port()).to_string();
+        settings.peer_listen.unwrap_or(SocketAddr::new(local_ip, DEFAULT_PEER_LISTEN.port()));
+    let advertised_ip = if peer_listen.ip().is_unspecified() { local_ip } else { peer_listen.ip() };
+    let peer_addr = SocketAddr::new(advertised_ip, peer_listen.port()).to_string();
 
     let authority = [authority(invitation).await?];
     let newcomer = Newcomer::open_or_create(keys)?;
@@ -171,15 +173,17 @@ async fn own_address(node: &str) -> anyhow::Result<IpAddr> {
 
 /// Fetches the CA certificate from an unauthenticated server, and checks it against the invitation.
 async fn authority(invitation: &Invitation) -> anyhow::Result<CertificateDer<'static>> {
-    let anybody = reqwest::Client::builder()
+    let unverified_client = reqwest::Client::builder()
         .no_proxy()
         .danger_accept_invalid_certs(true)
         .timeout(TIMEOUT)
         .build()?;
     let url = format!("https://{}{CA_CERTIFICATES_PATH}", invitation.address);
-    let answer = anybody.get(url).send().await.and_then(reqwest::Response::error_for_status);
-    let unreached = || format!("{}, which invited this node, does not answer", invitation.address);
-    let pem = read_response(answer.with_context(unreached)?).await?;
+    let response =
+        unverified_client.get(url).send().await.and_then(reqwest::Response::error_for_status);
+    let unreachable =
+        || format!("{}, which invited this node, does not answer", invitation.address);
+    let pem = read_response(response.with_context(unreachable)?).await?;
     match from_pem(&String::from_utf8_lossy(&pem))
         .into_iter()
         .find(|found| digest(found) == invitation.authority)
@@ -236,7 +240,7 @@ pub(super) async fn finish(
                 }
             }
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_INTERVAL).await;
     }
     let role = if *replica { "a replica in" } else { "a voting member of" };
     tracing::info!("this node is now {role} the cluster");
@@ -255,8 +259,8 @@ mod tests {
             assert_eq!(text.parse::<Invitation>().unwrap().to_string(), text);
             assert!(format!(" {text}\n").parse::<Invitation>().is_ok());
         }
-        for wrong in ["", "10.0.0.1:7070", "10.0.0.1/a/b", "h:1/a/b/c", "h:1//b"] {
-            assert!(wrong.parse::<Invitation>().is_err(), "{wrong}");
+        for invalid in ["", "10.0.0.1:7070", "10.0.0.1/a/b", "h:1/a/b/c", "h:1//b"] {
+            assert!(invalid.parse::<Invitation>().is_err(), "{invalid}");
         }
     }
 }

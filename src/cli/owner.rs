@@ -51,9 +51,9 @@ fn owned_folder(command: &str, matches: &ArgMatches) -> Option<(PathBuf, fs::Met
     }
     let may_create = has_settings || ["dev", "keys"].contains(&command);
     // An explicitly named new folder inherits its parent's owner.
-    let above = out.or_else(|| data.clone()).filter(|new| may_create && !new.exists());
-    let above =
-        above.and_then(|new| new.ancestors().find(|folder| folder.exists()).map(Path::to_owned));
+    let parent = out.or_else(|| data.clone()).filter(|new| may_create && !new.exists());
+    let parent =
+        parent.and_then(|new| new.ancestors().find(|folder| folder.exists()).map(Path::to_owned));
     let data = match has_settings || command == "dev" {
         true => data.unwrap_or_else(|| DEFAULT_DATA.into()),
         false => Folders { data, keys: None }.data().ok()?,
@@ -62,7 +62,7 @@ fn owned_folder(command: &str, matches: &ArgMatches) -> Option<(PathBuf, fs::Met
     if fs::metadata(data.join(IDENTITY_FILE)).is_ok_and(|file| file.uid() == 0) {
         return None;
     }
-    [Some(data), keys, above].into_iter().flatten().find_map(|folder| {
+    [Some(data), keys, parent].into_iter().flatten().find_map(|folder| {
         let found = fs::metadata(&folder).ok().filter(|found| found.uid() != 0)?;
         Some((folder, found))
     })
@@ -78,8 +78,8 @@ fn become_user(user: u32, group: u32) -> std::io::Result<()> {
     // The real user stays root, so the permitted capabilities stay. Later threads inherit all of this.
     set_thread_res_gid(None, Gid::from_raw(group), None)?;
     set_thread_res_uid(None, Uid::from_raw(user), None)?;
-    let held = capabilities(None)?;
-    Ok(set_capabilities(None, CapabilitySets { effective: held.permitted, ..held })?)
+    let current = capabilities(None)?;
+    Ok(set_capabilities(None, CapabilitySets { effective: current.permitted, ..current })?)
 }
 
 #[cfg(not(target_os = "linux"))]

@@ -16,7 +16,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// The confirmation that the operator must type.
-const CONSENT: &str = "yes";
+const CONFIRMATION: &str = "yes";
 /// Timeout for probing a supposedly lost node.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -106,11 +106,11 @@ fn explain(id: u64, survey: &Survey) {
 
 /// The lost nodes whose address still responds.
 async fn alive(survey: &Survey) -> Vec<String> {
-    let tried = survey.others.values().map(async |node| {
+    let probes = survey.others.values().map(async |node| {
         let connected = timeout(TIMEOUT, TcpStream::connect(&node.peer_addr)).await;
         matches!(connected, Ok(Ok(_))).then(|| node.peer_addr.clone())
     });
-    join_all(tried).await.into_iter().flatten().collect()
+    join_all(probes).await.into_iter().flatten().collect()
 }
 
 /// Maximum length of the confirmation input.
@@ -125,8 +125,8 @@ fn confirm() -> anyhow::Result<bool> {
         );
     }
     say!("");
-    say!("Type {CONSENT} to continue:");
+    say!("Type {CONFIRMATION} to continue:");
     let mut answer = String::new();
     io::BufRead::read_line(&mut io::Read::take(io::stdin().lock(), MAX_ANSWER_BYTES), &mut answer)?;
-    Ok(answer.trim() == CONSENT)
+    Ok(answer.trim() == CONFIRMATION)
 }

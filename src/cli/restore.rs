@@ -18,7 +18,7 @@ use roost_storage::model::FileId;
 use roost_tools::folder::NODE_FILE;
 use roost_tools::output::{note, number, say, time};
 
-use self::chosen::{Chosen, fetch};
+use self::chosen::{Selection, fetch};
 use super::backup::{interruption, reach_buckets};
 use super::serve::Serve;
 
@@ -46,7 +46,7 @@ pub(crate) struct Restore {
     #[arg(value_name = "FILE|FOLDER")]
     file: String,
     /// The point in time to restore to, in UTC; the log saved next to the backup is applied up to it
-    #[arg(long, value_name = "TIME", value_parser = moment)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
     until: Option<u64>,
     /// The ID of the cluster whose backups to restore, if several share the directory; see `roost backup list`
     #[arg(long, value_name = "ID", value_parser = chosen::cluster)]
@@ -84,7 +84,7 @@ impl Restore {
         if unfinished.is_none() {
             check_empty(&config.data)?;
         }
-        let chosen = Chosen::find(&self.file, self.cluster.as_deref(), self.until).await?;
+        let chosen = Selection::find(&self.file, self.cluster.as_deref(), self.until).await?;
         let request = self.request(&chosen);
         if let Some(unfinished) = unfinished {
             ensure!(
@@ -111,8 +111,9 @@ impl Restore {
                 fetch(&chosen.location, name, &key, &mut download, &std::env::temp_dir()).await?;
             old_keys = Some(open_keys(&file, &keys)?);
         }
-        let reach =
-            chosen.reaches_ms().map_or_else(String::new, |ms| format!(", up to {}", time(ms)));
+        let reach = chosen
+            .latest_restorable_ms()
+            .map_or_else(String::new, |ms| format!(", up to {}", time(ms)));
         note!("reading {} and {} log parts{reach}", chosen.backup, chosen.log.len());
         let data = config.data.display();
         if self.node.is_check() {
@@ -125,15 +126,15 @@ impl Restore {
             return check_missing(&missing_files);
         }
         // On the data folder's disk, which needs the space anyway.
-        let near = std::path::absolute(&config.data)?;
-        let near = near
+        let temp_parent = std::path::absolute(&config.data)?;
+        let temp_parent = temp_parent
             .ancestors()
             .find(|it| it.is_dir())
             .context("no parent of the data directory exists")?;
         if let Some(url) = &self.files_to {
             Location::parse(url)?.probe().await?;
         }
-        let fetched = chosen.fetch(&key, near).await?;
+        let fetched = chosen.fetch(&key, temp_parent).await?;
         let (later, is_incomplete) = (
             FileSource::of_restore(request, &fetched.files, fetched.key.as_ref())?,
             fetched.files.is_incomplete(),
@@ -163,7 +164,7 @@ impl Restore {
     }
 
     /// Arguments that select the same data, even after the backups have grown.
-    fn request(&self, chosen: &Chosen) -> String {
+    fn request(&self, chosen: &Selection) -> String {
         let last = chosen.location.address(chosen.log.last().unwrap_or(&chosen.backup));
         let last = std::fs::canonicalize(&last).map_or(last, |it| it.display().to_string());
         let until = self
@@ -209,9 +210,9 @@ fn check_missing(files: &BTreeSet<FileId>) -> anyhow::Result<()> {
 }
 
 /// Parses a timestamp into milliseconds since the Unix epoch.
-fn moment(text: &str) -> Result<u64, String> {
-    let wrong = || "expected a time such as 2026-12-20T19:15:00Z".to_owned();
-    let moment = humantime::parse_rfc3339_weak(text.trim()).map_err(|_| wrong())?;
-    let since = moment.duration_since(UNIX_EPOCH).map_err(|_| wrong())?;
-    u64::try_from(since.as_millis()).map_err(|_| wrong())
+fn parse_time(text: &str) -> Result<u64, String> {
+    let invalid = || "expected a time such as 2026-12-20T19:15:00Z".to_owned();
+    let time = humantime::parse_rfc3339_weak(text.trim()).map_err(|_| invalid())?;
+    let since = time.duration_since(UNIX_EPOCH).map_err(|_| invalid())?;
+    u64::try_from(since.as_millis()).map_err(|_| invalid())
 }

@@ -34,16 +34,16 @@ use crate::log_lines::{Escaped, Journal, JsonLines, RateLimited};
 
 mod check;
 
-/// A limit of open files that is worth a warning.
-const FEW_FILES: usize = 16_384;
+/// An open file limit below this causes a warning.
+const LOW_FILE_LIMIT: usize = 16_384;
 /// Readiness poll interval at startup.
 const READY_INTERVAL: Duration = Duration::from_millis(20);
 /// Poll interval for free space after a full disk stopped the node.
-const FULL_PAUSE: Duration = Duration::from_secs(5);
-/// The longest pause between two starts that the disk stops.
-const MAX_FULL_PAUSE: Duration = Duration::from_secs(60);
+const DISK_FULL_DELAY: Duration = Duration::from_secs(5);
+/// Maximum restart delay while the disk is full.
+const MAX_DISK_FULL_DELAY: Duration = Duration::from_secs(60);
 /// Timeout of the readiness read barrier.
-const CATCH_UP: Duration = Duration::from_secs(1);
+const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Run a node
 ///
@@ -95,14 +95,14 @@ impl Serve {
         if self.check {
             return check::check(&config);
         }
-        let number = Arc::new(AtomicU64::new(config.node_id));
-        start_logging(&config, Arc::clone(&number));
+        let node_id = Arc::new(AtomicU64::new(config.node_id));
+        start_logging(&config, Arc::clone(&node_id));
         report_ignored(&config.log);
-        if let Some(open) = config.unchecked_issuer() {
-            tracing::warn!("INSECURE: {open}. {SET_ISSUERS}");
+        if let Some(warning) = config.unchecked_issuer() {
+            tracing::warn!("INSECURE: {warning}. {SET_ISSUERS}");
         }
         let files = open_files::raise_limit();
-        if files < FEW_FILES {
+        if files < LOW_FILE_LIMIT {
             tracing::warn!(
                 "the open file limit is {files}, and each WebSocket counts as one; raise it \
                  (ulimit -n)"
@@ -111,7 +111,7 @@ impl Serve {
         refuse_cluster_folder(&config.data)?;
         let mut stop = std::pin::pin!(stop_requested(self.stop_on_stdin_eof)?);
         let limits = DiskLimits::from(&config);
-        let mut full_pause = Duration::ZERO;
+        let mut disk_full_delay = Duration::ZERO;
         loop {
             let started = Instant::now();
             let failure = match run_node(&config, self.stop_on_stdin_eof, stop.as_mut()).await {
@@ -126,7 +126,7 @@ impl Serve {
                 Err(renumbered) if renumbered.is::<Renumbered>() => {
                     tracing::warn!("{renumbered}");
                     config = self.load()?;
-                    number.store(config.node_id, Ordering::Relaxed);
+                    node_id.store(config.node_id, Ordering::Relaxed);
                     continue;
                 }
                 Err(failure) => failure,
@@ -140,19 +140,19 @@ impl Serve {
             notify_systemd(&[NotifyState::Status("waiting for disk space")]);
             node::release_quarantine(&limits, u64::MAX);
             // What failed may need more than is free, so quick failures wait longer each time.
-            full_pause = if started.elapsed() > MAX_FULL_PAUSE {
-                FULL_PAUSE
+            disk_full_delay = if started.elapsed() > MAX_DISK_FULL_DELAY {
+                DISK_FULL_DELAY
             } else {
-                (2 * full_pause).clamp(FULL_PAUSE, MAX_FULL_PAUSE)
+                (2 * disk_full_delay).clamp(DISK_FULL_DELAY, MAX_DISK_FULL_DELAY)
             };
             let space_check = async {
                 let config = config.clone();
                 drop(host::run_blocking(move || node::remove_leftovers(&config)).await);
-                sleep(full_pause).await;
+                sleep(disk_full_delay).await;
                 // Start even above the disk limits, since only a running node can delete data.
                 // `room` is the disk space: `used` bytes of a limit of `most`.
                 while limits.room().is_full() && !limits.can_start() {
-                    sleep(FULL_PAUSE).await;
+                    sleep(DISK_FULL_DELAY).await;
                 }
             };
             tokio::select! {
@@ -179,7 +179,7 @@ async fn run_node(
         node = Node::start_with(config, keys, edge) => node?,
         () = &mut stop => return Ok(None),
     };
-    describe(config, &node)?;
+    write_node_file(config, &node)?;
     // The other nodes may be started only once this one reports readiness.
     notify_systemd(&[NotifyState::Ready, NotifyState::Status("waiting for the other nodes")]);
     let ready = async {
@@ -190,7 +190,7 @@ async fn run_node(
         if supervised {
             announce!("{READY}");
         } else {
-            welcome(config, &node).await;
+            print_welcome(config, &node).await;
         }
         std::future::pending::<()>().await;
     };
@@ -241,9 +241,9 @@ fn notify_systemd(state: &[NotifyState<'_>]) {
 
 /// Passes on to `roost dev` which nodes to kill.
 fn supervisor() -> Supervisor {
-    let (supervisor, mut preferences) = mpsc::unbounded_channel();
+    let (supervisor, mut kill_requests) = mpsc::unbounded_channel();
     host::spawn(async move {
-        while let Some(node) = preferences.recv().await {
+        while let Some(node) = kill_requests.recv().await {
             announce!("{KILL}{node}");
         }
     });
@@ -252,7 +252,7 @@ fn supervisor() -> Supervisor {
 
 /// Whether `/readyz` would succeed.
 async fn is_ready(node: &Node) -> bool {
-    let deadline = Instant::now() + node.cluster().timing().scale(CATCH_UP);
+    let deadline = Instant::now() + node.cluster().timing().scale(BARRIER_TIMEOUT);
     node.cluster().is_ready() && node.cluster().read_barrier(deadline).await.is_ok()
 }
 
@@ -322,8 +322,8 @@ fn stop_requested(on_stdin_eof: bool) -> anyhow::Result<impl Future<Output = ()>
     })
 }
 
-/// Leaves in the data folder what the other commands need to find this node.
-fn describe(config: &NodeConfig, node: &Node) -> anyhow::Result<()> {
+/// Writes the file through which other commands find this node.
+fn write_node_file(config: &NodeConfig, node: &Node) -> anyhow::Result<()> {
     let keys = match &config.keys {
         None => "keys".into(),
         Some(keys) => std::path::absolute(keys)?,
@@ -337,7 +337,7 @@ fn describe(config: &NodeConfig, node: &Node) -> anyhow::Result<()> {
 }
 
 /// Prints the node's address and suggested next steps.
-async fn welcome(config: &NodeConfig, node: &Node) {
+async fn print_welcome(config: &NodeConfig, node: &Node) {
     let address = reachable(node.client_addr());
     announce!("roost {} is ready: node {}", roost_config::BUILD_VERSION, config.node_id);
     announce!(
@@ -355,9 +355,9 @@ async fn welcome(config: &NodeConfig, node: &Node) {
     announce!("  {roost} token alice{data}");
     announce!("  {roost} status{data}");
     announce!("  curl http://{address}/healthz");
-    if let Some(open) = config.unchecked_issuer() {
+    if let Some(warning) = config.unchecked_issuer() {
         announce!("");
-        announce!("WARNING: {open}. {SET_ISSUERS}.");
+        announce!("WARNING: {warning}. {SET_ISSUERS}.");
     }
     if !address.ip().is_loopback() && config.plain_http == PlainHttp::Anywhere {
         note!(

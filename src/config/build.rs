@@ -20,8 +20,8 @@ fn main() {
     let from_env = env::var("ROOST_COMMIT").ok().filter(|commit| !commit.is_empty());
     let version = env::var("CARGO_PKG_VERSION").unwrap_or_default();
     let is_debug = env::var("PROFILE").is_ok_and(|profile| profile == "debug");
-    let asked = || if is_debug { None } else { cloned() };
-    let version = match from_env.or_else(archived).or_else(asked) {
+    let from_git = || if is_debug { None } else { git_commit() };
+    let version = match from_env.or_else(archive_commit).or_else(from_git) {
         Some(commit) => format!("{version} ({commit})"),
         None => version,
     };
@@ -30,21 +30,21 @@ fn main() {
 }
 
 /// The commit that `git archive` substituted.
-fn archived() -> Option<String> {
+fn archive_commit() -> Option<String> {
     let text = fs::read_to_string(Path::new(ROOT).join(".commit")).ok()?;
     let commit = text.trim().get(..DIGITS)?;
     commit.bytes().all(|byte| byte.is_ascii_hexdigit()).then(|| commit.to_owned())
 }
 
-/// The commit of the clone that this folder is, marked if files differ from it.
-fn cloned() -> Option<String> {
+/// The checkout's commit, marked if the working tree is dirty.
+fn git_commit() -> Option<String> {
     // Ignore an unrelated repository that the sources were unpacked in.
     let top = git(&["rev-parse", "--show-toplevel"])?;
     if fs::canonicalize(top).ok()? != fs::canonicalize(ROOT).ok()? {
         return None;
     }
     // What changes with a commit, and the sources, which are compiled anyway when they change.
-    let of_git = ["HEAD", "logs/HEAD"].map(|name| git(&["rev-parse", "--git-path", name]));
+    let git_files = ["HEAD", "logs/HEAD"].map(|name| git(&["rev-parse", "--git-path", name]));
     let sources = [
         "Cargo.lock",
         "client",
@@ -56,7 +56,7 @@ fn cloned() -> Option<String> {
         "src",
         "storage",
     ];
-    for path in of_git.iter().flatten().map(String::as_str).chain(sources) {
+    for path in git_files.iter().flatten().map(String::as_str).chain(sources) {
         // A missing path would rerun this script on every build.
         let path = Path::new(ROOT).join(path);
         if path.exists() {

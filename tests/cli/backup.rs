@@ -67,7 +67,7 @@ fn all_that_was_acknowledged_before_a_backup_is_in_the_new_cluster() {
 }
 
 #[test]
-fn a_backup_that_was_cut_or_changed_is_refused_before_anything_is_written() {
+fn a_backup_that_was_truncated_or_modified_is_refused_before_anything_is_written() {
     let node = Node::start();
     send(&node, "hi");
     let backups = TempDir::new().unwrap();
@@ -99,7 +99,7 @@ fn timestamp_after(backup: &str) -> String {
 }
 
 #[test]
-fn a_new_cluster_begins_at_any_moment_that_was_saved() {
+fn a_restore_reaches_any_saved_point_in_time() {
     let node = Node::start();
     let backups = TempDir::new().unwrap();
     let folder = backups.path().to_str().unwrap();
@@ -189,7 +189,7 @@ fn files_of_two_histories_are_never_spliced() {
 
 /// Its checksums are right, but it was written from a store that had lost a record.
 #[test]
-fn verify_refuses_what_only_the_recount_finds() {
+fn verify_rejects_a_missing_record_despite_valid_checksums() {
     let node = Node::start();
     send(&node, "hi");
     let backups = TempDir::new().unwrap();
@@ -221,7 +221,7 @@ pub(crate) fn names(folder: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_sealed_backup_opens_with_its_key_alone_and_brings_the_keys_back() {
+fn an_encrypted_backup_needs_only_its_key_and_restores_the_cluster_keys() {
     let node = Node::start();
     send(&node, "one");
     let backups = TempDir::new().unwrap();
@@ -254,7 +254,7 @@ fn a_sealed_backup_opens_with_its_key_alone_and_brings_the_keys_back() {
     assert_eq!(read(&Node::start_in(new)).len(), 1);
 }
 
-/// Whether a file below this path has the text.
+/// Whether any file under this path contains the text.
 fn has_text(path: &Path, text: &str) -> bool {
     let mut below = fs::read_dir(path).into_iter().flatten().flatten();
     fs::read(path).is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains(text))
@@ -265,7 +265,7 @@ fn has_text(path: &Path, text: &str) -> bool {
 fn an_encrypted_backup_never_writes_plaintext() {
     let (node, location) = (Node::start(), TempDir::new().unwrap());
     let secret = "a private sentence";
-    // A part of an encrypted chain is encrypted, asked for or not.
+    // An incremental backup in an encrypted chain is encrypted even without the flag.
     for flags in
         [&["--encrypt", "--with-keys"][..], &["--encrypt", "--since-last"], &["--since-last"]]
     {
@@ -287,7 +287,7 @@ fn an_encrypted_backup_never_writes_plaintext() {
 }
 
 #[test]
-fn parts_without_changes_keep_a_chain_whole_and_an_unreadable_one_ends_it() {
+fn empty_incrementals_continue_a_chain_and_an_unreadable_one_ends_it() {
     let (node, location) = (Node::start(), TempDir::new().unwrap());
     let folder = location.path().to_str().unwrap();
     let save = || node.lines(&["backup", folder, "--since-last"]).join("");

@@ -46,7 +46,7 @@ fn a_short_run_over_any_transport_reports_rates_latencies_and_costs() {
 }
 
 #[test]
-fn sends_that_are_due_by_the_clock_keep_their_rate() {
+fn open_loop_sends_keep_their_rate() {
     let node = Node::start();
     let run = bench(&node, &["--rate=200"]);
     assert_eq!((&run["errors"], &run["rate"]), (&0.into(), &200.0.into()), "{run}");
@@ -72,7 +72,7 @@ fn a_few_senders_take_turns_on_more_connections() {
 }
 
 #[test]
-fn sends_come_in_bursts_and_to_a_few_more_than_to_others() {
+fn sends_can_be_bursty_and_skewed() {
     let node = Node::start();
     let run = bench(&node, &["--rate=200", "--burst=40", "--skew=1.2"]);
     assert_eq!((&run["errors"], &run["burst"]), (&0.into(), &40.into()), "{run}");
@@ -182,7 +182,7 @@ fn the_table_says_what_the_run_was() {
 }
 
 #[test]
-fn what_makes_no_sense_is_refused_before_anything_is_sent() {
+fn invalid_options_are_rejected_before_anything_is_sent() {
     let node = Node::start();
     for wrong in [
         "--group=1",
@@ -218,7 +218,7 @@ fn what_makes_no_sense_is_refused_before_anything_is_sent() {
 }
 
 #[test]
-fn the_search_phase_finds_messages_and_times_how_soon() {
+fn the_search_phase_finds_messages_and_measures_indexing_delay() {
     let node = Node::start();
     node.lines(&["search", "enable"]);
     let run = bench(&node, &["--phase=search", "--messages=200", "--readers=2", "--rate=50"]);

@@ -29,7 +29,7 @@ fn trace(folder: &Path) -> String {
 }
 
 #[test]
-fn what_a_node_proposes_to_try_next_works_as_it_stands() {
+fn the_commands_suggested_at_startup_work_verbatim() {
     let node = Node::start();
     let called = format!("{} ", env!("CARGO_BIN_EXE_roost"));
     let hints: Vec<_> =
@@ -88,7 +88,7 @@ fn a_text_can_come_from_stdin() {
 }
 
 #[test]
-fn a_live_tail_shows_what_comes_and_ends_well_when_interrupted() {
+fn a_live_tail_prints_new_messages_and_exits_cleanly_when_interrupted() {
     let node = Node::start();
     let mut tail = roost(node.folder.path());
     let mut process =
@@ -103,7 +103,7 @@ fn a_live_tail_shows_what_comes_and_ends_well_when_interrupted() {
 }
 
 #[test]
-fn what_begins_with_a_dash_is_a_text_and_a_name() {
+fn texts_and_names_may_begin_with_a_dash() {
     let node = Node::start();
     let sent = node.lines(&["send", "--as", "-a", "--to", "-b", "--json", "-hello"]);
     let sent: Value = serde_json::from_str(&sent[0]).unwrap();
@@ -140,7 +140,7 @@ fn a_group_is_made_read_and_changed() {
 }
 
 #[test]
-fn a_path_that_no_shell_filled_in_is_the_home() {
+fn an_unexpanded_tilde_means_the_home_directory() {
     let folder = TempDir::new().unwrap();
     let check = |data: &str| {
         let data = format!("--data={data}");
@@ -173,7 +173,7 @@ fn a_retired_key_is_rejected_and_the_nodes_own_replaces_it() {
     };
     let old = node.lines(&["token", "alice"]).pop().unwrap();
     assert!(alice(&node, &old).status.success());
-    // A young node publishes its own key within seconds; the last one can't be retired.
+    // A new node publishes its own key within seconds; the last one can't be retired.
     eventually("it is retired", || node.run(&["keys", "retire"]).status.success());
     assert!(failure(&alice(&node, &old)).contains("unauthorized"));
     let mut new = String::new();
@@ -258,7 +258,7 @@ fn a_replay_fails_if_a_queue_holds_what_it_should_not() {
 }
 
 #[test]
-fn a_file_that_is_no_trace_is_refused_by_line() {
+fn an_invalid_trace_is_rejected_with_its_line_number() {
     let node = Node::start();
     let path = node.folder.path().join("no.tsv");
     fs::write(&path, "2004-11-01\t12:00\tsay\tu1\tok\nnonsense\n").unwrap();
@@ -277,7 +277,7 @@ fn a_node_that_was_stopped_continues_with_its_data() {
 }
 
 #[test]
-fn keys_made_ahead_are_kept_and_used() {
+fn pregenerated_keys_are_kept_and_used() {
     let folder = TempDir::new().unwrap();
     let init = || {
         let arguments = ["keys", "init", "--data", "roost-data", "--nodes", "1=10.0.0.1:7071"];

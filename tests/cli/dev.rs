@@ -57,7 +57,7 @@ impl Dev {
         (0..3).all(|node| TcpStream::connect((Ipv4Addr::LOCALHOST, self.port + node * 10)).is_err())
     }
 
-    /// The nodes' processes: what any of the supervisor's threads has started.
+    /// The node processes: the children of all supervisor threads.
     fn children(&self) -> Vec<u32> {
         let threads = std::fs::read_dir(format!("/proc/{}/task", self.process.id())).unwrap();
         let of_thread = |thread: std::io::Result<DirEntry>| {

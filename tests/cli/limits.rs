@@ -72,7 +72,7 @@ fn an_endless_response_ends_the_command() {
 }
 
 #[test]
-fn so_does_an_endless_listing() {
+fn an_endless_listing_ends_the_command() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     thread::spawn(move || {
@@ -95,7 +95,7 @@ fn so_does_an_endless_listing() {
 }
 
 #[test]
-fn so_does_an_endless_trace() {
+fn an_endless_trace_ends_the_command() {
     let folder = TempDir::new().unwrap();
     let mut replay = roost(folder.path());
     replay.args(["replay", "-", "--addr", &endless_server(), "--token", "t"]);

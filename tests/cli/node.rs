@@ -61,7 +61,7 @@ impl Node {
         self.welcome.last().unwrap().split('/').nth(2).unwrap()
     }
 
-    /// Runs a command to its end.
+    /// Runs a command to completion.
     pub(crate) fn run(&self, arguments: &[&str]) -> Output {
         run(self.folder.path(), arguments)
     }

@@ -20,7 +20,7 @@ const CLIENTS: usize = 800;
 const MESSAGES: usize = 300;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_whose_clients_want_all_files_keeps_its_log() {
+async fn clients_cannot_exhaust_the_file_descriptors_that_the_log_needs() {
     roost::open_files::raise_limit();
     let mut shell = roost_launcher::command("sh");
     let (folder, script) =

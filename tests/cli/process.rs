@@ -12,7 +12,7 @@ pub(crate) fn roost(folder: &Path) -> Command {
     command
 }
 
-/// Runs a command in a folder to its end.
+/// Runs a command in a folder to completion.
 pub(crate) fn run(folder: &Path, arguments: &[&str]) -> Output {
     roost(folder).args(arguments).output().unwrap()
 }

@@ -3,7 +3,7 @@
 use crate::node::Node;
 
 #[test]
-fn how_much_is_kept_is_shown_and_changed() {
+fn queue_limits_are_shown_and_changed() {
     let node = Node::start();
     assert_eq!(node.lines(&["queue"]), ["items=none", "time=none"]);
     assert_eq!(node.lines(&["queue", "items=100,000", "time=90d"]), ["items=100000", "time=90d"]);

@@ -33,7 +33,7 @@ fn a_dry_run_counts_and_changes_nothing() {
 }
 
 #[test]
-fn each_disk_setting_leaves_the_other_and_1m_is_never_a_guess() {
+fn disk_settings_are_independent_and_an_ambiguous_duration_is_rejected() {
     let node = Node::start();
     let id = group(&node);
     let both = ["when-full=let-go", "min-age=7d"];

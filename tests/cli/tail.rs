@@ -50,7 +50,7 @@ fn only_what_was_read_is_acknowledged() {
 }
 
 #[test]
-fn a_tail_ends_with_its_reader_though_nothing_comes() {
+fn an_idle_tail_exits_when_its_reader_closes_the_pipe() {
     let node = Node::start();
     send(&node, "alice", &["one"]);
     assert!(shell(&node, "| head -1").status.success());

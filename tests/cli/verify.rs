@@ -36,7 +36,7 @@ fn serve(folder: &TempDir) -> Output {
 }
 
 #[test]
-fn a_store_on_sled_is_read_whole_once_the_machine_was_started_again() {
+fn a_sled_store_is_verified_after_a_reboot() {
     let folder = TempDir::new().unwrap();
     write_config(&folder, "engine = 'sled'\n");
     let node = Node::start_in(folder);
@@ -60,7 +60,7 @@ fn a_store_on_sled_is_read_whole_once_the_machine_was_started_again() {
 }
 
 #[test]
-fn a_store_on_fjall_is_read_whole_where_that_is_asked_for() {
+fn a_fjall_store_is_verified_on_request() {
     let folder = TempDir::new().unwrap();
     write_config(&folder, "verify_store = true\n");
     let node = Node::start_in(folder);

@@ -86,7 +86,7 @@ async fn a_deleted_user_is_gone_though_the_leader_dies() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_reused_name_takes_neither_the_old_tokens_nor_the_old_acquaintances() {
+async fn a_reused_name_inherits_no_tokens_or_relations() {
     let cluster = Cluster::start(3).await;
     let (old_token, admin) = (cluster.node(0).token("ann"), cluster.node(0).admin());
     let mut ann = cluster.node(0).client("ann", "phone").await;

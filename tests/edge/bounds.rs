@@ -57,7 +57,7 @@ async fn an_overloaded_node_reports_it_and_keeps_accepted_writes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_does_not_read_costs_its_window_and_ends_alone() {
+async fn a_client_that_does_not_read_is_bounded_by_its_window_and_disconnected() {
     let node = TestNode::start_with(|edge| edge.write_timeout = Duration::from_millis(300)).await;
     let mut bob = node.websocket().await;
     bob.connect(&node.token("bob"), "phone", json!({ "window": 4_096 })).await;
@@ -113,7 +113,7 @@ async fn a_connection_ends_with_its_token() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn quic_clients_beyond_the_bounds_are_told_or_refused_before_they_cost_much() {
+async fn quic_clients_over_the_limits_are_rejected_early() {
     let node = TestNode::start_with(|edge| {
         edge.max_sessions = 1;
         edge.max_handshakes = 1;

@@ -13,7 +13,7 @@ fn contents(items: Vec<Value>) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_edited_message_is_pushed_with_its_new_body_and_read_so_from_then_on() {
+async fn an_edited_message_is_pushed_with_its_new_body_and_later_reads_return_it() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;

@@ -51,7 +51,7 @@ async fn a_voter_without_a_quorum_serves_only_administration_until_it_has_one() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_removed_node_ends_the_waits_for_its_feed() {
+async fn a_removed_node_ends_pending_feed_requests() {
     let cluster = Cluster::start(3).await;
     let index = cluster.follower();
     let path = format!("/v1/cluster/nodes/{}", index + 1);

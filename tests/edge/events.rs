@@ -216,7 +216,7 @@ async fn a_new_feeds_cursor_works_at_every_node() {
             }
         }
     };
-    // Nodes that have much to do are behind each other.
+    // Under load, nodes lag behind each other.
     let mut alice = cluster.node(0).client("alice", "phone").await;
     let busy = async {
         for batch in 0.. {

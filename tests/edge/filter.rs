@@ -164,7 +164,7 @@ async fn a_users_messages_stay_ordered_despite_a_slow_filter() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_filter_that_is_down_holds_nobody_up_and_its_rule_holds() {
+async fn an_unavailable_filter_blocks_nobody_and_its_failure_policy_applies() {
     let node = TestNode::start().await;
     let filter = Arc::new(MockFilter::default());
     let url = listen(&filter).await;
@@ -270,7 +270,7 @@ async fn a_rewritten_attempt_is_a_duplicate_of_an_overlapping_one_that_passed() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_connection_that_the_filter_closes_as_it_is_used_again_lets_nothing_pass() {
+async fn a_filter_connection_closed_on_reuse_lets_nothing_pass() {
     const REFUSAL: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 15\r\n\r\n{\"refuse\":\"no\"}";
     let node = TestNode::start().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -131,7 +131,7 @@ async fn a_read_shows_what_any_other_node_has_just_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn any_node_has_the_leadership_moved() {
+async fn any_node_accepts_a_leadership_transfer() {
     let cluster = Cluster::start(3).await;
     let admin = cluster.node(0).admin();
     for (asked, leader) in [(0, 2), (1, 3), (2, 1), (0, 1)] {
@@ -166,7 +166,7 @@ async fn a_node_that_is_lost_is_replaced_by_a_new_one() {
         .await;
     cluster.kill(2);
     let call = async |cluster: &Cluster, method: &str, path: &str, body: Option<Value>| {
-        // The second node does not lead: it passes this on.
+        // The second node is a follower, and forwards this.
         cluster.node(1).http(method, path, Some(&admin), body).await
     };
     let (status, gone) = call(&cluster, "DELETE", "/v1/cluster/nodes/3", None).await;
@@ -208,7 +208,7 @@ async fn a_leader_that_is_removed_hands_over_first() {
                 cluster.node(asked).http("DELETE", &path, Some(&admin), None).await;
             match status {
                 200 => break,
-                // The node that led has handed over, and does not know yet to whom.
+                // The former leader has stepped down, and does not know its successor yet.
                 503 => {}
                 _ => panic!("{status}: {gone}"),
             }
@@ -222,7 +222,7 @@ async fn a_leader_that_is_removed_hands_over_first() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_belongs_elsewhere_or_has_an_old_number_stays_out() {
+async fn a_node_of_another_cluster_or_with_an_old_id_cannot_join() {
     let cluster = Cluster::start(3).await;
     let other = TestNode::start().await;
     let admin = cluster.node(0).admin();
@@ -262,7 +262,7 @@ async fn only_administrators_are_served() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_backend_is_served_but_for_the_cluster() {
+async fn a_backend_may_use_all_routes_except_cluster_administration() {
     let node = TestNode::start().await;
     let backend = node.backend_token();
     for (method, path, status) in [
@@ -329,7 +329,7 @@ async fn request_errors_are_reported_in_json() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_node_shows_its_health_and_numbers() {
+async fn the_node_shows_its_health_and_metrics() {
     let node = TestNode::start().await;
     assert_eq!(node.http("GET", "/healthz", None, None).await.0, 200);
     assert_eq!(node.http("GET", "/openapi.json", None, None).await.1["openapi"], "3.1.0");

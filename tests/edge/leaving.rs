@@ -19,7 +19,7 @@ async fn a_client_that_leaves_during_connect_is_removed_at_once() {
     })
     .await;
     cluster.kill(1);
-    // Without a majority, this takes as long as a request may.
+    // Without a majority, this blocks until the request timeout.
     let node = cluster.node(0);
     let mut client = node.websocket().await;
     client.send(connect(&node.token("alice"))).await;
@@ -31,7 +31,7 @@ async fn a_client_that_leaves_during_connect_is_removed_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_asked_before_connect_is_answered_is_answered_after_it() {
+async fn requests_pipelined_behind_connect_are_answered_after_it() {
     let node = TestNode::start().await;
     let mut client = node.websocket().await;
     client.send(connect(&node.token("alice"))).await;

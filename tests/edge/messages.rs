@@ -21,7 +21,7 @@ async fn request_as(node: &TestNode, user: &str, request: Value) -> (u16, Value)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn messages_answer_mention_and_are_reacted_to() {
+async fn messages_support_replies_mentions_and_reactions() {
     let cluster = Cluster::start(3).await;
     let mut alice = cluster.node(0).client("alice", "phone").await;
     let mut bob = cluster.node(1).client("bob", "phone").await;
@@ -78,7 +78,7 @@ async fn messages_answer_mention_and_are_reacted_to() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_too_much_is_refused_by_its_name() {
+async fn an_oversized_field_is_named_in_the_error() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let users: Vec<String> = (0..10_000).map(|n| format!("user-{n}")).collect();
@@ -102,7 +102,7 @@ async fn what_is_too_much_is_refused_by_its_name() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_backend_does_in_a_users_name_what_the_user_could() {
+async fn a_backend_acts_on_behalf_of_a_user_with_the_users_rights() {
     let node = TestNode::start().await;
     let sent = json!({ "send": { "to": "bob", "client_id": "1", "body": "hi" } });
     let (status, sent) = request_as(&node, "alice", sent).await;

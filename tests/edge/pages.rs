@@ -31,7 +31,7 @@ async fn redeem_link(node: &TestNode, url: &str) -> (u16, Value) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pages_and_what_they_ask_for_are_in_the_binary() {
+async fn pages_and_their_assets_are_in_the_binary() {
     let node = TestNode::start().await;
     for path in ["/", "/console", "/api"] {
         let page = get(&node, path, &[]).await;
@@ -62,7 +62,7 @@ async fn pages_and_what_they_ask_for_are_in_the_binary() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_link_signs_in_two_people_of_its_own_once() {
+async fn a_link_signs_in_its_two_demo_users_once() {
     let node = TestNode::start().await;
     let request = Some(json!({ "page": "chat" }));
     let (status, link) = node.http("POST", "/v1/links", Some(&node.admin()), request).await;
@@ -181,7 +181,7 @@ async fn a_page_of_one_node_continues_at_the_next() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn only_a_node_of_roost_dev_has_others_killed() {
+async fn only_a_roost_dev_node_accepts_kill_requests() {
     let node = TestNode::start().await;
     let alice = node.token("alice");
     assert_eq!(node.http("GET", "/v1/dev", Some(&alice), None).await.0, 404);

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::support::{TestNode, eventually, free_address};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_start_that_fails_at_the_port_leaves_the_folder_to_the_next() {
+async fn a_failed_bind_releases_the_data_folder() {
     let (data, keys) = TestNode::start().await.stop().await;
     let other = TcpListener::bind(free_address()).await.unwrap();
     let address = other.local_addr().unwrap();

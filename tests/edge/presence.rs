@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use crate::cluster::Cluster;
 use crate::support::{JsonClient, NEVER, TestNode, code};
 
-/// Makes a group of these and the client's own user.
+/// Creates a group of these users and the client's own user.
 async fn group(client: &mut JsonClient, members: &[&str]) -> Value {
     let group = json!({ "kind": "group", "members": members, "client_id": "g" });
     client.ask(90, "create_conversation", group).await["ok"]["conversation"].clone()
@@ -98,7 +98,7 @@ async fn presence_lists_online_devices_and_then_pushes_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_device_that_comes_back_at_once_was_never_gone() {
+async fn a_quick_reconnect_is_not_reported_as_offline() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
@@ -132,7 +132,7 @@ async fn official_accounts_and_mini_programs_are_neither_online_nor_offline() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn watches_add_up_within_a_bound_and_end_with_a_request_for_nobody() {
+async fn watches_accumulate_up_to_a_limit_and_an_empty_request_clears_them() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let users = |from: u32| json!({ "users": (from..from + 1_000).collect::<Vec<_>>() });

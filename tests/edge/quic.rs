@@ -141,7 +141,7 @@ async fn messages_travel_and_bytes_stay_bytes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_request_may_come_in_pieces() {
+async fn a_request_may_arrive_in_fragments() {
     let node = TestNode::start().await;
     let mut alice = Client::connected(&node, "alice").await;
     let mut out = BytesMut::new();
@@ -170,7 +170,7 @@ async fn a_frame_that_is_too_long_is_refused_by_its_length() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nonsense_and_half_frames_end_the_connection() {
+async fn malformed_and_truncated_frames_end_the_connection() {
     let node = TestNode::start().await;
     let mut client = Client::open(&node).await;
     client.send.write_all(b"\x00\x00\x00\x03abc").await.unwrap();
@@ -183,7 +183,7 @@ async fn nonsense_and_half_frames_end_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_stopping_node_and_a_replaced_device_say_so() {
+async fn a_stopping_node_and_a_replaced_device_give_close_reasons() {
     let node = TestNode::start().await;
     let first = Client::connected(&node, "alice").await;
     let second = Client::connected(&node, "alice").await;
@@ -196,7 +196,7 @@ async fn a_stopping_node_and_a_replaced_device_say_so() {
 async fn a_connection_has_one_stream() {
     let node = TestNode::start().await;
     let client = Client::connected(&node, "alice").await;
-    // The handshake has said how many streams there may be: one that is granted opens at once.
+    // The handshake sets the stream limit, so a permitted stream would open at once.
     assert!(client.connection.open_bi().now_or_never().is_none(), "a second stream was granted");
     assert!(client.connection.open_uni().now_or_never().is_none(), "a one-way stream was granted");
     node.node.shutdown().await;

@@ -260,7 +260,7 @@ async fn set_up(node: &TestNode, user: &str, state: State) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_operation_refuses_who_may_not() {
+async fn every_operation_rejects_unauthorized_users() {
     let node = TestNode::start().await;
     // A new cluster takes a moment to activate the newest version.
     let mut alice = node.client("alice", "phone").await;
@@ -302,7 +302,7 @@ async fn requested(node: &TestNode, user: &str, kind: Kind, fields: Value) -> Va
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_is_done_for_a_token_that_has_ended() {
+async fn an_expired_token_authorizes_nothing() {
     let node = TestNode::start().await;
     let token = |exp: u64| {
         let key = EncodingKey::from_ed_pem(node.keys.token.private_pem.as_bytes()).unwrap();

@@ -42,7 +42,7 @@ async fn a_contact_request_is_sent_and_accepted() {
     let items = alice.items(2).await;
     assert_eq!(items[1]["relation"], json!({ "user": "bob", "contact": "yes" }));
 
-    // A backend does it in a user's name, at any node.
+    // A backend does it on behalf of a user, at any node.
     let node = cluster.node(2);
     let end = json!({ "set_relation": { "user": "bob", "contact": false } });
     let path = "/v1/users/alice/requests";
@@ -87,7 +87,7 @@ async fn a_block_holds_for_messages_groups_typing_and_presence() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_are_muted_and_banned_by_who_runs_a_group() {
+async fn members_are_muted_and_banned_by_group_admins() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;
@@ -126,7 +126,7 @@ async fn members_are_muted_and_banned_by_who_runs_a_group() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn newcomers_see_what_the_conversation_lets_them() {
+async fn new_members_see_history_according_to_the_conversations_setting() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let group = group(&mut alice, &["bob"]).await;
@@ -164,7 +164,7 @@ fn messages(page: &Value) -> Vec<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_arranges_its_conversations_for_all_of_its_devices() {
+async fn conversation_preferences_apply_to_all_of_a_members_devices() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut laptop = node.client("alice", "laptop").await;
@@ -191,7 +191,7 @@ async fn a_member_arranges_its_conversations_for_all_of_its_devices() {
     let now = shown(&mut laptop).await;
     let flags = |now: &Value| ["pinned", "hidden", "marked_unread"].map(|one| now[one] == true);
     assert_eq!(flags(&now), [true; 3], "{now}");
-    // Opening it takes the mark away; the next message brings it back into the list.
+    // Opening it clears the unread flag; the next message brings it back into the list.
     expect_ok(&mut laptop, 13, "read", json!({ "conversation": group, "seq": 1 })).await;
     expect_ok(&mut bob, 14, "send", message("2")).await;
     assert_eq!(flags(&shown(&mut alice).await), [true, false, false]);
@@ -208,7 +208,7 @@ async fn a_member_arranges_its_conversations_for_all_of_its_devices() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn messages_are_pinned_and_one_sees_who_reacts() {
+async fn messages_are_pinned_and_reactions_list_their_users() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let mut bob = node.client("bob", "phone").await;

@@ -142,7 +142,7 @@ async fn pushed(pushes: &mut Pushes, count: usize) -> (Vec<Item>, ItemsPush) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_with_a_mark_starts_over_and_then_continues() {
+async fn a_client_with_a_resume_token_starts_over_and_then_continues() {
     for transport in TRANSPORTS {
         let fixture = Fixture::new(true).await;
         send_text(&fixture.node, "lost", 6..=9).await;
@@ -178,7 +178,7 @@ async fn a_client_with_a_mark_starts_over_and_then_continues() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_mark_of_the_time_before_the_backup_continues_as_if_nothing_had_been() {
+async fn a_resume_token_from_before_the_backup_stays_valid() {
     let fixture = Fixture::new(true).await;
     let mark = fixture.mark.clone().expect("it gives marks");
     let node = fixture.restore(true).await;
@@ -221,7 +221,7 @@ impl LegacyClient {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_without_marks_gets_what_is_new_in_order_and_once() {
+async fn a_client_without_resume_tokens_gets_new_items_once_and_in_order() {
     for (transport, marks) in [(Transport::Quic, false), (Transport::WebSocketJson, true)] {
         let fixture = Fixture::new(marks).await;
         send_text(&fixture.node, "lost", 6..=9).await;
@@ -246,7 +246,7 @@ async fn a_client_without_marks_gets_what_is_new_in_order_and_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lasting_clients_live_through_a_restore() {
+async fn reconnecting_clients_survive_a_restore() {
     let fixture = Fixture::new(true).await;
     let mut clients = Vec::new();
     for (index, transport) in TRANSPORTS.into_iter().enumerate() {
@@ -293,7 +293,7 @@ pub(crate) async fn next(items: &mut Items, count: usize) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_asked_with_a_position_of_before_is_answered_at_once() {
+async fn a_request_with_a_position_from_before_the_restore_does_not_wait() {
     let fixture = Fixture::new(true).await;
     send_text(&fixture.node, "lost", 6..=9).await;
     let admin = fixture.node.admin();

@@ -14,7 +14,7 @@ async fn visible_bodies(client: &mut JsonClient, id: u64, conversation: &Value) 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_all_devices_have_is_gone() {
+async fn messages_delivered_to_all_devices_are_purged() {
     let cluster = Cluster::start(3).await;
     let mut alice = cluster.node(0).client("alice", "phone").await;
     let mut phone = cluster.node(1).client("bob", "phone").await;

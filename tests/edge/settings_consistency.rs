@@ -163,7 +163,7 @@ async fn an_event_never_goes_to_an_address_that_its_webhook_had_before() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_that_was_paused_goes_by_the_changes_that_it_missed() {
+async fn a_node_that_was_paused_applies_the_changes_that_it_missed() {
     let cluster = Cluster::start(3).await;
     let mut clients = clients(&cluster).await;
     let mut bobs = Vec::new();
@@ -195,7 +195,7 @@ async fn a_node_that_was_paused_goes_by_the_changes_that_it_missed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_without_a_majority_does_not_go_by_policies_that_may_be_stale() {
+async fn a_node_without_a_majority_does_not_use_policies_that_may_be_stale() {
     // The requests time out before the node closes its sessions for lack of a leader.
     let mut cluster =
         Cluster::start_with(2, |edge| edge.request_timeout = Duration::from_secs(3)).await;

@@ -26,7 +26,7 @@ async fn send_to_bob(node: &TestNode, count: u64, bytes: usize) {
     }
 }
 
-/// Connects Bob with a small receive buffer, so that the node notices his pace.
+/// Connects Bob with a small receive buffer, so that the node sees backpressure.
 async fn bob(node: &TestNode, window: u64) -> JsonClient {
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(16 * 1024).unwrap();

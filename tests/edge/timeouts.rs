@@ -68,7 +68,7 @@ impl RawClient {
 const HEALTH: &str = "GET /healthz HTTP/1.1\r\nHost: roost\r\n\r\n";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn clients_that_read_no_answer_keep_nobody_out() {
+async fn clients_that_read_no_responses_do_not_block_others() {
     let node = TestNode::start_with(|edge| {
         edge.max_http_connections = 2;
         edge.write_timeout = Duration::from_secs(8);
@@ -94,7 +94,7 @@ async fn clients_that_read_no_answer_keep_nobody_out() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_request_comes_in_time_or_the_connection_ends() {
+async fn a_slow_request_times_out_and_closes_the_connection() {
     let node = TestNode::start_with(|edge| {
         edge.connect_timeout = Duration::from_millis(300);
         edge.request_timeout = Duration::from_millis(300);
@@ -170,7 +170,7 @@ async fn a_silent_new_connection_gives_up_its_slot() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_frame_that_never_ends_is_not_waited_for_though_its_client_lives() {
+async fn an_unfinished_frame_times_out_even_if_the_client_answers_pings() {
     let node = TestNode::start_with(|edge| {
         edge.keep_alive = Duration::from_millis(100);
         edge.idle_timeout = Duration::from_secs(4);

@@ -42,7 +42,7 @@ async fn a_message_reaches_sender_and_recipient_and_is_acknowledged() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn reads_show_what_was_done() {
+async fn reads_reflect_earlier_writes() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let group =
@@ -98,7 +98,7 @@ async fn reads_show_what_was_done() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_window_has_a_bound_and_the_reply_says_which() {
+async fn the_window_is_capped_and_the_reply_reports_it() {
     let node = TestNode::start().await;
     for (request, given) in [(MAX_WINDOW, MAX_WINDOW), (MAX_WINDOW + 1, MAX_WINDOW), (7, 7)] {
         let mut alice = node.websocket().await;
@@ -110,7 +110,7 @@ async fn a_window_has_a_bound_and_the_reply_says_which() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_device_gets_what_it_missed_within_its_window_then_what_comes() {
+async fn a_device_gets_what_it_missed_within_its_window_then_live_items() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     for n in 1..=10 {
@@ -226,7 +226,7 @@ async fn bad_tokens_end_the_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn bad_frames_end_the_connection_with_a_word() {
+async fn bad_frames_end_the_connection_with_a_reason() {
     let node = TestNode::start().await;
     let bad = [
         Message::text("hello"),
@@ -246,7 +246,7 @@ async fn bad_frames_end_the_connection_with_a_word() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_client_that_says_goodbye_is_answered() {
+async fn a_clients_close_frame_is_answered() {
     let node = TestNode::start().await;
     let mut alice = node.client("alice", "phone").await;
     let goodbye = CloseFrame { code: 1001.into(), reason: "the tab was closed".into() };
@@ -263,7 +263,7 @@ async fn a_client_that_says_goodbye_is_answered() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_same_device_replaces_itself() {
+async fn a_new_connection_of_a_device_replaces_the_old_one() {
     let node = TestNode::start().await;
     let mut first = node.client("alice", "phone").await;
     let mut other = node.client("alice", "laptop").await;

@@ -113,7 +113,7 @@ fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
 }
 
 #[test]
-fn what_a_lost_history_handed_out_leads_nowhere_however_often_a_backup_is_restored() {
+fn identifiers_from_a_lost_history_stay_invalid_across_repeated_restores() {
     let mut cluster = Cluster::start(1, &[]);
     let run_ok = |command: &mut Command| {
         let output = command.output().unwrap();

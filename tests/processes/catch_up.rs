@@ -6,12 +6,12 @@ use crate::harness::{Cluster, Sender, body_of, connected, eventually};
 
 /// Entries kept behind a checkpoint: few, so that the log is purged soon.
 const KEEP_ENTRIES: &str = "50";
-/// The smallest bound there is, so that checkpoints come soon.
+/// The minimum dirty-memory limit, so that checkpoints come soon.
 const DIRTY_BYTES: &str = "16MiB";
 const BODY_BYTES: usize = 60 * 1024;
 
 #[test]
-fn a_follower_away_past_the_logs_purge_catches_up_by_a_snapshot() {
+fn a_follower_behind_the_purged_log_catches_up_by_snapshot() {
     let mut cluster =
         Cluster::start(3, &["--log-keep-entries", KEEP_ENTRIES, "--dirty-bytes", DIRTY_BYTES]);
     let mut alice = Sender::new(&cluster, "alice");

@@ -1,4 +1,4 @@
-//! `roost erasure` on real nodes, judged by the decompressed contents of their data directories.
+//! `roost erasure` on real nodes, checked against the decompressed contents of their data directories.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::harness::{Cluster, eventually, output_text};
 const KEPT: &str = "kqzvwxjkeptm";
 const ERASED: [&str; 4] = ["rxqjzrecalledq", "uzqxjauthorz", "xjqzvgroupx", "nvqzxtitlej"];
 
-/// Which of a node's parts have a word.
+/// Which of a node's storage components contain a word.
 fn parts_with(cluster: &Cluster, node: usize, word: &str) -> BTreeSet<String> {
     let (data, mut found) = (cluster.data(node), BTreeSet::new());
     // The index stores a word's middle backwards.
@@ -98,7 +98,7 @@ fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
 }
 
 #[test]
-fn a_pass_has_the_log_backed_up_early_and_erases_the_names_of_files() {
+fn erasure_triggers_an_early_log_backup_and_erases_the_names_of_files() {
     let cluster = Cluster::start(1, &[]);
     let (file, backups) = (cluster.folder().join(ERASED[0]), cluster.folder().join("backups"));
     std::fs::write(&file, "content").unwrap();

@@ -107,7 +107,7 @@ fn a_failing_schedule_does_not_fill_the_disk_with_deleted_files() {
 }
 
 #[test]
-fn a_backup_is_whole_or_fails() {
+fn a_backup_is_complete_or_fails() {
     let cluster = start(1, &[]);
     let saved = cluster.folder().join("saved");
     let backup = |words: &str| run_ok(node_command(&cluster, 0, words).arg(&saved));

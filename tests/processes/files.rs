@@ -100,7 +100,7 @@ pub(crate) fn recall(cluster: &Cluster, node: usize, message: &Value) {
     assert_eq!(cluster.ask(node, "DELETE", &path, &json!({})).unwrap().0, 200);
 }
 
-/// The files in the folders of a folder.
+/// The files in a folder's subfolders.
 pub(crate) fn nested_files(folder: &Path) -> Vec<PathBuf> {
     let folders = fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap().path());
     let entries = folders.flat_map(|folder| fs::read_dir(folder).into_iter().flatten());

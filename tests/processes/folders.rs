@@ -9,7 +9,7 @@ use crate::harness::{Cluster, Sender, eventually, output_text, roost};
 use crate::repair::{await_log_text, await_voters};
 
 #[test]
-fn an_older_copy_elects_nobody_and_rejoins_under_a_new_number() {
+fn a_node_on_a_stale_folder_does_not_vote_and_rejoins_under_a_new_id() {
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
     alice.send(&cluster, "bob", "before the copy");
@@ -18,7 +18,7 @@ fn an_older_copy_elects_nobody_and_rejoins_under_a_new_number() {
     let (data, copy) = (cluster.data(2), cluster.folder().join("copy"));
     assert!(Command::new("cp").arg("-a").args([&data, &copy]).status().unwrap().success());
 
-    // Node 2 records the later run: a number, an id of 64 bits, and its steps.
+    // Node 2 records the restart, which adds a run number, a 64-bit ID and a step count to this file.
     let record = cluster.data(1).join("shards/0/runs");
     let bytes = || fs::metadata(&record).unwrap().len();
     let before = bytes();
@@ -52,13 +52,13 @@ fn an_older_copy_elects_nobody_and_rejoins_under_a_new_number() {
 }
 
 #[test]
-fn a_node_that_lost_its_volume_founds_nothing_and_rejoins_each_time() {
+fn a_node_that_lost_its_volume_does_not_bootstrap_and_rejoins_each_time() {
     let mut cluster = Cluster::start(3, &["--rejoin", "true"]);
     Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
     let record = cluster.keys().join("node-1.member");
     eventually("the keys show the membership", || record.exists().then_some(()));
 
-    // As the first node of a cluster that grew by invitation is started: without `peers`.
+    // Start without `peers`, like the first node of a cluster that grew by invitation.
     let empty = cluster.folder().join("empty");
     let mut serve = roost();
     serve.arg("serve").arg("--data").arg(&empty).arg("--keys").arg(cluster.keys());
@@ -84,7 +84,7 @@ fn a_node_that_lost_its_volume_founds_nothing_and_rejoins_each_time() {
 }
 
 #[test]
-fn a_setting_forbids_founding() {
+fn a_setting_forbids_bootstrapping() {
     let mut cluster = Cluster::stopped(1, &["--found-cluster", "false"]);
     cluster.restart(0);
     await_log_text(&cluster, 0, "this node does not bootstrap a cluster");

@@ -28,7 +28,7 @@ struct TracePrefix {
 }
 
 #[test]
-fn a_made_up_trace_survives_kills_and_a_restore() {
+fn a_synthetic_trace_survives_kills_and_a_restore() {
     let text = trace::generate(&Shape { days: 2, messages_per_day: 900, users: 12 });
     let folder = TempDir::new().unwrap();
     let part = TracePrefix {
@@ -66,7 +66,7 @@ fn assert_survives(parts: &[TracePrefix]) {
         Cluster::stopped(3, &["--memory", "256MiB"]).with_default_timeouts().launch(None);
     let mut stored = 0;
     for part in parts {
-        // Each message from every node here.
+        // Here every message is verified on every node.
         let mut command = replay(&cluster, part);
         command.args(["--verify-members", "1", "--verify-nodes", "all"]);
         // The progress goes into a file: a pipe that nobody reads would fill.

@@ -44,7 +44,7 @@ fn await_removed(cluster: &Cluster, node: usize) {
 }
 
 #[test]
-fn the_one_node_that_is_left_continues_with_all_it_has() {
+fn the_last_survivor_recovers_with_all_its_data() {
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
     let mut sent: Vec<String> = (0..20).map(|n| format!("before {n}")).collect();
@@ -74,14 +74,14 @@ fn the_one_node_that_is_left_continues_with_all_it_has() {
         assert!(output_text(&done).contains("may be missing"), "{}", output_text(&done));
     }
 
-    // Its settings name the lost nodes still.
+    // Its settings still list the lost nodes.
     cluster.restart(0);
     cluster.await_ready(0);
     assert_eq!(bobs_messages(&cluster, 0), sent);
     let status = cluster.status(0).unwrap();
     assert_eq!(status["nodes"].as_object().unwrap().len(), 1, "{status}");
 
-    // One with all it had, one with nothing: together they would be a majority of three.
+    // One with its data, one wiped: together they would be a majority of three.
     cluster.restart(1);
     cluster.restart(2);
     await_removed(&cluster, 1);
@@ -123,7 +123,7 @@ fn a_node_that_was_removed_sends_its_clients_to_others() {
 }
 
 #[test]
-fn a_node_without_which_there_would_be_no_majority_is_not_removed() {
+fn a_removal_that_would_lose_quorum_is_refused() {
     let mut cluster = Cluster::start(3, &[]);
     let leader = cluster.leader();
     let (lost, other) = ((leader + 1) % 3, (leader + 2) % 3);

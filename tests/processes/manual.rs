@@ -78,7 +78,7 @@ impl Machines {
         shell
     }
 
-    /// Runs a command that ends; it must succeed.
+    /// Runs a command to completion, and asserts success.
     fn run(&self, machine: usize, command: &str) {
         let output = self.shell(machine, command).output().unwrap();
         assert!(output.status.success(), "{command}\n{}", output_text(&output));
@@ -179,7 +179,7 @@ fn data_folder_command() -> &'static str {
 #[test]
 fn three_machines_are_a_cluster_whose_nodes_move_and_are_replaced() {
     let machines = Machines::new();
-    // Keys are made in the home of a sixth machine, and stay there with the authority's.
+    // Keys are generated on a sixth machine, which keeps the CA's private key.
     machines.run(6, command("Three nodes", "roost keys init"));
     let inviter = machines.path(6, "home/keys");
     let first = command("Three nodes", "roost serve --keys");

@@ -31,7 +31,7 @@ fn send(alice: &mut Sender, cluster: &Cluster, range: std::ops::RangeInclusive<u
 }
 
 #[test]
-fn a_device_gets_what_it_missed_then_what_comes_on_another_node_after_the_leader_died() {
+fn a_device_gets_what_it_missed_then_live_items_on_another_node_after_the_leader_died() {
     let mut cluster = Cluster::start(3, &[]);
     let leader = cluster.leader();
     let (first, second) = ((leader + 1) % 3, (leader + 2) % 3);

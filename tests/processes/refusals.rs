@@ -131,7 +131,7 @@ fn a_bad_token_and_a_device_that_is_replaced_end_the_connection_permanently() {
 }
 
 #[test]
-fn frames_that_are_no_envelopes_close_the_connection_and_the_node_continues() {
+fn malformed_frames_close_the_connection_and_the_node_continues() {
     let cluster = Cluster::start(1, &[]);
     let address = cluster.address(0);
     let nonsense: [(&str, u8, Vec<u8>); 4] = [

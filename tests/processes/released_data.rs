@@ -26,7 +26,7 @@ pub(crate) fn unpack(release: &str, engine: &str) -> TempDir {
     folder
 }
 
-/// Starts today's build on these data folders.
+/// Starts the current build on these data folders.
 pub(crate) fn start_on(folders: &[&Path]) -> Cluster {
     let cluster = Cluster::stopped(folders.len(), &[]);
     for (node, folder) in folders.iter().enumerate() {

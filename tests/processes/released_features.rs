@@ -1,4 +1,4 @@
-//! On the data directories and backups of releases 40f098e and ede8f65, today's build responds as they did.
+//! On the data directories and backups of releases 40f098e and ede8f65, the current build responds as they did.
 //! `tests/released/record_features.py` had them write the archives, and says what they hold.
 
 use std::fs;
@@ -29,7 +29,7 @@ fn recordings() -> impl Iterator<Item = (&'static str, &'static str)> {
         .flat_map(|release| ENGINES.map(|engine| (release, engine)))
 }
 
-/// Starts today's build on the recorded node, with a read-only bucket that serves the recorded objects.
+/// Starts the current build on the recorded node, with a read-only bucket that serves the recorded objects.
 fn start_with_bucket(stored: &Path) -> Cluster {
     let cluster = Cluster::stopped(1, &[]);
     fs::rename(stored.join("node"), cluster.data(0)).unwrap();

@@ -142,7 +142,7 @@ fn systemd_is_notified_of_a_stop_only_when_the_process_ends() {
 
 /// Regression test: with seed 1 of `roost-jepsen run --faults damage`, a node exited at every start.
 #[test]
-fn damage_that_is_met_while_the_log_is_replayed_is_repaired() {
+fn corruption_found_during_log_replay_is_repaired() {
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
     let victim = (cluster.leader() + 1) % 3;
@@ -206,9 +206,9 @@ fn a_repair_keeps_the_corrupt_store_and_is_not_repeated_for_the_same_fault() {
     assert_eq!((repair_count(&cluster, 2), quarantined(&cluster, 2).len()), (2, 2));
 }
 
-/// An earlier release took a value over a limit for damage, on all nodes at once.
+/// An earlier release mistook an oversized value for corruption, on all nodes at once.
 #[test]
-fn repairs_that_another_build_began_on_every_node_hold_up_none() {
+fn repairs_that_another_build_began_on_every_node_block_no_startup() {
     let mut cluster = Cluster::start(3, &[]);
     Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
     cluster.await_equal_states();
@@ -257,12 +257,12 @@ pub(crate) fn await_log_text(cluster: &Cluster, node: usize, words: &str) {
 }
 
 #[test]
-fn a_node_without_a_whole_log_rejoins_under_a_new_id() {
+fn a_node_with_a_damaged_log_rejoins_under_a_new_id() {
     let mut cluster = Cluster::start(3, &[]);
     let mut alice = Sender::new(&cluster, "alice");
     alice.send(&cluster, "bob", "before");
 
-    // The first node, which would form a cluster of its own if it took itself for new.
+    // The first node, which would form a cluster of its own if it considered itself new.
     let segment = kill_and_get_log(&mut cluster, 0).join("0000000001.log");
     let mut bytes = fs::read(&segment).unwrap();
     bytes[4096 + 8] ^= 1;
@@ -295,7 +295,7 @@ fn a_node_without_a_whole_log_rejoins_under_a_new_id() {
 }
 
 #[test]
-fn without_the_authority_or_a_majority_of_the_others_nothing_is_given_up() {
+fn without_the_authority_or_a_majority_of_the_others_no_data_is_discarded() {
     let mut cluster = Cluster::start(3, &[]);
     Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
     fs::remove_dir_all(kill_and_get_log(&mut cluster, 2)).unwrap();

@@ -29,7 +29,7 @@ const TRACE_FOLDER: &str = "ROOST_TRACE_DIR";
 const REAL_LINES: usize = 60_000;
 
 #[test]
-fn a_made_up_trace_arrives_whole_while_nodes_are_killed() {
+fn a_synthetic_trace_arrives_whole_while_nodes_are_killed() {
     let text = trace::generate(&Shape { days: 6, messages_per_day: 1_500, users: 60 });
     let messages = trace::messages(&text);
     let cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(None);

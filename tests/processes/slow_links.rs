@@ -118,7 +118,7 @@ fn join(cluster: &mut Cluster, link: &NarrowLink, leader: usize, remote: &str) -
 }
 
 #[test]
-fn a_snapshot_a_join_and_a_backup_cross_a_narrow_link_while_messages_flow() {
+fn a_snapshot_a_join_and_a_backup_cross_a_slow_link_while_messages_flow() {
     catch_up_join_and_back_up(4);
 }
 
@@ -159,7 +159,7 @@ fn a_cluster_that_cannot_elect_a_leader_names_the_latency_with_which_it_can() {
 }
 
 #[test]
-fn nodes_that_disagree_say_so_and_a_founder_that_avoids_leading_hands_over() {
+fn mismatched_settings_are_reported_and_a_first_node_that_avoids_leading_hands_over() {
     let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts();
     (1..3).for_each(|node| cluster.restart(node));
     cluster.set("--peer-latency=300ms");

@@ -142,7 +142,7 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
         at(1_000)
     );
 
-    // It says why, and harms nothing.
+    // It reports the reason, and leaves the data intact.
     cluster.stop(0);
     cluster.restart_program(0, Some(&old));
     let refused = cluster.await_exit(0);

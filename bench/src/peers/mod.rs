@@ -15,7 +15,7 @@ pub(crate) mod redis;
 /// Where the other systems are installed.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Peers {
-    /// The folder that `bench/install-peers` filled; what it lacks is looked for on this system
+    /// The directory of `bench/install-peers`; missing programs are looked up on this system
     #[arg(long, value_name = "DIR", default_value = "target/peers")]
     peers: PathBuf,
 }

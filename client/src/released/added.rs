@@ -18,7 +18,7 @@ use crate::error::ClientError;
 use crate::requests::wrong_response;
 
 /// Maximum pushes buffered for the slowest reader.
-const MAX_WAITING: usize = 256;
+const MAX_BUFFERED: usize = 256;
 
 /// The operations of a node that [`Calls`](crate::Calls) lacks. A message is sent into a thread, or as a streaming one,
 /// by its [`Body`](roost_protocol::Body).
@@ -52,7 +52,7 @@ pub trait AddedCalls: Sync {
         expect(self.call_any(AnyOperation::Added(signal.into())), |_| Some(()))
     }
 
-    /// Adds a piece at `offset` to a streaming message; returns the offset from which the node needs the text next.
+    /// Appends a chunk at `offset` to a streaming message; returns the offset from which the node needs the text next.
     fn append(
         &self,
         conversation: CompactString,
@@ -60,10 +60,10 @@ pub trait AddedCalls: Sync {
         offset: u64,
         body: String,
     ) -> impl Future<Output = Result<u64, ClientError>> + Send {
-        let mut piece = Append::default();
-        (piece.conversation, piece.seq, piece.offset, piece.body) =
+        let mut chunk = Append::default();
+        (chunk.conversation, chunk.seq, chunk.offset, chunk.body) =
             (conversation, seq, offset, body);
-        expect(self.call_any(AnyOperation::Added(piece.into())), |answer| match answer {
+        expect(self.call_any(AnyOperation::Added(chunk.into())), |answer| match answer {
             AnyAnswer::Added(AddedAnswer::Appended(appended)) => Some(appended.offset),
             _ => None,
         })
@@ -146,12 +146,12 @@ pub(crate) fn any_answer(response: Response) -> Result<AnyAnswer, ClientError> {
     AnyAnswer::from_current(response).ok_or_else(wrong_response)
 }
 
-/// Signals, pieces of streaming messages, and changes of watched profiles. A reader that falls behind loses the oldest.
+/// Signals, chunks of streaming messages, and changes of watched profiles. A reader that falls behind loses the oldest.
 #[derive(Debug)]
 pub struct AddedPushes(broadcast::Receiver<AddedPush>);
 
 impl AddedPushes {
-    /// The next one; `None` once the connection or the client, with all its handles, is gone.
+    /// The next event; `None` once the connection or the client, with all its handles, is gone.
     pub async fn next(&mut self) -> Option<AddedPush> {
         loop {
             match self.0.recv().await {
@@ -169,7 +169,7 @@ pub(crate) struct Listeners(Arc<OnceLock<broadcast::Sender<AddedPush>>>);
 
 impl Listeners {
     pub(crate) fn listen(&self) -> AddedPushes {
-        AddedPushes(self.0.get_or_init(|| broadcast::Sender::new(MAX_WAITING)).subscribe())
+        AddedPushes(self.0.get_or_init(|| broadcast::Sender::new(MAX_BUFFERED)).subscribe())
     }
 
     pub(crate) fn notify(&self, push: AddedPush) {

@@ -16,7 +16,7 @@ pub use quic::QuicSocket;
 use crate::error::{ClientError, CloseReason};
 use crate::options::{ConnectOptions, Transport};
 use crate::traffic::Traffic;
-use crate::wss::{Secured, Wss};
+use crate::wss::{TlsParameters, Wss};
 
 /// The writing half.
 pub(crate) enum Sink {
@@ -43,7 +43,9 @@ pub(crate) async fn open(
     let implied = is_public.then(Wss::default);
     match (options.transport, wss.or(implied.as_ref())) {
         (Transport::Quic, None) => open_quic(options, traffic).await,
-        (Transport::Quic, Some(wss)) if !is_public => open_either(options, traffic, wss).await,
+        (Transport::Quic, Some(wss)) if !is_public => {
+            open_with_fallback(options, traffic, wss).await
+        }
         (_, Some(wss)) => open_wss(options, traffic, wss).await,
         (_, None) => open_websocket(options, traffic, None).await,
     }
@@ -57,7 +59,7 @@ async fn open_quic(options: &ConnectOptions, traffic: &Traffic) -> Result<Opened
 async fn open_websocket(
     options: &ConnectOptions,
     traffic: &Traffic,
-    tls: Option<Secured>,
+    tls: Option<TlsParameters>,
 ) -> Result<Opened, ClientError> {
     let (sink, source) = websocket::open(options, traffic, tls).await?;
     Ok((options.transport, Sink::WebSocket(sink), Source::WebSocket(source)))
@@ -73,41 +75,41 @@ async fn open_wss(
     if options.transport == Transport::Quic {
         options.transport = Transport::WebSocketMessagePack;
     }
-    open_websocket(&options, traffic, Some(wss.secured(&options)?)).await
+    open_websocket(&options, traffic, Some(wss.tls_parameters(&options)?)).await
 }
 
-/// Tries QUIC, and `wss` beside it once that has failed or takes long. The first handshake to end wins.
-async fn open_either(
+/// Tries QUIC, and races `wss` against it if it fails or is slow. The first completed handshake wins.
+async fn open_with_fallback(
     options: &ConnectOptions,
     traffic: &Traffic,
     wss: &Wss,
 ) -> Result<Opened, ClientError> {
     let mut quic = pin!(open_quic(options, traffic).fuse());
-    let mut failed = None;
+    let mut quic_error = None;
     match timeout(wss.fallback_after.min(options.connect_timeout / 2), &mut quic).await {
-        Ok(Err(error @ ClientError::Connect { .. })) => failed = Some(error),
+        Ok(Err(error @ ClientError::Connect { .. })) => quic_error = Some(error),
         Ok(result) => return result,
         Err(_) => {}
     }
     let mut fallback = pin!(open_wss(options, traffic, wss).fuse());
-    let (mut refused, mut has_waited) = (None, false);
+    let (mut wss_error, mut has_waited) = (None, false);
     // A blocked UDP port never fails. The caller's timeout would hide why `wss` did.
     let mut time_limit =
         pin!(sleep(options.connect_timeout.saturating_sub(wss.fallback_after) * 9 / 10));
-    while refused.is_none() || failed.is_none() && !has_waited {
+    while wss_error.is_none() || quic_error.is_none() && !has_waited {
         tokio::select! {
             opened = &mut quic => match opened {
                 Ok(opened) => return Ok(opened),
-                Err(error) => failed = Some(error),
+                Err(error) => quic_error = Some(error),
             },
             opened = &mut fallback => match opened {
-                Err(error @ ClientError::Connect { .. }) => refused = Some(error),
+                Err(error @ ClientError::Connect { .. }) => wss_error = Some(error),
                 opened => return opened,
             },
             () = &mut time_limit, if !has_waited => has_waited = true,
         }
     }
-    let [quic, wss] = [failed, refused].map(|error| match error {
+    let [quic, wss] = [quic_error, wss_error].map(|error| match error {
         Some(ClientError::Connect { reason, .. }) => reason,
         _ => "timed out".to_owned(),
     });

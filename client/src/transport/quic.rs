@@ -19,7 +19,7 @@ use crate::traffic::{Metered, Traffic};
 /// Minimum free buffer space for a read.
 const READ_BYTES: usize = 16 * 1024;
 /// How long a stream that ended waits for the connection's own reason.
-const REASON_WAIT: Duration = Duration::from_millis(500);
+const CLOSE_REASON_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The writing half.
 pub(crate) struct QuicSink {
@@ -171,7 +171,7 @@ impl QuicSource {
 
 /// The stream ended; the connection's own reason usually follows at once and says more.
 async fn ended(connection: &Connection, what: String) -> CloseReason {
-    match tokio::time::timeout(REASON_WAIT, connection.closed()).await {
+    match tokio::time::timeout(CLOSE_REASON_TIMEOUT, connection.closed()).await {
         Ok(error) => reason(&error),
         Err(_) => CloseReason::lost(what),
     }

@@ -17,7 +17,7 @@ use super::{connect_error, resolve};
 use crate::error::{ClientError, CloseReason};
 use crate::options::{ConnectOptions, Transport};
 use crate::traffic::{Metered, Traffic};
-use crate::wss::Secured;
+use crate::wss::TlsParameters;
 
 /// Read buffer size. The library zeroes the buffer before each read, and few envelopes are longer.
 const READ_BUFFER_BYTES: usize = 8 * 1024;
@@ -39,7 +39,7 @@ pub(crate) struct WebSocketSource(SplitStream<WebSocketStream<Box<dyn Socket>>>)
 pub(super) async fn open(
     options: &ConnectOptions,
     traffic: &Traffic,
-    tls: Option<Secured>,
+    tls: Option<TlsParameters>,
 ) -> Result<(WebSocketSink, WebSocketSource), ClientError> {
     let stream = TcpStream::connect(resolve(options).await?.as_slice())
         .await
@@ -48,7 +48,7 @@ pub(super) async fn open(
     // Below TLS, which yields only whole records.
     let stream = Metered(stream, traffic.clone());
     let (scheme, stream): (_, Box<dyn Socket>) = match tls {
-        Some(Secured { connector, name }) => {
+        Some(TlsParameters { connector, name }) => {
             let stream = connector.connect(name, stream).await;
             ("wss", Box::new(stream.map_err(|error| connect_error(options, &error))?))
         }

@@ -173,7 +173,7 @@ async fn a_certificate_counts_only_with_its_authority_and_name() {
 }
 
 #[tokio::test]
-async fn nobody_at_the_endpoint_is_an_error_to_connect() {
+async fn a_closed_port_is_a_connect_error() {
     for transport in TRANSPORTS {
         let node = Node::start(1, &Cluster::new()).await;
         let mut options = options(&node, transport);

@@ -107,7 +107,7 @@ async fn sends_keep_their_order_when_they_are_repeated() {
 }
 
 #[tokio::test]
-async fn a_node_that_cannot_serve_now_is_asked_again_and_then_left() {
+async fn an_unavailable_node_is_retried_before_failover() {
     let cluster = Cluster::new();
     let nodes = nodes(2, &cluster).await;
     cluster.fault(1, Fault::Refuse(u64::MAX, ErrorCode::NotAvailable));
@@ -130,7 +130,7 @@ async fn a_permanent_error_is_not_retried() {
 }
 
 #[tokio::test]
-async fn a_silent_node_is_left_for_the_next() {
+async fn a_silent_node_causes_failover() {
     for transport in TRANSPORTS {
         let cluster = Cluster::new();
         let nodes = nodes(2, &cluster).await;
@@ -159,7 +159,7 @@ async fn a_silent_node_is_skipped_while_there_are_others() {
 }
 
 #[tokio::test]
-async fn a_node_that_died_is_left_for_the_next() {
+async fn a_node_that_died_causes_failover() {
     for transport in TRANSPORTS {
         let cluster = Cluster::new();
         let mut nodes = nodes(2, &cluster).await;
@@ -194,7 +194,7 @@ async fn only_what_was_consumed_is_acknowledged() {
 }
 
 #[tokio::test]
-async fn an_acknowledgement_that_was_lost_is_repeated_though_the_consumer_rests() {
+async fn an_acknowledgement_that_was_lost_is_repeated_though_the_consumer_is_idle() {
     for transport in TRANSPORTS {
         let cluster = Cluster::new();
         let nodes = nodes(1, &cluster).await;
@@ -210,7 +210,7 @@ async fn an_acknowledgement_that_was_lost_is_repeated_though_the_consumer_rests(
 }
 
 #[tokio::test]
-async fn without_automatic_acknowledgement_the_window_is_all_there_is() {
+async fn without_automatic_acknowledgement_delivery_stops_at_the_window() {
     let cluster = Cluster::new();
     let nodes = nodes(1, &cluster).await;
     let mut options = options(&nodes, Transport::Quic);
@@ -278,7 +278,7 @@ async fn after_a_restore_the_whole_queue_is_redelivered_before_new_items() {
 }
 
 #[tokio::test]
-async fn a_position_of_an_earlier_run_goes_with_its_mark() {
+async fn a_saved_position_is_sent_with_its_resume_token() {
     let cluster = Cluster::new();
     let nodes = nodes(1, &cluster).await;
     let (client, mut items) = Client::connect(options(&nodes, Transport::Quic)).await.unwrap();
@@ -310,7 +310,7 @@ async fn a_replaced_device_does_not_come_back() {
 }
 
 #[tokio::test]
-async fn a_node_that_shuts_down_is_left_for_the_next() {
+async fn a_node_that_shuts_down_causes_failover() {
     let cluster = Cluster::new();
     let nodes = nodes(2, &cluster).await;
     cluster.fault(1, Fault::Close(CloseCode::ShuttingDown));

@@ -19,7 +19,7 @@ use roost_storage::model::{ConversationId, Message, UserId};
 use roost_storage::store::{ExpirySearch, HistoryRange, NEWEST_VERSION, ReleaseSearch, View};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::node::{DAY_MS, End, Node};
+use crate::node::{DAY_MS, Node, StopMode};
 
 const WORDS: [&str; 8] = ["red", "read", "green", "go", "北京烤鸭", "南京", "京北", "烤北京"];
 const QUERIES: [&str; 11] = [
@@ -44,7 +44,7 @@ fn prose(drawn: &[u8]) -> String {
 }
 
 /// Gives a command a text that queries can match.
-fn reword(command: &mut Command) {
+fn make_searchable(command: &mut Command) {
     let body = match command {
         Command::Send { body, .. }
         | Command::Revise { revision: Revision::Edit { body }, .. }
@@ -158,7 +158,7 @@ impl<'a> Run<'a> {
 
     fn apply(&mut self, commands: &[Command]) {
         let mut reworded = commands.to_vec();
-        reworded.iter_mut().for_each(reword);
+        reworded.iter_mut().for_each(make_searchable);
         if !self.is_cut_off {
             self.node.now_ms = self.leader.now_ms;
             self.node.apply(reworded.clone());
@@ -170,7 +170,7 @@ impl<'a> Run<'a> {
     }
 
     fn write(&mut self) {
-        const OFTEN: [Kind; 6] =
+        const FREQUENT_KINDS: [Kind; 6] =
             [Kind::Send, Kind::Post, Kind::Post, Kind::Revise, Kind::Amend, Kind::Wish];
         let jumps = u32::from(self.clock_jumps);
         let day_ms = DAY_MS.cast_signed();
@@ -185,7 +185,7 @@ impl<'a> Run<'a> {
         self.leader.now_ms = self.leader.now_ms.saturating_add_signed(later_ms).max(settled_ms);
         let now_ms = self.leader.now_ms;
         let draw = |_| match self.rng.chance(25) {
-            true => self.generator.draw_kind(self.rng.pick(&OFTEN), now_ms),
+            true => self.generator.draw_kind(self.rng.pick(&FREQUENT_KINDS), now_ms),
             false => self.generator.draw(now_ms),
         };
         let commands: Vec<_> = (0..10).map(draw).collect();
@@ -214,8 +214,8 @@ impl<'a> Run<'a> {
             71..79 => self.compare(),
             79..84 => self.compare_settled(),
             84..89 => self.run_jobs(),
-            89..92 => self.node.restart(End::Kill),
-            92..94 => self.node.restart(End::Shutdown),
+            89..92 => self.node.restart(StopMode::Kill),
+            92..94 => self.node.restart(StopMode::Shutdown),
             94..96 => {
                 self.is_cut_off = true;
                 (0..4).for_each(|_| self.write());
@@ -330,7 +330,7 @@ fn search_equals_a_scan_of_history() {
         (0..200).for_each(|_| run.step());
         run.compare_settled();
         // After a restart, all deletions are purged at once.
-        run.node.restart(End::Shutdown);
+        run.node.restart(StopMode::Shutdown);
         run.compare_settled();
         run.check_files();
         assert_eq!(run.node.index.status().repairs, 0);

@@ -12,7 +12,7 @@ const PAIRS: &str = include_str!("everyday.txt");
 fn nine_of_ten_everyday_queries_find_their_message() {
     let pairs: Vec<_> = PAIRS.lines().map(|line| line.split_once(" | ").unwrap()).collect();
     let mut node = Node::new(|_| {});
-    node.say("ann", "bob", pairs.iter().map(|(text, _)| *text));
+    node.send("ann", "bob", pairs.iter().map(|(text, _)| *text));
     node.settle();
     let missed = pairs
         .iter()
@@ -46,7 +46,7 @@ fn the_index_finds_what_matching_every_message_finds() {
         queries.push(rng.pick(&["_", "_", "_", "_*", "\"_\""]).replace('_', &query));
     }
     let mut node = Node::new(|_| {});
-    node.say("ann", "bob", &texts);
+    node.send("ann", "bob", &texts);
     node.settle();
     let mut hits = 0;
     for query in &queries {

@@ -11,13 +11,13 @@ use roost_search::{Options, Space, State, Worker};
 use roost_storage::command::Command;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::node::{DAY_MS, End, Node};
+use crate::node::{DAY_MS, Node, StopMode};
 
 /// A stopped node whose saved index has two messages.
 fn saved(change: impl FnOnce(&mut Options)) -> Node {
     let mut node = Node::new(change);
-    node.say("ann", "bob", ["kept word", "secret word"]);
-    node.stop(End::Shutdown);
+    node.send("ann", "bob", ["kept word", "secret word"]);
+    node.stop(StopMode::Shutdown);
     assert!(node.stored_terms().contains("secret"));
     node
 }
@@ -91,7 +91,7 @@ fn damage_to_any_file_causes_a_rebuild() {
         damage(&path);
         let is_missing = !node.folder().join("manifest").exists();
         assert_eq!(rebuilds(&mut node).is_none(), is_missing, "{}", path.display());
-        node.stop(End::Shutdown);
+        node.stop(StopMode::Shutdown);
     }
 }
 
@@ -121,7 +121,7 @@ fn a_scrub_finds_damage_while_the_node_runs() {
     node.index.verify();
     node.settle();
     assert_eq!((node.index.status().repairs, node.bodies("word").len()), (1, 2));
-    node.restart(End::Kill);
+    node.restart(StopMode::Kill);
     node.settle();
     assert_eq!((node.index.status().repairs, node.is_complete()), (0, true));
 }
@@ -144,8 +144,8 @@ fn an_index_of_another_history_is_discarded() {
         if entries > 0 {
             restored.run(vec![Command::Life { id: 2 }]);
         }
-        (0..entries).for_each(|_| restored.say("ann", "bob", ["other word"]));
-        restored.stop(End::Shutdown);
+        (0..entries).for_each(|_| restored.send("ann", "bob", ["other word"]));
+        restored.stop(StopMode::Shutdown);
         fs::remove_dir_all(restored.folder()).unwrap();
         fs::rename(lost.folder(), restored.folder()).unwrap();
         restored.start();
@@ -159,9 +159,9 @@ fn an_index_of_another_history_is_discarded() {
 fn a_build_shows_progress_takes_active_conversations_first_and_resumes() {
     let mut node = Node::new(|options| options.batch_messages = 20);
     node.disable();
-    (0..50).for_each(|n| node.say("ann", &format!("u{n}"), ["old"; 4]));
+    (0..50).for_each(|n| node.send("ann", &format!("u{n}"), ["old"; 4]));
     node.now_ms += 30 * DAY_MS;
-    node.say("ann", "bob", ["recent"]);
+    node.send("ann", "bob", ["recent"]);
     node.store.checkpoint().unwrap();
     node.enable();
     let mut percent = 0;
@@ -173,7 +173,7 @@ fn a_build_shows_progress_takes_active_conversations_first_and_resumes() {
         percent = status.percent;
     }
     assert!(percent >= 40, "{percent}");
-    node.restart(End::Kill);
+    node.restart(StopMode::Kill);
     assert!(node.index.status().messages > 80 && !node.is_complete());
     node.settle();
     assert_eq!((node.index.status().messages, node.bodies("old").len()), (201, 200));
@@ -198,7 +198,7 @@ fn a_restart_does_not_put_off_a_purge() {
     node.recall("ann", "bob", 2);
     node.settle();
     assert!(node.stored_terms().contains("secret"), "it is not due yet");
-    node.restart(End::Shutdown);
+    node.restart(StopMode::Shutdown);
     node.settle();
     assert!(!node.stored_terms().contains("secret"));
 }
@@ -244,7 +244,7 @@ fn a_nearly_full_disk_pauses_a_build_but_no_purge() {
 fn a_folder_that_cannot_be_written_is_tried_again() {
     let mut node = Node::new(|_| {});
     node.disable();
-    node.say("ann", "bob", ["before"]);
+    node.send("ann", "bob", ["before"]);
     let obstacle = node.folder();
     fs::write(&obstacle, "").unwrap();
     let (index, store) = (Arc::clone(&node.index), Arc::clone(&node.store));
@@ -257,7 +257,7 @@ fn a_folder_that_cannot_be_written_is_tried_again() {
         }
     };
     wait(&|| node.index.status().state == State::Failed);
-    node.say("ann", "bob", ["meanwhile"]);
+    node.send("ann", "bob", ["meanwhile"]);
     fs::remove_file(obstacle).unwrap();
     wait(&|| node.is_complete() && node.index.status().bytes > 0);
     assert_eq!([node.bodies("before"), node.bodies("meanwhile")].concat(), ["before", "meanwhile"]);

@@ -21,7 +21,7 @@ pub(crate) const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// How a node's process ends.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum End {
+pub(crate) enum StopMode {
     /// With a checkpoint, and then saving the index.
     Shutdown,
     Kill,
@@ -31,7 +31,7 @@ pub(crate) struct Node {
     pub(crate) store: Arc<Store>,
     pub(crate) index: Arc<Index>,
     pub(crate) options: Options,
-    /// The stamp of the next entry.
+    /// The timestamp of the next entry.
     pub(crate) now_ms: u64,
     indexer: Option<Indexer>,
     log: Vec<Vec<u8>>,
@@ -119,17 +119,17 @@ impl Node {
     }
 
     /// Sends direct messages in one entry.
-    pub(crate) fn say(
+    pub(crate) fn send(
         &mut self,
         from: &str,
         to: &str,
         bodies: impl IntoIterator<Item: Into<String>>,
     ) {
-        self.say_for(None, from, to, bodies);
+        self.send_with_ttl(None, from, to, bodies);
     }
 
     /// Sends a message with a lifetime.
-    pub(crate) fn say_for(
+    pub(crate) fn send_with_ttl(
         &mut self,
         ttl_ms: Option<u64>,
         from: &str,
@@ -176,8 +176,8 @@ impl Node {
         self.index.is_complete(self.log.len() as u64 - 1)
     }
 
-    pub(crate) fn stop(&mut self, end: End) {
-        if let (End::Shutdown, Some(indexer)) = (end, self.indexer.take()) {
+    pub(crate) fn stop(&mut self, end: StopMode) {
+        if let (StopMode::Shutdown, Some(indexer)) = (end, self.indexer.take()) {
             self.store.checkpoint().unwrap();
             indexer.close().unwrap();
         }
@@ -199,7 +199,7 @@ impl Node {
         (half..self.log.len()).for_each(|index| drop(self.apply_logged(index)));
     }
 
-    pub(crate) fn restart(&mut self, end: End) {
+    pub(crate) fn restart(&mut self, end: StopMode) {
         self.stop(end);
         self.start();
     }
@@ -238,7 +238,7 @@ impl Node {
         Ok((hits, next))
     }
 
-    /// The hits of all pages. Each cursor goes through its text.
+    /// The hits of all pages. Each cursor is round-tripped through its string form.
     pub(crate) fn all(&self, mut request: Request) -> Vec<Hit> {
         let mut all = Vec::new();
         loop {

@@ -9,9 +9,9 @@ use crate::node::{Node, between, user};
 #[test]
 fn a_page_ends_after_its_candidates_and_others_messages_do_not_count() {
     let mut node = Node::new(|_| {});
-    node.say("ann", "bob", ["one two"]);
-    node.say("ann", "cat", ["one two"]);
-    (0..=MAX_CANDIDATES / 500).for_each(|_| node.say("ann", "cat", ["two one"; 500]));
+    node.send("ann", "bob", ["one two"]);
+    node.send("ann", "cat", ["one two"]);
+    (0..=MAX_CANDIDATES / 500).for_each(|_| node.send("ann", "cat", ["two one"; 500]));
     node.settle();
     let request = |reader| {
         let mut request = node.request("\"one two\"");
@@ -28,8 +28,8 @@ fn a_page_ends_after_its_candidates_and_others_messages_do_not_count() {
 #[test]
 fn a_short_word_is_not_looked_for_wherever_its_letters_stand_alone() {
     let mut node = Node::new(|_| {});
-    node.say("ann", "bob", ["Tom"]);
-    (0..=MAX_CANDIDATES / 500).for_each(|_| node.say("ann", "bob", ["I'm off to bed"; 500]));
+    node.send("ann", "bob", ["Tom"]);
+    (0..=MAX_CANDIDATES / 500).for_each(|_| node.send("ann", "bob", ["I'm off to bed"; 500]));
     node.settle();
     let (hits, next) = node.page(&node.request("tom")).unwrap();
     assert_eq!((hits.len(), next), (1, None));
@@ -38,8 +38,8 @@ fn a_short_word_is_not_looked_for_wherever_its_letters_stand_alone() {
 #[test]
 fn a_reader_with_thousands_of_conversations_finds_only_its_own() {
     let mut node = Node::new(|_| {});
-    (0..2_010).for_each(|n| node.say("desk", &format!("u{n}"), [format!("order {}", n % 1_000)]));
-    node.say("ann", "bob", ["order 7"]);
+    (0..2_010).for_each(|n| node.send("desk", &format!("u{n}"), [format!("order {}", n % 1_000)]));
+    node.send("ann", "bob", ["order 7"]);
     node.settle();
     let mut request = node.request("order 7");
     request.reader = Some(user("desk"));
@@ -50,8 +50,8 @@ fn a_reader_with_thousands_of_conversations_finds_only_its_own() {
 #[test]
 fn a_prefix_may_match_any_number_of_words() {
     let mut node = Node::new(|_| {});
-    node.say("cat", "bob", ["refund id77777"]);
-    (0..3).for_each(|part| node.say("ann", "bob", (0..400).map(|n| format!("id{part}x{n}"))));
+    node.send("cat", "bob", ["refund id77777"]);
+    (0..3).for_each(|part| node.send("ann", "bob", (0..400).map(|n| format!("id{part}x{n}"))));
     node.settle();
     let mut narrow = ["refund id*", "id*", "id*", "id*"].map(|text| node.request(text));
     narrow[1].sender = Some(user("cat"));
@@ -66,13 +66,13 @@ fn a_prefix_may_match_any_number_of_words() {
 #[test]
 fn expired_and_recalled_messages_neither_end_a_page_nor_become_its_cursor() {
     let mut node = Node::new(|_| {});
-    node.say("ann", "bob", ["kept tulip"]);
-    node.say_for(Some(1_000), "ann", "bob", ["the password is tulip"]);
+    node.send("ann", "bob", ["kept tulip"]);
+    node.send_with_ttl(Some(1_000), "ann", "bob", ["the password is tulip"]);
     (0..MAX_CANDIDATES / 500)
-        .for_each(|_| node.say_for(Some(1_000), "bob", "cat", ["rose tulip"; 500]));
-    node.say("ann", "dan", ["daisy"; MAX_CANDIDATES / 2]);
-    node.say("ann", "dan", ["daisy"; MAX_CANDIDATES / 2]);
-    node.say("ann", "dan", ["daisy"]);
+        .for_each(|_| node.send_with_ttl(Some(1_000), "bob", "cat", ["rose tulip"; 500]));
+    node.send("ann", "dan", ["daisy"; MAX_CANDIDATES / 2]);
+    node.send("ann", "dan", ["daisy"; MAX_CANDIDATES / 2]);
+    node.send("ann", "dan", ["daisy"]);
     node.settle();
     // The index is not notified of these yet.
     (1..=MAX_CANDIDATES as u64 + 1).for_each(|seq| node.recall("ann", "dan", seq));
@@ -90,7 +90,7 @@ fn expired_and_recalled_messages_neither_end_a_page_nor_become_its_cursor() {
 #[test]
 fn after_too_many_changes_all_messages_are_compared() {
     let mut node = Node::new(|_| {});
-    node.say("ann", "bob", ["old"]);
+    node.send("ann", "bob", ["old"]);
     node.settle();
     let changed = |n| {
         let conversation = format!("g-0-{n}").parse().unwrap();
@@ -98,7 +98,7 @@ fn after_too_many_changes_all_messages_are_compared() {
     };
     node.index.applied(1, &(0..=MAX_PENDING_RANGES).map(changed).collect::<Vec<_>>());
     // These no longer fit.
-    node.say("ann", "bob", ["new"]);
+    node.send("ann", "bob", ["new"]);
     node.recall("ann", "bob", 1);
     node.indexer().step().unwrap();
     assert_eq!((node.index.status().state, node.is_complete()), (State::Building, false));

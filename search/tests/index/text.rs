@@ -7,7 +7,7 @@ use roost_search::{Query, QueryError, terms};
 use crate::node::Node;
 
 /// The highlighted parts of a text, if the query matches it.
-fn marked<'a>(query: &str, text: &'a str) -> Option<Vec<&'a str>> {
+fn highlighted<'a>(query: &str, text: &'a str) -> Option<Vec<&'a str>> {
     let ranges = Query::parse(query).unwrap().find(&[text])?.remove(0);
     Some(ranges.into_iter().map(|range| &text[range]).collect())
 }
@@ -108,10 +108,10 @@ const CASES: &[(&str, &str, &[&str])] = &[
 #[test]
 fn queries_match_words_phrases_prefixes_and_substrings() {
     let mut node = Node::new(|_| {});
-    node.say("ann", "bob", CASES.iter().map(|(_, text, _)| *text));
+    node.send("ann", "bob", CASES.iter().map(|(_, text, _)| *text));
     node.settle();
     for (query, text, expected) in CASES {
-        assert_eq!(marked(query, text).unwrap_or_default(), *expected, "{query} in {text}");
+        assert_eq!(highlighted(query, text).unwrap_or_default(), *expected, "{query} in {text}");
         assert_eq!(
             node.bodies(query).iter().any(|it| it == text),
             !expected.is_empty(),
@@ -149,7 +149,7 @@ fn a_long_word_is_indexed_by_its_beginning_and_matched_whole() {
     let (one, other) = (format!("{start}one"), format!("{start}other"));
     assert_eq!(terms(&one), terms(&other));
     let mut node = Node::new(|_| {});
-    node.say("ann", "bob", [&one, &other]);
+    node.send("ann", "bob", [&one, &other]);
     node.settle();
     assert_eq!(node.bodies(&one), [one.as_str()]);
     assert_eq!(node.bodies(&format!("{start}ot*")), [other.as_str()]);
@@ -160,7 +160,7 @@ fn a_long_word_is_indexed_by_its_beginning_and_matched_whole() {
 #[test]
 fn highlights_are_bounded_and_later_terms_still_count() {
     let text = format!("{} end", "go ".repeat(3 * MAX_RANGES));
-    assert_eq!(marked("go end", &text).unwrap().len(), MAX_RANGES);
+    assert_eq!(highlighted("go end", &text).unwrap().len(), MAX_RANGES);
 }
 
 /// Characters that normalization joins, splits or drops, and those of queries.

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use roost_search::{Space, State};
 
-use crate::node::{End, Node};
+use crate::node::{Node, StopMode};
 
 /// The folder `search` that the release saved for [`stopped`].
 const ARCHIVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/index/40f098e.tar.gz");
@@ -15,16 +15,20 @@ const MESSAGES: usize = 20;
 fn stopped() -> Node {
     let mut node = Node::new(|options| options.batch_messages = 20);
     for n in 0..MESSAGES {
-        node.say("ann", &format!("u{n}"), [format!("幫助 リンゴ أحمد C# ORD20240117 {LONG_WORD}")]);
+        node.send(
+            "ann",
+            &format!("u{n}"),
+            [format!("幫助 リンゴ أحمد C# ORD20240117 {LONG_WORD}")],
+        );
     }
     node.settle();
-    node.stop(End::Shutdown);
+    node.stop(StopMode::Shutdown);
     node
 }
 
 #[test]
 fn no_hit_is_lost_during_the_rebuild_or_by_a_restart_in_it() {
-    for end in [None, Some(End::Kill), Some(End::Shutdown)] {
+    for end in [None, Some(StopMode::Kill), Some(StopMode::Shutdown)] {
         let mut node = stopped();
         fs::remove_dir_all(node.folder()).unwrap();
         let mut tar = Command::new("tar");
@@ -51,7 +55,7 @@ fn no_hit_is_lost_during_the_rebuild_or_by_a_restart_in_it() {
         assert_eq!(node.bodies("帮助 りんご احمد c# 0117").len(), MESSAGES);
         let status = node.index.status();
         assert_eq!((steps > 4, status.messages, status.repairs), (true, MESSAGES as u64, 0));
-        node.restart(End::Shutdown);
+        node.restart(StopMode::Shutdown);
         node.settle();
         assert!(!node.stored_terms().contains("幫助"));
     }

@@ -14,7 +14,7 @@ use super::list::{COMPLETE, PENDING};
 use super::name::{NO_CLUSTER, Name, Origin, are_related, backup_of_keys, name_of_keys};
 
 /// Tolerated clock skew: a new file is dated after another cluster's file that is at most this far in the future.
-const AHEAD_MS: u64 = 10_000;
+const MAX_CLOCK_SKEW_MS: u64 = 10_000;
 
 /// The backups at a destination.
 #[derive(Debug)]
@@ -147,7 +147,7 @@ impl Catalog {
         let earliest = self.files.iter().filter_map(|file| match file.cluster() == new.cluster() {
             // Two parts without commands would have the same name.
             true if new.is_part && !(file.is_part && file.end() == new.end()) => Some(file.time_ms),
-            false if file.time_ms > now_ms + AHEAD_MS => None,
+            false if file.time_ms > now_ms + MAX_CLOCK_SKEW_MS => None,
             _ => Some(file.time_ms + 1_000),
         });
         Name::new(earliest.fold(now_ms, u64::max), new.origin, is_sealed)

@@ -19,8 +19,8 @@ use roost_storage::limits::MAX_PART_BYTES;
 use roost_storage::model::{FileId, Part};
 use roost_storage::parts::PartName;
 
-use crate::list::{COMPLETE, List, PENDING, PartVersion, folder_name};
-use crate::sealed::sealed_len;
+use crate::list::{COMPLETE, Manifest, PENDING, PartVersion, folder_name};
+use crate::sealed::encrypted_len;
 use crate::{Key, Location, Name, SHARD, Scratch, Source, Writer};
 
 /// How long a manifest without a backup is kept, since the backup may still be in progress.
@@ -72,7 +72,7 @@ pub struct Unsaved<'a> {
     pub scratch: &'a Scratch,
 }
 
-/// Copies the parts that a backup needs and its destination lacks. Returns the files of which some could not be had.
+/// Copies the parts that a backup needs and its destination lacks. Returns the files with unavailable parts.
 pub async fn save_files(
     location: &Location,
     unsaved: Unsaved<'_>,
@@ -99,15 +99,15 @@ async fn copy_files(
     stop: Stop<'_>,
     rereads: bool,
 ) -> anyhow::Result<BTreeSet<FileId>> {
-    let (list, Unsaved { name, key, scratch, .. }) = (unsaved.list().await?, unsaved);
+    let (manifest, Unsaved { name, key, scratch, .. }) = (unsaved.list().await?, unsaved);
     let fetch = &|name, part, _| {
         read(name, part).map(|read| Ok(read?.map_or(Fetched::Lost, Fetched::Bytes))).boxed()
     };
     let copy = async {
-        if !list.parts.is_empty() {
-            list.put_complete(location, name, scratch).await?;
+        if !manifest.parts.is_empty() {
+            manifest.put_complete(location, name, scratch).await?;
         }
-        Completion { place: location, key, scratch, fetch, rereads }.copy(&list, key).await
+        Completion { place: location, key, scratch, fetch, rereads }.copy(&manifest, key).await
     };
     tokio::select! {
         gaps = copy => gaps.map(|it| &it.lost | &it.deleted),
@@ -116,11 +116,11 @@ async fn copy_files(
 }
 
 impl Unsaved<'_> {
-    async fn list(&self) -> anyhow::Result<List> {
+    async fn list(&self) -> anyhow::Result<Manifest> {
         let (file, name, key) = (self.file.clone(), self.name.clone(), self.key.cloned());
         host::run_blocking(move || match name.is_part {
-            true => List::of_log(&name, key.as_ref(), &file),
-            false => Ok(List::of_state(
+            true => Manifest::of_log(&name, key.as_ref(), &file),
+            false => Ok(Manifest::of_state(
                 &name,
                 key.as_ref(),
                 files_of_snapshot_file(&file, Path::new("it"), SHARD)?,
@@ -201,42 +201,43 @@ impl Completion<'_> {
 
     async fn complete(&self, backup: &Name) -> anyhow::Result<Gaps> {
         let pending = format!("{}{PENDING}", backup.text);
-        let list = List::read(self.place, &pending, &self.scratch.file("read")).await?;
+        let manifest = Manifest::read(self.place, &pending, &self.scratch.file("read")).await?;
         let own = self.place.folder().filter(|_| self.key.is_none()).and_then(Key::of_directory);
         let Some(key) = [self.key, own.as_ref().or(self.key)]
             .into_iter()
-            .find(|key| list.folder == folder_name(backup.cluster(), *key))
+            .find(|key| manifest.folder == folder_name(backup.cluster(), *key))
         else {
             return Ok(Gaps::default());
         };
-        let gaps = self.copy(&list, key).await?;
+        let gaps = self.copy(&manifest, key).await?;
         ensure!(
             gaps.lost.is_empty(),
             "no reachable node has them (if they are lost, `roost file remove` gives them up): {}",
             name_files(&gaps.lost)
         );
-        list.put_complete(self.place, backup, self.scratch).await?;
+        manifest.put_complete(self.place, backup, self.scratch).await?;
         // If deletion is forbidden, the pending manifest stays, and the complete one takes precedence.
         let _ = self.place.remove(&pending).await;
         Ok(gaps)
     }
 
-    async fn copy(&self, list: &List, key: Option<&Key>) -> anyhow::Result<Gaps> {
-        let folder = &self.place.folder_in(&list.folder)?;
+    async fn copy(&self, manifest: &Manifest, key: Option<&Key>) -> anyhow::Result<Gaps> {
+        let folder = &self.place.subfolder(&manifest.folder)?;
         // An incremental backup needs only a few of the folder's parts.
-        let listed = &match list.after {
+        let listed = &match manifest.after {
             None => Some(BTreeMap::from_iter(folder.sizes().await?)),
             Some(_) => None,
         };
-        let lacking = list.parts.iter().filter(|it| {
+        let missing = manifest.parts.iter().filter(|it| {
             listed.as_ref().is_some_and(|all| !all.contains_key(&it.name.to_string()))
         });
-        self.place.check_space(lacking.map(|it| u64::from(it.name.len)).sum(), true)?;
-        let parts = list
+        self.place.check_space(missing.map(|it| u64::from(it.name.len)).sum(), true)?;
+        let parts = manifest
             .parts
             .chunk_by(|a, b| (a.name.file, a.name.number) == (b.name.file, b.name.number));
-        let copies = stream::iter(parts)
-            .map(|versions| self.copy_part((folder, key), listed.as_ref(), versions, list.after));
+        let copies = stream::iter(parts).map(|versions| {
+            self.copy_part((folder, key), listed.as_ref(), versions, manifest.after)
+        });
         let (mut copies, mut gaps) =
             (copies.buffer_unordered(CONCURRENCY).boxed(), Gaps::default());
         while let Some(gap) = copies.try_next().await? {
@@ -258,11 +259,11 @@ impl Completion<'_> {
     ) -> anyhow::Result<Option<(FileId, Fetched)>> {
         for &PartVersion { name, part, is_required } in versions {
             let (text, len) = (name.to_string(), u64::from(part.len));
-            let there = match listed {
+            let stored_len = match listed {
                 Some(all) => all.get(&text).copied(),
                 None => folder.size(&text).await,
             };
-            if there == Some(key.map_or(len, |_| sealed_len(len)))
+            if stored_len == Some(key.map_or(len, |_| encrypted_len(len)))
                 && (!self.rereads
                     || read_saved(folder, (name, part), key, &self.scratch.file("read"))
                         .await?
@@ -277,11 +278,11 @@ impl Completion<'_> {
             };
             ensure!(part.matches(&bytes), "part {name} does not match its checksum");
             self.place.check_space(len, true)?;
-            let draft = self.scratch.file(&text);
-            write(&draft, bytes, key.cloned()).await?;
-            let stored = folder.put(&draft, &text, std::future::pending()).await;
+            let temp_path = self.scratch.file(&text);
+            write(&temp_path, bytes, key.cloned()).await?;
+            let stored = folder.put(&temp_path, &text, std::future::pending()).await;
             // An upload to a bucket leaves the temporary file behind.
-            let _ = std::fs::remove_file(draft);
+            let _ = std::fs::remove_file(temp_path);
             return stored.map(|()| None);
         }
         Ok(None)
@@ -293,10 +294,10 @@ pub(crate) async fn read_saved(
     folder: &Location,
     (name, part): (PartName, Part),
     key: Option<&Key>,
-    near: &Path,
+    temp_parent: &Path,
 ) -> anyhow::Result<Option<Vec<u8>>> {
     let (name, key, mut download) = (name.to_string(), key.cloned(), None);
-    let path = folder.fetch(&name, &mut download, near).await?;
+    let path = folder.fetch(&name, &mut download, temp_parent).await?;
     if !path.try_exists()? {
         return Ok(None);
     }
@@ -323,38 +324,43 @@ pub(crate) async fn write(path: &Path, bytes: Bytes, key: Option<Key>) -> anyhow
     .await?
 }
 
-/// Removes the lists of a cluster's `expired` backups, and the parts that no other list names.
+/// Removes the manifests of a cluster's `expired` backups, and the parts that no other manifest names.
 pub async fn prune_files(
     location: &Location,
     (cluster, now_ms): (&str, u64),
     expired: &[&str],
-    near: &Path,
+    temp_parent: &Path,
 ) -> anyhow::Result<()> {
-    // A cluster's lists, each with whether it is needless.
-    let lists = async || {
+    // A cluster's manifests, each with whether it is obsolete.
+    let manifests = async || {
         let names: BTreeSet<String> = location.names().await?.into_iter().collect();
-        let own = names.iter().filter_map(|list| {
-            let backup = Name::parse(list.strip_suffix(COMPLETE).or(list.strip_suffix(PENDING))?)
-                .filter(|it| it.cluster() == cluster)?;
-            let is_over =
+        let own = names.iter().filter_map(|manifest| {
+            let backup =
+                Name::parse(manifest.strip_suffix(COMPLETE).or(manifest.strip_suffix(PENDING))?)
+                    .filter(|it| it.cluster() == cluster)?;
+            let is_obsolete =
                 expired.contains(&&*backup.text) || backup.time_ms + UNFINISHED_MS < now_ms;
-            Some((list.clone(), is_over && !names.contains(&backup.text)))
+            Some((manifest.clone(), is_obsolete && !names.contains(&backup.text)))
         });
         anyhow::Ok(own.collect::<Vec<_>>())
     };
     let unneeded: Vec<String> =
-        lists().await?.into_iter().filter(|it| it.1).map(|it| it.0).collect();
+        manifests().await?.into_iter().filter(|it| it.1).map(|it| it.0).collect();
     let mut parts = BTreeSet::new();
-    for list in &unneeded {
-        let List { folder, parts: named, .. } = List::read_either(location, list, near).await?;
+    for manifest in &unneeded {
+        let Manifest { folder, parts: named, .. } =
+            Manifest::read_either(location, manifest, temp_parent).await?;
         parts.extend(named.into_iter().map(|it| (folder.clone(), it.name)));
     }
     if parts.is_empty() {
         return Ok(());
     }
     // Listed again, just before anything is removed: a backup may have begun meanwhile.
-    for (list, _) in lists().await?.into_iter().filter(|(list, _)| !unneeded.contains(list)) {
-        let List { folder, parts: named, .. } = List::read_either(location, &list, near).await?;
+    for (manifest, _) in
+        manifests().await?.into_iter().filter(|(manifest, _)| !unneeded.contains(manifest))
+    {
+        let Manifest { folder, parts: named, .. } =
+            Manifest::read_either(location, &manifest, temp_parent).await?;
         for PartVersion { name, .. } in named {
             parts.remove(&(folder.clone(), name));
         }
@@ -362,17 +368,17 @@ pub async fn prune_files(
     let mut folders = BTreeMap::<_, Vec<_>>::new();
     parts.into_iter().for_each(|(folder, name)| folders.entry(folder).or_default().push(name));
     for (folder, names) in folders {
-        let folder = &location.folder_in(&folder)?;
+        let folder = &location.subfolder(&folder)?;
         let remove = |name: PartName| async move { folder.remove(&name.to_string()).await };
         stream::iter(names).map(Ok).try_for_each_concurrent(CONCURRENCY, remove).await?;
     }
-    for list in &unneeded {
-        location.remove(list).await?;
+    for manifest in &unneeded {
+        location.remove(manifest).await?;
     }
     Ok(())
 }
 
-/// Names some files in a sentence.
+/// Formats a truncated list of file IDs for a message.
 pub fn name_files(files: &BTreeSet<FileId>) -> String {
     const MAX_SHOWN: usize = 10;
     let shown =

@@ -94,7 +94,7 @@ impl Outcome {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Record {
-    /// The id in its files' names, once the schedule has used one or a restore has drawn one.
+    /// The id in its files' names, once the schedule has used one or a restore has generated one.
     pub cluster: Option<String>,
     /// The fingerprint of the key that scheduled backups are encrypted with.
     pub key: Option<String>,
@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_come_back_as_they_were_and_over_no_others() {
+    fn keys_round_trip_and_overwrite_no_others() {
         let folder = tempfile::tempdir().unwrap();
         let (keys, back) = (folder.path().join("keys"), folder.path().join("back"));
         fs::create_dir(&keys).unwrap();

@@ -1,4 +1,4 @@
-//! Manifests ("lists") of the uploaded file parts that a backup needs. Pruning keeps every part that a manifest names.
+//! Manifests of the uploaded file parts that a backup needs. Pruning keeps every part that a manifest names.
 //!
 //! ```text
 //! BACKUP.pending   written before the backup: the folder, `full` or `after INDEX`, then `PART CHECKSUM [required]`
@@ -45,14 +45,14 @@ pub(crate) fn is_sealed(folder: &str) -> bool {
 #[derive(Clone, Copy)]
 pub(crate) struct PartVersion {
     pub(crate) name: PartName,
-    /// A complete list has no checksums.
+    /// A complete manifest has no checksums.
     pub(crate) part: Part,
     /// Whether the backup itself shows that it is needed.
     pub(crate) is_required: bool,
 }
 
 #[derive(Default)]
-pub(crate) struct List {
+pub(crate) struct Manifest {
     pub(crate) folder: String,
     /// For a log part: the entry that it follows.
     pub(crate) after: Option<u64>,
@@ -60,7 +60,7 @@ pub(crate) struct List {
     pub(crate) parts: Vec<PartVersion>,
 }
 
-impl List {
+impl Manifest {
     pub(crate) fn of_state(backup: &Name, key: Option<&Key>, files: Vec<SnapshotFile>) -> Self {
         let parts = files.into_iter().flat_map(|file| {
             file.parts.into_iter().map(move |(name, part)| PartVersion {
@@ -102,7 +102,7 @@ impl List {
         })
     }
 
-    /// Writes the pending list, unless it is empty; returns whether it has.
+    /// Writes the pending manifest, unless it is empty; returns whether it has.
     pub(crate) async fn put_pending(
         &self,
         location: &Location,
@@ -144,23 +144,27 @@ impl List {
         put(location, &format!("{}{COMPLETE}", backup.text), text, scratch).await
     }
 
-    /// Reads either kind. A pending list may be replaced at any time.
-    pub(crate) async fn read(location: &Location, list: &str, near: &Path) -> anyhow::Result<Self> {
+    /// Reads either kind. A pending manifest may be replaced at any time.
+    pub(crate) async fn read(
+        location: &Location,
+        list: &str,
+        temp_parent: &Path,
+    ) -> anyhow::Result<Self> {
         let mut download = None;
-        let path = location.fetch(list, &mut download, near).await?;
+        let path = location.fetch(list, &mut download, temp_parent).await?;
         let read = host::run_blocking(move || Self::parse(std::fs::File::open(path)?)).await?;
         read.with_context(|| format!("cannot read {}", location.address(list)))
     }
 
-    /// [`Self::read`] for callers that need no checksums, and so accept the list that has replaced a pending one.
+    /// [`Self::read`] for callers that need no checksums, and so accept the manifest that has replaced a pending one.
     pub(crate) async fn read_either(
         location: &Location,
         list: &str,
-        near: &Path,
+        temp_parent: &Path,
     ) -> anyhow::Result<Self> {
-        match (Self::read(location, list, near).await, list.strip_suffix(PENDING)) {
+        match (Self::read(location, list, temp_parent).await, list.strip_suffix(PENDING)) {
             (Err(why), Some(backup)) => {
-                Self::read(location, &format!("{backup}{COMPLETE}"), near).await.or(Err(why))
+                Self::read(location, &format!("{backup}{COMPLETE}"), temp_parent).await.or(Err(why))
             }
             (read, _) => read,
         }
@@ -209,9 +213,9 @@ async fn put(
     text: String,
     scratch: &Scratch,
 ) -> anyhow::Result<()> {
-    let draft = scratch.file("list");
-    write(&draft, text.into(), None).await?;
-    location.put(&draft, name, std::future::pending()).await
+    let temp_path = scratch.file("list");
+    write(&temp_path, text.into(), None).await?;
+    location.put(&temp_path, name, std::future::pending()).await
 }
 
 #[cfg(test)]
@@ -227,7 +231,7 @@ mod tests {
             format!("files-a\nfull\n{name} ff required\n"),
             format!("files-a-b\nafter 9\n{name} 1\n"),
         ] {
-            assert_eq!(List::parse(text.as_bytes()).unwrap().pending_text(), text);
+            assert_eq!(Manifest::parse(text.as_bytes()).unwrap().pending_text(), text);
         }
     }
 }

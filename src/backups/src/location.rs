@@ -151,7 +151,7 @@ impl Location {
     }
 
     /// A subfolder of this location.
-    pub(crate) fn folder_in(&self, name: &str) -> anyhow::Result<Self> {
+    pub(crate) fn subfolder(&self, name: &str) -> anyhow::Result<Self> {
         Ok(Self { reserve: self.reserve, ..Self::parse(&self.address(name))? })
     }
 
@@ -177,17 +177,17 @@ impl Location {
         names.with_context(|| format!("{} can't be listed", self.address))
     }
 
-    /// A local path of one of its files. A download goes into `scratch`, which is made in `near` if there is none yet.
+    /// A local path of one of its files. A download goes into `scratch`, which is made in `temp_parent` if there is none yet.
     pub async fn fetch(
         &self,
         name: &str,
         scratch: &mut Option<Scratch>,
-        near: &Path,
+        temp_parent: &Path,
     ) -> anyhow::Result<PathBuf> {
         let Some(bucket) = &self.bucket else { return Ok(Path::new(&self.address).join(name)) };
         let file = match scratch {
             Some(scratch) => scratch.file(name),
-            None => scratch.insert(Scratch::new(near)?).file(name),
+            None => scratch.insert(Scratch::new(temp_parent)?).file(name),
         };
         let fetched = bucket.get(name, &file).await;
         fetched.with_context(|| format!("{} can't be read", self.address(name)))?;
@@ -221,15 +221,15 @@ fn sizes_in(folder: &Path) -> std::io::Result<Vec<(String, u64)>> {
 }
 
 pub(crate) fn move_into(folder: &Path, file: &Path, name: &str) -> anyhow::Result<()> {
-    let (to, draft) = (folder.join(name), folder.join(format!("{name}{DRAFT}")));
+    let (to, temp_path) = (folder.join(name), folder.join(format!("{name}{DRAFT}")));
     let moved = || {
         fs::create_dir_all(folder)?;
         match fs::rename(file, &to) {
             Err(error) if error.kind() == ErrorKind::CrossesDevices => {
                 // The copy keeps the source's permissions.
-                fs::copy(file, &draft)?;
-                File::open(&draft)?.sync_all()?;
-                fs::rename(&draft, &to)?;
+                fs::copy(file, &temp_path)?;
+                File::open(&temp_path)?.sync_all()?;
+                fs::rename(&temp_path, &to)?;
                 fs::remove_file(file)?;
             }
             renamed => renamed?,
@@ -238,7 +238,7 @@ pub(crate) fn move_into(folder: &Path, file: &Path, name: &str) -> anyhow::Resul
     };
     moved().with_context(|| {
         // A partial copy is useless.
-        let _ = fs::remove_file(&draft);
+        let _ = fs::remove_file(&temp_path);
         format!("{} can't be written", to.display())
     })
 }
@@ -253,8 +253,8 @@ mod tests {
             Location::parse(" /mnt/backups ").unwrap().folder(),
             Some("/mnt/backups".as_ref())
         );
-        for wrong in ["", "s3://", "s3:/chat/x", "S3:chat", "ftp://a/b"] {
-            assert!(Location::parse(wrong).is_err(), "{wrong}");
+        for invalid in ["", "s3://", "s3:/chat/x", "S3:chat", "ftp://a/b"] {
+            assert!(Location::parse(invalid).is_err(), "{invalid}");
         }
         let (location, name) = Location::of_file("/mnt/a.backup").unwrap();
         assert_eq!((location.address.as_str(), name.as_str()), ("/mnt", "a.backup"));

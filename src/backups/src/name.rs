@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_format_stays() {
+    fn the_format_is_stable() {
         let origin = |start| {
             Some(Origin { cluster: cluster_id(0xabc), mark: Mark { life: 255, at: 40 }, start })
         };

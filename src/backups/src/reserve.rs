@@ -43,8 +43,8 @@ impl Reserve {
     pub(crate) fn check(self, folder: &Path, bytes: u64, are_files: bool) -> anyhow::Result<()> {
         let disk = (self.headroom > 0 && bytes > 0).then(|| statvfs(existing(folder)?).ok());
         let Some(disk) = disk.flatten() else { return Ok(()) };
-        let kept = self.floor + if are_files { self.headroom } else { self.headroom / 2 };
-        let spare = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(kept);
+        let reserved = self.floor + if are_files { self.headroom } else { self.headroom / 2 };
+        let spare = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(reserved);
         ensure!(
             bytes <= spare,
             "{} shares the node's disk, where backups may take {spare} more bytes of disk space, and this one needs {bytes}; save to another disk or a bucket",

@@ -14,9 +14,9 @@ use roost_storage::parts::PartName;
 use roost_storage::store::{MetadataKey, Store};
 use serde::{Deserialize, Serialize};
 
-use crate::bucket::errors::Refusal;
+use crate::bucket::errors::PermanentError;
 use crate::files::read_saved;
-use crate::list::{self, COMPLETE, List, PENDING};
+use crate::list::{self, COMPLETE, Manifest, PENDING};
 use crate::name::are_related;
 use crate::{Key, Location, Name, S3Objects};
 
@@ -27,7 +27,7 @@ pub struct SavedFiles {
     folders: Vec<(Location, bool)>,
     /// Whether some of these backups are still waiting for files.
     is_incomplete: bool,
-    /// Why a part or the lists could not be read, if the destination said so.
+    /// Why a part or the manifests could not be read, if the destination said so.
     cause: Mutex<Option<String>>,
 }
 
@@ -36,12 +36,12 @@ impl SavedFiles {
     pub async fn beside(
         location: &Location,
         backups: &[&str],
-        near: &Path,
+        temp_parent: &Path,
     ) -> anyhow::Result<Self> {
         let (mut found, mut folders) = (Self::default(), BTreeSet::new());
         let names = match location.names().await {
             // A single file may be readable where its folder cannot be listed. Any parts are then reported as missing.
-            Err(why) if why.is::<Refusal>() || why.is::<std::io::Error>() => {
+            Err(why) if why.is::<PermanentError>() || why.is::<std::io::Error>() => {
                 found.record_cause(&why);
                 BTreeSet::new()
             }
@@ -51,7 +51,7 @@ impl SavedFiles {
             let lists = [COMPLETE, PENDING].map(|ending| format!("{backup}{ending}"));
             if let Some(list) = lists.iter().find(|it| names.contains(*it)) {
                 found.is_incomplete |= list.ends_with(PENDING);
-                folders.insert(List::read_either(location, list, near).await?.folder);
+                folders.insert(Manifest::read_either(location, list, temp_parent).await?.folder);
             }
         }
         let mut folders = Vec::from_iter(folders);
@@ -72,7 +72,7 @@ impl SavedFiles {
             folders.dedup();
         }
         for name in folders {
-            found.folders.push((location.folder_in(&name)?, list::is_sealed(&name)));
+            found.folders.push((location.subfolder(&name)?, list::is_sealed(&name)));
         }
         Ok(found)
     }
@@ -92,7 +92,7 @@ impl SavedFiles {
                 .any(|(folder, _)| folder.address("").contains(&key.fingerprint()))
     }
 
-    /// Whether the destination's lists show that files cannot all be there.
+    /// Whether the destination's manifests show that files are missing.
     #[doc(hidden)]
     pub fn is_incomplete(&self) -> bool {
         self.is_incomplete || self.folders.is_empty()
@@ -113,16 +113,16 @@ impl SavedFiles {
         &self,
         part: (PartName, Part),
         key: Option<&Key>,
-        near: &Path,
+        temp_parent: &Path,
     ) -> anyhow::Result<Option<Vec<u8>>> {
         for (folder, is_sealed) in &self.folders {
             let own = directory_key(folder);
-            match read_saved(folder, part, own.as_ref().or(key).filter(|_| *is_sealed), near)
+            match read_saved(folder, part, own.as_ref().or(key).filter(|_| *is_sealed), temp_parent)
                 .await
                 .inspect_err(|why| self.record_cause(why))
             {
                 Ok(None) => {}
-                Err(why) if why.downcast_ref().is_some_and(Refusal::is_about_object) => {}
+                Err(why) if why.downcast_ref().is_some_and(PermanentError::is_about_object) => {}
                 read => return read,
             }
         }
@@ -223,8 +223,8 @@ impl FileSource {
         Ok(roost_config::keys::replace(&data.join(Self::FILE), &serde_json::to_vec_pretty(self)?)?)
     }
 
-    /// Downloads pass through a temporary folder in `near`.
-    pub fn open(&self, store: &Arc<Store>, near: &Path) -> anyhow::Result<FileReader> {
+    /// Downloads pass through a temporary folder in `temp_parent`.
+    pub fn open(&self, store: &Arc<Store>, temp_parent: &Path) -> anyhow::Result<FileReader> {
         let mut files = SavedFiles::default();
         for (address, is_sealed) in &self.folders {
             files.folders.push((Location::parse(address)?, *is_sealed));
@@ -233,7 +233,7 @@ impl FileSource {
             source: self.clone(),
             files,
             store: store.clone(),
-            near: near.to_owned(),
+            temp_parent: temp_parent.to_owned(),
             objects: S3Objects::default(),
         })
     }
@@ -245,7 +245,7 @@ pub struct FileReader {
     pub source: FileSource,
     pub files: SavedFiles,
     store: Arc<Store>,
-    near: PathBuf,
+    temp_parent: PathBuf,
     objects: S3Objects,
 }
 
@@ -268,7 +268,7 @@ impl Backups for FileReader {
         let key = self.source.key.map(|key| Key(key.into()));
         match self
             .files
-            .read((name, part), key.as_ref(), &self.near)
+            .read((name, part), key.as_ref(), &self.temp_parent)
             .await
             .map_err(|why| format!("{why:#}"))?
         {

@@ -26,11 +26,11 @@ const VERSION: u8 = 1;
 const NONCE_BYTES: usize = 19;
 const PART_BYTES: usize = 64 * 1024;
 const TAG_BYTES: usize = 16;
-const HEAD_BYTES: usize = MAGIC.len() + 1 + NONCE_BYTES;
+const HEADER_BYTES: usize = MAGIC.len() + 1 + NONCE_BYTES;
 
 /// The encrypted size of `len` bytes.
-pub(crate) fn sealed_len(len: u64) -> u64 {
-    HEAD_BYTES as u64 + len + (len / PART_BYTES as u64 + 1) * TAG_BYTES as u64
+pub(crate) fn encrypted_len(len: u64) -> u64 {
+    HEADER_BYTES as u64 + len + (len / PART_BYTES as u64 + 1) * TAG_BYTES as u64
 }
 
 /// The key's name in the key folder.
@@ -57,8 +57,8 @@ impl Key {
         );
         let digits = text.trim();
         let mut key = Zeroizing::new([0; 32]);
-        let is_whole = digits.len() == 64 && digits.is_ascii();
-        let read = is_whole
+        let has_valid_length = digits.len() == 64 && digits.is_ascii();
+        let read = has_valid_length
             && key.iter_mut().enumerate().all(|(index, byte)| {
                 let pair = &digits[2 * index..2 * index + 2];
                 u8::from_str_radix(pair, 16).map(|read| *byte = read).is_ok()
@@ -241,29 +241,29 @@ impl Decryptor {
     /// Checks the key, and that the file's end is there.
     pub(crate) fn new(key: &Key, file: File) -> io::Result<Self> {
         const SEALED_PART: u64 = (PART_BYTES + TAG_BYTES) as u64;
-        let cut = || io::Error::other("the encrypted file is truncated");
-        let body = file.metadata()?.len().checked_sub(HEAD_BYTES as u64).ok_or_else(cut)?;
-        let mut head = [0; HEAD_BYTES];
-        file.read_exact_at(&mut head, 0)?;
-        let (version, nonce) = (head[MAGIC.len()], &head[MAGIC.len() + 1..]);
+        let truncated = || io::Error::other("the encrypted file is truncated");
+        let body = file.metadata()?.len().checked_sub(HEADER_BYTES as u64).ok_or_else(truncated)?;
+        let mut header = [0; HEADER_BYTES];
+        file.read_exact_at(&mut header, 0)?;
+        let (version, nonce) = (header[MAGIC.len()], &header[MAGIC.len() + 1..]);
         if version != VERSION {
             let why = format!(
                 "it uses encryption format version {version}, but this build supports version {VERSION}"
             );
             return Err(io::Error::other(why));
         }
-        let last = (body % SEALED_PART).checked_sub(TAG_BYTES as u64).ok_or_else(cut)?;
+        let last = (body % SEALED_PART).checked_sub(TAG_BYTES as u64).ok_or_else(truncated)?;
         let len = body / SEALED_PART * PART_BYTES as u64 + last;
-        let mut opener = Self { file, stream: key.stream(nonce), len, cached: Mutex::default() };
-        opener.cached = Mutex::new((0, opener.part(0)?));
-        opener.part(len / PART_BYTES as u64)?;
-        Ok(opener)
+        let mut decryptor = Self { file, stream: key.stream(nonce), len, cached: Mutex::default() };
+        decryptor.cached = Mutex::new((0, decryptor.part(0)?));
+        decryptor.part(len / PART_BYTES as u64)?;
+        Ok(decryptor)
     }
 
     fn part(&self, number: u64) -> io::Result<Vec<u8>> {
         let len = (self.len - number * PART_BYTES as u64).min(PART_BYTES as u64) as usize;
         let mut part = vec![0; len + TAG_BYTES];
-        let offset = HEAD_BYTES as u64 + number * (PART_BYTES + TAG_BYTES) as u64;
+        let offset = HEADER_BYTES as u64 + number * (PART_BYTES + TAG_BYTES) as u64;
         self.file.read_exact_at(&mut part, offset)?;
         let why = match number {
             0 => "cannot decrypt backup: wrong key or corrupt file",
@@ -306,18 +306,18 @@ mod tests {
 
     fn seal(key: &Key, plain: &[u8], to: &Path) {
         let mut writer = Writer::with_nonce(to, Some(key), [2; 19]).unwrap();
-        plain.chunks(50_000).for_each(|piece| writer.write_all(piece).unwrap());
+        plain.chunks(50_000).for_each(|chunk| writer.write_all(chunk).unwrap());
         writer.finish().unwrap();
     }
 
     fn open(key: &Key, from: &Path) -> io::Result<Vec<u8>> {
-        let opener = Decryptor::new(key, File::open(from)?)?;
-        let mut plain = vec![0; opener.len as usize];
-        opener.read_at(0, &mut plain).map(|()| plain)
+        let decryptor = Decryptor::new(key, File::open(from)?)?;
+        let mut plain = vec![0; decryptor.len as usize];
+        decryptor.read_at(0, &mut plain).map(|()| plain)
     }
 
     #[test]
-    fn what_was_sealed_opens_whole_or_not_at_all() {
+    fn decryption_returns_all_the_plaintext_or_fails() {
         let folder = tempfile::tempdir().unwrap();
         let file = |name: &str| folder.path().join(name);
         let key = Key::open_or_make(folder.path()).unwrap();
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn the_format_stays() {
+    fn the_format_is_stable() {
         let folder = tempfile::tempdir().unwrap();
         let file = |name: &str| folder.path().join(name);
         seal(&Key(Zeroizing::new([1; 32])), b"hi", &file("sealed"));

@@ -75,14 +75,14 @@ impl DiskFile for Content {
     fn read_at(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         match self {
             Self::Plain(_, file) => file.read_exact_at(buffer, offset),
-            Self::Sealed(opener) => opener.read_at(offset, buffer),
+            Self::Sealed(decryptor) => decryptor.read_at(offset, buffer),
         }
     }
 
     fn len(&self) -> io::Result<u64> {
         Ok(match self {
             Self::Plain(len, _) => *len,
-            Self::Sealed(opener) => opener.len,
+            Self::Sealed(decryptor) => decryptor.len,
         })
     }
 

@@ -12,7 +12,7 @@ use roost_storage::limits::MAX_FRAME_BYTES;
 use roost_storage::store::Lineage;
 use tokio::sync::mpsc;
 
-use crate::list::List;
+use crate::list::Manifest;
 use crate::location::{Content, move_into};
 use crate::sealed::{Encryptor, create};
 use crate::{Key, Location, Name, SHARD, Scratch, Source, Stop, check_backup};
@@ -67,15 +67,16 @@ impl<'a> NewBackup<'a> {
         let ((sealed, mut output), mut saved) = (mpsc::channel(4), SavedState::default());
         let SavedState { bytes, has_files } = &mut saved;
         let produce = async {
-            let files = verify_and_seal(self.content, key.cloned(), sealed).await?;
-            *has_files =
-                List::of_state(name, files_key, files).put_pending(location, name, scratch).await?;
+            let files = verify_and_encrypt(self.content, key.cloned(), sealed).await?;
+            *has_files = Manifest::of_state(name, files_key, files)
+                .put_pending(location, name, scratch)
+                .await?;
             Ok(Bytes::new())
         };
         let output =
-            stream::poll_fn(move |context| output.poll_recv(context)).map(move |piece: Bytes| {
-                *bytes += piece.len() as u64;
-                Ok(piece)
+            stream::poll_fn(move |context| output.poll_recv(context)).map(move |chunk: Bytes| {
+                *bytes += chunk.len() as u64;
+                Ok(chunk)
             });
         let content = stream::select(output, produce.boxed().into_stream()).boxed();
         match location.folder() {
@@ -91,7 +92,7 @@ impl<'a> NewBackup<'a> {
 
 const UNUSABLE: &str = "the new file can't be restored";
 
-async fn verify_and_seal(
+async fn verify_and_encrypt(
     mut content: Content<'_>,
     key: Option<Key>,
     to: mpsc::Sender<Bytes>,
@@ -99,15 +100,15 @@ async fn verify_and_seal(
     let (input, from) = mpsc::channel(2);
     let feed = async move {
         // If the reader has ended, its error says why.
-        while let Some(piece) = content.try_next().await?
-            && input.send(piece).await.is_ok()
+        while let Some(chunk) = content.try_next().await?
+            && input.send(chunk).await.is_ok()
         {}
         Ok(())
     };
     let read = move || {
         let mut tee = Tee {
             from,
-            piece: Bytes::new(),
+            chunk: Bytes::new(),
             to: Encryptor::new(ChannelWriter(to), key.as_ref(), rand::random())?,
         };
         let files = files_of_snapshot(&mut tee, SHARD).context(UNUSABLE)?;
@@ -124,38 +125,38 @@ async fn write_file(
     key: Option<&Key>,
 ) -> anyhow::Result<()> {
     let scratch = Scratch::new(folder)?;
-    let (draft, failed) =
+    let (temp_path, failed) =
         (scratch.file("draft"), || format!("{} can't be written", folder.display()));
-    let mut file = create(&draft)?;
-    while let Some(piece) = content.try_next().await? {
-        location.check_space(piece.len() as u64, false)?;
-        file = host::blocking(move || file.write_all(&piece).map(|()| file))
+    let mut file = create(&temp_path)?;
+    while let Some(chunk) = content.try_next().await? {
+        location.check_space(chunk.len() as u64, false)?;
+        file = host::blocking(move || file.write_all(&chunk).map(|()| file))
             .await
             .with_context(failed)?;
     }
     host::blocking(move || file.sync_all()).await.with_context(failed)?;
-    let written = Source::new("the new file", &draft, || key.cloned().context("no key"))?;
+    let written = Source::new("the new file", &temp_path, || key.cloned().context("no key"))?;
     host::run_blocking(move || check_backup(&written)).await??;
     let (folder, name) = (folder.to_owned(), name.text.clone());
-    host::run_blocking(move || move_into(&folder, &draft, &name)).await?
+    host::run_blocking(move || move_into(&folder, &temp_path, &name)).await?
 }
 
 /// A reader that also forwards the bytes read.
 struct Tee {
     from: mpsc::Receiver<Bytes>,
-    piece: Bytes,
+    chunk: Bytes,
     to: Encryptor<ChannelWriter>,
 }
 
 impl Read for Tee {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        while self.piece.is_empty()
-            && let Some(piece) = self.from.blocking_recv()
+        while self.chunk.is_empty()
+            && let Some(chunk) = self.from.blocking_recv()
         {
-            self.to.write_all(&piece)?;
-            self.piece = piece;
+            self.to.write_all(&chunk)?;
+            self.chunk = chunk;
         }
-        (&mut self.piece).reader().read(buffer)
+        (&mut self.chunk).reader().read(buffer)
     }
 }
 

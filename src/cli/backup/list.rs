@@ -6,7 +6,7 @@ use roost_backups::{Location, NO_CLUSTER, Span};
 use roost_tools::output::{aligned, note, pretty_json, say, time};
 use roost_tools::target::Target;
 
-use super::ask_schedule;
+use super::fetch_schedule;
 
 /// List the backups in a directory or bucket, and the times they can restore to
 ///
@@ -31,7 +31,7 @@ impl List {
             Some(address) => address,
             None => {
                 let hint = "name a directory or a bucket: roost backup list FOLDER";
-                let scheduled = ask_schedule(&self.target).await.context(hint)?.schedule.to;
+                let scheduled = fetch_schedule(&self.target).await.context(hint)?.schedule.to;
                 scheduled.with_context(|| format!("no backups are scheduled; {hint}"))?
             }
         };

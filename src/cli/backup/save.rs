@@ -29,7 +29,7 @@ use roost_tools::output::{note, number, say};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::{Backup, ask, ask_schedule, interruption};
+use super::{Backup, ask, fetch_schedule, interruption};
 use crate::cli::restore::chosen::fetch;
 
 /// Subcommand names, which are never parsed as a folder.
@@ -51,7 +51,7 @@ struct Run<'a> {
     needed: watch::Sender<BackupHold>,
 }
 
-async fn unless<T>(
+async fn unless_stopped<T>(
     stop: Stop<'_>,
     work: impl Future<Output = anyhow::Result<T>>,
 ) -> anyhow::Result<T> {
@@ -62,7 +62,7 @@ async fn unless<T>(
 }
 
 /// The message of a refusal with one of these codes.
-fn refusal<'a>(why: &'a anyhow::Error, codes: &[&str]) -> Option<&'a str> {
+fn rejection_message<'a>(why: &'a anyhow::Error, codes: &[&str]) -> Option<&'a str> {
     match why.downcast_ref()? {
         ApiError::Refused { code, message } if codes.contains(&code.as_str()) => Some(message),
         _ => None,
@@ -79,7 +79,7 @@ impl Backup {
             return Err(Failure::new(Cause::Usage, why).into());
         }
         let mut stop = pin!(interruption()?);
-        let run = &unless(stop.as_mut(), self.prepare(to)).await?;
+        let run = &unless_stopped(stop.as_mut(), self.prepare(to)).await?;
         let set = |id: u32, hold: Option<BackupHold>| async move {
             let method = if hold.is_some() { Method::PUT } else { Method::DELETE };
             let (path, body) = (
@@ -101,9 +101,9 @@ impl Backup {
                 DiskLimits { data: data.clone(), max_disk: None, min_free: None }.measure(),
             );
         }
-        let cluster = ask_schedule(&self.target).await?.cluster.filter(|id| is_cluster_id(id));
+        let cluster = fetch_schedule(&self.target).await?.cluster.filter(|id| is_cluster_id(id));
         let files = match ask::<FileStore>(&self.target, FILE_STORE_PATH).await {
-            Err(why) if refusal(&why, &["not_found"]).is_some() => FileStore::default(),
+            Err(why) if rejection_message(&why, &["not_found"]).is_some() => FileStore::default(),
             files => files?,
         };
         check_distinct(to, &files.to)?;
@@ -143,25 +143,25 @@ impl Backup {
 
 impl Run<'_> {
     async fn save(&self, mut stop: Stop<'_>) -> anyhow::Result<()> {
-        let (name, bytes) = match unless(stop.as_mut(), self.draft_log()).await? {
+        let (name, bytes) = match unless_stopped(stop.as_mut(), self.stage_incremental()).await? {
             Some(name) => {
-                let draft = self.scratch.file("draft");
-                let bytes = draft.metadata()?.len();
-                self.location.put(&draft, &name.text, &mut stop).await?;
+                let temp_path = self.scratch.file("draft");
+                let bytes = temp_path.metadata()?.len();
+                self.location.put(&temp_path, &name.text, &mut stop).await?;
                 (name, bytes)
             }
             None => self.save_state(stop.as_mut()).await?,
         };
         say!("{} ({} bytes)", self.location.address(&name.text), number(bytes));
-        unless(stop, self.copy_files(&name)).await
+        unless_stopped(stop, self.copy_files(&name)).await
     }
 
     async fn save_state(&self, mut stop: Stop<'_>) -> anyhow::Result<(Name, u64)> {
-        let backup = unless(stop.as_mut(), async {
+        let backup = unless_stopped(stop.as_mut(), async {
             NewBackup::begin(self.api.download_state().await?).await
         })
         .await?;
-        let name = unless(stop.as_mut(), self.name(&backup.lineage, None)).await?;
+        let name = unless_stopped(stop.as_mut(), self.name(&backup.lineage, None)).await?;
         if let Some(key) = self.key.as_ref().filter(|_| self.args.with_keys) {
             let sealed = self.scratch.file("keys");
             seal_keys(&self.args.target.folders.keys_folder()?, key, &sealed)?;
@@ -190,7 +190,7 @@ impl Run<'_> {
     }
 
     /// Writes the log since the last file, if that is wanted and the cluster can continue it.
-    async fn draft_log(&self) -> anyhow::Result<Option<Name>> {
+    async fn stage_incremental(&self) -> anyhow::Result<Option<Name>> {
         let Some(last) = &self.last else { return Ok(None) };
         let (key, mut download) = (|| self.args.target.folders.backup_key(), None);
         let file =
@@ -202,20 +202,23 @@ impl Run<'_> {
         let Some((end, since)) = since.ok().flatten().and_then(|it| Some((it.applied?, it))) else {
             return Ok(None);
         };
-        let (path, draft) = (
+        let (path, temp_path) = (
             format!("{BACKUP_PATH}?after={}-{}&history=true", end.term, end.index),
             self.scratch.file("draft"),
         );
-        let failed = || format!("{} can't be written", draft.display());
-        let mut writer = Writer::create(&draft, self.key.as_ref())?;
+        let failed = || format!("{} can't be written", temp_path.display());
+        let mut writer = Writer::create(&temp_path, self.key.as_ref())?;
         match self.api.each_part(&path, |part| writer.write_all(part).with_context(failed)).await {
             // The log does not reach back that far, or the node's release does not name histories.
-            Err(why) if refusal(&why, &["not_found", "bad_request"]).is_some() => return Ok(None),
+            Err(why) if rejection_message(&why, &["not_found", "bad_request"]).is_some() => {
+                return Ok(None);
+            }
             written => written?,
         }
         writer.finish().with_context(failed)?;
-        let file =
-            Source::new("the new file", &draft, || self.key.clone().context("it is encrypted"))?;
+        let file = Source::new("the new file", &temp_path, || {
+            self.key.clone().context("it is encrypted")
+        })?;
         let Some(part) =
             lineage(file.clone(), true).await?.filter(|it| it.continues(&since) == Some(true))
         else {
@@ -261,14 +264,14 @@ async fn fetch_part(
     part: Part,
     after: Option<u64>,
 ) -> anyhow::Result<Fetched> {
-    let of = after.map_or("full=true".to_owned(), |after| format!("after={after}"));
+    let scope = after.map_or("full=true".to_owned(), |after| format!("after={after}"));
     let (path, mut bytes) = (
-        format!("{}?checksum={:x}&{of}", BACKUP_PART_PATH.fill([&name]), part.checksum),
+        format!("{}?checksum={:x}&{scope}", BACKUP_PART_PATH.fill([&name]), part.checksum),
         Vec::new(),
     );
     match api.each_part(&path, |piece| append_response(&mut bytes, piece)).await {
         Ok(()) => Ok(Fetched::Bytes(bytes.into())),
-        Err(why) => match refusal(&why, &["not_found"]) {
+        Err(why) => match rejection_message(&why, &["not_found"]) {
             Some(FILE_DELETED) => Ok(Fetched::Deleted),
             Some(_) => Ok(Fetched::Lost),
             None => Err(why),

@@ -103,7 +103,7 @@ fn totals() -> String {
 fn attachments() -> String {
     let size = format!("The setting `max_file_size`, up to {}", bytes(config::MAX_UPLOAD_BYTES as usize));
     let quota = format!("The setting `file_quota`. Each file counts {} more than its length", bytes(store::FILE_OVERHEAD_BYTES as usize));
-    let pace = format!("{} in {} s", bytes(service::MIN_TRANSFER_BYTES), service::TRANSFER_TIMEOUT.as_secs());
+    let min_rate = format!("{} in {} s", bytes(service::MIN_TRANSFER_BYTES), service::TRANSFER_TIMEOUT.as_secs());
     section("Attachments", &[
         ("Uploaded file", bytes(config::DEFAULT_FILE_BYTES as usize), &size),
         ("All files of one user", bytes(config::DEFAULT_FILE_QUOTA_BYTES as usize), &quota),
@@ -119,7 +119,7 @@ fn attachments() -> String {
         ("`Upload-Metadata` that `HEAD` returns", bytes(roost_storage::files::MAX_UPLOAD_METADATA_BYTES), "Of a longer one, only the name and the type"),
         ("Address of the bucket for files", bytes(roost_storage::files::bucket::MAX_BUCKET_URL_BYTES), "`bad_request`"),
         ("Running backups that hold files", count(roost_storage::files::MAX_BACKUP_HOLDS), ""),
-        ("Slowest transfer", pace, "A slower one is closed; a resumable upload keeps what arrived"),
+        ("Slowest transfer", min_rate, "A slower one is closed; a resumable upload keeps what arrived"),
     ])
 }
 

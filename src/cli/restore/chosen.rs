@@ -17,7 +17,7 @@ pub(in crate::cli) type KeyFile<'a> = &'a dyn Fn() -> anyhow::Result<PathBuf>;
 
 /// A full backup, and the log parts to apply to it.
 #[derive(Debug)]
-pub(in crate::cli) struct Chosen {
+pub(in crate::cli) struct Selection {
     pub(in crate::cli) location: Location,
     pub(in crate::cli) backup: String,
     /// The oldest first.
@@ -30,7 +30,7 @@ pub(in crate::cli) struct Fetched {
     pub(in crate::cli) saved: Saved,
     pub(in crate::cli) files: SavedFiles,
     pub(in crate::cli) key: Option<Key>,
-    near: PathBuf,
+    temp_parent: PathBuf,
     _downloads: Option<Scratch>,
 }
 
@@ -41,10 +41,11 @@ impl Fetched {
         restore: impl FnOnce(&Saved, SavedParts<'_>) -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
         // The downloads stay here, so that a signal removes them.
-        let (Self { saved, files, key, near, _downloads }, runtime) = (self, Handle::current());
+        let (Self { saved, files, key, temp_parent, _downloads }, runtime) =
+            (self, Handle::current());
         host::run_blocking(move || {
             let restored = restore(&saved, &|parts| {
-                let reads = parts.iter().map(|part| files.read(*part, key.as_ref(), &near));
+                let reads = parts.iter().map(|part| files.read(*part, key.as_ref(), &temp_parent));
                 runtime.block_on(futures_util::future::try_join_all(reads))
             });
             restored.inspect(|_| files.cause().into_iter().for_each(|why| note!("warning: {why}")))
@@ -62,7 +63,7 @@ pub(in crate::cli) fn cluster(text: &str) -> Result<String, String> {
     }
 }
 
-impl Chosen {
+impl Selection {
     /// Selects a whole backup chain.
     pub(in crate::cli) fn of(location: &Location, chain: &Chain<'_>) -> Self {
         let log = chain.parts.iter().map(|part| part.text.clone()).collect();
@@ -127,36 +128,42 @@ impl Chosen {
     }
 
     /// The latest restorable time, if the file names give one.
-    pub(in crate::cli) fn reaches_ms(&self) -> Option<u64> {
+    pub(in crate::cli) fn latest_restorable_ms(&self) -> Option<u64> {
         let names = self.log.iter().chain([&self.backup]).filter_map(|name| Name::parse(name));
         names.map(|name| name.time_ms.min(self.until_ms)).max()
     }
 
-    /// Downloads go into a temporary folder in `near`, and stay encrypted there.
+    /// Downloads go into a temporary folder in `temp_parent`, and stay encrypted there.
     pub(in crate::cli) async fn fetch(
         &self,
         key: KeyFile<'_>,
-        near: &Path,
+        temp_parent: &Path,
     ) -> anyhow::Result<Fetched> {
         let mut downloads = None;
-        let file = fetch(&self.location, &self.backup, key, &mut downloads, near).await?;
+        let file = fetch(&self.location, &self.backup, key, &mut downloads, temp_parent).await?;
         let mut log = Vec::new();
         for part in &self.log {
-            log.push(fetch(&self.location, part, key, &mut downloads, near).await?);
+            log.push(fetch(&self.location, part, key, &mut downloads, temp_parent).await?);
         }
         let saved = Saved { file, log, until_ms: self.until_ms };
         let names: Vec<&str> = self.log.iter().chain([&self.backup]).map(String::as_str).collect();
-        let files = SavedFiles::beside(&self.location, &names, near).await?;
+        let files = SavedFiles::beside(&self.location, &names, temp_parent).await?;
         let key = files.is_sealed().then(|| Key::read(&key()?)).transpose()?;
-        Ok(Fetched { saved, files, key, near: near.to_owned(), _downloads: downloads })
+        Ok(Fetched {
+            saved,
+            files,
+            key,
+            temp_parent: temp_parent.to_owned(),
+            _downloads: downloads,
+        })
     }
 
     /// Restores into a temporary folder, and removes that again.
     pub(in crate::cli) async fn verify(&self, key: KeyFile<'_>) -> anyhow::Result<Restored> {
-        let near = std::env::temp_dir();
-        let scratch = Scratch::new(&near)?;
+        let temp_parent = std::env::temp_dir();
+        let scratch = Scratch::new(&temp_parent)?;
         let settings = Settings { data: Some(scratch.file("data")), ..Settings::default() };
-        let (config, fetched) = (settings.resolve()?, self.fetch(key, &near).await?);
+        let (config, fetched) = (settings.resolve()?, self.fetch(key, &temp_parent).await?);
         // Moved files are only read, since they need not fit on any disk.
         fetched
             .restore(move |saved, parts| {
@@ -172,11 +179,13 @@ pub(in crate::cli) async fn fetch(
     name: &str,
     key: KeyFile<'_>,
     downloads: &mut Option<Scratch>,
-    near: &Path,
+    temp_parent: &Path,
 ) -> anyhow::Result<Source> {
     // A missing key is reported before a long download.
-    let early = Name::parse(name).filter(|name| name.is_sealed).map(|_| Key::read(&key()?));
-    let early = early.transpose()?;
-    let file = location.fetch(name, downloads, near).await?;
-    Source::new(&location.address(name), &file, || early.map_or_else(|| Key::read(&key()?), Ok))
+    let preloaded_key = Name::parse(name).filter(|name| name.is_sealed).map(|_| Key::read(&key()?));
+    let preloaded_key = preloaded_key.transpose()?;
+    let file = location.fetch(name, downloads, temp_parent).await?;
+    Source::new(&location.address(name), &file, || {
+        preloaded_key.map_or_else(|| Key::read(&key()?), Ok)
+    })
 }

@@ -17,7 +17,7 @@ use roost_tools::output::{name, note, say};
 
 /// Validates and prints the settings.
 pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
-    tried(config).map_err(|error| Failure::new(Cause::Settings, format!("{error:#}")))?;
+    validate(config).map_err(|error| Failure::new(Cause::Settings, format!("{error:#}")))?;
     let path = |path: &Path| name(&path.display().to_string()).into_owned();
     let mut settings = vec![
         ("node_id", config.node_id.to_string()),
@@ -67,8 +67,8 @@ pub(super) fn check(config: &NodeConfig) -> anyhow::Result<()> {
     for (setting, value) in settings {
         say!("  {setting:<20} {value}");
     }
-    if let Some(open) = config.unchecked_issuer() {
-        note!("warning: {open}. {}", roost_service::warnings::SET_ISSUERS);
+    if let Some(warning) = config.unchecked_issuer() {
+        note!("warning: {warning}. {}", roost_service::warnings::SET_ISSUERS);
     }
     Ok(())
 }
@@ -89,7 +89,7 @@ pub(super) fn connection_limit(config: &NodeConfig) -> Result<(), Failure> {
     Err(Failure::new(Cause::Settings, message))
 }
 
-fn tried(config: &NodeConfig) -> anyhow::Result<()> {
+fn validate(config: &NodeConfig) -> anyhow::Result<()> {
     refuse_cluster_folder(&config.data)?;
     check_identity(&config.data, config.node_id)?;
     check_founding(config)?;

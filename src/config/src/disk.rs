@@ -70,11 +70,11 @@ impl DiskLimits {
         // If `statvfs` fails, writes will report the problem.
         let (capacity, foreign) = statvfs(&self.data).map_or((u64::MAX, 0), |disk| {
             let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
-            let taken = bytes(disk.f_blocks.saturating_sub(disk.f_bfree)).max(other);
-            let stays = self.min_free.unwrap_or_else(|| {
+            let used = bytes(disk.f_blocks.saturating_sub(disk.f_bfree)).max(other);
+            let reserve = self.min_free.unwrap_or_else(|| {
                 MIN_FREE.max(other / RESERVE_SHARE).min(bytes(disk.f_blocks) / 20)
             });
-            (taken.saturating_add(bytes(disk.f_bavail)).saturating_sub(stays), taken - other)
+            (used.saturating_add(bytes(disk.f_bavail)).saturating_sub(reserve), used - other)
         });
         DiskUsage { other, foreign, capacity, limit, ..DiskUsage::default() }
     }
@@ -101,15 +101,15 @@ pub fn allocated_bytes(folder: &Path) -> u64 {
     allocated_without(folder, Path::new(""))
 }
 
-fn allocated_without(folder: &Path, left_out: &Path) -> u64 {
-    if folder == left_out {
+fn allocated_without(folder: &Path, excluded: &Path) -> u64 {
+    if folder == excluded {
         return 0;
     }
     let Ok(entries) = fs::read_dir(folder) else { return 0 };
     let entries = entries.flatten().filter_map(|entry| Some((entry.metadata().ok()?, entry)));
     entries
         .map(|(metadata, entry)| match metadata.is_dir() {
-            true => allocated_without(&entry.path(), left_out),
+            true => allocated_without(&entry.path(), excluded),
             false => metadata.blocks() * BLOCK_BYTES,
         })
         .sum()

@@ -59,11 +59,11 @@ impl Joined {
     /// Applies a changed peer listen address, and advertises it unless it is a wildcard.
     #[must_use]
     pub fn listening(mut self, peer_listen: Option<SocketAddr>) -> Self {
-        if let Some(now) = peer_listen
-            && now != self.peer_listen
-            && !now.ip().is_unspecified()
+        if let Some(address) = peer_listen
+            && address != self.peer_listen
+            && !address.ip().is_unspecified()
         {
-            self.peers.insert(self.node_id.to_string(), now.to_string());
+            self.peers.insert(self.node_id.to_string(), address.to_string());
         }
         self
     }
@@ -115,13 +115,13 @@ mod tests {
         let pending =
             Pending { invitation: String::new(), public_key: String::new(), replica: false };
         let joined = Joined::new(4, addresses, &peers, pending);
-        for (now, found) in [
+        for (address, found) in [
             (None, "d:1"),
             (Some("0.0.0.0:7071"), "d:1"),
             (Some("0.0.0.0:9"), "d:1"),
             (Some("10.0.0.5:7071"), "10.0.0.5:7071"),
         ] {
-            let joined = joined.clone().listening(now.map(|now| now.parse().unwrap()));
+            let joined = joined.clone().listening(address.map(|address| address.parse().unwrap()));
             assert_eq!(joined.peers(), [(1, "a:1".to_owned()), (4, found.to_owned())].into());
         }
     }

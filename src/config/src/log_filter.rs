@@ -6,7 +6,7 @@ use super::values::plain;
 
 const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
 /// The crates that write log lines; of Roost's own, whatever begins with its name.
-const PARTS: [&str; 14] = [
+const KNOWN_TARGETS: [&str; 14] = [
     "axum",
     "fjall",
     "h2",
@@ -64,7 +64,7 @@ pub(crate) fn filter(text: &str) -> Result<String, String> {
     for word in &directives {
         let is_level = word.parse::<u8>().is_ok_and(|level| level <= 5)
             || LEVELS.iter().any(|level| word.eq_ignore_ascii_case(level));
-        if !is_level && !word.contains(['=', '[']) && !is_part(word) {
+        if !is_level && !word.contains(['=', '[']) && !is_known_target(word) {
             return Err(format!("{word:?} is not a log level; use one of {}", LEVELS.join(", ")));
         }
     }
@@ -78,12 +78,14 @@ pub(crate) fn filter(text: &str) -> Result<String, String> {
 /// The filter's unknown targets, for a warning.
 pub fn unknown_parts(filter: &str) -> impl Iterator<Item = &str> {
     let named = filter.split(',').filter_map(|directive| directive.split_once('='));
-    named.map(|(part, _)| part).filter(|part| !part.contains('[') && !is_part(part))
+    named
+        .map(|(target, _)| target)
+        .filter(|target| !target.contains('[') && !is_known_target(target))
 }
 
-fn is_part(target: &str) -> bool {
+fn is_known_target(target: &str) -> bool {
     let name = target.split("::").next().unwrap_or_default();
-    name == "roost" || name.starts_with("roost_") || PARTS.contains(&name)
+    name == "roost" || name.starts_with("roost_") || KNOWN_TARGETS.contains(&name)
 }
 
 #[cfg(test)]
@@ -104,10 +106,10 @@ mod tests {
 
     #[test]
     fn a_misspelt_level_is_refused_and_a_misspelt_part_is_noted() {
-        for wrong in ["inof", "wrn", "warning", "info,debgu", "roost=debgu", "verbose"] {
-            assert!(filter(wrong).is_err(), "{wrong}");
+        for invalid in ["inof", "wrn", "warning", "info,debgu", "roost=debgu", "verbose"] {
+            assert!(filter(invalid).is_err(), "{invalid}");
         }
-        for (written, meant) in [
+        for (input, expected) in [
             ("Info", "Info"),
             ("info, roost=debug", "info,roost=debug"),
             ("roost", "roost"),
@@ -115,7 +117,7 @@ mod tests {
             ("warn,roost::edge=trace,openraft=error", "warn,roost::edge=trace,openraft=error"),
             (" 'debug' ", "debug"),
         ] {
-            assert_eq!(filter(written).as_deref(), Ok(meant));
+            assert_eq!(filter(input).as_deref(), Ok(expected));
         }
         assert_eq!(unknown_parts("info,rost=debug,roost=warn").collect::<Vec<_>>(), ["rost"]);
         assert_eq!(unknown_parts(super::super::DEFAULT_LOG).count(), 0);

@@ -30,7 +30,7 @@ impl MemoryBudget {
         self.share(16, limits::DEFAULT_DIRTY_BYTES).max(MIN_DIRTY_BYTES)
     }
 
-    /// The largest `dirty_bytes` that may be set beside this budget.
+    /// The largest `dirty_bytes` that may be set with this budget.
     pub(crate) fn max_dirty_bytes(self) -> usize {
         self.share(8, usize::MAX)
     }

@@ -44,7 +44,7 @@ pub struct NodeConfig {
     /// The voters at the first start, id → peer address `host:port`, this node among them. Empty: a
     /// cluster of this node alone.
     pub peers: BTreeMap<u64, String>,
-    /// Whether a node without data may found a new cluster.
+    /// Whether a node without data may bootstrap a new cluster.
     pub found_cluster: bool,
     /// Whether a node without data replaces the member at its peer address.
     pub rejoin: bool,

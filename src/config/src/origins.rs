@@ -29,11 +29,11 @@ pub(crate) fn origins(text: &str) -> Result<Vec<String>, String> {
 }
 
 fn origin(scheme: &str, rest: &str) -> Result<String, String> {
-    let wrong = || format!("{rest:?} is not an origin; write https://chat.example.org");
-    let url = Url::parse(&format!("{scheme}://{rest}")).map_err(|_| wrong())?;
+    let invalid = || format!("{rest:?} is not an origin; write https://chat.example.org");
+    let url = Url::parse(&format!("{scheme}://{rest}")).map_err(|_| invalid())?;
     let origin = url.origin().ascii_serialization();
     // A path, a query or a user would be ignored.
-    if url.as_str().trim_end_matches('/') == origin { Ok(origin) } else { Err(wrong()) }
+    if url.as_str().trim_end_matches('/') == origin { Ok(origin) } else { Err(invalid()) }
 }
 
 #[cfg(test)]
@@ -42,7 +42,7 @@ mod tests {
 
     #[test]
     fn an_origin_is_what_a_browser_sends() {
-        for written in [
+        for input in [
             "https://chat.example.org",
             "https://chat.example.org/",
             " https://chat.example.org:443 ",
@@ -50,7 +50,7 @@ mod tests {
             "wss://chat.example.org",
             "\"https://chat.example.org\"",
         ] {
-            assert_eq!(origins(written).unwrap(), ["https://chat.example.org"], "{written}");
+            assert_eq!(origins(input).unwrap(), ["https://chat.example.org"], "{input}");
         }
         assert_eq!(origins("localhost:3000").unwrap().len(), 2);
         assert_eq!(origins("chat.example.org").unwrap()[1], "https://chat.example.org");
@@ -62,8 +62,8 @@ mod tests {
 
     #[test]
     fn what_no_browser_sends_is_refused() {
-        for wrong in ["https://a.example/app", "https://*.example.org", "https://", "a b", "?"] {
-            assert!(origins(wrong).is_err(), "{wrong}");
+        for invalid in ["https://a.example/app", "https://*.example.org", "https://", "a b", "?"] {
+            assert!(origins(invalid).is_err(), "{invalid}");
         }
     }
 }

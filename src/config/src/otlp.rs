@@ -41,8 +41,8 @@ mod tests {
             assert_eq!(url(text).unwrap(), "http://c:4318/v1/traces");
         }
         assert_eq!(url("https://c/otlp").unwrap(), "https://c/otlp/v1/traces");
-        for wrong in ["c:4318", "grpc://c:4317", "http://me:secret@c"] {
-            assert!(url(wrong).is_err(), "{wrong}");
+        for invalid in ["c:4318", "grpc://c:4317", "http://me:secret@c"] {
+            assert!(url(invalid).is_err(), "{invalid}");
         }
     }
 }

@@ -3,9 +3,9 @@
 use url::{Host, Url};
 
 /// Domain names as a certificate authority writes them: lower case, Punycode, no final dot, each once.
-pub(crate) fn domains(written: &[String]) -> Result<Vec<String>, String> {
+pub(crate) fn domains(input: &[String]) -> Result<Vec<String>, String> {
     let mut domains = Vec::new();
-    for text in written {
+    for text in input {
         let domain = match Host::parse(text.trim_end_matches('.')) {
             Ok(Host::Domain(domain)) if domain.contains('*') => {
                 return Err(format!(
@@ -40,11 +40,10 @@ mod tests {
 
     #[test]
     fn domains_are_normalized_or_refused() {
-        let written =
-            ["Chat.Example.org", "chat.example.org.", "bücher.example"].map(str::to_owned);
-        assert_eq!(domains(&written).unwrap(), ["chat.example.org", "xn--bcher-kva.example"]);
-        for wrong in ["*.a.org", "https://a.org", "a.org:443", "a.org b.org", "10.0.0.1", "."] {
-            assert!(domains(&[wrong.to_owned()]).unwrap_err().contains(wrong), "{wrong}");
+        let input = ["Chat.Example.org", "chat.example.org.", "bücher.example"].map(str::to_owned);
+        assert_eq!(domains(&input).unwrap(), ["chat.example.org", "xn--bcher-kva.example"]);
+        for invalid in ["*.a.org", "https://a.org", "a.org:443", "a.org b.org", "10.0.0.1", "."] {
+            assert!(domains(&[invalid.to_owned()]).unwrap_err().contains(invalid), "{invalid}");
         }
     }
 }

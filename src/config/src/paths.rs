@@ -16,15 +16,15 @@ pub fn path_parser() -> impl TypedValueParser<Value = PathBuf> {
 ///
 /// # Errors
 /// If the home is another user's or unknown; the message suggests a replacement.
-pub fn path(written: PathBuf) -> Result<PathBuf, String> {
-    if written.exists() {
-        return Ok(written);
+pub fn path(input: PathBuf) -> Result<PathBuf, String> {
+    if input.exists() {
+        return Ok(input);
     }
-    resolve(written, std::env::home_dir().as_deref())
+    resolve(input, std::env::home_dir().as_deref())
 }
 
-fn resolve(written: PathBuf, home: Option<&Path>) -> Result<PathBuf, String> {
-    let Some(text) = written.to_str().map(plain) else { return Ok(written) };
+fn resolve(input: PathBuf, home: Option<&Path>) -> Result<PathBuf, String> {
+    let Some(text) = input.to_str().map(plain) else { return Ok(input) };
     if text.starts_with('$') {
         return Err(format!("{text:?}: no shell has expanded this; write the full path"));
     }
@@ -43,19 +43,19 @@ fn resolve(written: PathBuf, home: Option<&Path>) -> Result<PathBuf, String> {
 
 /// Applies [`path`] to a value in the configuration file. An empty value counts as unset.
 pub(crate) fn in_file<'de, D: Deserializer<'de>>(file: D) -> Result<Option<PathBuf>, D::Error> {
-    let written = PathBuf::deserialize(file)?;
-    if written.as_os_str().is_empty() {
+    let input = PathBuf::deserialize(file)?;
+    if input.as_os_str().is_empty() {
         return Ok(None);
     }
-    path(written).map(Some).map_err(serde::de::Error::custom)
+    path(input).map(Some).map_err(serde::de::Error::custom)
 }
 
 /// Applies [`path`] to a list in the configuration file.
 pub(crate) fn all_in_file<'de, D: Deserializer<'de>>(
     file: D,
 ) -> Result<Option<Vec<PathBuf>>, D::Error> {
-    let written = Vec::<PathBuf>::deserialize(file)?;
-    let paths = written.into_iter().map(path).collect::<Result<_, _>>();
+    let input = Vec::<PathBuf>::deserialize(file)?;
+    let paths = input.into_iter().map(path).collect::<Result<_, _>>();
     paths.map(Some).map_err(serde::de::Error::custom)
 }
 
@@ -67,7 +67,7 @@ mod tests {
     fn the_home_is_found_and_nothing_else_is_guessed() {
         let home = Some(Path::new("/home/ops"));
         let at = |text: &str, home| resolve(text.into(), home).ok();
-        for (written, meant) in [
+        for (input, expected) in [
             ("~", "/home/ops"),
             ("~/roost", "/home/ops/roost"),
             ("~//roost", "/home/ops/roost"),
@@ -75,7 +75,7 @@ mod tests {
             ("./~", "./~"),
             ("/srv/~x", "/srv/~x"),
         ] {
-            assert_eq!(at(written, home), Some(meant.into()), "{written}");
+            assert_eq!(at(input, home), Some(expected.into()), "{input}");
         }
         assert_eq!(at("~alice/roost", home), None);
         assert_eq!(at("$HOME/roost", home), None);

@@ -21,15 +21,15 @@ pub fn escape_except<'a>(text: &'a str, kept: &[char]) -> Cow<'a, str> {
     if !text.contains(is_escaped) {
         return text.into();
     }
-    let mut shown = String::with_capacity(text.len() + 8);
+    let mut escaped = String::with_capacity(text.len() + 8);
     for character in text.chars() {
         if is_escaped(character) {
-            shown.extend(character.escape_default());
+            escaped.extend(character.escape_default());
         } else {
-            shown.push(character);
+            escaped.push(character);
         }
     }
-    shown.into()
+    escaped.into()
 }
 
 /// A text on one line, with its [controls](is_control) escaped.
@@ -43,15 +43,15 @@ pub fn escape_json(json: String) -> String {
     if !json.contains(is_escaped) {
         return json;
     }
-    let mut shown = String::with_capacity(json.len() + 8);
+    let mut escaped = String::with_capacity(json.len() + 8);
     for character in json.chars() {
         if is_escaped(character) {
-            let _ = write!(shown, "\\u{:04x}", u32::from(character));
+            let _ = write!(escaped, "\\u{:04x}", u32::from(character));
         } else {
-            shown.push(character);
+            escaped.push(character);
         }
     }
-    shown
+    escaped
 }
 
 /// The longest start of a text that has at most `max` bytes.

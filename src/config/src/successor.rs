@@ -124,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn the_number_in_the_settings_of_a_node_that_rejoined_may_be_a_live_members() {
+    fn the_id_in_the_settings_of_a_node_that_rejoined_may_be_a_live_members() {
         let folder = tempfile::tempdir().unwrap();
         let (data, peers) = (folder.path(), BTreeMap::from([(1, "a:1".to_owned())]));
         let emptied = Emptied { node_id: 1, store_id: "0a".to_owned() };

@@ -89,7 +89,7 @@ fn flags_variables_and_file_set_the_same_things() {
 }
 
 #[test]
-fn flags_go_before_the_file_and_the_file_before_defaults() {
+fn flags_override_the_file_and_the_file_overrides_defaults() {
     let temp = tempfile::tempdir().unwrap();
     let path = temp.path().join("some.toml");
     std::fs::write(&path, "listen = '127.0.0.1:1000'\nlog = 'debug'\n").unwrap();
@@ -208,7 +208,7 @@ fn values_are_taken_as_people_write_them() {
 }
 
 #[test]
-fn variables_set_to_nothing_set_nothing() {
+fn empty_variables_count_as_unset() {
     let arguments = ["--peers", "", "--allowed-origins", "", "--log", "", "--advertise", ""];
     let config = flags(&arguments).resolve().unwrap();
     assert!(config.peers.is_empty() && config.allowed_origins.is_empty());

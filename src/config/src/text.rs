@@ -22,7 +22,7 @@ fn read_limited(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
 /// Reads a small file, which may hold a secret.
 ///
 /// # Errors
-/// The operating system's, and [`io::ErrorKind::FileTooLarge`] past [`MAX_FILE_BYTES`].
+/// Any I/O error, and [`io::ErrorKind::FileTooLarge`] past [`MAX_FILE_BYTES`].
 pub fn read_bytes(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
     let bytes = read_limited(path)?;
     if bytes.len() > MAX_FILE_BYTES {
@@ -35,7 +35,7 @@ pub fn read_bytes(path: &Path) -> io::Result<Zeroizing<Vec<u8>>> {
 /// Reads the start of a marker file, which counts whatever it contains.
 ///
 /// # Errors
-/// The operating system's.
+/// If the file cannot be read.
 pub fn read_start(path: &Path) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&read_limited(path)?).into_owned())
 }
@@ -62,7 +62,7 @@ fn with_excerpts(error: toml::de::Error, text: &str) -> toml::de::Error {
 /// Reads a text file, which may hold a secret. Its lines end with `\n` alone, whatever saved it.
 ///
 /// # Errors
-/// Those of [`read_bytes`], and [`io::ErrorKind::InvalidData`] with what to do for what is no text.
+/// Those of [`read_bytes`], and [`io::ErrorKind::InvalidData`] with a remedy if the file is not text.
 pub fn read_text(path: &Path) -> io::Result<Zeroizing<String>> {
     decode(&read_bytes(path)?).ok_or_else(|| {
         io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8 text; save it as UTF-8")
@@ -119,8 +119,8 @@ mod tests {
     #[test]
     fn an_undeclared_encoding_is_not_guessed() {
         let unmarked: Vec<u8> = "a = 1".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for wrong in [&unmarked[..], b"a = '\xe9'", b"\xff\xfea", b"\0"] {
-            assert_eq!(decode(wrong), None, "{wrong:?}");
+        for invalid in [&unmarked[..], b"a = '\xe9'", b"\xff\xfea", b"\0"] {
+            assert_eq!(decode(invalid), None, "{invalid:?}");
         }
     }
 }

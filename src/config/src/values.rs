@@ -23,7 +23,7 @@ pub(crate) fn plainly<T: FromStr>(text: &str) -> Result<T, T::Err> {
     plain(text).parse()
 }
 
-/// An address of this machine. `localhost` is the one of loopback that every machine has.
+/// An address of this machine. `localhost` means 127.0.0.1.
 pub(crate) fn listen_address(text: &str) -> Result<SocketAddr, String> {
     let text = plain(text);
     let local = text.rsplit_once(':').filter(|(host, _)| host.eq_ignore_ascii_case("localhost"));
@@ -39,7 +39,7 @@ pub(crate) fn listen_address(text: &str) -> Result<SocketAddr, String> {
     })
 }
 
-/// [`listen_address`] in the file; one that is set to nothing is not set.
+/// [`listen_address`] in the file; an empty value counts as unset.
 pub(crate) fn listen_in_file<'de, D: Deserializer<'de>>(
     file: D,
 ) -> Result<Option<SocketAddr>, D::Error> {
@@ -60,8 +60,8 @@ pub fn host_of(address: &str) -> Option<&str> {
     let (host, port) = address.rsplit_once(':')?;
     port.parse::<u16>().ok()?;
     let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    let odd = |character: char| character.is_whitespace() || "/=,\"'".contains(character);
-    ((1..=crate::limits::MAX_HOST_BYTES).contains(&host.len()) && !host.contains(odd))
+    let is_forbidden = |character: char| character.is_whitespace() || "/=,\"'".contains(character);
+    ((1..=crate::limits::MAX_HOST_BYTES).contains(&host.len()) && !host.contains(is_forbidden))
         .then_some(host)
 }
 
@@ -223,7 +223,7 @@ impl FromStr for ByteSize {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let text = plain(text);
-        let wrong = || format!("{text:?} is not a size; write 1048576, 20GB or 1.5GiB");
+        let invalid = || format!("{text:?} is not a size; write 1048576, 20GB or 1.5GiB");
         let digits = text.bytes().take_while(|byte| byte.is_ascii_digit() || *byte == b'.').count();
         let (number, unit) = text.split_at(digits);
         let unit = unit.trim().to_lowercase();
@@ -237,7 +237,7 @@ impl FromStr for ByteSize {
                 let size = format!("{number}{}", prefix.to_uppercase());
                 return Err(format!("{text:?} is ambiguous: write {size}B or {size}iB"));
             }
-            _ => return Err(wrong()),
+            _ => return Err(invalid()),
         };
         let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
         let bytes = || {
@@ -245,7 +245,7 @@ impl FromStr for ByteSize {
             let scale = 10_u128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
             usize::try_from(scaled / scale).ok()
         };
-        bytes().map(Self).ok_or_else(wrong)
+        bytes().map(Self).ok_or_else(invalid)
     }
 }
 
@@ -270,10 +270,10 @@ mod tests {
 
     #[test]
     fn peers_are_checked() {
-        for wrong in
+        for invalid in
             ["1=a:1 2=b:1", "1=https://a:1", "a:1", "0=a:1", "1=a", "1=a:1,1=b:1", "x=a:1", "1=:5"]
         {
-            assert!(wrong.parse::<Peers>().is_err(), "{wrong}");
+            assert!(invalid.parse::<Peers>().is_err(), "{invalid}");
         }
         assert_eq!("1=[::1]:5".parse::<Peers>().unwrap().0[&1], "[::1]:5");
     }
@@ -292,8 +292,9 @@ mod tests {
         }
         assert!("20G".parse::<ByteSize>().unwrap_err().contains("20GB or 20GiB"));
         let too_large = ["99999999999999999999", "99999999999999GiB"];
-        for wrong in ["", "MiB", "-1", "1.5", "1.2.3GB", "1,5GB", "1é"].iter().chain(&too_large) {
-            assert!(wrong.parse::<ByteSize>().is_err(), "{wrong}");
+        for invalid in ["", "MiB", "-1", "1.5", "1.2.3GB", "1,5GB", "1é"].iter().chain(&too_large)
+        {
+            assert!(invalid.parse::<ByteSize>().is_err(), "{invalid}");
         }
     }
 }

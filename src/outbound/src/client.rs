@@ -26,18 +26,18 @@ use crate::reach::{Reach, Resolver, host, is_public};
 use crate::retry::retry_after;
 
 /// A host's connections are replaced after this many requests in a row without a response.
-const STALLS: u32 = 3;
-/// An upload reports progress after each piece of this size.
-const PIECE_BYTES: usize = 16 * 1024;
+const MAX_STALLS: u32 = 3;
+/// An upload reports progress after each chunk of this size.
+const CHUNK_BYTES: usize = 16 * 1024;
 /// The lowest throughput that does not count as a stall, in bytes per second.
-const SLOWEST: u64 = 8 * 1024;
+const MIN_BYTES_PER_SECOND: u64 = 8 * 1024;
 /// How long the choice between the proxy and a direct connection holds for a host.
-const ROUTE: Duration = Duration::from_secs(10);
+const ROUTE_TTL: Duration = Duration::from_secs(10);
 /// Maximum hosts that a client remembers.
 const MAX_HOSTS: usize = 1_024;
 
 /// The container image has no root certificates, so it needs the bundled ones.
-static LACKS_AUTHORITIES: LazyLock<bool> =
+static LACKS_SYSTEM_ROOTS: LazyLock<bool> =
     LazyLock::new(|| rustls_native_certs::load_native_certs().certs.is_empty());
 /// Only builds requests.
 static BUILDER: LazyLock<reqwest::Client> = LazyLock::new(|| {
@@ -112,7 +112,7 @@ pub struct Profile {
     reach: Reach,
     stall: Duration,
     /// Whether hosts with private addresses, and those in `NO_PROXY`, bypass the proxy.
-    is_own: bool,
+    may_bypass_proxy: bool,
     /// Whether `HTTPS_PROXY` and the like apply in place of the [`Network`]'s proxy.
     pub has_system_proxy: bool,
     /// Whether a host's addresses are tried in random order.
@@ -125,12 +125,19 @@ impl Profile {
     /// For a service on the internet.
     pub fn vendor(reach: Reach, stall: Duration) -> Self {
         let adapt = Box::new(|it| it);
-        Self { reach, stall, is_own: false, has_system_proxy: false, is_shuffled: false, adapt }
+        Self {
+            reach,
+            stall,
+            may_bypass_proxy: false,
+            has_system_proxy: false,
+            is_shuffled: false,
+            adapt,
+        }
     }
 
     /// For a service of the operator's, which may be on the local network.
     pub fn own(reach: Reach, stall: Duration) -> Self {
-        Self { is_own: true, ..Self::vendor(reach, stall) }
+        Self { may_bypass_proxy: true, ..Self::vendor(reach, stall) }
     }
 }
 
@@ -164,9 +171,9 @@ struct Host {
 }
 
 /// Counts a request that was given up, by this client or by a caller with a deadline.
-struct Unanswered<'a>(&'a Host);
+struct StallGuard<'a>(&'a Host);
 
-impl Drop for Unanswered<'_> {
+impl Drop for StallGuard<'_> {
     fn drop(&mut self) {
         self.0.stalls.fetch_add(1, Relaxed);
     }
@@ -200,7 +207,7 @@ impl Client {
             return Ok(pool);
         }
         let http = ClientBuilder::new()
-            .tls_built_in_webpki_certs(*LACKS_AUTHORITIES)
+            .tls_built_in_webpki_certs(*LACKS_SYSTEM_ROOTS)
             .redirect(redirect::Policy::none())
             .connect_timeout(profile.stall.min(Duration::from_secs(10)))
             .user_agent(concat!("roost/", env!("CARGO_PKG_VERSION")));
@@ -211,7 +218,7 @@ impl Client {
         let proxy = network.proxy.clone().filter(|_| is_proxied);
         let (reach, is_shuffled) = (profile.reach.clone(), profile.is_shuffled);
         let resolver = Resolver { reach, proxy: proxy.clone(), is_shuffled };
-        let exempt = NoProxy::from_env().filter(|_| profile.is_own);
+        let exempt = NoProxy::from_env().filter(|_| profile.may_bypass_proxy);
         let http = match proxy {
             Some(url) => http.proxy(Proxy::all(url)?.no_proxy(exempt)),
             None => http,
@@ -220,8 +227,8 @@ impl Client {
     }
 
     async fn is_proxied(&self, url: &Url) -> bool {
-        let Profile { reach, stall, is_own, .. } = &self.profile;
-        if self.network.proxy.is_none() || !is_own {
+        let Profile { reach, stall, may_bypass_proxy, .. } = &self.profile;
+        if self.network.proxy.is_none() || !may_bypass_proxy {
             return self.network.proxy.is_some();
         }
         match timeout(*stall, lookup_host((host(url), 0))).await {
@@ -241,17 +248,17 @@ impl Client {
     async fn host(&self, url: &Url) -> Result<Arc<Host>, Error> {
         self.profile.reach.check(url).map_err(|why| Error::Connection(why.to_owned()))?;
         let origin = url.origin().ascii_serialization();
-        let works = |host: &Host| host.stalls.load(Relaxed) < STALLS;
+        let is_healthy = |host: &Host| host.stalls.load(Relaxed) < MAX_STALLS;
         if let Some((host, at)) = self.hosts.lock().get(&origin)
-            && works(host)
-            && at.elapsed() < ROUTE
+            && is_healthy(host)
+            && at.elapsed() < ROUTE_TTL
         {
             return Ok(Arc::clone(host));
         }
         let is_proxied = self.is_proxied(url).await;
         let mut hosts = self.hosts.lock();
         let host = match hosts.remove(&origin).filter(|(host, _)| host.is_proxied == is_proxied) {
-            Some((host, _)) if works(&host) => host,
+            Some((host, _)) if is_healthy(&host) => host,
             stalled => {
                 let pool =
                     self.pool(is_proxied, stalled.map_or(Pool::Current, |_| Pool::Replaced))?;
@@ -290,33 +297,33 @@ impl Client {
         let host = self.host(request.url()).await?;
         let pool =
             if kind == Pool::Empty { self.pool(host.is_proxied, kind)? } else { host.pool.clone() };
-        let (stall, moved) = (self.profile.stall, Arc::new(Notify::new()));
+        let (stall, progress) = (self.profile.stall, Arc::new(Notify::new()));
         let len = request.body().and_then(Body::as_bytes).map_or(0, <[u8]>::len);
-        if let Some(body) = request.body_mut().take_if(|_| len > PIECE_BYTES) {
-            let (bytes, moved) = (body.collect().await?.to_bytes(), Arc::clone(&moved));
-            let pieces = (0..len).step_by(PIECE_BYTES).map(move |at| {
-                moved.notify_one();
-                Ok::<_, Error>(bytes.slice(at..len.min(at + PIECE_BYTES)))
+        if let Some(body) = request.body_mut().take_if(|_| len > CHUNK_BYTES) {
+            let (bytes, progress) = (body.collect().await?.to_bytes(), Arc::clone(&progress));
+            let chunks = (0..len).step_by(CHUNK_BYTES).map(move |at| {
+                progress.notify_one();
+                Ok::<_, Error>(bytes.slice(at..len.min(at + CHUNK_BYTES)))
             });
             request.headers_mut().insert(CONTENT_LENGTH, len.into());
-            *request.body_mut() = Some(Body::wrap_stream(stream::iter(pieces)));
+            *request.body_mut() = Some(Body::wrap_stream(stream::iter(chunks)));
         }
         let doublings = self.doublings.load(Relaxed).min(4);
-        let buffered = Duration::from_secs(len as u64 / SLOWEST);
+        let buffered = Duration::from_secs(len as u64 / MIN_BYTES_PER_SECOND);
         let limit = stall.saturating_mul(1 << doublings).min(stall.saturating_add(buffered));
-        let (mut sent, unanswered) = (pin!(pool.execute(request)), Unanswered(&host));
+        let (mut sent, stall_guard) = (pin!(pool.execute(request)), StallGuard(&host));
         let head = loop {
             tokio::select! {
                 biased;
                 head = &mut sent => break head,
-                () = moved.notified() => {}
+                () = progress.notified() => {}
                 () = sleep(limit) => {
-                    self.doublings.fetch_max(doublings + u32::from(len > PIECE_BYTES), Relaxed);
+                    self.doublings.fetch_max(doublings + u32::from(len > CHUNK_BYTES), Relaxed);
                     return Err(Error::Stall(limit));
                 }
             }
         };
-        std::mem::forget(unanswered);
+        std::mem::forget(stall_guard);
         host.stalls.store(0, Relaxed);
         Ok(Response { head: head?, stall })
     }
@@ -343,7 +350,7 @@ pub struct Response {
 }
 
 impl Response {
-    /// The pause that it asks for.
+    /// The delay in its `Retry-After` header.
     pub fn retry_after(&self) -> Option<Duration> {
         retry_after(self.head.headers().get(RETRY_AFTER)?.to_str().ok()?, unix_ms())
     }
@@ -355,13 +362,13 @@ impl Response {
     pub async fn read(&mut self, max: usize) -> Result<Bytes, Error> {
         let declared = self.head.content_length().unwrap_or(0).min(max as u64) as usize;
         let (mut body, stall) = (Vec::with_capacity(declared), self.stall);
-        while let Some(piece) =
+        while let Some(chunk) =
             timeout(stall, self.head.chunk()).await.or(Err(Error::Stall(stall)))??
         {
-            if body.len() + piece.len() > max {
+            if body.len() + chunk.len() > max {
                 return Err(Error::TooLong(max));
             }
-            body.extend_from_slice(&piece);
+            body.extend_from_slice(&chunk);
         }
         Ok(body.into())
     }

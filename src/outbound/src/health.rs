@@ -17,7 +17,7 @@ const REPORT_AFTER: Duration = Duration::from_secs(15);
 /// How long a failure counts once other requests succeed: a device's, which spans its longest backoff, and any other.
 const WINDOWS: (Duration, Duration) = (Duration::from_secs(180), Duration::from_secs(45));
 /// How long a failure counts while no request succeeds.
-const KEPT: Duration = Duration::from_secs(65 * 60);
+const UNRESOLVED_WINDOW: Duration = Duration::from_secs(65 * 60);
 /// Maximum outcomes of a destination.
 const MAX_OUTCOMES: usize = 2_048;
 
@@ -87,7 +87,7 @@ impl From<Error> for Problem {
     }
 }
 
-/// A lasting failure.
+/// A persistent failure.
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct Finding {
@@ -109,15 +109,15 @@ struct Destination {
 }
 
 impl Destination {
-    fn judge(&mut self, name: &str, now: Instant) -> Vec<Finding> {
-        self.outcomes.retain(|_, (at, _)| now - *at < KEPT);
+    fn evaluate(&mut self, name: &str, now: Instant) -> Vec<Finding> {
+        self.outcomes.retain(|_, (at, _)| now - *at < UNRESOLVED_WINDOW);
         let window = if self.requests == 0 { WINDOWS.0 } else { WINDOWS.1 };
-        let served = self.outcomes.values().filter(|it| it.1.is_none()).map(|it| it.0).max();
-        let (mut kinds, mut all, mut in_a_row, mut newest) = (BTreeMap::new(), 0, 0, None);
+        let last_success = self.outcomes.values().filter(|it| it.1.is_none()).map(|it| it.0).max();
+        let (mut kinds, mut all, mut consecutive, mut newest) = (BTreeMap::new(), 0, 0, None);
         for (at, problem) in self.outcomes.values() {
-            let is_unresolved = Some(*at) > served;
+            let is_unresolved = Some(*at) > last_success;
             if is_unresolved || now - *at < window {
-                (all, in_a_row) = (all + 1, in_a_row + usize::from(is_unresolved));
+                (all, consecutive) = (all + 1, consecutive + usize::from(is_unresolved));
                 let Some(problem) = problem else { continue };
                 *kinds.entry(problem).or_insert(0) += 1;
                 newest = newest.max(Some(*at));
@@ -125,8 +125,8 @@ impl Destination {
         }
         let (failed, scope) =
             (kinds.values().sum::<usize>(), kinds.keys().next().map(|it| it.scope));
-        let is_total =
-            scope.is_some_and(|it| in_a_row + usize::from(served.is_none()) >= it as usize);
+        let is_total = scope
+            .is_some_and(|it| consecutive + usize::from(last_success.is_none()) >= it as usize);
         let is_failing = is_total || failed >= 3 && failed * 10 >= all;
         self.failing_since = is_failing.then(|| self.failing_since.unwrap_or(now));
         // Ignore a brief failure that successes have followed.
@@ -151,7 +151,7 @@ impl Destination {
 #[derive(Debug, Default)]
 pub struct Monitor {
     destinations: Mutex<BTreeMap<String, Destination>>,
-    /// The latest error, lasting or not.
+    /// The latest error, persistent or not.
     pub last_error: Mutex<Option<String>>,
 }
 
@@ -198,10 +198,10 @@ impl Monitor {
         self.findings().iter().any(|it| it.problem.is_rejection)
     }
 
-    /// Judges each destination, and logs what has changed. To be called about once a second.
+    /// Evaluates each destination, and logs what has changed. To be called about once a second.
     pub fn review(&self, caller: &str, name: &str) {
         self.destinations.lock().retain(|destination, it| {
-            let found = it.judge(destination, Instant::now());
+            let found = it.evaluate(destination, Instant::now());
             for Finding { problem, .. } in &found {
                 if it.findings.iter().all(|known| known.problem != *problem) {
                     tracing::error!(

@@ -28,7 +28,7 @@ const NOT_PUBLIC: [&str; 16] = [
     "2002::/16",
 ];
 
-/// Whether an address is one of the internet.
+/// Whether an address is publicly routable.
 pub(crate) fn is_public(ip: IpAddr) -> bool {
     static NETWORKS: LazyLock<Vec<IpNet>> =
         LazyLock::new(|| NOT_PUBLIC.iter().filter_map(|net| net.parse().ok()).collect());
@@ -76,7 +76,7 @@ impl Reach {
         }
     }
 
-    /// Checks a URL, as far as it tells: names are checked when they are resolved.
+    /// Checks a URL's scheme and literal IP address. Host names are checked when they are resolved.
     ///
     /// # Errors
     /// Why it may not be called.

@@ -5,7 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use reqwest::StatusCode;
 use roost_cluster::host;
 
-/// How often a request is made that fails with an error whose meaning is unknown.
+/// Maximum attempts of a request that fails with an unrecognized error.
 pub const MAX_ATTEMPTS: u32 = 6;
 /// The longest pause that a service can ask for.
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(60 * 60);
@@ -21,11 +21,11 @@ impl Backoff {
     }
 
     /// The delay after a failure, given the count of earlier ones. `min` is the service's requested delay.
-    pub fn pause(self, earlier: u32, min: Duration) -> Duration {
+    pub fn pause(self, failures: u32, min: Duration) -> Duration {
         // Simulations must be deterministic.
         let jitter = if host::is_simulated() { 1.0 } else { rand::random_range(1.0..1.25) };
-        let own = self.0.saturating_mul(1 << earlier.min(24)).min(self.1.div_f64(1.25));
-        own.max(min.min(MAX_RETRY_AFTER)) + own.mul_f64(jitter - 1.0)
+        let base = self.0.saturating_mul(1 << failures.min(24)).min(self.1.div_f64(1.25));
+        base.max(min.min(MAX_RETRY_AFTER)) + base.mul_f64(jitter - 1.0)
     }
 }
 
@@ -62,8 +62,8 @@ mod tests {
     #[test]
     fn pauses_double_vary_and_follow_the_service_within_a_cap() {
         let backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(60));
-        let pause = |earlier, min| backoff.pause(earlier, Duration::from_secs(min));
-        assert_eq!([0, 1, 2].map(|earlier| pause(earlier, 0).as_secs()), [1, 2, 4]);
+        let pause = |failures, min| backoff.pause(failures, Duration::from_secs(min));
+        assert_eq!([0, 1, 2].map(|failures| pause(failures, 0).as_secs()), [1, 2, 4]);
         assert!((48..=60).contains(&pause(u32::MAX, 0).as_secs()));
         assert_eq!([90, u64::MAX].map(|min| pause(0, min).as_secs()), [90, 3_600]);
         assert!((0..9).any(|_| pause(20, 0) != pause(20, 0)));

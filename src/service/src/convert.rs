@@ -82,8 +82,9 @@ mod tests {
         for mark in [Mark { life: 0, at: 0 }, Mark { life: u64::MAX, at: 7 }] {
             let text = encode_resume_token(mark);
             assert_eq!((text.len(), decode_resume_token(&text)), (22, Some(mark)));
-            for wrong in [&text[1..], &format!("{text}A"), &text.replace('A', "\u{e9}"), "", "7"] {
-                assert_ne!(decode_resume_token(wrong), Some(mark), "{wrong}");
+            for invalid in [&text[1..], &format!("{text}A"), &text.replace('A', "\u{e9}"), "", "7"]
+            {
+                assert_ne!(decode_resume_token(invalid), Some(mark), "{invalid}");
             }
         }
     }

@@ -181,13 +181,13 @@ fn conversation_entry(
     id: ConversationId,
 ) -> Result<Option<ConversationEntry>, Fault> {
     let Some(record) = view.conversation(&id)? else { return Ok(None) };
-    let card = view.card(&id)?;
+    let details = view.card(&id)?;
     Ok(Some(ConversationEntry {
         kind: conversation_kind_out(record.kind),
         key: view.key_of(&id)?,
         name: record.name,
-        picture: card.picture,
-        data: card.data,
+        picture: details.picture,
+        data: details.data,
         terms: terms_out(record.terms),
         created_at_ms: record.created_at_ms,
         tail: record.tail,

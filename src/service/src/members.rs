@@ -189,7 +189,7 @@ impl Reads {
             Ok(()) => {
                 members_page(view, clock_ms, reader.as_ref(), &id, after.as_ref(), limit).map(Ok)
             }
-            Err(refusal) => Ok(Err(refusal)),
+            Err(rejection) => Ok(Err(rejection)),
         });
         let (members, more) = found.await??;
         let next = members.last().filter(|_| more).map(|last| last.user.clone());

@@ -144,13 +144,13 @@ impl Service {
     pub(crate) fn check_still_valid(&self, identity: &Identity) -> Result<(), ErrorBody> {
         if !identity.is_command_line() {
             // If the store is unavailable, any operation that needs it reports that.
-            if let Ok(Some(refusal)) = self.reads.deleted_user_error(identity) {
-                return Err(refusal);
+            if let Ok(Some(rejection)) = self.reads.deleted_user_error(identity) {
+                return Err(rejection);
             }
-            if let Err(refusal) = self.reads.check_token(identity, None)
-                && refusal.code == ErrorCode::Unauthorized
+            if let Err(rejection) = self.reads.check_token(identity, None)
+                && rejection.code == ErrorCode::Unauthorized
             {
-                return Err(refusal);
+                return Err(rejection);
             }
         }
         Ok(())

@@ -56,8 +56,8 @@ impl Reads {
         let after = request.after.as_deref().map(user_id).transpose()?;
         let (applied, clock_ms) = (self.cluster.applied(), self.cluster.unix_ms());
         let found = self.view(move |view| {
-            if let Err(refusal) = check_reader(view, &id, Some(&user))? {
-                return Ok(Err(refusal));
+            if let Err(rejection) = check_reader(view, &id, Some(&user))? {
+                return Ok(Err(rejection));
             }
             let range = HistoryRange::Before(request.seq.saturating_add(1));
             let page = view.history(&id, Some(&user), range, 1, shown_ms(view, clock_ms))?;

@@ -71,8 +71,8 @@ impl Reads {
         let (applied, clock_ms) = (self.cluster.applied(), self.cluster.unix_ms());
         let found = self.view(move |view| {
             let user = user.as_ref();
-            if let Err(refusal) = check_reader(view, &id, user)? {
-                return Ok(Err(refusal));
+            if let Err(rejection) = check_reader(view, &id, user)? {
+                return Ok(Err(rejection));
             }
             let Some(message) = view.message(&id, user, request.seq, shown_ms(view, clock_ms))?
             else {

@@ -214,9 +214,10 @@ pub(crate) async fn retire(service: &Service, kid: &str) -> Result<(), ErrorBody
 /// The valid keys that a node holds and no other member does, by this node's state.
 pub(crate) fn exclusive_keys(service: &Service, node: NodeId) -> Result<Vec<String>, ErrorBody> {
     let members = service.cluster.status().nodes;
-    let stays = |holder: &NodeId| *holder != node && members.contains_key(holder);
+    let is_remaining = |holder: &NodeId| *holder != node && members.contains_key(holder);
     let keys = known(service)?.keys().into_iter();
-    let own = keys.filter(|(_, key)| key.nodes.contains(&node) && !key.nodes.iter().any(stays));
+    let own =
+        keys.filter(|(_, key)| key.nodes.contains(&node) && !key.nodes.iter().any(is_remaining));
     // This node may not have published its keys yet.
     let is_here = |kid: &String| service.auth.signers().any(|key| key.kid() == kid);
     let here_stays = service.cluster.node_id() != node;

@@ -219,8 +219,8 @@ pub(crate) fn start(jobs: &Jobs, shown: Arc<Certificates>, files: TlsFiles) {
 /// Reloads the certificate when its files change.
 async fn follow(certificates: &Certificates, files: &TlsFiles) {
     while jobs::tick().await {
-        let asked = files.clone();
-        let Ok(found) = host::run_blocking(move || read(&asked)).await else { return };
+        let paths = files.clone();
+        let Ok(found) = host::run_blocking(move || read(&paths)).await else { return };
         let file = files.certificate.display();
         let replaced = found.and_then(|found| {
             certificates.replace(found, &[]).map_err(|why| format!("{file} is not used: {why}"))

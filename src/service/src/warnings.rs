@@ -90,7 +90,7 @@ pub fn all(service: &Service) -> Vec<Warning> {
 }
 
 /// The sender reports a transfer, since a node under repair does not answer.
-fn transfer(&Progress { to, sent, total, began, used, .. }: &Progress) -> Option<Warning> {
+fn transfer(&Progress { to, sent, total, began: started, used, .. }: &Progress) -> Option<Warning> {
     const IDLE_THRESHOLD: Duration = Duration::from_secs(15);
     let (code, to) = match to {
         Recipient::Node(node) => ("state_transfer", format!("node {node}")),
@@ -99,7 +99,7 @@ fn transfer(&Progress { to, sent, total, began, used, .. }: &Progress) -> Option
         _ => ("backup_transfer", "a backup".to_owned()),
     };
     let seconds = |time: u64| humantime::format_duration(Duration::from_secs(time));
-    let left = u128::from(total.saturating_sub(sent)) * (used - began).as_millis()
+    let left = u128::from(total.saturating_sub(sent)) * (used - started).as_millis()
         / u128::from(sent.max(1))
         / 1_000;
     let estimate = match used.elapsed() {

@@ -13,7 +13,7 @@ use super::HISTORY;
 use crate::process::{roost, stdout};
 
 #[test]
-fn it_continues_at_another_member() {
+fn an_import_fails_over_to_another_node() {
     take_turn(Load::Heavy);
     let (temporary, port) = (TempDir::new().unwrap(), free_ports(7));
     let folder = temporary.path();

@@ -138,7 +138,7 @@ fn a_member_who_has_read_up_to_a_skipped_message_still_joins() {
 }
 
 #[test]
-fn a_request_to_somebody_who_blocks_the_user_is_no_difference() {
+fn a_request_to_somebody_who_blocks_the_user_passes_verification() {
     let node = start(&[]);
     let asked = r#"{"relation":{"user":"ann","other":"bob","asked":true}}"#;
     let blocked = r#"{"relation":{"user":"bob","other":"ann","blocked":true}}"#;

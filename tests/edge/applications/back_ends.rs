@@ -205,7 +205,7 @@ async fn lists_follow_new_names_and_deletions_and_are_for_backends_only() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn presence_is_known_at_every_node_and_last_seen_goes_with_the_user() {
+async fn presence_is_known_at_every_node_and_last_seen_is_deleted_with_the_user() {
     let (cluster, [leader, follower_a, follower_b]) = cluster().await;
     let (node, before_ms) =
         (cluster.node(follower_b), cluster.node(leader).node.cluster().unix_ms());

@@ -119,7 +119,7 @@ async fn two_connections_form_no_text_that_the_filter_has_not_seen() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_piece_that_waits_for_the_filter_does_not_pass_a_mute() {
+async fn a_chunk_that_waits_for_the_filter_does_not_pass_a_mute() {
     let node = node().await;
     let id = group(&node, &["ann", "bot"], json!({})).await;
     let seq = start_stream(&node, &id, "").await;

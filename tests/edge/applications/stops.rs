@@ -100,7 +100,7 @@ async fn an_end_that_does_not_continue_the_shown_text_is_an_edit() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_never_had_the_pieces_takes_them_from_the_other_nodes() {
+async fn a_leader_that_never_had_the_chunks_fetches_them_from_the_other_nodes() {
     let (mut cluster, _) = cluster().await;
     let mut streams = Vec::new();
     for (change, expected) in [

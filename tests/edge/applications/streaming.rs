@@ -1,4 +1,4 @@
-//! Tests of streaming messages, whose text is appended and pushed in pieces.
+//! Tests of streaming messages, whose text is appended and pushed in chunks.
 
 use axum::routing::post;
 use axum::{Json, Router};
@@ -22,7 +22,7 @@ pub(super) async fn start_stream(node: &TestNode, id: &str, body: &str) -> u64 {
     send_message(node, "bot", id, json!({ "streaming": true, "body": body })).await
 }
 
-/// Appends pushed pieces, which must be contiguous, until the text equals `expected`.
+/// Appends pushed chunks, which must be contiguous, until the text equals `expected`.
 async fn read_stream(client: &mut JsonClient, mut text: String, expected: &str) {
     while text != expected {
         let piece = client.next_push_of("piece").await;
@@ -33,7 +33,7 @@ async fn read_stream(client: &mut JsonClient, mut text: String, expected: &str) 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn members_see_it_grow_and_end_with_one_message_and_one_notification() {
+async fn members_see_a_stream_grow_and_end_with_one_message_and_one_notification() {
     let (cluster, [leader, follower_a, follower_b]) = cluster().await;
     let node = cluster.node(follower_a);
     let id = group(node, &["ann", "bot", "late", "away"], json!({})).await;
@@ -87,7 +87,7 @@ async fn members_see_it_grow_and_end_with_one_message_and_one_notification() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn it_is_interrupted_with_its_text_when_the_bot_dies_with_the_leader() {
+async fn a_stream_is_interrupted_with_its_text_when_the_bot_dies_with_the_leader() {
     let (mut cluster, [leader, follower_a, follower_b]) = cluster().await;
     let id = group(cluster.node(leader), &["ann", "bot"], json!({})).await;
     let mut readers = [
@@ -123,7 +123,7 @@ async fn it_is_interrupted_with_its_text_when_the_bot_dies_with_the_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn pieces_stop_at_limits_mutes_recalls_and_hidden_history() {
+async fn chunks_stop_at_limits_mutes_recalls_and_hidden_history() {
     let node = node().await;
     let id = group(&node, &["ann", "bot"], json!({ "terms": { "history": "joined" } })).await;
     let seq = start_stream(&node, &id, "a").await;
@@ -174,7 +174,7 @@ async fn pieces_stop_at_limits_mutes_recalls_and_hidden_history() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_piece_gets_past_the_filter() {
+async fn no_chunk_bypasses_the_filter() {
     let node = node().await;
     let filter = async |Json(asked): Json<Value>| {
         let body = asked["body"].as_str().unwrap_or_default();

@@ -27,7 +27,7 @@ async fn send_error(node: &TestNode, user: &str, files: Value) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_forwarded_file_is_stored_once_and_goes_with_its_last_message() {
+async fn a_forwarded_file_is_stored_once_and_is_deleted_with_its_last_message() {
     let node = start().await;
     let mut bob = node.client("bob", "phone").await;
     let id = upload(&node, "alice").await;
@@ -194,7 +194,7 @@ async fn pictures_hold_their_files_until_they_are_replaced_or_deleted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_deleted_user_takes_its_files_along_unless_its_messages_stay() {
+async fn deleting_a_user_deletes_its_files_unless_its_messages_stay() {
     let node = start().await;
     let mut sent = Vec::new();
     for (user, messages) in [("alice", "keep"), ("dave", "remove")] {

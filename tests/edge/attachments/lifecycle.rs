@@ -157,7 +157,7 @@ async fn a_file_is_listed_and_removed_with_its_forwarded_copies() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_recall_ends_the_files_of_a_delivered_message() {
+async fn a_recall_deletes_the_files_of_a_delivered_message() {
     let node = start().await;
     let chat = group(&node, json!({ "members": ["bob"], "retention": "until_delivered" })).await;
     let mut sent = Vec::new();

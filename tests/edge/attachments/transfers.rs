@@ -64,7 +64,7 @@ pub(super) async fn status_line(stream: &mut TcpStream) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn files_of_every_length_come_back_whole_and_by_range() {
+async fn files_of_every_length_download_in_full_and_by_range() {
     let node = start().await;
     for size in [0, 1, PART_BYTES - 1, PART_BYTES, 9 * PART_BYTES + 1] {
         let bytes = content(size);

@@ -109,7 +109,7 @@ pub(super) async fn fill(fixture: &mut Fixture, larger: Option<Dimension>) {
     let (node, shown) = (&fixture.node, size(Dimension::Messages));
     let (ann, bea, zoe) = (user("ann"), user("bea"), user("zoe"));
 
-    // Nothing is sent to the archive later, so its newest messages are those that have ended.
+    // Nothing is sent to the archive later, so its newest messages are the expired or recalled ones.
     let archive = create(node, ConversationKind::Group, &["bob"]).await;
     let group = create(node, ConversationKind::Group, &["bea", "bob"]).await;
     let channel = create(node, ConversationKind::Channel, &[]).await;

@@ -29,10 +29,11 @@ use crate::support::{TestNode, eventually};
 
 /// Maximum measurements of a request whose costs differ.
 const MAX_ROUNDS: usize = 8;
-/// Records by which a cost may differ without growing: a binary search takes a few more steps, and a run of ended messages
+/// Records by which a cost may differ without growing: a binary search takes a few more steps, and a run of expired
+/// messages
 /// has a few more blocks. Reading one record for each element of any dimension adds at least 630.
 const TOLERANCE: i64 = 40;
-/// The tolerance with background work, which one measurement may include and another miss. Typing and text pieces reach
+/// The tolerance with background work, which one measurement may include and another miss. Typing and text chunks reach
 /// the usual group, a hundred records, in a separate task. A notification runs alongside the timers that check badges.
 const TOLERANCE_IN_BACKGROUND: i64 = TOLERANCE + 100;
 
@@ -150,7 +151,7 @@ fn violations(rows: &[Row<'_>], when: &str) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn no_cost_grows_with_what_it_does_not_declare() {
+async fn costs_grow_only_with_declared_dimensions() {
     let cases = cases();
     let cases: Vec<_> = cases.iter().map(Subject::Case).collect();
     let sizes = [None].into_iter().chain(Dimension::ALL.map(Some));
@@ -196,7 +197,7 @@ async fn every_operation_route_and_shared_policy_has_a_declaration() {
     exempt.sort_unstable();
     assert_eq!(not_measured, exempt, "a route needs either a case or a reason in routes.rs");
 
-    // `push_tokens` also has a value `shared`, which is no check. Those that are can be `contacts` too.
+    // `push_tokens` also has a value `shared`, but is not an access check. Access checks also accept `contacts`.
     let mut can_be_shared = Vec::new();
     for name in node.admin_request("GET", "/v1/policies", None).await.as_object().unwrap().keys() {
         let request = Some(json!({ name: "contacts" }));

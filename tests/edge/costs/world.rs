@@ -59,7 +59,7 @@ async fn connect(node: &TestNode, device: &str) -> (JsonClient, Value) {
 
 pub(super) struct Fixture {
     pub(super) node: TestNode,
-    /// The value of `$name` in a request. Beside those of the [data](data::fill), `n` is new in each measurement, `tail`
+    /// The value of `$name` in a request. Besides those of the [data](data::fill), `n` is new in each measurement, `tail`
     /// and `recent_item` are positions in Ann's queue, and `seq`, `conversation`, `next`, `file`, `report`, `grant` and
     /// `secret` are from the last answer that had one.
     pub(super) variables: BTreeMap<&'static str, Value>,
@@ -216,7 +216,7 @@ impl Fixture {
         read
     }
 
-    /// An edit in the archive, after which Ann's summaries must look at it again.
+    /// An edit in the archive, after which Ann's summaries must be refreshed.
     fn edit(&self) -> Command {
         let archive = self.variables["archive"].as_str().unwrap().parse().unwrap();
         revise(&archive, 1, Revision::Edit { body: self.measurements.to_string().into() })
@@ -254,7 +254,7 @@ impl Fixture {
         self.perform(&http_with("PUT /v1/webhooks/push", settings), "ok").await;
     }
 
-    /// Has Ann notified of one direct message, which takes some seconds.
+    /// Triggers a notification to Ann for one direct message, which takes some seconds.
     pub(super) async fn notify(&mut self) {
         self.perform(&ask(Kind::Ack, json!({ "seq": "$tail" })), "ok").await;
         self.perform(&ask(Kind::SetPush, json!({ "token": "ann" })), "ok").await;

@@ -137,7 +137,7 @@ async fn disabling_deletes_the_index_and_what_changes_meanwhile_is_found_later()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn after_a_snapshot_the_index_has_what_no_effect_announced() {
+async fn after_a_snapshot_the_index_has_the_installed_messages() {
     let node = start().await;
     let id = group(&node, &["ann"], json!({})).await;
     // As for the entries of a snapshot.

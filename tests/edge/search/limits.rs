@@ -91,8 +91,8 @@ async fn a_user_has_120_searches_a_minute_on_all_its_devices() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn searches_that_wait_in_vain_are_incomplete_and_too_many_are_refused() {
-    // Without a data directory it keeps no index, so every search waits as long as it may.
+async fn searches_that_time_out_are_incomplete_and_too_many_are_refused() {
+    // Without a data directory it keeps no index, so every search waits until its timeout.
     let node =
         TestNode::start_with(|options| (options.data, options.idle_timeout) = (None, NEVER)).await;
     switch(&node, true).await;
@@ -114,7 +114,7 @@ async fn searches_that_wait_in_vain_are_incomplete_and_too_many_are_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_user_cannot_fill_a_nodes_slots() {
-    // As above, every search waits as long as it may.
+    // As above, every search waits until its timeout.
     let node =
         TestNode::start_with(|options| (options.data, options.idle_timeout) = (None, NEVER)).await;
     switch(&node, true).await;

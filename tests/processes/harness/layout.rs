@@ -7,7 +7,7 @@ use roost_launcher::free_address;
 use super::{Cluster, Node};
 
 impl Cluster {
-    /// Keeps the shipped timeouts, for a test whose subject they are.
+    /// Keeps the shipped timeouts, for tests of those timeouts.
     pub(crate) fn with_default_timeouts(mut self) -> Self {
         self.has_long_timeouts = false;
         self

@@ -6,15 +6,15 @@ use roost_config::quote::{excerpt, remote_error};
 /// The code for an object that a lifecycle rule has archived.
 pub(super) const ARCHIVED: &str = "InvalidObjectState";
 
-/// A refusal that a retry would not change.
+/// A non-retryable S3 error.
 #[derive(Debug, thiserror::Error)]
 #[error("{text}")]
-pub(crate) struct Refusal {
+pub(crate) struct PermanentError {
     pub(crate) code: String,
     text: String,
 }
 
-impl Refusal {
+impl PermanentError {
     /// Whether it is about one object, which is missing, empty or archived.
     pub(crate) fn is_about_object(&self) -> bool {
         ["NoSuchKey", "InvalidRange", ARCHIVED].contains(&&*self.code)
@@ -36,7 +36,7 @@ pub(super) fn quote(xml: &str) -> String {
 }
 
 /// S3's code for an error, with what it means. The library's text differs for each request, and hides the code at its end.
-pub(super) fn explain(error: &Error) -> Refusal {
+pub(super) fn explain(error: &Error) -> PermanentError {
     let text = error.to_string();
     let code = element(&text, "Code");
     let meaning = match (code, error) {
@@ -59,7 +59,7 @@ pub(super) fn explain(error: &Error) -> Refusal {
         (None, Error::NotFound { .. }) => "this address is unknown there; check AWS_ENDPOINT",
         (None, _) => &remote_error(text.trim_start_matches("Generic S3 error: ")),
     };
-    Refusal {
+    PermanentError {
         code: code.unwrap_or_default().to_owned(),
         text: format!("{meaning}{}", quote(&text)),
     }

@@ -35,7 +35,7 @@ use roost_config::duration;
 use roost_outbound::Backoff;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::transport::{Connector, Transient, is_on};
+use self::transport::{Connector, TransientError, is_on};
 use super::limits::MAX_LISTING_PAGES;
 use super::location::Content;
 use super::sealed::create;
@@ -43,15 +43,15 @@ use super::sealed::create;
 pub use self::transport::reach_buckets;
 
 /// The stall timeout, unless `AWS_TIMEOUT` is set.
-const STALL: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// A transfer is given up after this many stall limits without progress.
-const STALLS: u32 = 4;
+const MAX_STALLS: u32 = 4;
 /// The smallest part that S3 accepts, so that a dropped connection costs little.
 const PART_BYTES: usize = 5 << 20;
 /// S3 accepts 10,000 parts, and the length is not known, so their size doubles after this many.
 const PARTS_PER_SIZE: usize = 1_000;
 /// Parts that are uploaded at a time.
-const PARALLEL: usize = 2;
+const UPLOAD_CONCURRENCY: usize = 2;
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 /// How long a stopping process waits to abort its upload.
 pub const ABORT_GRACE: Duration = Duration::from_secs(10);
@@ -79,7 +79,7 @@ struct Failures {
 impl Bucket {
     /// Reads `bucket/prefix`. The `AWS_*` variables say where the store is, and give the credentials.
     pub(crate) fn new(address: &str) -> anyhow::Result<Self> {
-        Self::open(address, Connector { stall: STALL, is_for_backups: true })
+        Self::open(address, Connector { stall: STALL_TIMEOUT, is_for_backups: true })
     }
 
     fn open(address: &str, mut connector: Connector) -> anyhow::Result<Self> {
@@ -132,22 +132,22 @@ impl Bucket {
     }
 
     /// Pauses before the next attempt, or gives up.
-    async fn pause(&self, failures: &mut Failures, why: Transient) -> anyhow::Result<()> {
+    async fn pause(&self, failures: &mut Failures, why: TransientError) -> anyhow::Result<()> {
         failures.count += 1;
-        failures.stalls += u32::from(matches!(why, Transient::Stall(_)));
+        failures.stalls += u32::from(matches!(why, TransientError::Stall(_)));
         let elapsed = failures.since.get_or_insert_with(Instant::now).elapsed();
         let Failures { count, stalls, .. } = *failures;
-        let is_hopeless = match why {
-            Transient::Status(..) => bail!("{why}"),
+        let should_give_up = match why {
+            TransientError::Status(..) => bail!("{why}"),
             // File requests give up early: either a client is waiting, or a job will retry.
             _ if !self.connector.is_for_backups => count >= 3 || stalls >= 1,
             _ if !self.has_answered.load(Ordering::Relaxed) => count >= 6 || stalls >= 2,
             _ => {
-                elapsed >= self.connector.stall.saturating_mul(STALLS)
+                elapsed >= self.connector.stall.saturating_mul(MAX_STALLS)
                     && (count >= 8 || stalls >= 3)
             }
         };
-        if is_hopeless {
+        if should_give_up {
             bail!("{why} ({count} attempts)");
         }
 
@@ -163,15 +163,15 @@ impl Bucket {
         let mut failures = Failures::default();
         loop {
             let error = match request().await {
-                Ok(answer) => {
+                Ok(response) => {
                     self.has_answered.store(true, Ordering::Relaxed);
-                    return Ok(answer);
+                    return Ok(response);
                 }
                 Err(error) => error,
             };
             let why =
                 std::iter::successors(std::error::Error::source(&error), |cause| cause.source())
-                    .find_map(|cause| cause.downcast_ref::<Transient>().cloned())
+                    .find_map(|cause| cause.downcast_ref::<TransientError>().cloned())
                     .ok_or_else(|| errors::explain(&error))?;
             self.pause(&mut failures, why).await?;
         }
@@ -184,11 +184,11 @@ impl Bucket {
             .await
     }
 
-    /// Reads pages until it has `enough` items. The library's own loop would follow a faulty service for ever.
+    /// Reads pages until it has `min_items` items. The library's own loop would follow a faulty service for ever.
     async fn list<T>(
         &self,
         mut options: PaginatedListOptions,
-        enough: usize,
+        min_items: usize,
         item: impl Fn(&ObjectMeta) -> Option<T>,
     ) -> anyhow::Result<Vec<T>> {
         let prefix = (!self.prefix.as_ref().is_empty()).then(|| format!("{}/", self.prefix));
@@ -199,7 +199,7 @@ impl Bucket {
                 .await?;
             items.extend(page.result.objects.iter().filter_map(&item));
             options.page_token = page.page_token.filter(|token| !token.is_empty());
-            if options.page_token.is_none() || items.len() >= enough {
+            if options.page_token.is_none() || items.len() >= min_items {
                 return Ok(items);
             }
         }
@@ -215,27 +215,27 @@ impl Bucket {
     /// Downloads an object into a new file.
     pub(crate) async fn get(&self, name: &str, to: &Path) -> anyhow::Result<()> {
         let (from, mut file) = (self.prefix.child(name), create(to)?);
-        let (mut offset, mut tag, mut failures) = (0, None, Failures::default());
+        let (mut offset, mut etag, mut failures) = (0, None, Failures::default());
         loop {
             let range = Some(GetRange::Offset(offset));
-            let options = GetOptions { range, if_match: tag.clone(), ..GetOptions::default() };
+            let options = GetOptions { range, if_match: etag.clone(), ..GetOptions::default() };
             let found = self.retry(|| self.store.get_opts(&from, options.clone())).await?;
             let size = found.meta.size;
-            tag.clone_from(&found.meta.e_tag);
-            let mut pieces = found.into_stream();
+            etag.clone_from(&found.meta.e_tag);
+            let mut chunks = found.into_stream();
             let why = loop {
                 if offset >= size {
                     return Ok(());
                 }
-                match timeout(self.connector.stall, pieces.next()).await {
-                    Ok(Some(Ok(piece))) => {
-                        file.write_all(&piece)?;
-                        offset += piece.len() as u64;
+                match timeout(self.connector.stall, chunks.next()).await {
+                    Ok(Some(Ok(chunk))) => {
+                        file.write_all(&chunk)?;
+                        offset += chunk.len() as u64;
                         failures = Failures::default();
                     }
-                    Ok(Some(Err(why))) => break Transient::connection(why),
-                    Ok(None) => break Transient::Connection("it ended early".to_owned()),
-                    Err(_) => break Transient::Stall(self.connector.stall),
+                    Ok(Some(Err(why))) => break TransientError::connection(why),
+                    Ok(None) => break TransientError::Connection("it ended early".to_owned()),
+                    Err(_) => break TransientError::Stall(self.connector.stall),
                 }
             };
             self.pause(&mut failures, why).await?;
@@ -328,7 +328,7 @@ impl Bucket {
             anyhow::Ok((part, bytes.content_length() as u64))
         });
         let (parts, lens): (Vec<_>, Vec<_>) =
-            parts.buffered(PARALLEL).boxed().try_collect().await?;
+            parts.buffered(UPLOAD_CONCURRENCY).boxed().try_collect().await?;
         let len: u64 = lens.iter().sum();
         match self.retry(|| self.store.complete_multipart(to, id, parts.clone())).await {
             Ok(_) => Ok(()),
@@ -361,7 +361,8 @@ impl Bucket {
     async fn abort_others(&self, to: &ObjectPath, except: Option<&String>) -> anyhow::Result<()> {
         let client = self.connector.connect(&self.options)?;
         let root = ObjectPath::default();
-        let mut url = self.retry(|| self.store.signed_url(Method::GET, &root, STALL)).await?;
+        let mut url =
+            self.retry(|| self.store.signed_url(Method::GET, &root, STALL_TIMEOUT)).await?;
         url.query_pairs_mut().clear().append_pair("prefix", to.as_ref()).append_pair("uploads", "");
         let uri: hyper::Uri = url.as_str().parse()?;
         let listing = self.retry(|| async {
@@ -370,8 +371,8 @@ impl Bucket {
             let mut request = HttpRequest::new(HttpRequestBody::empty());
             *request.uri_mut() = uri.clone();
             AwsAuthorizer::new(&credential, "s3", &self.region).authorize(&mut request, None);
-            let answer = client.execute(request).await.map_err(failed)?;
-            Ok((answer.status(), answer.into_body().bytes().await.map_err(failed)?))
+            let response = client.execute(request).await.map_err(failed)?;
+            Ok((response.status(), response.into_body().bytes().await.map_err(failed)?))
         });
         let (status, listing) = listing.await?;
         if !status.is_success() {
@@ -395,18 +396,18 @@ fn in_parts(content: Content<'_>) -> BoxStream<'_, anyhow::Result<PutPayload>> {
     let parts = stream::try_unfold(
         (content.fuse(), Bytes::new(), 0),
         |(mut content, mut rest, index)| async move {
-            let (mut pieces, mut lacking) = (Vec::new(), PART_BYTES << (index / PARTS_PER_SIZE));
+            let (mut chunks, mut remaining) = (Vec::new(), PART_BYTES << (index / PARTS_PER_SIZE));
             loop {
-                let piece = rest.split_to(lacking.min(rest.len()));
-                lacking -= piece.len();
-                pieces.extend(Some(piece).filter(|it| !it.is_empty()));
-                match if lacking > 0 { content.try_next().await? } else { None } {
+                let chunk = rest.split_to(remaining.min(rest.len()));
+                remaining -= chunk.len();
+                chunks.extend(Some(chunk).filter(|it| !it.is_empty()));
+                match if remaining > 0 { content.try_next().await? } else { None } {
                     Some(more) => rest = more,
                     None => break,
                 }
             }
-            Ok((!pieces.is_empty())
-                .then(|| (PutPayload::from_iter(pieces), (content, rest, index + 1))))
+            Ok((!chunks.is_empty())
+                .then(|| (PutPayload::from_iter(chunks), (content, rest, index + 1))))
         },
     );
     parts.fuse().boxed()

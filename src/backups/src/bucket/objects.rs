@@ -22,7 +22,7 @@ use super::transport::Connector;
 
 const SCHEME: &str = "s3://";
 /// The stall timeout, unless `AWS_TIMEOUT` is set.
-const STALL: Duration = Duration::from_secs(20);
+const STALL_TIMEOUT: Duration = Duration::from_secs(20);
 const REMEDY: &str = "Check that the service runs, the nodes' AWS_* variables, and their permissions; `roost files status` shows each node's errors";
 
 /// Validates and normalizes `s3://BUCKET/PREFIX`.
@@ -66,19 +66,19 @@ pub struct S3Objects {
 }
 
 impl S3Objects {
-    /// Lasting failures go to this monitor.
+    /// Reports persistent failures to this monitor.
     pub fn new(monitor: Arc<Monitor>) -> Self {
         Self { monitor, ..Self::default() }
     }
 
     fn bucket(&self, at: &Destination) -> Result<Arc<Bucket>, String> {
         let (address, mut open) = (at.to_string(), self.open.lock());
-        if let Some((_, bucket)) = open.iter().find(|(known, _)| *known == address) {
+        if let Some((_, bucket)) = open.iter().find(|(cached, _)| *cached == address) {
             return Ok(bucket.clone());
         }
         let bucket = Bucket::open(
             address.trim_start_matches(SCHEME),
-            Connector { stall: STALL, is_for_backups: false },
+            Connector { stall: STALL_TIMEOUT, is_for_backups: false },
         );
         open.insert(0, (address, Arc::new(bucket.map_err(cause)?)));
         open.truncate(2);
@@ -99,10 +99,10 @@ async fn request<T, F: Future<Output = Result<T, Error>>>(
 }
 
 /// Distinguishes a missing object from a missing bucket, and from the 404 of a proxy.
-fn if_present<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {
-    match answer {
+fn if_present<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
+    match result {
         Err(why @ Error::NotFound { .. }) if why.to_string().contains("NoSuchKey") => Ok(None),
-        answer => answer.map(Some),
+        result => result.map(Some),
     }
 }
 
@@ -194,7 +194,7 @@ impl ObjectStore for S3Objects {
         self.archived
             .lock()
             .as_ref()
-            .filter(|(known, _)| *known == name)
+            .filter(|(cached, _)| *cached == name)
             .map(|(_, why)| why.clone())
     }
 
@@ -216,7 +216,7 @@ mod tests {
         assert_eq!(bucket_url(" S3://chat/文件 1// ").unwrap(), "s3://chat/文件 1");
         let longest = format!("s3://a/{}", "b".repeat(MAX_BUCKET_URL_BYTES - 7));
         assert!(bucket_url(&longest).is_ok() && bucket_url(&(longest + "b")).is_err());
-        for wrong in [
+        for invalid in [
             "",
             "/srv",
             "s3://",
@@ -227,7 +227,7 @@ mod tests {
             "s3://a//b",
             "s3://a/\u{1b}b",
         ] {
-            assert!(bucket_url(wrong).is_err(), "{wrong}");
+            assert!(bucket_url(invalid).is_err(), "{invalid}");
         }
     }
 }

@@ -36,25 +36,25 @@ pub fn reach_buckets(network: Network, monitor: Arc<Monitor>) {
 
 /// A retryable failure.
 #[derive(Debug, Clone, thiserror::Error)]
-pub(super) enum Transient {
+pub(super) enum TransientError {
     #[error("the connection failed: {0}")]
     Connection(String),
     #[error("nothing was transferred for {}; AWS_TIMEOUT sets this limit", humantime::format_duration(*.0))]
     Stall(Duration),
-    /// With the service's own words, which the library would drop.
+    /// Includes the service's error message, which the library would drop.
     #[error("the server answered {0}{1}")]
     Status(StatusCode, String),
 }
 
-impl Transient {
+impl TransientError {
     /// Names the root cause.
     pub(super) fn connection(error: impl Into<anyhow::Error>) -> Self {
         Self::Connection(error.into().root_cause().to_string())
     }
 }
 
-impl From<Transient> for HttpError {
-    fn from(why: Transient) -> Self {
+impl From<TransientError> for HttpError {
+    fn from(why: TransientError) -> Self {
         Self::new(HttpErrorKind::Unknown, why)
     }
 }
@@ -88,7 +88,7 @@ impl HttpConnector for Connector {
         Ok(HttpClient::new(Transport {
             client,
             monitor,
-            is_patient: self.is_for_backups,
+            allows_long_waits: self.is_for_backups,
             needs_checksum: false.into(),
         }))
     }
@@ -146,7 +146,7 @@ fn profile(options: &ClientOptions, stall: Duration) -> anyhow::Result<Profile> 
 struct Transport {
     client: Client,
     monitor: Arc<Monitor>,
-    is_patient: bool,
+    allows_long_waits: bool,
     /// Whether the service has asked for checksums, as Amazon does with Object Lock.
     needs_checksum: AtomicBool,
 }
@@ -158,8 +158,8 @@ impl HttpService for Transport {
         let failed = |why: Error| {
             self.monitor.request("", Some(why.clone().into()));
             match why {
-                Error::Stall(limit) => Transient::Stall(limit).into(),
-                Error::Connection(why) => Transient::Connection(why).into(),
+                Error::Stall(limit) => TransientError::Stall(limit).into(),
+                Error::Connection(why) => TransientError::Connection(why).into(),
                 why => HttpError::new(HttpErrorKind::Unknown, why),
             }
         };
@@ -176,47 +176,50 @@ impl HttpService for Transport {
             );
             lacks_checksum = false;
         }
-        let mut answer = self.client.forward(request).await.map_err(failed)?;
-        let status = answer.head.status();
+        let mut response = self.client.forward(request).await.map_err(failed)?;
+        let status = response.head.status();
         let has_failed = is_temporary(status) || !status.is_success() && !may_be_refused;
-        let (why, wait) =
-            (Transient::Status(status, String::new()), answer.retry_after().unwrap_or_default());
+        let (why, wait) = (
+            TransientError::Status(status, String::new()),
+            response.retry_after().unwrap_or_default(),
+        );
         self.monitor.request(
             "",
             has_failed.then(|| Problem::of_status(Scope::Service, why.to_string(), status)),
         );
         if is_download && status.is_success() {
-            return Ok(hyper::Response::from(answer.head).map(|body| {
-                HttpResponseBody::new(body.map_err(|why| Transient::connection(why).into()))
+            return Ok(hyper::Response::from(response.head).map(|body| {
+                HttpResponseBody::new(body.map_err(|why| TransientError::connection(why).into()))
             }));
         }
-        let body = answer.read(MAX_BUCKET_RESPONSE_BYTES).await.map_err(failed)?;
+        let body = response.read(MAX_BUCKET_RESPONSE_BYTES).await.map_err(failed)?;
         if status.is_success() {
             let body = if is_listing {
                 mark_archived(&String::from_utf8_lossy(&body)).into()
             } else {
                 body.into()
             };
-            return Ok(hyper::Response::from(answer.head).map(|_| body));
+            return Ok(hyper::Response::from(response.head).map(|_| body));
         }
         let text = String::from_utf8_lossy(&body);
-        let names = |word| status == StatusCode::BAD_REQUEST && text.to_lowercase().contains(word);
-        let wants_checksum = lacks_checksum && (names("checksum") || names("content-md5"));
+        let mentions =
+            |word| status == StatusCode::BAD_REQUEST && text.to_lowercase().contains(word);
+        let wants_checksum = lacks_checksum && (mentions("checksum") || mentions("content-md5"));
         self.needs_checksum.fetch_or(wants_checksum, Ordering::Relaxed);
         if is_temporary(status)
             || wants_checksum
-            || names("requesttimeout")
-            || names("incompletebody")
+            || mentions("requesttimeout")
+            || mentions("incompletebody")
         {
-            let why = Transient::Status(status, quote(&text));
-            if wait > MAX_FILE_WAIT && !self.is_patient {
+            let why = TransientError::Status(status, quote(&text));
+            if wait > MAX_FILE_WAIT && !self.allows_long_waits {
                 return Err(why.into());
             }
             // The library retries errors of this kind, but does not read `Retry-After`.
             tokio::time::sleep(wait).await;
             return Err(HttpError::new(HttpErrorKind::Request, why));
         }
-        Ok(hyper::Response::from(answer.head).map(|_| body.into()))
+        Ok(hyper::Response::from(response.head).map(|_| body.into()))
     }
 }
 

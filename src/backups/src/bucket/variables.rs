@@ -15,23 +15,26 @@ pub(super) struct Address<'a> {
 impl<'a> Address<'a> {
     pub(super) fn parse(address: &'a str) -> anyhow::Result<Self> {
         let text = |text: std::ffi::OsString| text.to_string_lossy().trim().to_owned();
-        Self::among(address, std::env::vars_os().map(|(name, value)| (text(name), text(value))))
+        Self::parse_with(
+            address,
+            std::env::vars_os().map(|(name, value)| (text(name), text(value))),
+        )
     }
 
-    fn among(
+    fn parse_with(
         address: &'a str,
         all: impl Iterator<Item = (String, String)>,
     ) -> anyhow::Result<Self> {
         let (host, prefix) = address.split_once('/').unwrap_or((address, ""));
-        let (own, bucket) = split_name(host)?;
+        let (env_prefix, bucket) = split_name(host)?;
         ensure!(!bucket.is_empty(), "s3://{address} names no bucket");
-        let named =
-            all.filter_map(|(name, value)| Some((name.strip_prefix(&own)?.to_owned(), value)));
+        let named = all
+            .filter_map(|(name, value)| Some((name.strip_prefix(&env_prefix)?.to_owned(), value)));
         let mut variables: BTreeMap<_, _> =
             named.filter(|(name, value)| name.starts_with("AWS_") && !value.is_empty()).collect();
-        if !own.is_empty() && variables.is_empty() {
+        if !env_prefix.is_empty() && variables.is_empty() {
             bail!(
-                "s3://{host} needs its own variables, such as {own}AWS_ENDPOINT and {own}AWS_ACCESS_KEY_ID"
+                "s3://{host} needs its own variables, such as {env_prefix}AWS_ENDPOINT and {env_prefix}AWS_ACCESS_KEY_ID"
             );
         }
         // Earlier releases ignored the last one, so it must not redirect them.
@@ -44,7 +47,7 @@ impl<'a> Address<'a> {
     }
 
     /// The endpoint, if that selects the bucket whatever its name.
-    fn own_host(&self) -> Option<&str> {
+    fn virtual_host(&self) -> Option<&str> {
         let is_virtual =
             super::transport::is_true(self.variables.get("AWS_VIRTUAL_HOSTED_STYLE_REQUEST")?);
         Some(self.variables.get("AWS_ENDPOINT").filter(|_| is_virtual)?.trim_end_matches('/'))
@@ -70,7 +73,9 @@ pub fn check_distinct(new: &str, used: &str) -> anyhow::Result<()> {
         return Ok(());
     };
     ensure!(
-        new.bucket == used.bucket || new.own_host().is_none() || new.own_host() != used.own_host(),
+        new.bucket == used.bucket
+            || new.virtual_host().is_none()
+            || new.virtual_host() != used.virtual_host(),
         "the endpoint is one bucket's own host, so it cannot serve both `{}` and `{}`; write s3://NAME@{0}, and set NAME_AWS_ENDPOINT and its other variables",
         new.bucket,
         used.bucket
@@ -94,7 +99,7 @@ mod tests {
         let all =
             [("AWS_ENDPOINT", "a"), ("AWS_ACCESS_KEY_ID", "k"), ("FAR_AWS_ENDPOINT_URL_S3", "b")];
         let parse = |address| {
-            Address::among(
+            Address::parse_with(
                 address,
                 all.iter().map(|(name, value)| (name.to_string(), value.to_string())),
             )

@@ -11,7 +11,7 @@ use sha2::{Digest as _, Sha256};
 use super::{Claims, Rights};
 
 /// Approximate capacity; rarely used tokens are evicted.
-const MAX_KEPT: usize = 1_024;
+const CAPACITY: usize = 1_024;
 
 /// A token's SHA-256, so that the cache holds no usable token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -37,7 +37,7 @@ pub(super) struct Checked(Cache<Fingerprint, Arc<VerifiedToken>>);
 
 impl Default for Checked {
     fn default() -> Self {
-        Self(Cache::new(MAX_KEPT))
+        Self(Cache::new(CAPACITY))
     }
 }
 
@@ -50,7 +50,7 @@ impl Checked {
         self.0.clear();
     }
 
-    pub(super) fn keep(&self, token: Fingerprint, proven: VerifiedToken) {
-        self.0.insert(token, Arc::new(proven));
+    pub(super) fn keep(&self, token: Fingerprint, verified: VerifiedToken) {
+        self.0.insert(token, Arc::new(verified));
     }
 }

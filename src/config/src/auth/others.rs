@@ -71,15 +71,15 @@ pub(super) fn of_nodes<'a>(
 pub(super) fn of_set(text: &str) -> Result<Vec<VerifyingKey>, String> {
     let set: JwkSet =
         serde_json::from_str(text).map_err(|_| "is not a JSON Web Key Set".to_owned())?;
-    let keys: Vec<_> = set.keys.iter().filter_map(of_set_member).take(MAX_KEYS).collect();
+    let keys: Vec<_> = set.keys.iter().filter_map(parse_jwk).take(MAX_KEYS).collect();
     if keys.is_empty() {
         return Err("has no public key for RS256, PS256, ES256, ES384 or EdDSA".to_owned());
     }
     Ok(keys)
 }
 
-fn of_set_member(jwk: &Jwk) -> Option<VerifyingKey> {
-    let is_for_secrets = matches!(jwk.common.public_key_use, Some(PublicKeyUse::Encryption));
+fn parse_jwk(jwk: &Jwk) -> Option<VerifyingKey> {
+    let is_for_encryption = matches!(jwk.common.public_key_use, Some(PublicKeyUse::Encryption));
     let algorithm = match (&jwk.algorithm, jwk.common.key_algorithm) {
         (AlgorithmParameters::RSA(_), None | Some(KeyAlgorithm::RS256)) => Algorithm::RS256,
         (AlgorithmParameters::RSA(_), Some(KeyAlgorithm::RS384)) => Algorithm::RS384,
@@ -96,7 +96,7 @@ fn of_set_member(jwk: &Jwk) -> Option<VerifyingKey> {
         // A published set must not have symmetric keys.
         _ => return None,
     };
-    let decoding = DecodingKey::from_jwk(jwk).ok().filter(|_| !is_for_secrets)?;
+    let decoding = DecodingKey::from_jwk(jwk).ok().filter(|_| !is_for_encryption)?;
     // A key without `kid` verifies tokens without one.
     let kids = jwk.common.key_id.iter().cloned().collect();
     Some(VerifyingKey {
@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_set_gives_what_signs_and_skips_the_rest() {
+    fn a_key_set_yields_only_signature_keys() {
         let x = URL_SAFE_NO_PAD.encode([7; 32]);
         let text = format!(
             r#"{{"keys": [

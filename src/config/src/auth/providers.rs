@@ -61,10 +61,10 @@ impl Verifier {
             return false;
         }
         if let Some(kid) = &data.header.kid {
-            let is_clusters = |key: &VerifyingKey| key.own && key.kids.contains(kid);
+            let is_cluster_key = |key: &VerifyingKey| key.own && key.kids.contains(kid);
             let names_clusters_key = self.retired.read().contains(kid)
-                || self.keys.iter().any(is_clusters)
-                || self.others.find(|key| is_clusters(key).then_some(())).is_some();
+                || self.keys.iter().any(is_cluster_key)
+                || self.others.find(|key| is_cluster_key(key).then_some(())).is_some();
             if names_clusters_key || why == AuthError::Signature && has_all_sets {
                 return false;
             }

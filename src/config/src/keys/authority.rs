@@ -150,8 +150,12 @@ impl ClusterKeys {
     /// Stores an authority's key that a peer gave.
     pub fn store_key(&self, ca: &CertificateDer<'_>, pem: &str) -> Result<(), KeyError> {
         let _lock = lock(&self.writable)?;
-        let usual = self.writable.join("ca.key");
-        let path = if ca == self.ca() && !usual.exists() { usual } else { self.spare_key_path(ca) };
+        let default_path = self.writable.join("ca.key");
+        let path = if ca == self.ca() && !default_path.exists() {
+            default_path
+        } else {
+            self.spare_key_path(ca)
+        };
         if !KeyPair::from_pem(pem).is_ok_and(|key| is_key_of(&key, ca)) {
             return Err(KeyError::WrongKey);
         }
@@ -172,10 +176,10 @@ impl ClusterKeys {
         };
         let _lock = lock(&self.writable)?;
         if let Some(key) = self.key_of(signer)?.filter(|_| signer != self.ca()) {
-            let usual = self.writable.join("ca.key");
+            let default_path = self.writable.join("ca.key");
             // An unrelated key is not overwritten.
-            if !usual.exists() || is_key_of(&read_key(&usual)?, self.ca()) {
-                replace(&usual, Zeroizing::new(key.serialize_pem()).as_bytes())?;
+            if !default_path.exists() || is_key_of(&read_key(&default_path)?, self.ca()) {
+                replace(&default_path, Zeroizing::new(key.serialize_pem()).as_bytes())?;
                 remove_if_there(&self.spare_key_path(signer))?;
             }
         }

@@ -118,7 +118,7 @@ impl ClusterKeys {
     /// [`KeyError::NoInvitations`] without `ca.key`.
     pub fn invite(
         &self,
-        lasts: Duration,
+        ttl: Duration,
         replaces: Option<u64>,
     ) -> Result<Zeroizing<String>, KeyError> {
         if !self.can_sign() {
@@ -127,7 +127,7 @@ impl ClusterKeys {
         let mut secret = Zeroizing::new([0; 16]);
         rand::rng().fill_bytes(&mut *secret);
         let secret = Zeroizing::new(URL_SAFE_NO_PAD.encode(*secret));
-        let expires_ms = unix_ms() + u64::try_from(lasts.as_millis()).unwrap_or(u64::MAX / 2);
+        let expires_ms = unix_ms() + u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX / 2);
         self.change_invitations(|all| {
             let secret = digest(&secret);
             all.push(Invitation { secret, expires_ms, replaces, retires_keys: false, claim: None });
@@ -137,7 +137,7 @@ impl ClusterKeys {
         Ok(secret)
     }
 
-    /// Has the token keys of the node that an invitation replaces retired when that node leaves.
+    /// Marks an invitation so that the replaced node's token keys are retired when it leaves.
     pub fn retire_keys_with(&self, secret: &str) -> Result<(), KeyError> {
         let secret = digest(secret);
         self.change_invitations(|all| {
@@ -188,21 +188,22 @@ impl ClusterKeys {
                 .filter_map(|one| one.claim.as_ref())
                 .find(|claim| claim.node >= next && after(claim.at_ms, CLAIM_TTL) > now_ms)
                 .map(|claim| claim.node);
-            let mine = all.iter_mut().find(|one| one.secret == secret);
-            let mine = mine.filter(|mine| after(mine.expires_ms, CLAIM_TTL) > now_ms);
-            let mine = mine.ok_or(InvitationError::Unknown)?;
-            match &mine.claim {
+            let matching = all.iter_mut().find(|one| one.secret == secret);
+            let matching =
+                matching.filter(|matching| after(matching.expires_ms, CLAIM_TTL) > now_ms);
+            let matching = matching.ok_or(InvitationError::Unknown)?;
+            match &matching.claim {
                 Some(claim) if claim.key != key => return Err(InvitationError::Used),
                 Some(claim) if claim.node >= next || members.contains(&claim.node) => {
                     return Ok(claim.node);
                 }
-                None if mine.expires_ms <= now_ms => return Err(InvitationError::Unknown),
+                None if matching.expires_ms <= now_ms => return Err(InvitationError::Unknown),
                 _ => {}
             }
             if let Some(node) = in_progress {
                 return Err(InvitationError::Busy(node));
             }
-            mine.claim = Some(Claim { key, node: next, at_ms: now_ms });
+            matching.claim = Some(Claim { key, node: next, at_ms: now_ms });
             Ok(next)
         })??;
         let certificate = self.certify(node, node_host_names(node, hosts)?, &public)?;
@@ -216,8 +217,8 @@ impl ClusterKeys {
     pub fn claimed(&self, secret: &str, public_pem: &str) -> Result<Admission, InvitationError> {
         let (secret, key) = (digest(secret), digest(public_pem));
         self.change_invitations(|all| {
-            let mine = all.iter().find(|one| one.secret == secret);
-            let known = mine.and_then(|one| Some((one.claim.as_ref()?, one.replaces)));
+            let matching = all.iter().find(|one| one.secret == secret);
+            let known = matching.and_then(|one| Some((one.claim.as_ref()?, one.replaces)));
             match known.ok_or(InvitationError::Unknown)? {
                 (claim, _) if claim.key != key => Err(InvitationError::Used),
                 (claim, replaces) => Ok(Admission { node: claim.node, replaces }),
@@ -324,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_too_old_or_made_without_the_authority_is_none() {
+    fn an_invitation_expires_and_requires_the_ca_key() {
         let folder = tempfile::tempdir().unwrap();
         let keys = ClusterKeys::open_or_create(folder.path()).unwrap();
         let key = KeyPair::generate().unwrap().public_key_pem();

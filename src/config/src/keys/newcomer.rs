@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_a_crash_left_half_made_are_none() {
+    fn keys_left_incomplete_by_a_crash_count_as_missing() {
         let folder = tempfile::tempdir().unwrap();
         ClusterKeys::open_or_create(folder.path()).unwrap();
         std::fs::write(folder.path().join(MAKING), "").unwrap();

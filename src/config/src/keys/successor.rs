@@ -62,9 +62,9 @@ impl Authority for KeyFolder {
 
     fn certify(&self, node: u64, request: &CertificateRequest) -> Result<String, String> {
         // Names with this suffix identify nodes to their peers.
-        let of_nodes = format!(".{CLUSTER_NAME}");
+        let node_suffix = format!(".{CLUSTER_NAME}");
         let mut hosts = request.hosts.clone();
-        hosts.retain(|host| !host.to_ascii_lowercase().ends_with(&of_nodes));
+        hosts.retain(|host| !host.to_ascii_lowercase().ends_with(&node_suffix));
         let certified = || {
             let key = SubjectPublicKeyInfo::from_pem(&request.public_key)?;
             self.open()?.certify(node, node_host_names(node, &hosts)?, &key)

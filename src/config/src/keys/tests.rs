@@ -50,7 +50,7 @@ fn folder_and_files_are_the_owners_alone() {
 }
 
 #[test]
-fn a_crash_while_making_is_made_good_but_a_lost_file_is_an_error() {
+fn a_crash_during_creation_is_repaired_but_a_lost_file_is_an_error() {
     let temp = tempfile::tempdir().unwrap();
     fs::write(temp.path().join(MAKING), "").unwrap();
     fs::write(temp.path().join("ca.key"), "half").unwrap();
@@ -65,7 +65,7 @@ fn a_crash_while_making_is_made_good_but_a_lost_file_is_an_error() {
 }
 
 #[test]
-fn nonsense_in_a_file_is_named_and_left_alone() {
+fn a_malformed_file_is_reported_and_left_unchanged() {
     let temp = tempfile::tempdir().unwrap();
     ClusterKeys::open_or_create(temp.path()).unwrap();
     fs::write(temp.path().join("ca.crt"), "nonsense").unwrap();
@@ -148,7 +148,7 @@ fn the_token_pair_signs_and_checks_tokens() {
 }
 
 #[test]
-fn the_token_key_has_the_form_that_every_library_reads_and_older_ones_serve_on() {
+fn the_token_key_has_the_form_that_every_library_reads_and_older_ones_still_work() {
     let temp = tempfile::tempdir().unwrap();
     ClusterKeys::open_or_create(temp.path()).unwrap();
     let path = temp.path().join("token.key");

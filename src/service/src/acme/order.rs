@@ -176,9 +176,9 @@ impl<'a> Attempt<'a> {
     async fn account(&self) -> Result<Account, Failure> {
         let directory = &self.service.options.acme_directory;
         let builder = || Account::builder_with_http(Box::new(self.caller.clone()));
-        let is_ours = |kept: &StoredAccount| kept.directory == *directory;
-        let kept = match get::<StoredAccount>(self.service, ACCOUNT).await?.filter(is_ours) {
-            Some(kept) => kept,
+        let is_ours = |stored: &StoredAccount| stored.directory == *directory;
+        let stored = match get::<StoredAccount>(self.service, ACCOUNT).await?.filter(is_ours) {
+            Some(stored) => stored,
             None => {
                 // Configuring a CA implies agreeing to its terms.
                 let new = NewAccount {
@@ -199,7 +199,7 @@ impl<'a> Attempt<'a> {
             }
         };
         // Credentials borrow from their text while they are read.
-        let credentials = serde_json::from_str(&kept.credentials.to_string())?;
+        let credentials = serde_json::from_str(&stored.credentials.to_string())?;
         Ok(builder().from_credentials(credentials).await?)
     }
 

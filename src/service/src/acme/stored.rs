@@ -122,8 +122,8 @@ fn assemble(records: &Records) -> Option<Issued> {
 
 /// A certificate's records, in write order.
 fn split(issued: &Issued, set: char) -> Result<Vec<(String, Bytes)>, String> {
-    for kept in (0..=issued.chain.len()).rev() {
-        let (first, rest) = issued.chain.split_at(kept);
+    for chain_len in (0..=issued.chain.len()).rev() {
+        let (first, rest) = issued.chain.split_at(chain_len);
         let joined = rest.join(",").into_bytes();
         let parts = joined.len().div_ceil(MAX_NOTE_BYTES);
         let head = Head {

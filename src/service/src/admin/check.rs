@@ -63,8 +63,8 @@ fn start_check(service: &Service) -> watch::Receiver<CheckResult> {
         drop(cluster);
         let checked = Arc::clone(&store);
         let inspected = host::background(move || checked.inspect()).await;
-        let wrong = inspected.as_ref().ok().and_then(|found| found.wrong.clone());
-        if let Some(on_passed) = on_passed.filter(|_| inspected.is_ok() && wrong.is_none()) {
+        let corruption = inspected.as_ref().ok().and_then(|found| found.wrong.clone());
+        if let Some(on_passed) = on_passed.filter(|_| inspected.is_ok() && corruption.is_none()) {
             // Fails only if the runtime ends.
             let _ = host::run_blocking(move || on_passed()).await;
         }
@@ -72,8 +72,8 @@ fn start_check(service: &Service) -> watch::Receiver<CheckResult> {
         sender
             .send_replace(Some(inspected.map(Arc::new).map_err(|why: io::Error| why.to_string())));
         // Fail the store so that it is repaired from a peer. A single node has no other copy.
-        if let Some(wrong) = wrong.filter(|_| has_peers) {
-            store.fail(&Fault::Corrupt(wrong));
+        if let Some(corruption) = corruption.filter(|_| has_peers) {
+            store.fail(&Fault::Corrupt(corruption));
         }
     });
     found
@@ -81,13 +81,13 @@ fn start_check(service: &Service) -> watch::Receiver<CheckResult> {
 
 /// Converts a store inspection to its API report.
 fn check_report(node: NodeId, inspection: &Inspection, files: FileCheck) -> CheckReport {
-    let Inspection { applied, counts, wrong, kinds, conversations, users } = inspection;
+    let Inspection { applied, counts, wrong: corruption, kinds, conversations, users } = inspection;
     CheckReport {
         done: true,
         node,
         files,
         applied: applied.map(|position| position.index),
-        wrong: wrong.clone(),
+        wrong: corruption.clone(),
         counts: store_counts(*counts, None),
         kinds: rows(kinds, |kind, records, bytes| KindUsage {
             kind: kind.to_string(),

@@ -34,19 +34,19 @@ impl Service {
 
 async fn admit(service: &Service, request: JoinRequest) -> Result<NodeAdded, ErrorBody> {
     let JoinRequest { secret, public_key, peer_addr, replica, .. } = request;
-    let known = secret.clone();
-    let admitted = with_keys(service, move |keys| keys.claimed(&known, &public_key)).await?;
+    let owned_secret = secret.clone();
+    let admitted = with_keys(service, move |keys| keys.claimed(&owned_secret, &public_key)).await?;
     let Admission { node, replaces } = admitted;
     // A member keeps the role that it has by now.
-    let replica = service.cluster.status().nodes.get(&node).map_or(replica, |known| known.replica);
+    let replica = service.cluster.status().nodes.get(&node).map_or(replica, |it| it.replica);
     let added = add(service, INVITATION, NewNode { node, peer_addr, replica }, replaces).await?;
     if !added.is_done() {
         return Ok(added);
     }
     // This node responds even if it is the one being removed.
     if let Some(old) = replaces {
-        let known = secret.clone();
-        let retires = with_keys(service, move |keys| Ok(keys.retires_keys(&known)?)).await?;
+        let owned_secret = secret.clone();
+        let retires = with_keys(service, move |keys| Ok(keys.retires_keys(&owned_secret)?)).await?;
         if retires || service.cluster.status().nodes.contains_key(&old) {
             remove(service, INVITATION, old, retires).await?;
         }
@@ -62,8 +62,8 @@ async fn certify(
 ) -> Result<NodeCertificate, ErrorBody> {
     let JoinRequest { secret, public_key, peer_addr, replica, .. } = request;
     service.read_barrier().await?;
-    let known = secret.clone();
-    let replaces = with_keys(service, move |keys| keys.replaces(&known)).await?;
+    let owned_secret = secret.clone();
+    let replaces = with_keys(service, move |keys| keys.replaces(&owned_secret)).await?;
     let members = service.cluster.status().nodes;
     let replica = match replaces.and_then(|old| members.get_key_value(&old)) {
         Some((old, member)) if member.voter && replica => {

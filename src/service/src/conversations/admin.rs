@@ -71,7 +71,7 @@ impl Service {
         let found = self.reads.view(move |view| {
             let Some(record) = view.conversation(&id)? else { return Ok(None) };
             let members = view.members_after(&id, None, MAX_INLINE_MEMBERS)?;
-            let (member_count, card) = (view.member_count(&id)?, view.card(&id)?);
+            let (member_count, details) = (view.member_count(&id)?, view.card(&id)?);
             let members = members.into_iter().map(|(user, member)| Membership {
                 user: user.into(),
                 role: role_out(member.role),
@@ -86,10 +86,10 @@ impl Service {
                 more: member_count > members.len(),
                 members: members.collect(),
                 member_count,
-                picture: card.picture,
-                data: card.data,
-                version: card.version,
-                pins: card.pinned,
+                picture: details.picture,
+                data: details.data,
+                version: details.version,
+                pins: details.pinned,
                 terms: terms_out(record.terms),
                 key: view.key_of(&id)?,
                 banned: view.banned(&id)?.into_iter().map(Into::into).collect(),

@@ -104,8 +104,8 @@ impl Reads {
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
         let found = self.view(move |view| {
-            if let Err(refusal) = check_reader(view, &id, Some(&user))? {
-                return Ok(Err(refusal));
+            if let Err(rejection) = check_reader(view, &id, Some(&user))? {
+                return Ok(Err(rejection));
             }
             let now_ms = shown_ms(view, clock_ms);
             let summary = view.conversation_of(&user, &id, now_ms)?;
@@ -119,8 +119,8 @@ impl Reads {
             Ok(Ok(summary.map(|summary| (summary, banned))))
         });
         // The user may have just left.
-        let gone = || error(ErrorCode::NotAMember, "not a member of this conversation");
-        let (conversation, banned) = found.await??.ok_or_else(gone)?;
+        let not_a_member = || error(ErrorCode::NotAMember, "not a member of this conversation");
+        let (conversation, banned) = found.await??.ok_or_else(not_a_member)?;
         let banned = banned.into_iter().map(CompactString::from).collect();
         Ok(build!(ConversationShown { conversation, banned, applied }))
     }

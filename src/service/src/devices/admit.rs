@@ -89,7 +89,7 @@ pub async fn admit(
     match deleted.or_else(|| service.reads.check_token(&identity, Some(&device)).err()) {
         // A suspension may have ended meanwhile.
         Some(_) if index.is_none() => return Err(providers::not_caught_up()),
-        Some(refusal) => return Err(refusal),
+        Some(rejection) => return Err(rejection),
         None => {}
     }
     let Identity { user, expires_at_ms, issued_at_ms, .. } = identity;
@@ -232,10 +232,11 @@ async fn barrier_and_timestamp(
         Err(why) => why,
     };
     let bounds = service.reads.queue_bounds(user)?;
-    let known = connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?;
+    let is_known_mark =
+        connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?;
     match (why, connect.after) {
         (SubmitError::NotAvailable | SubmitError::DeadlineExceeded, Some(after))
-            if known != Some(false) && Numbers::of(after).read(after) <= bounds.tail =>
+            if is_known_mark != Some(false) && Numbers::of(after).read(after) <= bounds.tail =>
         {
             Ok(BarrierResult { since, index: None })
         }

@@ -62,8 +62,8 @@ impl Service {
         self.clear_superseded_push_tokens(&user, &device).await?;
         let mut command = Command::RemoveDevice { user: user.clone(), device: device.clone() };
         if self.version() >= version::CHECKED_REMOVALS {
-            let grounds = vec![Ground::Registered(device, at_ms)];
-            command = command.only_if(Condition::Grounds { user, grounds });
+            let preconditions = vec![Ground::Registered(device, at_ms)];
+            command = command.only_if(Condition::Grounds { user, grounds: preconditions });
         }
         match self.submit(command, self.deadline()).await {
             Ok(committed) => Ok(Deleted { deleted: true, applied: committed.index }),

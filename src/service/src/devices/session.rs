@@ -68,11 +68,11 @@ impl DeviceSession {
         service: &Service,
         deadline: Instant,
     ) -> Result<(), ErrorBody> {
-        let known = service.reads.device(&self.user, &self.device)?;
+        let existing = service.reads.device(&self.user, &self.device)?;
         // The first state machine version does not record use.
         let records_use = service.version() >= version::DEVICE_REPLACEMENT;
         let stale_before_ms = service.cluster.unix_ms().saturating_sub(DEVICE_USE_MS);
-        if known.is_some_and(|record| {
+        if existing.is_some_and(|record| {
             record.kind == self.kind && (!records_use || record.used_at_ms > stale_before_ms)
         }) {
             return Ok(());

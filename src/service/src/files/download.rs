@@ -158,8 +158,8 @@ impl Download {
         if !self.is_moved {
             let read = self.cluster.read_file_start(self.id, first, MAGIC_BYTES).await;
             self.beginning = read.map_err(|why| file_error(&why))?;
-        } else if let Some(known) = self.slot.beginning(self.id) {
-            self.beginning = known;
+        } else if let Some(cached) = self.slot.beginning(self.id) {
+            self.beginning = cached;
         } else if may_ask_bucket {
             let bytes = self.part(0, first).await?;
             self.beginning = Bytes::copy_from_slice(&bytes[..MAGIC_BYTES.min(first.len) as usize]);

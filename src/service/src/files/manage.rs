@@ -136,8 +136,8 @@ impl Service {
                 user.map_or(Ok(None), |user| view.file_quota(&user))?,
             ))
         });
-        let ((taken, quota), mut usage) = (found.await?, FileUsage::default());
-        (usage.files, usage.used_bytes) = (taken.files, taken.charged());
+        let ((used, quota), mut usage) = (found.await?, FileUsage::default());
+        (usage.files, usage.used_bytes) = (used.files, used.charged());
         (usage.quota_bytes, usage.custom_quota) =
             (quota.unwrap_or(self.options.file_quota_bytes), quota.is_some());
         Ok(usage)

@@ -88,8 +88,8 @@ pub(crate) fn parse_refs(files: &[protocol::FileRef]) -> Result<Files, ErrorBody
         files.len(),
         roost_protocol::limits::MAX_FILES_PER_MESSAGE,
     )?;
-    let asked = files.iter().map(read).collect::<Result<Vec<_>, _>>()?;
-    Ok(if asked.is_empty() { Files::None } else { Files::Asked(asked) })
+    let requested = files.iter().map(read).collect::<Result<Vec<_>, _>>()?;
+    Ok(if requested.is_empty() { Files::None } else { Files::Asked(requested) })
 }
 
 /// A file, for clients.

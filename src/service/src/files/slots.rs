@@ -132,7 +132,8 @@ impl Slot {
 
     pub(super) fn buffered(&self, number: u64) -> Option<Bytes> {
         let mut buffers = self.shared.buffers.lock();
-        let (_, bytes, used) = buffers.get_mut(&self.id).filter(|(known, ..)| *known == number)?;
+        let (_, bytes, used) =
+            buffers.get_mut(&self.id).filter(|(cached, ..)| *cached == number)?;
         *used = Instant::now();
         Some(bytes.clone())
     }
@@ -142,11 +143,11 @@ impl Slot {
     }
 
     pub(super) fn cache_beginning(&self, file: FileId, bytes: Bytes) {
-        let mut known = self.shared.beginnings.lock();
-        if known.len() >= MAX_CACHED_PREFIXES {
-            known.clear();
+        let mut cached = self.shared.beginnings.lock();
+        if cached.len() >= MAX_CACHED_PREFIXES {
+            cached.clear();
         }
-        known.insert(file, bytes);
+        cached.insert(file, bytes);
     }
 }
 

@@ -375,8 +375,8 @@ async fn copy_body(
             0 => (MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT),
             bytes_to_progress => (bytes_to_progress, time_left.saturating_sub(started.elapsed())),
         };
-        let known = usize::try_from(skipped.saturating_sub(count)).unwrap_or(usize::MAX);
+        let existing_len = usize::try_from(skipped.saturating_sub(count)).unwrap_or(usize::MAX);
         count += chunk.len() as u64;
-        writer.write(chunk.get(known..).unwrap_or_default()).await?;
+        writer.write(chunk.get(existing_len..).unwrap_or_default()).await?;
     }
 }

@@ -305,9 +305,9 @@ fn read(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, String> {
     if empty.iter().any(|word| answer.eq_ignore_ascii_case(word.as_bytes())) {
         return Ok(Verdict::Pass);
     }
-    let wrong = |why: &str| remote_error(&format!("invalid response: {why}"));
+    let invalid = |why: &str| remote_error(&format!("invalid response: {why}"));
     let Ok(answer @ Value::Object(_)) = serde_json::from_slice(answer) else {
-        return Err(wrong("it is neither empty nor a JSON object"));
+        return Err(invalid("it is neither empty nor a JSON object"));
     };
     let wants_change = match kind.has_body() {
         true => rewrites_extras(payload, &answer),
@@ -316,17 +316,17 @@ fn read(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, String> {
     let failure = answer["error"]
         .as_str()
         .filter(|why| !why.is_empty())
-        .map(|_| wrong("it reports an `error`"));
+        .map(|_| invalid("it reports an `error`"));
     let Answer { refuse, body, body_base64, content_type } =
-        serde_json::from_value(answer).map_err(|why| wrong(&why.to_string()))?;
-    if let Some(refusal) = refuse {
-        let (code, message) = match refusal {
+        serde_json::from_value(answer).map_err(|why| invalid(&why.to_string()))?;
+    if let Some(rejection) = refuse {
+        let (code, message) = match rejection {
             Refusal::Text(message) => (None, message),
             Refusal::Coded { code, message } => (code, message),
         };
         let code = code.map_or(ErrorCode::Forbidden, |code| ErrorCode::from_text(&code));
         if code == ErrorCode::Other {
-            return Err(wrong("its `code` is not a protocol error code"));
+            return Err(invalid("its `code` is not a protocol error code"));
         }
         let reason = truncate(&message, MAX_FILTER_REASON_BYTES);
         return Ok(Verdict::Refuse(ErrorBody::new(code, reason)));
@@ -338,10 +338,10 @@ fn read(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, String> {
     if body.is_none() && body_base64.is_none() {
         return failure.map_or(Ok(Verdict::Pass), Err);
     }
-    let body = message_body(body, body_base64).map_err(|why| wrong(&why.message))?.into_bytes();
+    let body = message_body(body, body_base64).map_err(|why| invalid(&why.message))?.into_bytes();
     check_bytes("body", body.len(), MAX_BODY_BYTES)
         .and(check_text("content_type", content_type.as_deref(), MAX_CONTENT_TYPE_BYTES))
-        .map_err(|why| wrong(&why.message))?;
+        .map_err(|why| invalid(&why.message))?;
     Ok(Verdict::Change(Rewrite { body, content_type }))
 }
 
@@ -385,17 +385,17 @@ mod tests {
             assert_eq!(read(answer.as_bytes()), Ok(Verdict::Refuse(error(code, "no links"))));
         }
         let long = format!(r#"{{"body": "{}"}}"#, "x".repeat(MAX_BODY_BYTES + 1));
-        for wrong in [r#"{"body": 7}"#, r#"{"refuse": {"code": "xyz", "message": ""}}"#, &long] {
-            assert!(read(wrong.as_bytes()).is_err());
+        for invalid in [r#"{"body": 7}"#, r#"{"refuse": {"code": "xyz", "message": ""}}"#, &long] {
+            assert!(read(invalid.as_bytes()).is_err());
         }
     }
 
     #[test]
     fn an_unreadable_answer_is_a_failure() {
-        for wrong in
+        for invalid in
             [r#"{"refuse": "no lin"#, "<html></html>", "[]", "false", "\"no\"", "0", "{} {}"]
         {
-            assert!(read(Kind::Message, wrong.as_bytes()).is_err(), "{wrong}");
+            assert!(read(Kind::Message, invalid.as_bytes()).is_err(), "{invalid}");
         }
         assert!(read(Kind::Message, br#"{"error": "the model is down"}"#).is_err());
         let marked = read(Kind::Message, "\u{feff}{\"refuse\": \"no\"}".as_bytes());

@@ -96,11 +96,11 @@ mod tests {
     async fn a_user_who_exceeds_its_share_takes_nothing_from_another() {
         let (shares, now) = (Shares::default(), Instant::now());
         let [eve, bot, ann] = ["eve", "bot", "ann"].map(|name| UserId::new(name).unwrap());
-        let piece = |user, seq| shares.pace(user, Some(&("g".parse().unwrap(), seq))).ok();
-        let times: Vec<_> = (0..1_000).filter_map(|_| piece(&eve, 1)).collect();
+        let chunk = |user, seq| shares.pace(user, Some(&("g".parse().unwrap(), seq))).ok();
+        let times: Vec<_> = (0..1_000).filter_map(|_| chunk(&eve, 1)).collect();
         assert_eq!((times.len(), times[9], times[19]), (20, now, now + SECOND));
-        assert_eq!((0..1_000).filter_map(|seq| piece(&bot, seq)).collect::<Vec<_>>(), [now; 10]);
-        assert_eq!(piece(&ann, 2), Some(now));
+        assert_eq!((0..1_000).filter_map(|seq| chunk(&bot, seq)).collect::<Vec<_>>(), [now; 10]);
+        assert_eq!(chunk(&ann, 2), Some(now));
 
         let mut permits = Vec::new();
         while let Ok(permit) = shares.enter(&eve, now + SECOND).await {

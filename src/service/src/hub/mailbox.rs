@@ -66,7 +66,7 @@ impl Mailbox {
         let mut slot = self.0.lock();
         let Some(mail) = slot.as_mut() else { return (Vec::new(), false) };
         let count = mail.waiting.len().min(DRAIN_BATCH);
-        let taken = mail.waiting.drain(..count).collect();
+        let batch = mail.waiting.drain(..count).collect();
         let more = !mail.waiting.is_empty();
         if !more {
             mail.waiting = VecDeque::new();
@@ -74,7 +74,7 @@ impl Mailbox {
                 *slot = None;
             }
         }
-        (taken, more)
+        (batch, more)
     }
 
     /// Watches these distinct users, up to a total limit. Returns the newly watched ones.

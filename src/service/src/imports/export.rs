@@ -76,22 +76,22 @@ struct Export<'a, 'b> {
 impl Export<'_, '_> {
     fn head(&self) -> Result<ExportPage, Fault> {
         let Self { view, id, record, .. } = self;
-        let (card, mut users) = (view.card(id)?, Vec::new());
+        let (details, mut users) = (view.card(id)?, Vec::new());
         if record.kind == ConversationKind::Direct {
             users.extend(view.members(id)?.keys().cycle().take(2).map(UserId::to_string));
         }
         let key = view.key_of(id)?.map(Into::into);
         Ok(build!(ExportPage {
             source: build!(ImportSource { kind: conversation_kind_out(record.kind), key, users }),
-            picture: picture(view, card.picture.as_deref())?,
+            picture: picture(view, details.picture.as_deref())?,
             description: build!(ImportDescription {
                 created_at_ms: record.created_at_ms,
                 name: record.name.clone().filter(|name| !name.is_empty()),
-                picture: card.picture.map(Into::into),
-                data: card.data,
+                picture: details.picture.map(Into::into),
+                data: details.data,
                 terms: terms_out(record.terms),
                 retention: retention_out(record.retention),
-                pins: card.pinned,
+                pins: details.pinned,
                 banned: view.banned(id)?.iter().map(UserId::to_string).collect(),
             }),
             held: view.import(id)?.is_some_and(|import| import.stage == Stage::Held),

@@ -62,7 +62,7 @@ impl Reads {
                 history_page(view, clock_ms, reader.as_ref(), (&id, history.thread), range, limit)
                     .map(Ok)
             }
-            Err(refusal) => Ok(Err(refusal)),
+            Err(rejection) => Ok(Err(rejection)),
         });
         let (messages, more) = found.await??;
         Ok(build!(HistoryPage { messages, more, applied }))

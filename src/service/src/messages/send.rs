@@ -87,10 +87,12 @@ impl Write for SendMessage {
             target = command::Target::Announcement(target.conversation(&user));
         }
         let post = |asked, body, content_type| {
-            let wanted = PostRequest::Message { target, body, content_type, ttl_ms, extras };
+            let payload = PostRequest::Message { target, body, content_type, ttl_ms, extras };
             match keeps_unread {
-                true => Command::PostKeepingUnread { user, client_id, attempt, asked, wanted },
-                false => Command::Post { user, client_id, attempt, asked, wanted },
+                true => {
+                    Command::PostKeepingUnread { user, client_id, attempt, asked, wanted: payload }
+                }
+                false => Command::Post { user, client_id, attempt, asked, wanted: payload },
             }
         };
         let Some(rewrite) = by.rewrite else { return Ok(post(None, body, content_type)) };

@@ -46,8 +46,8 @@ impl Service {
         }
         self.read_barrier().await?;
         self.require_version(senders::REQUIRED_VERSION)?;
-        change_webhook(self, &id, |known| {
-            if known.is_some_and(|known| !is_sender(&known)) {
+        change_webhook(self, &id, |existing| {
+            if existing.is_some_and(|existing| !is_sender(&existing)) {
                 return Err(bad_request(format!(
                     "`name`: a webhook is called `{id}`; remove it first"
                 )));
@@ -56,11 +56,12 @@ impl Service {
             Ok((WebhookSettings { user: None, url, secrets, kinds, paused: None }, None, ()))
         })
         .await?;
-        let public_key = change(self, MetadataKey::Webhook(id), |known: &mut Option<Settings>| {
-            let settings = Settings::new(&self.options, &request, known.as_ref())?;
-            Ok::<_, ErrorBody>(public_key(known.insert(settings)))
-        })
-        .await?;
+        let public_key =
+            change(self, MetadataKey::Webhook(id), |existing: &mut Option<Settings>| {
+                let settings = Settings::new(&self.options, &request, existing.as_ref())?;
+                Ok::<_, ErrorBody>(public_key(existing.insert(settings)))
+            })
+            .await?;
         Ok(SenderSet { name, public_key, unchecked })
     }
 
@@ -71,10 +72,10 @@ impl Service {
         name: &str,
         pause: Pause,
     ) -> Result<Pause, ErrorBody> {
-        change_webhook(self, &sender_id(name)?, |known| {
-            let known = known.filter(is_sender).ok_or_else(missing)?;
+        change_webhook(self, &sender_id(name)?, |existing| {
+            let existing = existing.filter(is_sender).ok_or_else(missing)?;
             let paused = pause.paused.then(|| PAUSED.to_owned());
-            Ok((WebhookSettings { paused, ..known }, None, pause))
+            Ok((WebhookSettings { paused, ..existing }, None, pause))
         })
         .await
     }

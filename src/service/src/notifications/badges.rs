@@ -49,9 +49,9 @@ struct DeviceBadge {
 }
 
 impl DeviceBadge {
-    fn with(known: Option<Self>, notice: &Notice, badge: u64) -> Self {
+    fn with(existing: Option<Self>, notice: &Notice, badge: u64) -> Self {
         let Notice { conversation, seq, event, .. } = notice;
-        let mut open = known.map_or_else(Vec::new, |known| known.open);
+        let mut open = existing.map_or_else(Vec::new, |existing| existing.open);
         let index = open.iter().position(|(id, ..)| id == conversation);
         let before = index.map(|index| open.remove(index));
         let (first, last) = before.map_or((*seq, *seq), |(_, first, last)| (first, last));
@@ -111,17 +111,17 @@ pub(crate) async fn attach_badges(
         let mut events = Vec::with_capacity(notices.len());
         for mut notice in notices {
             let badge = match badges.entry(notice.user.clone()) {
-                Entry::Occupied(known) => *known.get(),
+                Entry::Occupied(existing) => *existing.get(),
                 Entry::Vacant(new) => *new.insert(view.unread_in_all(&notice.user, now_ms)?),
             };
             let key = MetadataKey::Badge(notice.user.clone(), notice.device.clone(), id.clone());
-            let known = match shown.remove(&key) {
-                Some(known) => known,
+            let existing = match shown.remove(&key) {
+                Some(existing) => existing,
                 None => {
                     view.metadata(&key)?.and_then(|metadata| serde_json::from_slice(&metadata).ok())
                 }
             };
-            shown.insert(key, Some(DeviceBadge::with(known, &notice, badge)));
+            shown.insert(key, Some(DeviceBadge::with(existing, &notice, badge)));
             notice.event["badge"] = badge.into();
             events.push(notice.event);
         }
@@ -181,10 +181,10 @@ fn updates(
     for (device, metadata) in records {
         let token = view.metadata(&MetadataKey::Device(user.clone(), device.clone()))?;
         let token = token.map(|metadata| PushToken::read(view, policy, (user, &device), &metadata));
-        let known =
+        let existing =
             token.transpose()?.flatten().zip(serde_json::from_slice::<DeviceBadge>(&metadata).ok());
         let (mut events, mut left) = (Vec::new(), None);
-        if let Some((token, mut shown)) = known {
+        if let Some((token, mut shown)) = existing {
             for (conversation, to) in shown.withdraw(view, user, badge, now_ms)? {
                 shown.updates += 1;
                 // The ID depends on the content, which may change before a retry.
@@ -275,8 +275,8 @@ impl Badges {
         service: &Service,
         id: &WebhookId,
     ) -> Result<(), ErrorBody> {
-        let (began, after) = (Instant::now(), self.swept.clone());
-        if self.next_sweep.is_some_and(|at| at > began) {
+        let (started, after) = (Instant::now(), self.swept.clone());
+        if self.next_sweep.is_some_and(|at| at > started) {
             return Ok(());
         }
         let now_ms = service.cluster.unix_ms();
@@ -287,7 +287,7 @@ impl Badges {
         for update in find(service, id, users.into_iter().collect()).await? {
             self.check_after(update.user, now_ms);
         }
-        let rest = (began.elapsed() * SWEEP_THROTTLE.0).min(SWEEP_THROTTLE.1);
+        let rest = (started.elapsed() * SWEEP_THROTTLE.0).min(SWEEP_THROTTLE.1);
         self.next_sweep = Some(Instant::now() + if last.is_some() { rest } else { SWEEP_PAUSE });
         self.swept = last;
         Ok(())
@@ -332,7 +332,8 @@ mod tests {
             expires_at_ms: None,
             event: json!({ "id": "evt" }),
         };
-        let shown = (0..400).fold(None, |known, n| Some(DeviceBadge::with(known, &notice(n), n)));
+        let shown =
+            (0..400).fold(None, |existing, n| Some(DeviceBadge::with(existing, &notice(n), n)));
         let record = shown.unwrap().encode();
         assert!((MAX_NOTE_BYTES - 100..=MAX_NOTE_BYTES).contains(&record.len()));
         let DeviceBadge { badge, mut open, .. } = serde_json::from_slice(&record).unwrap();

@@ -34,8 +34,8 @@ impl Service {
 }
 
 fn validate(policies: &Policies) -> Result<(), ErrorBody> {
-    for (name, whom) in [("groups", policies.groups), ("profiles", policies.profiles)] {
-        if matches!(whom, Whom::Shared | Whom::Contacts) {
+    for (name, audience) in [("groups", policies.groups), ("profiles", policies.profiles)] {
+        if matches!(audience, Whom::Shared | Whom::Contacts) {
             return Err(bad_request(format!("`{name}` must be `anyone` or `back_end`")));
         }
     }

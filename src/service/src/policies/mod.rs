@@ -121,9 +121,9 @@ impl Policy<'_> {
             Self::Edits(edit) => {
                 let (id, now_ms) =
                     (conversation_id(&edit.conversation)?, service.cluster.unix_ms());
-                let grounds = vec![Ground::Writer(id.clone())];
+                let preconditions = vec![Ground::Writer(id.clone())];
                 let why = service.reads.view(move |view| view.why_not_write(&user, &id, now_ms));
-                why.await?.map_or(Ok(grounds), |why| Err(submit_error(&why.into())))
+                why.await?.map_or(Ok(preconditions), |why| Err(submit_error(&why.into())))
             }
             Self::PushToken(request) => check_registration(service, request).map(|()| Vec::new()),
             Self::Direct(_) | Self::Blocks(_) => Ok(Vec::new()),
@@ -143,36 +143,36 @@ async fn authorize_recipients(
     others: &[CompactString],
     is_direct: bool,
 ) -> Result<Vec<Ground>, ErrorBody> {
-    let (whom, what) =
+    let (audience, what) =
         if is_direct { (policies.direct, "write to") } else { (policies.add, "add") };
     let others = user_ids(others)?;
     let allowed = service.reads.view(move |view| {
-        let mut grounds = Vec::new();
-        for other in others.into_iter().filter(|other| *other != user && whom != Whom::Anyone) {
+        let mut preconditions = Vec::new();
+        for other in others.into_iter().filter(|other| *other != user && audience != Whom::Anyone) {
             // An existing conversation may continue.
             let direct_id = if is_direct { view.direct(&user, &other)? } else { None };
             let ground = match direct_id {
                 Some(id) => Some(Ground::Shared(other, id)),
-                None => precondition(view, &user, whom, &other)?,
+                None => precondition(view, &user, audience, &other)?,
             };
             let Some(ground) = ground else { return Ok(None) };
-            grounds.push(ground);
+            preconditions.push(ground);
         }
-        Ok(Some(grounds))
+        Ok(Some(preconditions))
     });
     allowed
         .await?
         .ok_or_else(|| forbidden_error(&format!("this cluster does not let you {what} this user")))
 }
 
-/// The precondition that puts another user in the audience `whom`. [`Whom::Anyone`] needs none.
+/// The precondition that puts another user in `audience`. [`Whom::Anyone`] needs none.
 fn precondition(
     view: &View<'_>,
     user: &UserId,
-    whom: Whom,
+    audience: Whom,
     other: &UserId,
 ) -> Result<Option<Ground>, Fault> {
-    Ok(match whom {
+    Ok(match audience {
         Whom::Contacts | Whom::Shared if view.relation(user, other)?.contact == Contact::Yes => {
             Some(Ground::Contact(other.clone()))
         }
@@ -184,7 +184,7 @@ fn precondition(
 /// Filters users to those whose presence a user may see under this policy, keeping their order.
 pub(crate) async fn visible(
     service: &Service,
-    whom: Whom,
+    audience: Whom,
     user: &UserId,
     others: Vec<UserId>,
 ) -> Result<Vec<UserId>, ErrorBody> {
@@ -195,9 +195,9 @@ pub(crate) async fn visible(
             if view.relation(&other, &user)?.blocks {
                 continue;
             }
-            if whom == Whom::Anyone
+            if audience == Whom::Anyone
                 || other == user
-                || precondition(view, &user, whom, &other)?.is_some()
+                || precondition(view, &user, audience, &other)?.is_some()
             {
                 seen.push(other);
             }

@@ -108,10 +108,10 @@ pub(crate) struct RateLimiter(Option<(Instant, u32)>);
 impl RateLimiter {
     /// Admits one request, or returns the retry delay. A changed rate resets the limiter.
     pub(crate) fn take(&mut self, rate: u32, now: Instant) -> Result<(), Duration> {
-        let each = Duration::from_secs(60) / rate;
-        let latest = now + each * (rate / BURST_DIVISOR).max(MIN_BURST);
+        let interval = Duration::from_secs(60) / rate;
+        let latest = now + interval * (rate / BURST_DIVISOR).max(MIN_BURST);
         let counted = self.0.filter(|(_, counted_at)| *counted_at == rate);
-        let next = counted.map_or(now, |(next, _)| next.max(now)) + each;
+        let next = counted.map_or(now, |(next, _)| next.max(now)) + interval;
         if next > latest {
             return Err(next - latest);
         }
@@ -131,15 +131,15 @@ mod tests {
 
     #[test]
     fn a_burst_passes_then_so_many_in_a_minute() {
-        let (mut limiter, begun) = (RateLimiter::default(), Instant::now());
-        let taken = |limiter: &mut RateLimiter, now| {
+        let (mut limiter, started) = (RateLimiter::default(), Instant::now());
+        let admitted = |limiter: &mut RateLimiter, now| {
             (0..1_000).filter(|_| limiter.take(60, now).is_ok()).count()
         };
-        assert_eq!(taken(&mut limiter, begun), 10);
-        let left = limiter.take(60, begun).unwrap_err();
+        assert_eq!(admitted(&mut limiter, started), 10);
+        let left = limiter.take(60, started).unwrap_err();
         assert_eq!(left, Duration::from_secs(1));
-        assert_eq!(taken(&mut limiter, begun + left), 1, "who waits as told is let in");
-        assert_eq!(taken(&mut limiter, begun + Duration::from_secs(600)), 10);
+        assert_eq!(admitted(&mut limiter, started + left), 1, "who waits as told is let in");
+        assert_eq!(admitted(&mut limiter, started + Duration::from_secs(600)), 10);
     }
 
     #[test]
@@ -152,9 +152,9 @@ mod tests {
     #[test]
     fn read_marks_have_a_larger_allowance_of_their_own() {
         let (mut allowances, now) = (Allowances::default(), Instant::now());
-        let mut taken =
+        let mut admitted =
             |is_read| (0..1_000).filter(|_| allowances.take(is_read, 12, now).is_ok()).count();
-        assert_eq!((taken(true), taken(false)), (300, 5));
+        assert_eq!((admitted(true), admitted(false)), (300, 5));
     }
 
     #[test]

@@ -169,12 +169,12 @@ impl Presence {
         let mut state = self.state.lock();
         let State { watches, peers, .. } = &mut *state;
         peers.retain(|peer, _| {
-            let stays = members.contains(peer);
-            if !stays {
+            let is_member = members.contains(peer);
+            if !is_member {
                 watches.lost(Some(*peer), Instant::now());
                 self.moved.notify_one();
             }
-            stays
+            is_member
         });
     }
 
@@ -195,11 +195,11 @@ impl Presence {
     ) {
         let now = Instant::now();
         let mut state = self.state.lock();
-        let known = state.peers.entry(peer).or_default();
-        known.silent = online.is_none();
+        let peer_state = state.peers.entry(peer).or_default();
+        peer_state.silent = online.is_none();
         if online.is_some() {
-            known.answered = Some(now);
-        } else if known
+            peer_state.answered = Some(now);
+        } else if peer_state
             .answered
             .is_some_and(|at| now.saturating_duration_since(at) < PEER_LOST_AFTER)
         {

@@ -155,9 +155,9 @@ impl Watches {
     pub(crate) fn lost(&mut self, location: Location, now: Instant) {
         let has =
             |received: &NodeReport| received.location == location && !received.devices.is_empty();
-        let there = self.users.iter().filter(|(_, watched)| watched.reports.iter().any(has));
-        let there: Vec<UserId> = there.map(|(user, _)| user.clone()).collect();
-        for user in there {
+        let affected = self.users.iter().filter(|(_, watched)| watched.reports.iter().any(has));
+        let affected: Vec<UserId> = affected.map(|(user, _)| user.clone()).collect();
+        for user in affected {
             self.record_report(&user, location, Vec::new(), None, now);
         }
     }
@@ -304,11 +304,11 @@ impl Watched {
             }
             leaving |= visible.disconnected_at.is_none();
             let disconnected_at = *visible.disconnected_at.get_or_insert(now);
-            let stays = now.saturating_duration_since(disconnected_at) < grace;
-            if !stays {
+            let is_in_grace = now.saturating_duration_since(disconnected_at) < grace;
+            if !is_in_grace {
                 notify(watchers, user, &visible.device, false);
             }
-            stays
+            is_in_grace
         });
         leaving
     }
@@ -463,11 +463,11 @@ mod tests {
         let users: Vec<UserId> = (0..25_000).map(|n| user(&format!("u{n}"))).collect();
         watches.ask(&users).unwrap();
         watches.watch(&notifier, &users);
-        let mut asked: Vec<UserId> =
+        let mut requested: Vec<UserId> =
             (0..ROUNDS_PER_CYCLE).flat_map(|_| watches.next_round()).collect();
-        asked.sort();
-        asked.dedup();
-        assert_eq!(asked.len(), 25_001);
+        requested.sort();
+        requested.dedup();
+        assert_eq!(requested.len(), 25_001);
         watches.unwatch(&notifier, &users);
         assert!(watches.has(&users[0]), "a question is under way");
         watches.done(&users);

@@ -57,11 +57,11 @@ impl Service {
         let QueueQuery { after, limit, mark, local } = query;
         let (user, deadline) = (user_id(user)?, self.deadline());
         // A position from before a restore means nothing now.
-        let known = match &mark {
+        let is_known_mark = match &mark {
             Some(mark) => self.reads.gave(mark, deadline).await?,
             None => true,
         };
-        let after = if known { after } else { 0 };
+        let after = if is_known_mark { after } else { 0 };
         let pull = build!(Pull { after, limit, linearizable: !local, applied: None });
         self.reads.pull(user, pull, 0, deadline).await
     }
@@ -82,7 +82,7 @@ impl Reads {
         }
         let limit = match page_limit(pull.limit) {
             Ok(limit) => limit,
-            Err(refusal) => return Some(Err(refusal)),
+            Err(rejection) => return Some(Err(rejection)),
         };
         let found = self.queue_now(user, pull.after, limit)?;
         Some(found.map(|(chunk, applied)| chunk.into_page(applied).into()))

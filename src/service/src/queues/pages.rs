@@ -60,8 +60,8 @@ impl ItemSpace {
             if space.take(item.encoded_most(), false) {
                 return true;
             }
-            let taken: usize = items.iter().map(|item| item.encoded_bound() + 1).sum();
-            *self = Self::Exact(PageSpace(MAX_PAGE_BYTES.saturating_sub(taken)));
+            let used_bytes: usize = items.iter().map(|item| item.encoded_bound() + 1).sum();
+            *self = Self::Exact(PageSpace(MAX_PAGE_BYTES.saturating_sub(used_bytes)));
         }
         let Self::Exact(space) = self else { return true };
         space.take(item.encoded_bound(), items.is_empty())
@@ -189,8 +189,8 @@ mod tests {
             while space.take(&items, &item(len)) && items.len() < 10_000 {
                 items.push(item(len));
             }
-            let each = item(len).encoded_bound() + 1;
-            assert_eq!(items.len(), (MAX_PAGE_BYTES / each).min(10_000), "bodies of {len}");
+            let item_bytes = item(len).encoded_bound() + 1;
+            assert_eq!(items.len(), (MAX_PAGE_BYTES / item_bytes).min(10_000), "bodies of {len}");
         }
     }
 

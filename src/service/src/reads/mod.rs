@@ -111,12 +111,12 @@ impl Reads {
     ) -> Result<T, ErrorBody> {
         let permit = Arc::clone(&self.blocking).acquire_owned().await;
         let store = Arc::clone(self.cluster.store());
-        let asked = host::run_blocking(move || {
+        let result = host::run_blocking(move || {
             // Hold the permit until the thread finishes, even if the caller is gone.
             let _permit = permit;
             ask(&store)
         });
-        asked.await.map_err(|why| blocking_task_error(&why))
+        result.await.map_err(|why| blocking_task_error(&why))
     }
 }
 

@@ -149,19 +149,19 @@ impl Shares {
     }
 
     /// Records a command's latency, and adjusts the share once per round.
-    pub(super) fn record_latency(&self, began: Instant, now: Instant) {
+    pub(super) fn record_latency(&self, started: Instant, now: Instant) {
         let mut state = self.0.lock();
-        if began >= state.round.began && state.round.commands > 0 {
+        if started >= state.round.began && state.round.commands > 0 {
             state.adjust(now);
         }
         state.round.commands += 1;
-        state.round.total += now.saturating_duration_since(began);
+        state.round.total += now.saturating_duration_since(started);
     }
 }
 
 impl From<Instant> for Round {
-    fn from(began: Instant) -> Self {
-        Self { began, commands: 0, total: Duration::ZERO, peak: 0 }
+    fn from(started: Instant) -> Self {
+        Self { began: started, commands: 0, total: Duration::ZERO, peak: 0 }
     }
 }
 
@@ -258,10 +258,10 @@ mod tests {
                     shares.charge(Sender::Import, 4_096),
                 ));
             }
-            let (began, done, _charge) = in_flight.pop_front().unwrap();
+            let (started, done, _charge) = in_flight.pop_front().unwrap();
             *now = done;
-            shares.record_latency(began, done);
-            total += done - began;
+            shares.record_latency(started, done);
+            total += done - started;
             if count == COMMANDS {
                 (since, total) = (done, Duration::ZERO);
             }

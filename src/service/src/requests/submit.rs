@@ -155,9 +155,9 @@ impl Service {
         request: Request,
         now: Instant,
     ) -> Result<Started, Failure> {
-        let (row, checks, known) =
+        let (row, checks, cached) =
             (table::row(&request)?, origin.caller.checks(), self.settings.get());
-        let command = self.encode(&origin, &row, &known, None)?;
+        let command = self.encode(&origin, &row, &cached, None)?;
         let needs_text = shown::is_needed(self, &command);
         let is_governed = checks.device.is_some()
             || needs_text
@@ -169,21 +169,22 @@ impl Service {
         let charge = checks.device.map(|it| {
             self.budget.shares.charge(Sender::User(it.user.clone()), self.cost(&command))
         });
-        let (rates, deadline) = (rates::of(&known.policies), now + self.options.request_timeout);
+        let (rates, deadline) = (rates::of(&cached.policies), now + self.options.request_timeout);
         let rate_result =
             checks.device.map_or(Ok(()), |it| self.charge_rate_limit(it, rates, &row, now));
         let is_admitted = rate_result.is_ok()
             && !needs_text
-            && checks.device.is_none_or(|device| device.check(self, known.version).is_ok());
+            && checks.device.is_none_or(|device| device.check(self, cached.version).is_ok());
         let passes = is_admitted
-            && restricting(checks, &row, &known).is_none()
-            && filter::applicable(&known, checks.filter, row.content).is_none();
-        let Some(version) = known.version.filter(|version| passes && turns.admits(*version)) else {
+            && restricting(checks, &row, &cached).is_none()
+            && filter::applicable(&cached, checks.filter, row.content).is_none();
+        let Some(version) = cached.version.filter(|version| passes && turns.admits(*version))
+        else {
             let is_optimistic = passes || is_admitted && matches!(request, Request::Send(_));
-            if let Some(version) = known.version.filter(|_| is_optimistic) {
+            if let Some(version) = cached.version.filter(|_| is_optimistic) {
                 let (turn, slot) = turns.next_on(version);
                 let submission = Submission { origin, request, rates, turn, deadline };
-                return Ok(Started(Stage::Optimistic(submission, (known, slot)), charge));
+                return Ok(Started(Stage::Optimistic(submission, (cached, slot)), charge));
             }
             let submission =
                 Submission { origin, request, rates, turn: turns.next(None), deadline };
@@ -290,7 +291,7 @@ impl Service {
         }
         let passed = check.run_checks(&mut turn, rates, rate_result, filter_result).await;
         turn.wait_for_earlier().await;
-        let (mut command, mut grounds) = passed?;
+        let (mut command, mut preconditions) = passed?;
         let is_rewritten = matches!(
             command,
             Command::Post { asked: Some(_), .. }
@@ -301,10 +302,11 @@ impl Service {
         }
         let guarded = checks.device.filter(|_| self.version() >= version::PERMISSIONS);
         if let Some(device) = guarded {
-            if grounds.len() < MAX_MEMBERS_PER_COMMAND {
-                grounds.push(Ground::IssuedAt(device.grant.issued_at_ms.unwrap_or(0)));
+            if preconditions.len() < MAX_MEMBERS_PER_COMMAND {
+                preconditions.push(Ground::IssuedAt(device.grant.issued_at_ms.unwrap_or(0)));
             }
-            command = command.only_if(Condition::Grounds { user: device.user.clone(), grounds });
+            command = command
+                .only_if(Condition::Grounds { user: device.user.clone(), grounds: preconditions });
         }
         let permit = self.permit(&origin.user, &command, Instant::now())?;
         let submitted = match checks.device {

@@ -24,14 +24,14 @@ impl Service {
     ) -> Result<Tagged<QueueLimits>, ErrorBody> {
         let user = user.map(user_id).transpose()?;
         self.read_barrier().await?;
-        let kept = self.reads.view(move |view| match &user {
+        let stored = self.reads.view(move |view| match &user {
             Some(user) => view.kept(user),
             None => Ok(view
                 .metadata(&MetadataKey::Queues)?
                 .map(|record| Kept::read(&record))
                 .unwrap_or_default()),
         });
-        Ok(Tagged::new(limits(kept.await?)))
+        Ok(Tagged::new(limits(stored.await?)))
     }
 
     /// Sets the limits of a user's queue, or the default for all.
@@ -42,18 +42,19 @@ impl Service {
         expected: &Precondition,
         request: QueueLimits,
     ) -> Result<Tagged<QueueLimits>, ChangeError> {
-        let about = user.map(user_id).transpose()?.map_or(MetadataKey::Queues, MetadataKey::Queue);
-        let kept = validate(request)?;
-        change_metadata(self, about.clone(), |own| {
+        let key = user.map(user_id).transpose()?.map_or(MetadataKey::Queues, MetadataKey::Queue);
+        let new_limits = validate(request)?;
+        change_metadata(self, key.clone(), |own| {
             // A user without limits of its own has the default.
-            let known = own
+            let existing = own
                 .cloned()
                 .map_or_else(|| self.reads.metadata(&MetadataKey::Queues), |own| Ok(Some(own)))?;
-            expected.check(&limits(known.map(|record| Kept::read(&record)).unwrap_or_default()))?;
-            Ok::<_, ChangeError>((Some(kept.note()), ()))
+            expected
+                .check(&limits(existing.map(|record| Kept::read(&record)).unwrap_or_default()))?;
+            Ok::<_, ChangeError>((Some(new_limits.note()), ()))
         })
         .await?;
-        tracing::info!(by = by.user.as_str(), ?about, ?kept, "changed the queue retention limits");
+        tracing::info!(by = by.user.as_str(), about = ?key, kept = ?new_limits, "changed the queue retention limits");
         Ok(Tagged::new(request))
     }
 
@@ -71,17 +72,17 @@ impl Service {
         _: &Admin,
         request: QueueLimits,
     ) -> Result<TrimForecast, ErrorBody> {
-        let kept = validate(request)?;
+        let limits = validate(request)?;
         self.read_barrier().await?;
         let now_ms = self.cluster.unix_ms();
-        let (mut search, mut forecast) = (TrimSearch::default(), TrimForecast::default());
-        while !search.has_ended() {
+        let (mut scan, mut forecast) = (TrimSearch::default(), TrimForecast::default());
+        while !scan.has_ended() {
             let step = self
                 .reads
-                .view(move |view| Ok((view.would_trim_next(&mut search, kept, now_ms)?, search)));
-            let (counts, further) = step.await?;
+                .view(move |view| Ok((view.would_trim_next(&mut scan, limits, now_ms)?, scan)));
+            let (counts, next) = step.await?;
             forecast = counts.into_iter().fold(forecast, with_queue);
-            search = further;
+            scan = next;
         }
         Ok(forecast)
     }
@@ -93,10 +94,10 @@ impl Service {
         user: &str,
         request: QueueLimits,
     ) -> Result<TrimForecast, ErrorBody> {
-        let (user, kept) = (user_id(user)?, validate(request)?);
+        let (user, limits) = (user_id(user)?, validate(request)?);
         self.read_barrier().await?;
         let now_ms = self.cluster.unix_ms();
-        let items = self.reads.view(move |view| view.would_trim(&user, kept, now_ms)).await?;
+        let items = self.reads.view(move |view| view.would_trim(&user, limits, now_ms)).await?;
         Ok(with_queue(TrimForecast::default(), items))
     }
 
@@ -110,9 +111,9 @@ impl Service {
         let (id, retention) = (conversation_id(conversation)?, super::retention(retention)?);
         self.read_barrier().await?;
         let now_ms = self.cluster.unix_ms();
-        let waits = matches!(retention, Retention::UntilDelivered { .. });
+        let is_until_delivered = matches!(retention, Retention::UntilDelivered { .. });
         let count = self.reads.view(move |view| {
-            if waits && view.member_count(&id)? > MAX_MEMBERS_TOLD_OF_CHANGES {
+            if is_until_delivered && view.member_count(&id)? > MAX_MEMBERS_TOLD_OF_CHANGES {
                 let why = format!(
                     "`until_delivered` supports at most {MAX_MEMBERS_TOLD_OF_CHANGES} members"
                 );

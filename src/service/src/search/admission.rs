@@ -38,7 +38,7 @@ impl Default for Admission {
 impl Admission {
     /// Counts a user's search. A whole minute's searches may come at once, as typing and paging make them.
     pub(super) fn count(&self, user: &UserId, now: Instant) -> Result<(), ErrorBody> {
-        let (mut users, counts) = (self.users.lock(), |began: &Instant| *began + MINUTE > now);
+        let (mut users, counts) = (self.users.lock(), |started: &Instant| *started + MINUTE > now);
         if users.len() == users.capacity() {
             users.retain(|_, searches| searches.back().is_some_and(counts));
         }

@@ -54,10 +54,10 @@ pub(crate) async fn search(
     seen: u64,
     deadline: Instant,
 ) -> Result<SearchPage, ErrorBody> {
-    let (began, admission) = (Instant::now(), &service.searches.admission);
+    let (started, admission) = (Instant::now(), &service.searches.admission);
     let mut request = validate(&params)?;
     request.reader = match searcher {
-        Searcher::Device(user) => admission.count(&user, began).map(|()| Some(user))?,
+        Searcher::Device(user) => admission.count(&user, started).map(|()| Some(user))?,
         Searcher::Backend(user) => user,
     };
     service.reads.wait(seen, deadline).await?;
@@ -89,7 +89,7 @@ pub(crate) async fn search(
         Ok(page)
     });
     let page = found.await.map_err(|why| blocking_task_error(&why))?.map_err(search_error)?;
-    service.metrics.search.answered(page.complete, began.elapsed());
+    service.metrics.search.answered(page.complete, started.elapsed());
     Ok(page)
 }
 

@@ -28,8 +28,8 @@ pub(crate) async fn update<R, E: From<ErrorBody>>(
 ) -> Result<R, E> {
     let deadline = service.deadline();
     let failed = |why: SubmitError| E::from(submit_error(&why));
-    let turn = timeout_at(deadline, service.changing_settings.lock()).await;
-    let _turn = turn.map_err(|_| failed(SubmitError::NotAvailable))?;
+    let guard = timeout_at(deadline, service.changing_settings.lock()).await;
+    let _guard = guard.map_err(|_| failed(SubmitError::NotAvailable))?;
     loop {
         service.cluster.read_barrier(deadline).await.map_err(failed)?;
         let (write, output) = plan()?;

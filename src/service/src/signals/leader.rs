@@ -46,9 +46,9 @@ pub(super) fn record_term(service: &Service) -> u64 {
     if !service.cluster.knows_time() {
         return u64::MAX;
     }
-    let (term, mut known) = (service.cluster.status().term, service.hub.live.term.lock());
-    known.take_if(|(noticed, _)| *noticed != term);
-    known.get_or_insert_with(|| (term, service.cluster.unix_ms())).1
+    let (term, mut last_term) = (service.cluster.status().term, service.hub.live.term.lock());
+    last_term.take_if(|(noticed, _)| *noticed != term);
+    last_term.get_or_insert_with(|| (term, service.cluster.unix_ms())).1
 }
 
 /// `None` if the message is not streaming, or if a piece follows a gap, exceeds a limit or may no longer be written.
@@ -67,9 +67,9 @@ pub(crate) fn answer(
     }
     let mut texts = hub.live.texts.lock();
     let from = match request {
-        TextRequest::Extend { offset, piece } => {
-            let piece = if texts.is_held(key) { "" } else { piece };
-            texts.append(&key.0, &message, (*offset, piece)).ok().and(usize::try_from(*offset).ok())
+        TextRequest::Extend { offset, piece: chunk } => {
+            let chunk = if texts.is_held(key) { "" } else { chunk };
+            texts.append(&key.0, &message, (*offset, chunk)).ok().and(usize::try_from(*offset).ok())
         }
         TextRequest::Hold => texts.hold(&key.0, &message).ok().map(|()| 0),
         _ => Some(0),

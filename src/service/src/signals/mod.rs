@@ -191,7 +191,7 @@ fn deliver_piece(
     view: &View<'_>,
     (conversation, seq): (&ConversationId, u64),
     from: (&UserId, Option<&DeviceId>),
-    piece: (u64, &str),
+    chunk: (u64, &str),
 ) -> Result<Option<u64>, Fault> {
     let key = (conversation.clone(), seq);
     let message = streaming_message(view, &key, view.shown_ms())?;
@@ -200,7 +200,7 @@ fn deliver_piece(
     };
     let (has, is_notified) = {
         let mut texts = hub.live.texts.lock();
-        let Ok(has) = texts.append(conversation, &message, piece) else { return Ok(None) };
+        let Ok(has) = texts.append(conversation, &message, chunk) else { return Ok(None) };
         (has, texts.is_delivered(&key))
     };
     if is_notified {

@@ -50,11 +50,11 @@ pub(super) struct TextUpdate {
 
 impl PeerQueue {
     fn grew(&mut self, key: &Key, grown: &TextUpdate) {
-        let known = self.texts.entry(key.clone()).or_insert_with(|| {
+        let entry = self.texts.entry(key.clone()).or_insert_with(|| {
             self.order.push_back(key.clone());
             grown.clone()
         });
-        known.offset = known.offset.min(grown.offset);
+        entry.offset = entry.offset.min(grown.offset);
     }
 
     /// The events of the next call.
@@ -156,12 +156,12 @@ async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
 
 /// The pieces among these events, without their texts.
 fn writers(events: &[LiveEvent]) -> BTreeMap<Key, TextUpdate> {
-    let pieces = events.iter().filter_map(|LiveEvent { conversation, user, device, content }| {
+    let chunks = events.iter().filter_map(|LiveEvent { conversation, user, device, content }| {
         let LiveContent::Piece { seq, offset, .. } = *content else { return None };
         Some((
             (conversation.clone(), seq),
             TextUpdate { user: user.clone(), device: device.clone(), offset },
         ))
     });
-    pieces.collect()
+    chunks.collect()
 }

@@ -60,13 +60,13 @@ fn limit_error(_: LimitReached) -> ErrorBody {
     error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS)
 }
 
-/// Submits a text, whose first `known` bytes are already accepted, to the filter and then the leader. Returns the
+/// Submits a text, whose first `existing_len` bytes are already accepted, to the filter and then the leader. Returns the
 /// leader's resulting text and its offset.
 async fn extend(
     by: &Reader<'_>,
     key: &Key,
     message: &Message,
-    (text, known): (&str, usize),
+    (text, existing_len): (&str, usize),
 ) -> Result<(usize, String), ErrorBody> {
     let (service, settings) = (by.service, active::load(by.service)?);
     let filter = settings.filter.as_ref().filter(|set| by.device.is_some() || set.back_ends);
@@ -77,11 +77,11 @@ async fn extend(
         let change =
             filter::check_stream_text(service, filter, (&key.0, message), text, true).await?;
         if change.is_some_and(|change| change.body != text) {
-            return Ok((known, String::new()));
+            return Ok((existing_len, String::new()));
         }
     }
     // Send filtered text whole, so that no node appends it to a different prefix. A new leader may also lack the prefix.
-    for from in filter.is_none().then_some(known).into_iter().chain([0]) {
+    for from in filter.is_none().then_some(existing_len).into_iter().chain([0]) {
         let request = TextRequest::Extend { offset: from as u64, piece: text[from..].to_owned() };
         if let Some(accepted) = leader::ask(service, key, request, by.deadline).await? {
             return Ok((from, accepted));
@@ -105,15 +105,15 @@ impl Query for Append {
         let (message, texts) = (own_streaming(&by, &key).await?, &by.service.hub.live.texts);
         let text = texts.lock().text(&key).map(str::to_owned);
         let mut text = text.unwrap_or_else(|| String::from_utf8_lossy(&message.body).into_owned());
-        let known = text.len();
-        text.push_str(new_suffix(known, (self.offset, &self.body)));
+        let existing_len = text.len();
+        text.push_str(new_suffix(existing_len, (self.offset, &self.body)));
         if text.len() > MAX_BODY_BYTES {
             let message = format!("the text would be longer than {MAX_BODY_BYTES} bytes");
             return Err(error(ErrorCode::TooLarge, message));
         }
-        let show = |from: usize, piece: &str| {
+        let show = |from: usize, chunk: &str| {
             let offset =
-                texts.lock().append(&key.0, &message, (from as u64, piece)).map_err(limit_error)?;
+                texts.lock().append(&key.0, &message, (from as u64, chunk)).map_err(limit_error)?;
             let grown = TextUpdate {
                 user: by.user.clone(),
                 device: by.device.clone(),
@@ -122,13 +122,13 @@ impl Query for Append {
             relay::grew(by.service, &key, &grown);
             Ok(build!(Appended { offset }))
         };
-        if text.len() == known {
-            return show(known, "");
+        if text.len() == existing_len {
+            return show(existing_len, "");
         }
-        match Box::pin(extend(&by, &key, &message, (&text, known))).await {
-            Ok((from, piece)) => show(from, &piece),
+        match Box::pin(extend(&by, &key, &message, (&text, existing_len))).await {
+            Ok((from, chunk)) => show(from, &chunk),
             // A rate-limited sender must not time out as inactive.
-            Err(why) if why.code == ErrorCode::RateLimited => show(known, "").and(Err(why)),
+            Err(why) if why.code == ErrorCode::RateLimited => show(existing_len, "").and(Err(why)),
             Err(why) => Err(why),
         }
     }

@@ -40,9 +40,9 @@ pub(super) struct Texts {
 }
 
 /// The part of a piece at `offset` that goes beyond a text of `length` bytes. Empty if there is a gap between them.
-pub(super) fn new_suffix(length: usize, (offset, piece): (u64, &str)) -> &str {
-    let known = usize::try_from(offset).ok().and_then(|offset| length.checked_sub(offset));
-    known.and_then(|known| piece.get(known..)).unwrap_or_default()
+pub(super) fn new_suffix(length: usize, (offset, chunk): (u64, &str)) -> &str {
+    let overlap = usize::try_from(offset).ok().and_then(|offset| length.checked_sub(offset));
+    overlap.and_then(|overlap| chunk.get(overlap..)).unwrap_or_default()
 }
 
 impl Texts {
@@ -52,18 +52,18 @@ impl Texts {
         &mut self,
         conversation: &ConversationId,
         message: &Message,
-        piece: (u64, &str),
+        chunk: (u64, &str),
     ) -> Result<u64, LimitReached> {
-        let known = self.open(conversation, message)?;
-        known.last_piece_at = Some(Instant::now());
-        let new = new_suffix(known.text.len(), piece);
+        let entry = self.open(conversation, message)?;
+        entry.last_piece_at = Some(Instant::now());
+        let new = new_suffix(entry.text.len(), chunk);
         let new =
-            if known.text.ends_with(&piece.1[..piece.1.len() - new.len()]) { new } else { "" };
-        let sender = known.sender.clone();
+            if entry.text.ends_with(&chunk.1[..chunk.1.len() - new.len()]) { new } else { "" };
+        let sender = entry.sender.clone();
         self.reserve(&sender, new.len())?;
-        let known = self.open(conversation, message)?;
-        known.text.push_str(new);
-        Ok(known.text.len() as u64)
+        let entry = self.open(conversation, message)?;
+        entry.text.push_str(new);
+        Ok(entry.text.len() as u64)
     }
 
     fn open(
@@ -90,12 +90,12 @@ impl Texts {
         conversation: &ConversationId,
         message: &Message,
     ) -> Result<(), LimitReached> {
-        self.open(conversation, message).map(|known| known.held = Some(Instant::now()))
+        self.open(conversation, message).map(|entry| entry.held = Some(Instant::now()))
     }
 
     /// Whether the command that ends it may still be under way.
     pub(super) fn is_held(&self, key: &Key) -> bool {
-        let held = self.texts.get(key).and_then(|known| known.held);
+        let held = self.texts.get(key).and_then(|entry| entry.held);
         held.is_some_and(|at| at.elapsed() < Duration::from_millis(STREAMING_SILENCE_MS))
     }
 
@@ -111,7 +111,7 @@ impl Texts {
 
     /// A message's text, if a piece of it has come.
     pub(super) fn text(&self, key: &Key) -> Option<&str> {
-        self.texts.get(key).map(|known| known.text.as_str())
+        self.texts.get(key).map(|entry| entry.text.as_str())
     }
 
     /// When the last piece arrived.
@@ -121,14 +121,14 @@ impl Texts {
 
     /// Whether all of a text was delivered to sessions.
     pub(super) fn is_delivered(&self, key: &Key) -> bool {
-        self.texts.get(key).is_none_or(|known| known.delivered == known.text.len())
+        self.texts.get(key).is_none_or(|entry| entry.delivered == entry.text.len())
     }
 
     /// Takes a text's undelivered suffix and its offset, and marks it as delivered.
     pub(super) fn take_undelivered(&mut self, key: &Key) -> Option<(u64, String)> {
-        let known = self.texts.get_mut(key).filter(|known| known.delivered < known.text.len())?;
-        let offset = std::mem::replace(&mut known.delivered, known.text.len());
-        Some((offset as u64, known.text[offset..].to_owned()))
+        let entry = self.texts.get_mut(key).filter(|entry| entry.delivered < entry.text.len())?;
+        let offset = std::mem::replace(&mut entry.delivered, entry.text.len());
+        Some((offset as u64, entry.text[offset..].to_owned()))
     }
 
     /// The messages that have a text here.
@@ -168,8 +168,8 @@ mod tests {
     #[test]
     fn a_repeated_piece_is_added_once_and_one_after_a_gap_not_at_all() {
         let (mut texts, key) = (Texts::default(), ("g".parse().unwrap(), 1));
-        let pieces = [(2, "好"), (2, "好!"), (0, "a "), (9, "late"), (5, "é"), (u64::MAX, "x")];
-        let lengths = pieces.map(|piece| texts.append(&key.0, &message("bot", 1, "a "), piece));
+        let chunks = [(2, "好"), (2, "好!"), (0, "a "), (9, "late"), (5, "é"), (u64::MAX, "x")];
+        let lengths = chunks.map(|chunk| texts.append(&key.0, &message("bot", 1, "a "), chunk));
         assert_eq!(lengths, [5, 6, 6, 6, 6, 6].map(Ok));
         assert_eq!(texts.take_undelivered(&key), Some((2, "好!".to_owned())));
         assert_eq!((texts.take_undelivered(&key), texts.text(&key)), (None, Some("a 好!")));
@@ -178,9 +178,9 @@ mod tests {
     #[test]
     fn a_piece_that_contradicts_the_text_adds_nothing() {
         let (mut texts, id) = (Texts::default(), "g".parse().unwrap());
-        let pieces = [(0, "bad"), (0, "xxxword"), (1, "adge")];
+        let chunks = [(0, "bad"), (0, "xxxword"), (1, "adge")];
         assert_eq!(
-            pieces.map(|piece| texts.append(&id, &message("bot", 1, ""), piece)),
+            chunks.map(|chunk| texts.append(&id, &message("bot", 1, ""), chunk)),
             [3, 3, 5].map(Ok)
         );
     }
@@ -188,10 +188,10 @@ mod tests {
     #[test]
     fn one_sender_cannot_take_all_memory_and_ended_texts_free_theirs() {
         let (mut texts, id) = (Texts::default(), "g".parse().unwrap());
-        let piece = "x".repeat(64 * 1024 - OVERHEAD_BYTES);
+        let chunk = "x".repeat(64 * 1024 - OVERHEAD_BYTES);
         let mut fill = |sender: &str, first: u64| {
             let fits =
-                |seq: &u64| texts.append(&id, &message(sender, *seq, ""), (0, &piece)).is_ok();
+                |seq: &u64| texts.append(&id, &message(sender, *seq, ""), (0, &chunk)).is_ok();
             (first..).take_while(fits).count() * 64 * 1024
         };
         let taken = [1, 2, 3, 4, 5].map(|n| fill(&format!("bot{n}"), n * 10_000));

@@ -187,7 +187,7 @@ mod tests {
         let (key, root) = (new_key().serialize_pem(), authority("root", 3000));
         let root = CertifiedIssuer::self_signed(root, new_key()).unwrap();
         let same_key = || KeyPair::from_pem(&key).unwrap();
-        let [ours, expired, namesake, other] = [
+        let [ours, expired, same_name_ca, other] = [
             ("a", 3000, same_key()),
             ("a", 2001, same_key()),
             ("a", 3000, new_key()),
@@ -211,8 +211,10 @@ mod tests {
             assert_eq!(verdict(issued("*.a.org", &ours)), Ok(()));
             assert!(verdict(issued("*.org", &ours)).unwrap_err().contains("is for *.org"));
             assert!(verdict(issued("chat.a.org", &expired)).unwrap_err().contains("expired"));
-            for wrong in [issued("chat.a.org", &other), issued("chat.a.org", &namesake), alone()] {
-                assert!(verdict(wrong).unwrap_err().contains("its issuer"));
+            for invalid in
+                [issued("chat.a.org", &other), issued("chat.a.org", &same_name_ca), alone()]
+            {
+                assert!(verdict(invalid).unwrap_err().contains("its issuer"));
             }
             assert_eq!(alone().may_replace(&alone(), &expected, NOW_MS), Ok(()));
         }

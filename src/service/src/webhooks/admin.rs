@@ -94,13 +94,13 @@ impl Service {
                 return Err(submit_error(&Rejection::NotYet(7).into()));
             }
         }
-        let secret = change_webhook(self, &id, |known| {
-            if known.as_ref().is_some_and(is_sender) {
+        let secret = change_webhook(self, &id, |existing| {
+            if existing.as_ref().is_some_and(is_sender) {
                 return Err(bad_request("`id`: this name belongs to a push sender"));
             }
-            let new = known.is_none().then(new_secret);
+            let new = existing.is_none().then(new_secret);
             let secrets =
-                known.map_or_else(|| new.iter().cloned().collect(), |known| known.secrets);
+                existing.map_or_else(|| new.iter().cloned().collect(), |existing| existing.secrets);
             Ok::<_, ErrorBody>((WebhookSettings { secrets, ..request.clone() }, None, new))
         })
         .await?;
@@ -127,8 +127,9 @@ impl Service {
         missing: fn() -> ErrorBody,
     ) -> Result<Deleted, ErrorBody> {
         update(self, || {
-            let known = webhook(self, &id).filter(is_selected).ok_or_else(missing)?;
-            let condition = Condition::Webhook { id: id.clone(), settings: Some(Box::new(known)) };
+            let existing = webhook(self, &id).filter(is_selected).ok_or_else(missing)?;
+            let condition =
+                Condition::Webhook { id: id.clone(), settings: Some(Box::new(existing)) };
             Ok::<_, ErrorBody>((Some((Command::RemoveWebhook { id: id.clone() }, condition)), ()))
         })
         .await?;
@@ -142,8 +143,8 @@ impl Service {
         name: String,
     ) -> Result<WebhookSecret, ErrorBody> {
         let secret = new_secret();
-        change_webhook(self, &webhook_id(&name)?, |known| {
-            let mut settings = known.filter(|it| !is_sender(it)).ok_or_else(missing)?;
+        change_webhook(self, &webhook_id(&name)?, |existing| {
+            let mut settings = existing.filter(|it| !is_sender(it)).ok_or_else(missing)?;
             rotate(&mut settings.secrets, &secret);
             Ok::<_, ErrorBody>((settings, None, ()))
         })
@@ -158,8 +159,8 @@ impl Service {
         name: String,
         WebhookReplay { after }: WebhookReplay,
     ) -> Result<WebhookReplaying, ErrorBody> {
-        change_webhook(self, &webhook_id(&name)?, |known| {
-            let settings = known.filter(|it| !is_sender(it)).ok_or_else(missing)?;
+        change_webhook(self, &webhook_id(&name)?, |existing| {
+            let settings = existing.filter(|it| !is_sender(it)).ok_or_else(missing)?;
             let after = match (&after, &settings.user) {
                 (Some(position), None) => FeedPosition::of(position)?.seq_in(self)?,
                 (Some(_), Some(_)) => {

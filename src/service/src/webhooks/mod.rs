@@ -183,8 +183,12 @@ async fn read(
         let (filter, clock_ms) = (filter.clone(), service.cluster.unix_ms());
         service.reads.view(move |view| {
             let status = view.feed();
-            let (gave, is_kept) = (view.gave(after.mark), status.kept.is_some());
-            Ok((gave, is_kept, page(view, &Source::Feed(status), after, &filter, limit, clock_ms)?))
+            let (is_own_mark, is_kept) = (view.gave(after.mark), status.kept.is_some());
+            Ok((
+                is_own_mark,
+                is_kept,
+                page(view, &Source::Feed(status), after, &filter, limit, clock_ms)?,
+            ))
         })
     };
     let mut found = read().await?;
@@ -232,8 +236,8 @@ mod tests {
     fn cursors_round_trip_and_other_input_is_rejected() {
         let position = FeedPosition { mark: Mark { life: u64::MAX, at: 7 }, seq: 300 };
         assert_eq!(FeedPosition::of(&position.to_text()), Ok(position));
-        for wrong in ["", "7", "AAAA", &format!("{}A", position.to_text())] {
-            assert!(FeedPosition::of(wrong).is_err(), "{wrong}");
+        for invalid in ["", "7", "AAAA", &format!("{}A", position.to_text())] {
+            assert!(FeedPosition::of(invalid).is_err(), "{invalid}");
         }
     }
 }

@@ -51,11 +51,11 @@ impl Account {
             let text = text.trim();
             let is_word =
                 text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
-            let wrong =
+            let invalid =
                 || bad_request(format!("`{name}` must be {min} to {max} letters or digits"));
             (is_word && (min..=max).contains(&text.len()))
                 .then(|| text.to_owned())
-                .ok_or_else(wrong)
+                .ok_or_else(invalid)
         };
         let app_id = word("app_id", &request.app_id, 3, 32)?;
         if !app_id.starts_with("wx") {

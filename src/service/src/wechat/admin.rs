@@ -39,8 +39,8 @@ impl Service {
             // Before the others are read, so that none can be added unseen.
             let version = self.cluster.store().settings_version().unwrap_or(0);
             let mut others = self.reads.read_inline(Account::all)?;
-            let known = others.iter().find(|it| it.name == name && it.app_id == account.app_id);
-            let previous_key = known.and_then(|it| {
+            let existing = others.iter().find(|it| it.name == name && it.app_id == account.app_id);
+            let previous_key = existing.and_then(|it| {
                 if it.aes_key == account.aes_key { &it.previous_key } else { &it.aes_key }.clone()
             });
             let account = Account { previous_key, ..account.clone() };

@@ -177,7 +177,7 @@ impl Service {
         query: &WeChatQuery,
         body: &[u8],
     ) -> Result<(), ErrorBody> {
-        let (began, counts) = (Instant::now(), &self.metrics.outbound.callbacks);
+        let (started, counts) = (Instant::now(), &self.metrics.outbound.callbacks);
         let open = |account: &Account| {
             Callback::of(account, envelope::open(account, query, body, self.cluster.unix_ms())?)
         };
@@ -204,7 +204,7 @@ impl Service {
             }
         };
         if result.is_err() {
-            sleep_until(began + RETRIED_AFTER).await;
+            sleep_until(started + RETRIED_AFTER).await;
         }
         result
     }

@@ -41,8 +41,8 @@ impl PendingMessage {
     /// The progress record after `done` pieces are sent.
     fn partial(&self, done: usize) -> Partial {
         let mut hash = Sha256::new();
-        for piece in self.pieces.iter().take(done) {
-            match piece {
+        for chunk in self.pieces.iter().take(done) {
+            match chunk {
                 ReplyPart::Text(text) => hash.update(text),
                 ReplyPart::Picture(..) => hash.update([0]),
             }
@@ -201,13 +201,13 @@ fn pieces(id: &ConversationId, message: &Message, label: &str, is_own: bool) -> 
 
 /// A text in pieces that WeChat takes, cut between characters.
 fn split(mut rest: &str) -> impl Iterator<Item = &str> {
-    let pieces = std::iter::from_fn(move || {
+    let chunks = std::iter::from_fn(move || {
         let max = rest.len().min(MAX_WECHAT_REPLY_BYTES);
-        let piece;
-        (piece, rest) = (1..=max).rev().find_map(|end| rest.split_at_checked(end))?;
-        Some(piece)
+        let chunk;
+        (chunk, rest) = (1..=max).rev().find_map(|end| rest.split_at_checked(end))?;
+        Some(chunk)
     });
-    pieces.filter(|piece| !piece.trim().is_empty())
+    chunks.filter(|chunk| !chunk.trim().is_empty())
 }
 
 /// The initial cursor of a follower's new device. Replies written before the follower's first message are delivered. A
@@ -259,8 +259,12 @@ mod tests {
     #[test]
     fn a_text_that_is_edited_while_partly_sent_loses_nothing() {
         let backlog = |text: &str| {
-            let pieces = split(text).map(|it| ReplyPart::Text(it.to_owned())).collect();
-            Backlog { waiting: vec![PendingMessage { seq: 1, pieces }], last: 1, more: false }
+            let chunks = split(text).map(|it| ReplyPart::Text(it.to_owned())).collect();
+            Backlog {
+                waiting: vec![PendingMessage { seq: 1, pieces: chunks }],
+                last: 1,
+                more: false,
+            }
         };
         let start = "a".repeat(MAX_WECHAT_REPLY_BYTES);
         let partial = backlog(&format!("{start}pay 100")).next(None, true).unwrap().partial;

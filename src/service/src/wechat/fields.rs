@@ -71,7 +71,7 @@ fn from_xml(text: &str) -> Result<Map<String, Value>, &'static str> {
     reader.config_mut().expand_empty_elements = true;
     let (mut document, mut open) = (OpenElement::default(), Vec::<OpenElement>::new());
     loop {
-        let piece = match reader.read_event().map_err(|_| MALFORMED)? {
+        let chunk = match reader.read_event().map_err(|_| MALFORMED)? {
             Event::DocType(_) => return Err("it has a DTD"),
             Event::Start(_) if open.len() == MAX_DEPTH => {
                 return Err("its elements are nested too deeply");
@@ -100,7 +100,7 @@ fn from_xml(text: &str) -> Result<Map<String, Value>, &'static str> {
             Event::Eof => break,
             _ => continue,
         };
-        open.last_mut().unwrap_or(&mut document).text.push_str(&piece);
+        open.last_mut().unwrap_or(&mut document).text.push_str(&chunk);
     }
     let is_whole =
         open.is_empty() && document.text.trim().is_empty() && document.children.len() == 1;
@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn anything_else_is_refused() {
         let deep = format!("<xml>{}{}</xml>", "<a>".repeat(9), "</a>".repeat(9));
-        let wrong = [
+        let invalid = [
             "",
             "text",
             "{",
@@ -167,7 +167,7 @@ mod tests {
             "<!DOCTYPE xml [<!ENTITY a \"b\">]><xml><A/></xml>",
             &deep,
         ];
-        for text in wrong {
+        for text in invalid {
             assert!(Fields::parse(text.as_bytes()).is_err(), "{text}");
         }
         assert!(Fields::parse(b"<xml><A>\xff</A></xml>").is_err());

@@ -126,8 +126,8 @@ impl Service {
         let (device, own) = self.official_account(name).await?.0.follower(openid)?;
         let is_deleted =
             || Ok::<_, ErrorBody>(self.reads.read_inline(|view| view.deletion(&own))?.is_some());
-        let owner = |known: Option<&UserId>| {
-            known.ok_or_else(no_follower)?;
+        let owner = |linked_user: Option<&UserId>| {
+            linked_user.ok_or_else(no_follower)?;
             Ok((!is_deleted()?).then(|| own.clone()))
         };
         self.relink(&device, owner).await?;
@@ -143,9 +143,9 @@ impl Service {
         let deadline = self.deadline();
         loop {
             let expected = self.reads.read_inline(|view| view.link(device))?;
-            let known = expected.as_ref().and_then(|link| link.user.as_ref());
-            let user = owner(known)?;
-            if user.as_ref() == known {
+            let linked_user = expected.as_ref().and_then(|link| link.user.as_ref());
+            let user = owner(linked_user)?;
+            if user.as_ref() == linked_user {
                 return Ok(());
             }
             let link = user.map(|user| Follower::of(expected.as_ref()).moved().link(Some(user)));

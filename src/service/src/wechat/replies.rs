@@ -116,7 +116,7 @@ impl Replies {
             && self.timers.first().is_some_and(|(at, _)| *at <= Instant::now())
             && let Some((_, device)) = self.timers.pop_first()
         {
-            self.known.entry(device.clone()).and_modify(|known| known.timer = None);
+            self.known.entry(device.clone()).and_modify(|state| state.timer = None);
             self.wake(&device);
         }
         if let Some(after) = self.sweep.clone().filter(|_| self.ready_queue.len() < PAGE) {
@@ -158,10 +158,10 @@ impl Replies {
             self.sweep = (!active.is_empty()).then_some(None);
             // A change of one account ends no pause of another's followers.
             self.accounts.retain(|it| active.contains(it));
-            self.known.retain(|device, known| {
-                let is_pausing = known.failures > 0 && known.timer.is_some();
-                known.is_due = known.is_running;
-                known.is_running
+            self.known.retain(|device, state| {
+                let is_pausing = state.failures > 0 && state.timer.is_some();
+                state.is_due = state.is_running;
+                state.is_running
                     || is_pausing && self.accounts.iter().any(|it| it.openid(device).is_some())
             });
             self.timers.retain(|(_, device)| self.known.contains_key(device));
@@ -173,9 +173,9 @@ impl Replies {
 
     /// Schedules a turn for a follower, unless it is backing off after a failure.
     fn wake(&mut self, device: &DeviceId) {
-        let known = self.known.entry(device.clone()).or_default();
-        let is_pausing = known.failures > 0 && known.timer.is_some();
-        if !is_pausing && !std::mem::replace(&mut known.is_due, true) && !known.is_running {
+        let state = self.known.entry(device.clone()).or_default();
+        let is_pausing = state.failures > 0 && state.timer.is_some();
+        if !is_pausing && !std::mem::replace(&mut state.is_due, true) && !state.is_running {
             self.ready_queue.push_back(device.clone());
         }
     }
@@ -185,20 +185,20 @@ impl Replies {
             && let Some(device) = self.ready_queue.pop_front()
         {
             let account = self.accounts.iter().find(|account| account.openid(&device).is_some());
-            let (Some(account), Some(known)) = (account, self.known.get_mut(&device)) else {
+            let (Some(account), Some(state)) = (account, self.known.get_mut(&device)) else {
                 self.known.remove(&device);
                 continue;
             };
-            (known.is_running, known.is_due) = (true, false);
-            if let Some(at) = known.timer.take() {
+            (state.is_running, state.is_due) = (true, false);
+            if let Some(at) = state.timer.take() {
                 self.timers.remove(&(at, device.clone()));
             }
             let turn = turn::take(
                 Arc::clone(&self.service),
                 Arc::clone(account),
                 device.clone(),
-                known.user.take(),
-                known.strikes,
+                state.user.take(),
+                state.strikes,
             );
             self.running.insert(self.turns.spawn(turn).id(), device);
         }
@@ -206,22 +206,22 @@ impl Replies {
 
     fn end_turn(&mut self, id: Id, user: Option<UserId>, next: Next) {
         let Some(device) = self.running.remove(&id) else { return };
-        let Some(known) = self.known.get_mut(&device) else { return };
-        let (was_woken, failures) = (known.is_due, known.failures);
-        *known = TrackedFollower { user, ..TrackedFollower::default() };
+        let Some(state) = self.known.get_mut(&device) else { return };
+        let (was_woken, failures) = (state.is_due, state.failures);
+        *state = TrackedFollower { user, ..TrackedFollower::default() };
         let pause = match next {
             Next::Nothing => None,
             Next::After(pause, streams) => {
-                known.streams = streams;
+                state.streams = streams;
                 Some(pause)
             }
             Next::Failed(min, strikes) => {
-                (known.failures, known.strikes) = (failures + 1, strikes);
+                (state.failures, state.strikes) = (failures + 1, strikes);
                 Some(BACKOFF.pause(failures, min))
             }
         };
-        known.timer = pause.map(|pause| Instant::now() + pause);
-        match known.timer {
+        state.timer = pause.map(|pause| Instant::now() + pause);
+        match state.timer {
             Some(at) => drop(self.timers.insert((at, device.clone()))),
             None => drop(self.known.remove(&device)),
         }

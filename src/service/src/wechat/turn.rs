@@ -138,19 +138,19 @@ impl Turn<'_> {
                 is_fresh = true;
                 continue;
             }
-            let Reply { piece, is_joined, cursor, partial } = reply;
-            let result = match &piece {
-                Some(piece) => self.send(&user, piece).await,
+            let Reply { piece: chunk, is_joined, cursor, partial } = reply;
+            let result = match &chunk {
+                Some(chunk) => self.send(&user, chunk).await,
                 None => Ok(()),
             };
             let (mut held, mut is_stuck) = (result.as_ref().err().and_then(Failure::holds), false);
-            if piece.is_some() {
+            if chunk.is_some() {
                 let failure =
                     result.as_ref().err().filter(|_| held.is_none_or(|it| it == Held::Unreachable));
                 self.monitor.device("replies", self.device, failure.map(Failure::problem));
             }
             let outcome = match &result {
-                Ok(()) if piece.is_none() => {
+                Ok(()) if chunk.is_none() => {
                     *self.monitor.last_error.lock() =
                         Some("a message had neither text nor files".to_owned());
                     "dropped"
@@ -183,7 +183,7 @@ impl Turn<'_> {
             };
             counters.add(name, outcome, 1);
             self.strikes = 0;
-            let is_spent = result.is_ok() && piece.is_some();
+            let is_spent = result.is_ok() && chunk.is_some();
             let change = |now: &mut Follower, is_same_user: bool| {
                 now.is_stuck = is_stuck && is_same_user;
                 if let Some(why) = held {
@@ -203,11 +203,11 @@ impl Turn<'_> {
         }
     }
 
-    async fn send(&mut self, user: &UserId, piece: &ReplyPart) -> Result<(), Failure> {
+    async fn send(&mut self, user: &UserId, chunk: &ReplyPart) -> Result<(), Failure> {
         let service = self.service;
         let api = service.bridges.api(service, self.account)?;
         let openid = self.account.openid(self.device).unwrap_or_default();
-        let text = match piece {
+        let text = match chunk {
             ReplyPart::Text(text) => text.clone(),
             ReplyPart::Picture(file, conversation, seq) => {
                 let permit = service.bridges.uploads.acquire_many(file.size as u32).await;

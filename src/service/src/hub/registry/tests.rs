@@ -221,13 +221,13 @@ async fn many_sessions_are_woken_outside_apply_in_slices_and_a_direct_message_pa
 
 #[tokio::test(start_paused = true)]
 async fn messages_that_come_one_by_one_wait_for_no_timer() {
-    let (fixture, began) = (TestSessions::of(500), Instant::now());
+    let (fixture, started) = (TestSessions::of(500), Instant::now());
     fixture.run_waves();
     for seq in 1..=20 {
         fixture.grow(seq);
         assert_eq!(fixture.wave().await, [seq; 500]);
     }
-    assert_eq!(began.elapsed(), Duration::ZERO);
+    assert_eq!(started.elapsed(), Duration::ZERO);
 }
 
 #[tokio::test(start_paused = true)]
@@ -255,12 +255,12 @@ async fn messages_that_come_faster_than_waves_share_wake_ups_until_they_stop() {
 
 #[tokio::test(start_paused = true)]
 async fn a_pause_ends_soon_after_the_last_message() {
-    let (fixture, began) = (TestSessions::of(5_000), Instant::now());
+    let (fixture, started) = (TestSessions::of(5_000), Instant::now());
     fixture.run_waves();
     for seq in [2, 4] {
         fixture.grow(seq - 1);
         fixture.grow(seq);
         assert_eq!(fixture.wave().await, [seq; 5_000]);
     }
-    assert!(began.elapsed() <= Duration::from_millis(5));
+    assert!(started.elapsed() <= Duration::from_millis(5));
 }

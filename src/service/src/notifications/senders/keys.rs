@@ -137,8 +137,11 @@ mod tests {
         ];
         assert!(saved.iter().all(|text| EcKey::parse(text).as_ref() == Some(&key)));
         let other_curve = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
-        for wrong in ["", "AAAA", &pem[..120], &key.public_text(), &other_curve.serialize_pem()] {
-            assert!(EcKey::parse(wrong).is_none() && RsaKey::parse(wrong).is_none(), "{wrong}");
+        for invalid in ["", "AAAA", &pem[..120], &key.public_text(), &other_curve.serialize_pem()] {
+            assert!(
+                EcKey::parse(invalid).is_none() && RsaKey::parse(invalid).is_none(),
+                "{invalid}"
+            );
         }
         let token = key.sign(&json!({ "alg": "ES256" }), &json!({ "iss": "team" })).unwrap();
         let (input, signature) = token.rsplit_once('.').unwrap();

@@ -231,14 +231,14 @@ impl Queue {
         let cut_ms = excess.last().copied();
         let mut ties = excess.iter().filter(|at_ms| Some(**at_ms) == cut_ms).count();
         for device in self.devices.values_mut() {
-            let (is_failing, had) = (device.failures > 0, device.waiting.len());
+            let (is_failing, previous_len) = (device.failures > 0, device.waiting.len());
             device.waiting.retain(|job| {
                 let is_tie = is_failing && Some(job.at_ms) == cut_ms && ties > 0;
                 ties -= usize::from(is_tie);
                 let is_excess = is_tie || is_failing && Some(job.at_ms) < cut_ms;
                 !is_excess && now_ms.saturating_sub(job.at_ms) <= MAX_PUSH_AGE_MS
             });
-            self.len -= had - device.waiting.len();
+            self.len -= previous_len - device.waiting.len();
         }
         if self.len < before {
             let devices = &mut self.devices;

@@ -318,7 +318,7 @@ impl Task<'_> {
     async fn start_requests(&mut self) -> bool {
         let now = Instant::now();
         let recent_requests =
-            self.in_flight.values().filter(|(_, began)| now - *began < SLOW_REQUEST).count();
+            self.in_flight.values().filter(|(_, started)| now - *started < SLOW_REQUEST).count();
         let slots = MAX_IN_FLIGHT
             .0
             .min(INITIAL_CONCURRENCY + self.ended + self.in_flight.len() - recent_requests);
@@ -326,18 +326,18 @@ impl Task<'_> {
             slots.saturating_sub(recent_requests).min(MAX_IN_FLIGHT.1 - self.in_flight.len());
         // Devices that have failed get half of the slots at most.
         let retries = if self.in_flight.len() < MAX_IN_FLIGHT.1 / 2 { space / 2 } else { 0 };
-        let taken: Vec<_> = (0..space).map_while(|n| self.queue.take(now, n < retries)).collect();
-        if taken.is_empty() {
+        let batch: Vec<_> = (0..space).map_while(|n| self.queue.take(now, n < retries)).collect();
+        if batch.is_empty() {
             if self.in_flight.is_empty() {
                 self.ended = 0;
             }
             return false;
         }
-        let Ok(mut prepared) = self.prepare(taken.clone()).await else {
-            taken.into_iter().for_each(|(to, _)| self.queue.retry(to, Duration::ZERO, now));
+        let Ok(mut prepared) = self.prepare(batch.clone()).await else {
+            batch.into_iter().for_each(|(to, _)| self.queue.retry(to, Duration::ZERO, now));
             return false;
         };
-        for (to, _) in taken {
+        for (to, _) in batch {
             let Some((token, notification)) = prepared.remove(&to) else {
                 self.queue.finish(to);
                 continue;

@@ -36,32 +36,32 @@ impl Check<'_> {
     pub(super) async fn try_optimistic(
         &self,
         turn: &mut Turn,
-        (known, mut slot): (Arc<Active>, Slot),
+        (cached, mut slot): (Arc<Active>, Slot),
         filter_result: &mut FilterResult,
     ) -> Option<Result<Committed, Failure>> {
         let Self { service, origin, row, deadline } = *self;
         let version =
-            known.version.filter(|it| service.cluster.store().settings_version() == Some(*it))?;
-        let grounds = self.authorize(&known).await.ok()?;
-        if !grounds.is_empty() && service.version() < version::SECOND_CONDITIONS {
+            cached.version.filter(|it| service.cluster.store().settings_version() == Some(*it))?;
+        let preconditions = self.authorize(&cached).await.ok()?;
+        if !preconditions.is_empty() && service.version() < version::SECOND_CONDITIONS {
             return None;
         }
-        let rewrite = match filter::applicable(&known, origin.caller.checks().filter, row.content)
+        let rewrite = match filter::applicable(&cached, origin.caller.checks().filter, row.content)
             .zip(row.content)
         {
             Some((filter, content)) if !service.is_retry(&origin.user, row).await.ok()? => {
                 let answer = filter::ask(service, filter, &origin.user, content).await;
-                filter_result.insert((known.clone(), answer)).1.as_ref().ok()?.as_ref()
+                filter_result.insert((cached.clone(), answer)).1.as_ref().ok()?.as_ref()
             }
             _ => None,
         };
         let (command, current) =
-            (service.encode(origin, row, &known, rewrite).ok()?, Condition::Settings(version));
-        let command = match grounds.is_empty() {
+            (service.encode(origin, row, &cached, rewrite).ok()?, Condition::Settings(version));
+        let command = match preconditions.is_empty() {
             true => command.only_if(current),
             false => command.only_if_both(
                 current,
-                Condition::Grounds { user: origin.user.clone(), grounds: grounds.clone() },
+                Condition::Grounds { user: origin.user.clone(), grounds: preconditions.clone() },
             ),
         };
         slot.wait(turn).await;
@@ -77,9 +77,11 @@ impl Check<'_> {
             Err(SubmitError::Rejected(Rejection::ClientIdReused)) if rewrite.is_some() => {
                 self.resubmit_original().await
             }
-            Err(why @ SubmitError::Rejected(Rejection::Forbidden(_))) if !grounds.is_empty() => {
+            Err(why @ SubmitError::Rejected(Rejection::Forbidden(_)))
+                if !preconditions.is_empty() =>
+            {
                 Err(match self.authorize_again().await {
-                    Ok(same) if same == grounds => why.into(),
+                    Ok(same) if same == preconditions => why.into(),
                     other => other.err().unwrap_or_else(preconditions_changed).into(),
                 })
             }
@@ -104,7 +106,7 @@ impl Check<'_> {
                 other => service.charge_rate_limit(device, other, row, Instant::now())?,
             }
         }
-        let grounds = match (self.authorize(&fresh).await, checks.device) {
+        let preconditions = match (self.authorize(&fresh).await, checks.device) {
             // An earlier write in flight on this connection may permit this one.
             (Err(_), Some(device)) => {
                 turn.wait_for_earlier().await;
@@ -113,11 +115,11 @@ impl Check<'_> {
             }
             (result, _) => result?,
         };
-        let rewrite = match filter_result.filter(|(known, _)| known.filter == fresh.filter) {
+        let rewrite = match filter_result.filter(|(cached, _)| cached.filter == fresh.filter) {
             Some((_, answer)) if !service.is_retry(&origin.user, row).await? => answer?,
             _ => service.ask_filter(checks, &origin.user, row, &fresh).await?,
         };
-        Ok((service.encode(origin, row, &fresh, rewrite.as_ref())?, grounds))
+        Ok((service.encode(origin, row, &fresh, rewrite.as_ref())?, preconditions))
     }
 
     async fn fresh_settings(&self) -> Result<Arc<Active>, ErrorBody> {
