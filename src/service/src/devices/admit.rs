@@ -232,10 +232,11 @@ async fn barrier_and_timestamp(
         Err(why) => why,
     };
     let bounds = service.reads.queue_bounds(user)?;
-    let is_own = connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?;
+    let is_known_mark =
+        connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?;
     match (why, connect.after) {
         (SubmitError::NotAvailable | SubmitError::DeadlineExceeded, Some(after))
-            if is_own != Some(false) && Numbers::of(after).read(after) <= bounds.tail =>
+            if is_known_mark != Some(false) && Numbers::of(after).read(after) <= bounds.tail =>
         {
             Ok(BarrierResult { since, index: None })
         }
