@@ -4,8 +4,8 @@
 import { copyable } from '../console/parts.js'
 import { el } from '../shared/dom.js'
 import { example } from './example.js'
-import { shown } from './json.js'
-import { word } from './parts.js'
+import { renderBody } from './json.js'
+import { translated } from './parts.js'
 import { curl, request } from './request.js'
 import { say, translate } from './words.js'
 
@@ -16,20 +16,20 @@ import { say, translate } from './words.js'
 const TIMEOUT_MS = 30_000
 
 /** @param {Context} context @param {Operation} operation */
-export function attempt(context, operation) {
-  const { description, session, typed } = context
+export function tryItForm(context, operation) {
+  const { description, session, savedInputs } = context
   const { method, path, parameters, callers, answers } = operation
   const terminal = el('div', { class: 'terminal' })
   const result = el('div', { class: 'result', 'aria-live': 'polite' })
-  const title = word('try', '', 'h2')
+  const title = translated('try', '', 'h2')
 
   if (answers.some(({ status }) => status === '101')) {
     const address = `${location.protocol.replace('http', 'ws')}//${location.host}${path}`
-    const speak = () => terminal.replaceChildren(copyable(`new WebSocket('${address}')`))
-    speak()
+    const updateTexts = () => terminal.replaceChildren(copyable(`new WebSocket('${address}')`))
+    updateTexts()
     return {
-      node: el('section', { class: 'try card' }, title, word('websocket', 'hint', 'p'), terminal),
-      speak,
+      node: el('section', { class: 'try card' }, title, translated('websocket', 'hint', 'p'), terminal),
+      updateTexts,
     }
   }
 
@@ -37,33 +37,39 @@ export function attempt(context, operation) {
    * The key under which a parameter's input is remembered, so that operations with the same path prefix share it.
    * @param {Parameter} parameter
    */
-  const key = ({ in: place, name }) =>
-    place === 'path' ? path.slice(0, path.indexOf(`{${name}}`)) : `${operation.id} ${place} ${name}`
-  const inputs = parameters.map((parameter) => field(context, parameter, typed.get(key(parameter)) ?? ''))
+  const key = ({ in: paramIn, name }) =>
+    paramIn === 'path' ? path.slice(0, path.indexOf(`{${name}}`)) : `${operation.id} ${paramIn} ${name}`
+  const inputs = parameters.map((parameter) =>
+    field(context, parameter, savedInputs.get(key(parameter)) ?? ''),
+  )
   const token = el('input', {
     class: 'field',
     type: 'password',
     name: 'token',
     autocomplete: 'off',
-    value: typed.get('token') ?? '',
+    value: savedInputs.get('token') ?? '',
     required: !session,
   })
   const body = el('textarea', { class: 'field code', name: 'body', spellcheck: false })
-  const fill = () => {
+  const fillExample = () => {
     const value = operation.body && example(description, operation.body.schema)
     body.value = value === undefined ? '' : JSON.stringify(value, null, 2)
     body.rows = Math.min(16, body.value.split('\n').length + 1)
   }
-  fill()
+  fillExample()
 
-  const wanted = () => request(operation, (one) => inputs[parameters.indexOf(one)].value(), body.value)
-  const speak = () =>
-    terminal.replaceChildren(copyable(curl(wanted(), location.origin, callers.length > 0), 'curl'))
-  const go = el('button', { class: `button ${method === 'DELETE' ? 'destroys' : 'primary'}` }, word('send'))
-  const fresh = el('button', { class: 'button small quiet', type: 'button' }, word('fresh'))
-  fresh.onclick = () => {
-    fill()
-    speak()
+  const buildRequest = () => request(operation, (one) => inputs[parameters.indexOf(one)].value(), body.value)
+  const updateTexts = () =>
+    terminal.replaceChildren(copyable(curl(buildRequest(), location.origin, callers.length > 0), 'curl'))
+  const submit = el(
+    'button',
+    { class: `button ${method === 'DELETE' ? 'destroys' : 'primary'}` },
+    translated('send'),
+  )
+  const resetButton = el('button', { class: 'button small quiet', type: 'button' }, translated('fresh'))
+  resetButton.onclick = () => {
+    fillExample()
+    updateTexts()
   }
 
   const form = el(
@@ -74,92 +80,93 @@ export function attempt(context, operation) {
       ? el(
           'label',
           { class: 'labelled' },
-          word('token'),
+          translated('token'),
           token,
           session
-            ? el('span', { class: 'hint' }, word('token_console'), ` ${session.user}`)
-            : word('token_hint', 'hint'),
+            ? el('span', { class: 'hint' }, translated('token_console'), ` ${session.user}`)
+            : translated('token_hint', 'hint'),
         )
       : null,
     operation.body
       ? el(
           'div',
           { class: 'body' },
-          el('label', { for: 'body' }, word('body')),
-          fresh,
+          el('label', { for: 'body' }, translated('body')),
+          resetButton,
           Object.assign(body, { id: 'body' }),
         )
       : null,
-    go,
+    submit,
   )
   form.oninput = () => {
-    for (const [index, parameter] of parameters.entries()) typed.set(key(parameter), inputs[index].value())
-    typed.set('token', token.value)
-    speak()
+    for (const [index, parameter] of parameters.entries())
+      savedInputs.set(key(parameter), inputs[index].value())
+    savedInputs.set('token', token.value)
+    updateTexts()
   }
   body.onkeydown = (event) => {
     if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) form.requestSubmit()
   }
   form.onsubmit = async (event) => {
     event.preventDefault()
-    go.disabled = true
-    const { url, headers, ...rest } = wanted()
-    const as = token.value || session?.token
-    const authorization = callers.length && as ? { Authorization: `Bearer ${as}` } : undefined
+    submit.disabled = true
+    const { url, headers, ...rest } = buildRequest()
+    const bearer = token.value || session?.token
+    const authorization = callers.length && bearer ? { Authorization: `Bearer ${bearer}` } : undefined
     result.replaceChildren(...(await send(url, { ...rest, headers: { ...headers, ...authorization } })))
     translate(result)
     result.scrollIntoView({ block: 'nearest' })
-    go.disabled = false
+    submit.disabled = false
   }
-  speak()
+  updateTexts()
   const node = el(
     'section',
     { class: 'try card' },
     title,
     form,
     result,
-    word('in_terminal', '', 'h3'),
+    translated('in_terminal', '', 'h3'),
     terminal,
     callers.length
-      ? el('p', { class: 'hint' }, el('code', {}, '$ROOST_TOKEN'), ' ', word('terminal_token'))
+      ? el('p', { class: 'hint' }, el('code', {}, '$ROOST_TOKEN'), ' ', translated('terminal_token'))
       : null,
   )
-  return { node, speak }
+  return { node, updateTexts }
 }
 
-/** The input field for a parameter. @param {Context} context @param {Parameter} parameter @param {string} before */
-function field({ description }, { name, schema, required }, before) {
-  const it = description.follow(schema)
-  if (it.type === 'boolean' && !required) {
+/** The input field for a parameter. @param {Context} context @param {Parameter} parameter @param {string} initialValue */
+function field({ description }, { name, schema, required }, initialValue) {
+  const resolved = description.resolve(schema)
+  if (resolved.type === 'boolean' && !required) {
     const box = el('input', {
       type: 'checkbox',
       role: 'switch',
       class: 'switch',
       name,
-      checked: before === 'true',
+      checked: initialValue === 'true',
     })
     return {
       node: el('label', { class: 'yes' }, box, el('code', { class: 'code' }, name)),
-      value: () => (box.checked === (it.default ?? false) ? '' : String(box.checked)),
+      value: () => (box.checked === (resolved.default ?? false) ? '' : String(box.checked)),
     }
   }
-  const preset = it.default === undefined ? '' : String(it.default)
-  const input = it.enum
+  const defaultValue = resolved.default === undefined ? '' : String(resolved.default)
+  const input = resolved.enum
     ? el(
         'select',
         { class: 'field', name },
-        ...['', ...it.enum].map((value) => el('option', { value }, value || preset)),
+        ...['', ...resolved.enum].map((value) => el('option', { value }, value || defaultValue)),
       )
     : el('input', {
         class: 'field',
         name,
         required,
-        placeholder: preset,
-        inputMode: it.type === 'integer' ? 'numeric' : 'text',
+        placeholder: defaultValue,
+        inputMode: resolved.type === 'integer' ? 'numeric' : 'text',
         autocomplete: 'off',
         spellcheck: false,
       })
-  input.value = before
+  input.value = initialValue
   return {
     node: el('label', { class: 'labelled' }, el('code', { class: 'code' }, name), input),
     value: () => input.value,
@@ -171,7 +178,7 @@ function field({ description }, { name, schema, required }, before) {
  * @param {string} url @param {RequestInit} options @returns {Promise<Node[]>}
  */
 async function send(url, options) {
-  const began = performance.now()
+  const startedAt = performance.now()
   try {
     const response = await fetch(url, {
       ...options,
@@ -179,7 +186,7 @@ async function send(url, options) {
       cache: 'no-store',
     })
     const text = await response.text()
-    const took = Math.max(1, Math.round(performance.now() - began))
+    const elapsedMs = Math.max(1, Math.round(performance.now() - startedAt))
     const isJson = /\bjson\b/.test(response.headers.get('Content-Type') ?? '')
     return [
       el(
@@ -190,12 +197,12 @@ async function send(url, options) {
           { class: `badge ${response.ok ? 'good' : 'bad'}` },
           `${response.status} ${response.statusText}`,
         ),
-        el('span', { class: 'hint' }, `${took} ms`),
+        el('span', { class: 'hint' }, `${elapsedMs} ms`),
       ),
-      text ? shown(text, isJson) : word('empty', 'hint', 'p'),
+      text ? renderBody(text, isJson) : translated('empty', 'hint', 'p'),
     ]
   } catch (error) {
-    const late = error instanceof DOMException && error.name === 'TimeoutError'
-    return [el('p', { class: 'note bad' }, say(late ? 'slow' : 'no_answer'))]
+    const timedOut = error instanceof DOMException && error.name === 'TimeoutError'
+    return [el('p', { class: 'note bad' }, say(timedOut ? 'slow' : 'no_answer'))]
   }
 }

@@ -3,13 +3,13 @@
 //   const description = new Description(await response.json())
 //   description.groups[0].operations[0].answers
 //
-// Schemas may be recursive, so `follow` resolves them lazily.
+// Schemas may be recursive, so `resolve` resolves them lazily.
 
 /**
  * @typedef {Record<string, any>} Schema
  * @typedef {{ name: string, in: string, required: boolean, description: string, schema: Schema }} Parameter
  * @typedef {{ type: string, schema: Schema }} Content
- * @typedef {{ status: string, description: string, content: Content[] }} Answer
+ * @typedef {{ status: string, description: string, content: Content[] }} ApiResponse
  *
  * @typedef {object} Operation
  * @property {string} id
@@ -20,7 +20,7 @@
  * @property {boolean} deprecated
  * @property {Parameter[]} parameters
  * @property {(Content & { required: boolean, description: string }) | undefined} body
- * @property {Answer[]} answers
+ * @property {ApiResponse[]} answers
  * @property {string[]} callers who may call it, in the document's words; empty for everybody
  * @property {string} words the text that the filter searches, in lower case
  */
@@ -33,8 +33,10 @@ export class Description {
     this.document = document
     this.info = document.info ?? {}
     this.operations = Object.entries(document.paths ?? {}).flatMap(([path, item]) => {
-      const all = this.follow(item)
-      return METHODS.filter((method) => all[method]).map((method) => this.#operation(path, method, all))
+      const pathItem = this.resolve(item)
+      return METHODS.filter((method) => pathItem[method]).map((method) =>
+        this.#operation(path, method, pathItem),
+      )
     })
     const tagged = this.operations.map(({ tag }) => tag)
     const tags = new Map(
@@ -51,16 +53,20 @@ export class Description {
   /**
    * Resolves the `$ref` and `allOf` of a schema or other object. Its own properties win; `$name` is the referenced
    * name.
-   * @param {Schema | boolean | undefined} part @param {string[]} [passed] the references already followed, to stop at a cycle
+   * @param {Schema | boolean | undefined} part @param {string[]} [visited] the references already followed, to stop at a cycle
    * @returns {Schema}
    */
-  follow(part, passed = []) {
+  resolve(part, visited = []) {
     if (!part || typeof part === 'boolean') return {}
     const { $ref: reference, allOf, ...own } = part
-    if (reference && !passed.includes(reference))
-      return { ...this.follow(this.#at(reference), [...passed, reference]), ...own, $name: nameOf(reference) }
+    if (reference && !visited.includes(reference))
+      return {
+        ...this.resolve(this.#lookUp(reference), [...visited, reference]),
+        ...own,
+        $name: nameOf(reference),
+      }
     if (!allOf) return own
-    const parts = [...allOf.map((/** @type {Schema} */ one) => this.follow(one, passed)), own]
+    const parts = [...allOf.map((/** @type {Schema} */ one) => this.resolve(one, visited)), own]
     return {
       ...Object.assign({}, ...parts),
       $name: parts.length === 2 ? parts[0].$name : undefined,
@@ -70,51 +76,51 @@ export class Description {
   }
 
   /** @param {string} reference such as `#/components/schemas/Id` */
-  #at(reference) {
+  #lookUp(reference) {
     if (!reference.startsWith('#/')) return { description: reference }
     const keys = reference.slice(2).split('/')
-    return keys.reduce((part, key) => part?.[plain(key)], this.document)
+    return keys.reduce((part, key) => part?.[unescapePointer(key)], this.document)
   }
 
   /** @param {string} path @param {string} method @param {Schema} item */
   #operation(path, method, item) {
-    const it = item[method]
+    const definition = item[method]
     /** @type {Parameter[]} */
-    const parameters = [...(item.parameters ?? []), ...(it.parameters ?? [])].map((one) => {
-      const { name, in: place, required = false, description = '', schema = {} } = this.follow(one)
-      return { name, in: place, required, description, schema }
+    const parameters = [...(item.parameters ?? []), ...(definition.parameters ?? [])].map((one) => {
+      const { name, in: location, required = false, description = '', schema = {} } = this.resolve(one)
+      return { name, in: location, required, description, schema }
     })
-    const body = it.requestBody && this.follow(it.requestBody)
+    const body = definition.requestBody && this.resolve(definition.requestBody)
     const [content] = body ? this.#content(body) : []
     const operation = {
-      id: it.operationId ?? `${method}${path.replace(/\W+/g, '-')}`,
+      id: definition.operationId ?? `${method}${path.replace(/\W+/g, '-')}`,
       method: method.toUpperCase(),
       path,
-      tag: it.tags?.[0] ?? '',
-      summary: it.summary ?? path,
-      description: it.description ?? '',
-      deprecated: Boolean(it.deprecated),
+      tag: definition.tags?.[0] ?? '',
+      summary: definition.summary ?? path,
+      description: definition.description ?? '',
+      deprecated: Boolean(definition.deprecated),
       // An operation's parameter overrides the path's parameter of the same name and location.
       parameters: parameters.filter(
         (one, index) =>
           !parameters.some((other, at) => at > index && other.name === one.name && other.in === one.in),
       ),
       body: content && { required: Boolean(body.required), description: body.description ?? '', ...content },
-      answers: Object.entries(it.responses ?? {}).map(([status, response]) => {
-        const answer = this.follow(response)
+      answers: Object.entries(definition.responses ?? {}).map(([status, response]) => {
+        const answer = this.resolve(response)
         return { status, description: answer.description ?? '', content: this.#content(answer) }
       }),
-      callers: this.#callers(it.security ?? this.document.security ?? []),
+      callers: this.#callers(definition.security ?? this.document.security ?? []),
     }
-    const said = [method, path, operation.id, operation.summary, operation.description]
+    const searchTerms = [method, path, operation.id, operation.summary, operation.description]
     const fields = [
       ...operation.parameters.map(({ name }) => name),
       // Index only successful responses, since all errors have the same fields.
-      ...[operation.body, ...operation.answers.flatMap(good)].flatMap((one) =>
-        one ? [...this.#names(one.schema)] : [],
+      ...[operation.body, ...operation.answers.flatMap(successContent)].flatMap((one) =>
+        one ? [...this.#fieldNames(one.schema)] : [],
       ),
     ]
-    return { ...operation, words: [...said, ...new Set(fields)].join(' ').toLowerCase() }
+    return { ...operation, words: [...searchTerms, ...new Set(fields)].join(' ').toLowerCase() }
   }
 
   /** @param {Schema} holder @returns {Content[]} */
@@ -127,11 +133,11 @@ export class Description {
    * @param {Schema[]} security
    */
   #callers(security) {
-    if (security.some((needs) => !Object.keys(needs).length)) return []
+    if (security.some((requirement) => !Object.keys(requirement).length)) return []
     const schemes = this.document.components?.securitySchemes ?? {}
-    return security.map((needs) =>
-      Object.keys(needs)
-        .map((name) => this.follow(schemes[name]).description ?? name)
+    return security.map((requirement) =>
+      Object.keys(requirement)
+        .map((name) => this.resolve(schemes[name]).description ?? name)
         .join(' + '),
     )
   }
@@ -140,23 +146,23 @@ export class Description {
    * The names of all fields that a schema has, however deep.
    * @param {Schema | undefined} schema @param {Set<string>} [names] @param {Set<unknown>} [seen]
    */
-  #names(schema, names = new Set(), seen = new Set()) {
-    const mark = schema?.$ref ?? schema
-    if (!schema || seen.has(mark)) return names
-    seen.add(mark)
-    const { properties = {}, items, additionalProperties, oneOf = [], anyOf = [] } = this.follow(schema)
+  #fieldNames(schema, names = new Set(), seen = new Set()) {
+    const identity = schema?.$ref ?? schema
+    if (!schema || seen.has(identity)) return names
+    seen.add(identity)
+    const { properties = {}, items, additionalProperties, oneOf = [], anyOf = [] } = this.resolve(schema)
     for (const name of Object.keys(properties)) names.add(name)
     for (const one of [...Object.values(properties), items, additionalProperties, ...oneOf, ...anyOf])
-      if (one && typeof one === 'object') this.#names(one, names, seen)
+      if (one && typeof one === 'object') this.#fieldNames(one, names, seen)
     return names
   }
 }
 
-/** @param {Answer} answer */
-const good = ({ status, content }) => (status.startsWith('2') ? content : [])
+/** @param {ApiResponse} answer */
+const successContent = ({ status, content }) => (status.startsWith('2') ? content : [])
 
 /** `~1` and `~0` stand for `/` and `~`. @param {string} key */
-const plain = (key) => decodeURIComponent(key).replaceAll('~1', '/').replaceAll('~0', '~')
+const unescapePointer = (key) => decodeURIComponent(key).replaceAll('~1', '/').replaceAll('~0', '~')
 
 /** @param {string} reference */
-const nameOf = (reference) => plain(reference.split('/').pop() ?? '')
+const nameOf = (reference) => unescapePointer(reference.split('/').pop() ?? '')

@@ -35,44 +35,46 @@ const BY_FORMAT = {
   uuid: '5f0c8f3e-8a53-4a2e-9f0c-3a1d2b4c5d6e',
 }
 
-const MOMENT = 1_760_000_000_000
-const DAY = 86_400_000
+const EXAMPLE_TIME_MS = 1_760_000_000_000
+const DAY_MS = 86_400_000
 
 /**
- * @param {Description} from @param {Schema | boolean | undefined} schema
+ * @param {Description} api @param {Schema | boolean | undefined} schema
  * @param {string} [name] of the field that it is for
- * @param {string[]} [around] the names of the schemas that this one is in
+ * @param {string[]} [ancestors] the names of the enclosing schemas
  * @returns {unknown} undefined where the schema would recurse forever
  */
-export function example(from, schema, name = '', around = []) {
-  const it = from.follow(schema)
-  for (const key of ['example', 'const']) if (key in it) return it[key]
-  if (it.examples?.length) return it.examples[0]
-  if (it.enum) return it.enum.includes(BY_NAME[name]) ? BY_NAME[name] : it.enum[0]
-  if (around.includes(it.$name)) return undefined
-  const within = it.$name ? [...around, it.$name] : around
-  const [first] = variants(it)
-  if (first && !it.properties) return example(from, first, name, within)
-  const types = [it.type ?? (it.properties ? 'object' : it.items ? 'array' : 'string')].flat()
+export function example(api, schema, name = '', ancestors = []) {
+  const resolved = api.resolve(schema)
+  for (const key of ['example', 'const']) if (key in resolved) return resolved[key]
+  if (resolved.examples?.length) return resolved.examples[0]
+  if (resolved.enum) return resolved.enum.includes(BY_NAME[name]) ? BY_NAME[name] : resolved.enum[0]
+  if (ancestors.includes(resolved.$name)) return undefined
+  const lineage = resolved.$name ? [...ancestors, resolved.$name] : ancestors
+  const [first] = variants(resolved)
+  if (first && !resolved.properties) return example(api, first, name, lineage)
+  const types = [
+    resolved.type ?? (resolved.properties ? 'object' : resolved.items ? 'array' : 'string'),
+  ].flat()
   // Nullable strings are usually null.
   if (types.includes('null') && types.includes('string') && !(name in BY_NAME)) return null
   const [type] = types
-  if (type === 'object') return object(from, it, within)
+  if (type === 'object') return object(api, resolved, lineage)
   if (type === 'array') {
-    const item = example(from, it.items, name, within)
+    const item = example(api, resolved.items, name, lineage)
     return item === undefined ? [] : [item]
   }
-  if (it.default !== undefined) return it.default
+  if (resolved.default !== undefined) return resolved.default
   if (type === 'boolean') return false
   if (type === 'null') return null
-  return type === 'string' ? text(it, name) : number(it, name)
+  return type === 'string' ? text(resolved, name) : number(resolved, name)
 }
 
-/** @param {Description} from @param {Schema} it @param {string[]} within */
-function object(from, it, within) {
-  const { properties = {}, required = [], additionalProperties: others } = it
-  const [chosen, ...instead] = choices(it)
-  const left = instead.flat().filter((name) => !chosen.includes(name))
+/** @param {Description} api @param {Schema} resolved @param {string[]} lineage */
+function object(api, resolved, lineage) {
+  const { properties = {}, required = [], additionalProperties: others } = resolved
+  const [chosen, ...alternatives] = choices(resolved)
+  const excluded = alternatives.flat().filter((name) => !chosen.includes(name))
   /**
    * A text field and its base64 form are mutually exclusive.
    * @param {string} name
@@ -82,12 +84,13 @@ function object(from, it, within) {
    * Optional expiry fields are omitted: they are rare, and what a user creates here should last.
    * @param {string} name
    */
-  const isEnd = (name) => /^(ttl|expires)_/.test(name) && from.follow(properties[name]).default === undefined
+  const isExpiry = (name) =>
+    /^(ttl|expires)_/.test(name) && api.resolve(properties[name]).default === undefined
   const names = Object.keys(properties).filter(
-    (name) => required.includes(name) || !(left.includes(name) || isBytes(name) || isEnd(name)),
+    (name) => required.includes(name) || !(excluded.includes(name) || isBytes(name) || isExpiry(name)),
   )
-  const fields = names.map((name) => [name, example(from, properties[name], name, within)])
-  if (!fields.length && typeof others === 'object') fields.push(['1', example(from, others, '', within)])
+  const fields = names.map((name) => [name, example(api, properties[name], name, lineage)])
+  if (!fields.length && typeof others === 'object') fields.push(['1', example(api, others, '', lineage)])
   return Object.fromEntries(fields.filter(([, value]) => value !== undefined))
 }
 
@@ -100,6 +103,6 @@ function text({ format = '', maxLength = Infinity }, name) {
 
 /** @param {Schema} it @param {string} name */
 function number({ minimum = 0, maximum = Infinity }, name) {
-  const wanted = /(^at|_at|ed)_ms$/.test(name) ? MOMENT : name.endsWith('_ms') ? DAY : 1
-  return Math.min(maximum, Math.max(minimum, wanted))
+  const preferred = /(^at|_at|ed)_ms$/.test(name) ? EXAMPLE_TIME_MS : name.endsWith('_ms') ? DAY_MS : 1
+  return Math.min(maximum, Math.max(minimum, preferred))
 }

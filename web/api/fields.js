@@ -1,40 +1,40 @@
 // Renders a schema's fields as rows, with nested fields that expand on demand.
 
 import { el } from '../shared/dom.js'
-import { prose, word } from './parts.js'
-import { choices, inside, limits, notation } from './schema.js'
+import { prose, translated } from './parts.js'
+import { choices, limits, nestedEntries, notation } from './schema.js'
 import { translate } from './words.js'
 
 /** @typedef {import('./description.js').Description} Description */
 /** @typedef {import('./description.js').Schema} Schema */
 
-/** @param {Description} from @param {Schema} schema @param {boolean} [given] whether the schema describes a response */
-export function fields(from, schema, given = false) {
-  const rows = inside(from, schema).map((field) => row(from, field, given))
-  const either = choices(from.follow(schema)).flatMap((names, index) => [
-    index ? word('or') : word('one_of'),
+/** @param {Description} api @param {Schema} schema @param {boolean} [isResponse] whether the schema describes a response */
+export function fields(api, schema, isResponse = false) {
+  const rows = nestedEntries(api, schema).map((field) => row(api, field, isResponse))
+  const alternatives = choices(api.resolve(schema)).flatMap((names, index) => [
+    index ? translated('or') : translated('one_of'),
     el('code', { class: 'code' }, names.join(' + ')),
   ])
   return el(
     'div',
     {},
     rows.length ? el('ul', { class: 'fields' }, ...rows) : null,
-    either.length ? el('p', { class: 'hint either' }, ...either) : null,
+    alternatives.length ? el('p', { class: 'hint either' }, ...alternatives) : null,
   )
 }
 
 /**
  * The row of a parameter or field. Requests mark the required fields, and responses the optional ones.
- * @param {Description} from
+ * @param {Description} api
  * @param {{ name: string, schema: Schema, required: boolean, description?: string, place?: string }} field
- * @param {boolean} [given]
+ * @param {boolean} [isResponse]
  */
-export function row(from, { name, schema, required, description, place }, given = false) {
-  const it = from.follow(schema)
-  const about = description || it.description || ''
+export function row(api, { name, schema, required, description, place }, isResponse = false) {
+  const resolved = api.resolve(schema)
+  const helpText = description || resolved.description || ''
   // Omit a length limit that the description states, since the description has the right unit.
-  const known = limits(it).filter(
-    ({ word }) => word !== 'characters' || !about.includes(String(it.maxLength)),
+  const constraints = limits(resolved).filter(
+    ({ word }) => word !== 'characters' || !helpText.includes(String(resolved.maxLength)),
   )
   return el(
     'li',
@@ -43,34 +43,34 @@ export function row(from, { name, schema, required, description, place }, given 
       'div',
       { class: 'field-head' },
       name ? el('code', { class: 'code name' }, name) : null,
-      el('code', { class: 'code type' }, notation(from, schema)),
+      el('code', { class: 'code type' }, notation(api, schema)),
       place && place !== 'path' ? el('span', { class: 'hint' }, place) : null,
-      required && !given ? word('required', 'required') : null,
-      !required && given && name && name !== '[key]' ? word('optional', 'optional') : null,
-      ...known.map((limit) =>
+      required && !isResponse ? translated('required', 'required') : null,
+      !required && isResponse && name && name !== '[key]' ? translated('optional', 'optional') : null,
+      ...constraints.map((limit) =>
         el(
           'span',
           { class: 'hint limit' },
-          limit.word === 'preset' ? word('preset') : null,
+          limit.word === 'preset' ? translated('preset') : null,
           el('code', { class: 'code' }, limit.text),
-          limit.word && limit.word !== 'preset' ? word(limit.word) : null,
+          limit.word && limit.word !== 'preset' ? translated(limit.word) : null,
         ),
       ),
     ),
-    about ? el('p', {}, prose(about)) : null,
-    inside(from, schema).length ? more(from, schema, given) : null,
+    helpText ? el('p', {}, prose(helpText)) : null,
+    nestedEntries(api, schema).length ? nestedFields(api, schema, isResponse) : null,
   )
 }
 
 /**
  * An expander for nested fields. It renders lazily, since a schema may be recursive.
- * @param {Description} from @param {Schema} schema @param {boolean} given
+ * @param {Description} api @param {Schema} schema @param {boolean} isResponse
  */
-function more(from, schema, given) {
-  const node = el('details', {}, el('summary', {}, word('fields')))
+function nestedFields(api, schema, isResponse) {
+  const node = el('details', {}, el('summary', {}, translated('fields')))
   node.ontoggle = () => {
     if (node.children.length > 1) return
-    const all = fields(from, schema, given)
+    const all = fields(api, schema, isResponse)
     node.append(all)
     translate(all)
   }

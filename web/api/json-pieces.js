@@ -2,13 +2,13 @@
 
 const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s"{}[\],:]+/g
 
-/** @typedef {{ text: string, kind: '' | 'key' | 'string' | 'value' }} Piece */
+/** @typedef {{ text: string, kind: '' | 'key' | 'string' | 'value' }} JsonToken */
 
-/** @param {string} json @returns {Piece[]} */
-export function pieces(json) {
+/** @param {string} json @returns {JsonToken[]} */
+export function tokenizeJson(json) {
   const tokens = json.match(TOKENS) ?? []
-  /** @type {Piece[]} */
-  const found = []
+  /** @type {JsonToken[]} */
+  const output = []
   let depth = 0
   const line = () => `\n${'  '.repeat(depth)}`
   for (const [index, token] of tokens.entries()) {
@@ -24,7 +24,7 @@ export function pieces(json) {
     } else if (token === ',') text += line()
     else if (token === ':') text += ' '
     const kind = token.startsWith('"') ? (next === ':' ? 'key' : 'string') : /^\W$/.test(token) ? '' : 'value'
-    found.push({ text, kind })
+    output.push({ text, kind })
   }
-  return found
+  return output
 }

@@ -15,9 +15,9 @@ import { say, translate } from './words.js'
  * @typedef {object} Context
  * @property {Description} description
  * @property {import('../shared/session.js').ConsoleSession | undefined} session of this tab's console
- * @property {Map<string, string>} typed remembered parameter values
+ * @property {Map<string, string>} savedInputs remembered parameter values
  *
- * @typedef {{ node: HTMLElement, title: string, speak: () => void }} View `speak` updates its texts after a language change
+ * @typedef {{ node: HTMLElement, title: string, updateTexts: () => void }} View `updateTexts` updates its texts after a language change
  */
 
 /** @param {Context} context */
@@ -50,8 +50,8 @@ function run(context) {
     if (first) location.hash = first
   }
 
-  /** @param {boolean} moved whether the user navigated to another view */
-  function show(moved) {
+  /** @param {boolean} navigated whether the user navigated to another view */
+  function show(navigated) {
     const id = decodeURIComponent(location.hash.slice(1))
     const operation = operations.find((one) => one.id === id)
     view = operation ? operationView(context, operation) : list
@@ -59,7 +59,7 @@ function run(context) {
     translate(main)
     document.title = view.title ? `${view.title} · Roost API` : 'Roost API'
     main.querySelector('.index [aria-current]')?.scrollIntoView({ block: 'nearest' })
-    if (!moved) return
+    if (!navigated) return
     scrollTo(0, 0)
     main.querySelector('h1')?.focus({ preventScroll: true })
   }
@@ -79,7 +79,7 @@ function run(context) {
   })
   onLanguage(() => {
     translate(document.body)
-    view.speak()
+    view.updateTexts()
   })
 }
 
@@ -117,11 +117,15 @@ async function start() {
   try {
     const response = await fetch('/openapi.json')
     if (!response.ok) throw new Error(response.statusText)
-    run({ description: new Description(await response.json()), session: await session, typed: new Map() })
+    run({
+      description: new Description(await response.json()),
+      session: await session,
+      savedInputs: new Map(),
+    })
   } catch {
-    const again = el('button', { class: 'button', type: 'button', onclick: start }, say('again'))
+    const retryButton = el('button', { class: 'button', type: 'button', onclick: start }, say('again'))
     document.body.replaceChildren(
-      el('main', { class: 'door' }, el('h1', {}, say('title')), el('p', {}, say('away')), again),
+      el('main', { class: 'door' }, el('h1', {}, say('title')), el('p', {}, say('away')), retryButton),
     )
   }
 }

@@ -1,7 +1,7 @@
 // The API reference's overview: all operations grouped by tag, beside the general notes on the API.
 
 import { el } from '../shared/dom.js'
-import { badge, prose, route, word } from './parts.js'
+import { badge, prose, route, translated } from './parts.js'
 
 /** @typedef {import('./main.js').Context} Context */
 
@@ -9,9 +9,9 @@ import { badge, prose, route, word } from './parts.js'
 export function overview({ description }) {
   const { info, groups, document } = description
   const callers = Object.values(document.components?.securitySchemes ?? {}).flatMap(
-    (scheme) => description.follow(scheme).description ?? [],
+    (scheme) => description.resolve(scheme).description ?? [],
   )
-  const nothing = word('nothing', 'nothing', 'p')
+  const noMatches = translated('nothing', 'nothing', 'p')
   const sections = groups.map(({ name, operations }) => {
     const rows = operations.map((operation) => ({
       words: operation.words,
@@ -39,28 +39,28 @@ export function overview({ description }) {
     'aside',
     {},
     el('p', {}, prose(info.description ?? '')),
-    word('tokens', '', 'h2'),
+    translated('tokens', '', 'h2'),
     el('ul', { class: 'callers' }, ...callers.map((text) => el('li', {}, prose(text)))),
-    el('p', { class: 'hint' }, word('file'), ' ', el('a', { href: '/openapi.json' }, 'openapi.json')),
+    el('p', { class: 'hint' }, translated('file'), ' ', el('a', { href: '/openapi.json' }, 'openapi.json')),
   )
 
   /** @param {string} text @returns {string | undefined} the ID of the first operation that matches all words of `text` */
   function filter(text) {
-    const wanted = text.toLowerCase().split(/\s+/)
+    const terms = text.toLowerCase().split(/\s+/)
     /** @type {string[]} */
     const found = []
     for (const { node, rows } of sections) {
       for (const row of rows) {
-        row.node.hidden = !wanted.every((part) => row.words.includes(part))
+        row.node.hidden = !terms.every((part) => row.words.includes(part))
         if (!row.node.hidden) found.push(row.id)
       }
       node.hidden = rows.every((row) => row.node.hidden)
     }
-    nothing.hidden = found.length > 0
+    noMatches.hidden = found.length > 0
     return found[0]
   }
   filter('')
-  const list = el('div', { class: 'groups' }, nothing, ...sections.map((section) => section.node))
+  const list = el('div', { class: 'groups' }, noMatches, ...sections.map((section) => section.node))
   const node = el('div', { class: 'overview' }, heading, list, common)
-  return { node, title: '', speak: () => {}, filter }
+  return { node, title: '', updateTexts: () => {}, filter }
 }

@@ -4,9 +4,9 @@ import { el } from '../shared/dom.js'
 
 /**
  * An element with a translated UI string.
- * @param {import('./words.js').Word} word @param {string} [classes] @param {'span' | 'h1' | 'h2' | 'h3' | 'p'} [tag]
+ * @param {import('./words.js').Word} key @param {string} [classes] @param {'span' | 'h1' | 'h2' | 'h3' | 'p'} [tag]
  */
-export const word = (word, classes, tag = 'span') => el(tag, { class: classes, 'data-text': word })
+export const translated = (key, classes, tag = 'span') => el(tag, { class: classes, 'data-text': key })
 
 /** Renders text from the OpenAPI document, which is English only. Backquotes mark code. @param {string} text */
 export const prose = (text) =>

@@ -9,35 +9,35 @@
  * @param {string} [body]
  * @returns {Request} its address begins with `/`
  */
-export function request({ method, path, parameters, body: wanted }, value, body = '') {
-  const given = parameters.map((one) => ({ ...one, value: value(one) })).filter((one) => one.value !== '')
+export function request({ method, path, parameters, body: bodySpec }, value, body = '') {
+  const filled = parameters.map((one) => ({ ...one, value: value(one) })).filter((one) => one.value !== '')
   const query = new URLSearchParams()
   /** @type {Record<string, string>} */
   const headers = {}
   let url = path
-  for (const { name, in: place, value } of given)
-    if (place === 'path') url = url.replace(`{${name}}`, encodeURIComponent(value))
-    else if (place === 'query') query.append(name, value)
-    else if (place === 'header') headers[name] = value
-  if (wanted && body) headers['Content-Type'] = wanted.type
+  for (const { name, in: location, value } of filled)
+    if (location === 'path') url = url.replace(`{${name}}`, encodeURIComponent(value))
+    else if (location === 'query') query.append(name, value)
+    else if (location === 'header') headers[name] = value
+  if (bodySpec && body) headers['Content-Type'] = bodySpec.type
   return {
     method,
     url: query.size ? `${url}?${query}` : url,
     headers,
-    ...(wanted && body && { body }),
+    ...(bodySpec && body && { body }),
   }
 }
 
 /** The curl command takes its token from the same variable as the `roost` CLI. */
 const TOKEN = 'Authorization: Bearer $ROOST_TOKEN'
 
-/** @param {Request} request @param {string} origin @param {boolean} asksToken */
-export function curl({ method, url, headers, body }, origin, asksToken) {
-  const named = Object.entries(headers).map(([name, value]) => `-H ${quoted(`${name}: ${value}`)}`)
+/** @param {Request} request @param {string} origin @param {boolean} needsToken */
+export function curl({ method, url, headers, body }, origin, needsToken) {
+  const headerFlags = Object.entries(headers).map(([name, value]) => `-H ${quoted(`${name}: ${value}`)}`)
   return [
     `curl ${method === 'GET' ? '' : `-X ${method} `}${quoted(origin + url)}`,
-    ...(asksToken ? [`-H "${TOKEN}"`] : []),
-    ...named,
+    ...(needsToken ? [`-H "${TOKEN}"`] : []),
+    ...headerFlags,
     // Joining lines is safe, since a JSON string cannot contain a raw line break.
     ...(body ? [`-d ${quoted(body.replaceAll(/\n\s*/g, ' '))}`] : []),
   ].join(' \\\n  ')

@@ -4,53 +4,56 @@
 /** @typedef {import('./description.js').Description} Description */
 
 /** How many field names are shown for an anonymous object. */
-const NAMED = 3
+const MAX_SHOWN_FIELDS = 3
 
 /**
  * Such as `"direct" | "group"`, `string | null`, `Member[]`, `{ [key]: integer }`.
- * @param {Description} from @param {Schema | boolean | undefined} schema
- * @param {string[]} [around] the names of the schemas that this one is in @returns {string}
+ * @param {Description} api @param {Schema | boolean | undefined} schema
+ * @param {string[]} [ancestors] the names of the enclosing schemas @returns {string}
  */
-export function notation(from, schema, around = []) {
-  const it = from.follow(schema)
-  if (around.includes(it.$name)) return it.$name
-  const within = it.$name ? [...around, it.$name] : around
-  if ('const' in it) return JSON.stringify(it.const)
-  if (it.enum) return either(it.enum.map((/** @type {unknown} */ value) => JSON.stringify(value)))
-  const several = variants(it)
-  if (several.length) return either(several.map((one) => notation(from, one, within)))
-  const types = [it.type ?? (it.properties ? 'object' : it.items ? 'array' : 'any')].flat()
-  if (it.nullable) types.push('null')
-  return either(types.map((type) => ofType(from, it, type, within)))
+export function notation(api, schema, ancestors = []) {
+  const resolved = api.resolve(schema)
+  if (ancestors.includes(resolved.$name)) return resolved.$name
+  const lineage = resolved.$name ? [...ancestors, resolved.$name] : ancestors
+  if ('const' in resolved) return JSON.stringify(resolved.const)
+  if (resolved.enum) return union(resolved.enum.map((/** @type {unknown} */ value) => JSON.stringify(value)))
+  const alternatives = variants(resolved)
+  if (alternatives.length) return union(alternatives.map((one) => notation(api, one, lineage)))
+  const types = [resolved.type ?? (resolved.properties ? 'object' : resolved.items ? 'array' : 'any')].flat()
+  if (resolved.nullable) types.push('null')
+  return union(types.map((type) => ofType(api, resolved, type, lineage)))
 }
 
-/** @param {Description} from @param {Schema} it @param {string} type @param {string[]} within */
-function ofType(from, it, type, within) {
+/** @param {Description} api @param {Schema} resolved @param {string} type @param {string[]} lineage */
+function ofType(api, resolved, type, lineage) {
   if (type === 'array') {
-    const item = notation(from, it.items, within)
+    const item = notation(api, resolved.items, lineage)
     return item.includes(' | ') ? `(${item})[]` : `${item}[]`
   }
   if (type !== 'object') return type
-  if (it.$name) return it.$name
-  const names = Object.keys(it.properties ?? {})
-  if (names.length) return `{ ${names.slice(0, NAMED).join(', ')}${names.length > NAMED ? ', …' : ''} }`
-  return isMap(it) ? `{ [key]: ${notation(from, it.additionalProperties, within)} }` : type
+  if (resolved.$name) return resolved.$name
+  const names = Object.keys(resolved.properties ?? {})
+  if (names.length)
+    return `{ ${names.slice(0, MAX_SHOWN_FIELDS).join(', ')}${names.length > MAX_SHOWN_FIELDS ? ', …' : ''} }`
+  return isMap(resolved) ? `{ [key]: ${notation(api, resolved.additionalProperties, lineage)} }` : type
 }
 
 /** @param {string[]} texts */
-const either = (texts) => [...new Set(texts)].join(' | ')
+const union = (texts) => [...new Set(texts)].join(' | ')
 
-/** Whether a schema is a map: arbitrary keys, with values of one type. @param {Schema} it */
-const isMap = (it) => typeof it.additionalProperties === 'object'
+/** Whether a schema is a map: arbitrary keys, with values of one type. @param {Schema} resolved */
+const isMap = (resolved) => typeof resolved.additionalProperties === 'object'
 
-/** The alternatives of a `oneOf` or `anyOf`, except those that only list required fields. @param {Schema} it */
-export const variants = (it) =>
-  /** @type {Schema[]} */ (it.oneOf ?? it.anyOf ?? []).filter((one) => !isChoice(one))
+/** The alternatives of a `oneOf` or `anyOf`, except those that only list required fields. @param {Schema} resolved */
+export const variants = (resolved) =>
+  /** @type {Schema[]} */ (resolved.oneOf ?? resolved.anyOf ?? []).filter((one) => !isChoice(one))
 
-/** Alternative sets of required fields, such as `body` or `body_base64`. @param {Schema} it */
-export const choices = (it) => [
-  .../** @type {Schema[]} */ (it.oneOf ?? it.anyOf ?? []).filter(isChoice).map(({ required }) => required),
-  ...Object.entries(it.properties ?? {}).flatMap(([name, { 'x-instead-of': other }]) =>
+/** Alternative sets of required fields, such as `body` or `body_base64`. @param {Schema} resolved */
+export const choices = (resolved) => [
+  .../** @type {Schema[]} */ (resolved.oneOf ?? resolved.anyOf ?? [])
+    .filter(isChoice)
+    .map(({ required }) => required),
+  ...Object.entries(resolved.properties ?? {}).flatMap(([name, { 'x-instead-of': other }]) =>
     other ? [[other], [name]] : [],
   ),
 ]
@@ -60,28 +63,29 @@ const isChoice = (one) => Object.keys(one).join() === 'required'
 
 /**
  * A schema's constraints and default, each as a text with an optional translation key.
- * @param {Schema} it a resolved schema
+ * @param {Schema} resolved a resolved schema
  * @returns {{ text: string, word?: 'characters' | 'items' | 'preset' }[]}
  */
-export function limits(it) {
+export function limits(resolved) {
   /** @type {{ text: string, word?: 'characters' | 'items' | 'preset' }[]} */
-  const known = [
+  const constraints = [
     // A minimum of 0 is not worth showing.
-    { text: range(it.minimum || undefined, it.maximum) },
-    { text: range(it.exclusiveMinimum, it.exclusiveMaximum, '<') },
-    { text: range(it.minLength, it.maxLength), word: 'characters' },
-    { text: range(it.minItems, it.maxItems), word: 'items' },
-    { text: it.pattern ?? '' },
+    { text: range(resolved.minimum || undefined, resolved.maximum) },
+    { text: range(resolved.exclusiveMinimum, resolved.exclusiveMaximum, '<') },
+    { text: range(resolved.minLength, resolved.maxLength), word: 'characters' },
+    { text: range(resolved.minItems, resolved.maxItems), word: 'items' },
+    { text: resolved.pattern ?? '' },
     // The width of an integer matters only to generators.
-    { text: it.format?.replace(/^int\d+$/, '') ?? it.contentEncoding ?? '' },
+    { text: resolved.format?.replace(/^int\d+$/, '') ?? resolved.contentEncoding ?? '' },
   ]
-  if (it.default !== undefined) known.push({ text: JSON.stringify(it.default), word: 'preset' })
-  return known.filter(({ text }) => text)
+  if (resolved.default !== undefined)
+    constraints.push({ text: JSON.stringify(resolved.default), word: 'preset' })
+  return constraints.filter(({ text }) => text)
 }
 
-/** @param {number | undefined} least @param {number | undefined} most */
-function range(least, most, less = '≤') {
-  const [from, to] = [least?.toLocaleString('en'), most?.toLocaleString('en')]
+/** @param {number | undefined} min @param {number | undefined} max */
+function range(min, max, less = '≤') {
+  const [from, to] = [min?.toLocaleString('en'), max?.toLocaleString('en')]
   if (from && to) return less === '≤' ? `${from} – ${to}` : `${from} < … < ${to}`
   if (from) return `${less === '≤' ? '≥' : '>'} ${from}`
   return to ? `${less} ${to}` : ''
@@ -90,23 +94,23 @@ function range(least, most, less = '≤') {
 /**
  * A schema's nested entries: an object's fields, or else its component schemas that have nested entries themselves.
  * @typedef {{ name: string, schema: Schema, required: boolean }} Field
- * @param {Description} from @param {Schema | undefined} schema
- * @param {string[]} [around] the names of the schemas that were opened on the way here
+ * @param {Description} api @param {Schema | undefined} schema
+ * @param {string[]} [ancestors] the names of the enclosing schemas
  * @returns {Field[]} entries without a name are the alternatives of a union
  */
-export function inside(from, schema, around = []) {
-  const it = from.follow(schema)
-  if (around.includes(it.$name)) return []
-  const within = it.$name ? [...around, it.$name] : around
-  const fields = Object.entries(it.properties ?? {}).map(([name, field]) => ({
+export function nestedEntries(api, schema, ancestors = []) {
+  const resolved = api.resolve(schema)
+  if (ancestors.includes(resolved.$name)) return []
+  const lineage = resolved.$name ? [...ancestors, resolved.$name] : ancestors
+  const fields = Object.entries(resolved.properties ?? {}).map(([name, field]) => ({
     name,
     schema: field,
-    required: Boolean(it.required?.includes(name)),
+    required: Boolean(resolved.required?.includes(name)),
   }))
-  if (isMap(it)) fields.push({ name: '[key]', schema: it.additionalProperties, required: false })
+  if (isMap(resolved)) fields.push({ name: '[key]', schema: resolved.additionalProperties, required: false })
   if (fields.length) return fields
-  if (it.items) return inside(from, it.items, within)
-  const parts = variants(it).filter((one) => inside(from, one, within).length)
-  if (parts.length === 1) return inside(from, parts[0], within)
+  if (resolved.items) return nestedEntries(api, resolved.items, lineage)
+  const parts = variants(resolved).filter((one) => nestedEntries(api, one, lineage).length)
+  if (parts.length === 1) return nestedEntries(api, parts[0], lineage)
   return parts.map((one) => ({ name: '', schema: one, required: false }))
 }

@@ -6,7 +6,7 @@ export class Cable {
   #sockets = new Set()
   /** Aborts the in-flight requests. */
   #requests = new AbortController()
-  out = false
+  isUnplugged = false
 
   constructor() {
     const cable = this
@@ -14,7 +14,7 @@ export class Cable {
     this.WebSocket = class extends WebSocket {
       /** @param {string | URL} url @param {string | string[]} [protocols] */
       constructor(url, protocols) {
-        if (cable.out) throw new Error('the cable is out')
+        if (cable.isUnplugged) throw new Error('the cable is out')
         super(url, protocols)
         cable.#sockets.add(this)
         this.addEventListener('close', () => cable.#sockets.delete(this))
@@ -29,14 +29,14 @@ export class Cable {
       signal: AbortSignal.any([this.#requests.signal, ...(init.signal ? [init.signal] : [])]),
     })
 
-  pull() {
-    this.out = true
+  unplug() {
+    this.isUnplugged = true
     this.#requests.abort()
     for (const socket of this.#sockets) socket.close()
   }
 
   plug() {
-    this.out = false
+    this.isUnplugged = false
     this.#requests = new AbortController()
     // The browser's `online` event makes the SDK skip its backoff and reconnect.
     dispatchEvent(new Event('online'))

@@ -3,8 +3,8 @@
 
 import { Roost } from '/sdk/index.js'
 
-/** Each line as it is shown, by the method that it calls. */
-export const LINES = {
+/** The code snippet shown for each SDK method. */
+export const SDK_CALLS = {
   start: 'new Roost({ nodes, user, token })',
   'conversations.subscribe': 'roost.conversations.subscribe(show)',
   history: 'roost.history(target)',
@@ -32,10 +32,10 @@ export const LINES = {
 const watchers = new Set()
 
 /** Calls `watcher` with the name of each line that runs. @param {(name: string) => void} watcher */
-export const onRun = (watcher) => watchers.add(watcher)
+export const onSdkCall = (watcher) => watchers.add(watcher)
 
 /** @param {string} name */
-const ran = (name) => {
+const notifyCall = (name) => {
   for (const watcher of watchers) watcher(name)
 }
 
@@ -44,16 +44,16 @@ const ran = (name) => {
  * @param {import('/sdk/index.js').Options} options
  */
 export function connect(options) {
-  ran('start')
+  notifyCall('start')
   const roost = new Roost(options)
-  for (const name of Object.keys(LINES)) {
+  for (const name of Object.keys(SDK_CALLS)) {
     const [first, second] = name.split('.')
     const [owner, method] = second ? [Reflect.get(roost, first), second] : [roost, first]
     const call = owner[method]?.bind(owner)
     if (!call) continue
     owner[method] = (/** @type {any[]} */ ...input) => {
       // `history` has a line for each of its options.
-      ran((name === 'history' && Object.keys(input[1] ?? {})[0]) || name)
+      notifyCall((name === 'history' && Object.keys(input[1] ?? {})[0]) || name)
       return call(...input)
     }
   }

@@ -5,10 +5,10 @@ import { showUnread, unreadBadge } from '/sdk/elements/unread.js'
 import { el, icon } from '../shared/dom.js'
 import { languageButton, onLanguage } from '../shared/language.js'
 import { SignInError, signIn, signOut } from '../shared/session.js'
-import { showLines } from './how.js'
+import { showSdkCalls } from './how.js'
 import { Nodes } from './nodes.js'
-import { open } from './opening.js'
-import { hueOf, introduce } from './people.js'
+import { playOpening } from './opening.js'
+import { hueOf, setPeople } from './people.js'
 import { Person } from './person.js'
 import { sampleButton } from './sample.js'
 import { Tally } from './tally.js'
@@ -16,50 +16,50 @@ import { say, translate } from './words.js'
 
 /** @typedef {import('../shared/session.js').ChatSession} ChatSession */
 
-const place = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id))
+const byId = (/** @type {string} */ id) => /** @type {HTMLElement} */ (document.getElementById(id))
 /** Announces a text to screen readers. @param {string} text */
 const announce = (text) => {
-  place('announcer').textContent = text
+  byId('announcer').textContent = text
 }
 
-place('tools').append(languageButton())
+byId('tools').append(languageButton())
 onLanguage(() => translate(document))
 signIn('chat').then(
-  (session) => (session ? start(session) : explain('needLink')),
+  (session) => (session ? start(session) : showSignInHelp('needLink')),
   (error) =>
-    explain(error instanceof SignInError && error.code === 'unauthorized' ? 'usedUp' : 'unreachable'),
+    showSignInHelp(error instanceof SignInError && error.code === 'unauthorized' ? 'usedUp' : 'unreachable'),
 )
 
 /** @param {ChatSession} session */
 function start({ people: signedIn, nodes, expires_at_ms, dev }) {
-  introduce(signedIn)
+  setPeople(signedIn)
   ignoreStrayDrops()
   const lines = el('ol', { class: 'lines' })
-  showLines(lines)
+  showSdkCalls(lines)
   const tally = new Tally()
   const users = signedIn.map(({ user }) => user)
-  const people = signedIn.map((who, index) => {
-    const others = users.filter((user) => user !== who.user)
+  const people = signedIn.map((account, index) => {
+    const others = users.filter((user) => user !== account.user)
     // Each user starts at a different node, since any node can serve any client.
-    const order = nodes.map((_, turn) => nodes[(turn + index) % nodes.length])
-    return new Person(who, order, { others, tally })
+    const order = nodes.map((_, offset) => nodes[(offset + index) % nodes.length])
+    return new Person(account, order, { others, tally })
   })
   // Only the most recently focused chat makes screen reader announcements.
-  const hear = (/** @type {Person} */ heard) => {
-    for (const person of people) person.chat.toggleAttribute('quiet', person !== heard)
+  const announceOnly = (/** @type {Person} */ active) => {
+    for (const person of people) person.chat.toggleAttribute('quiet', person !== active)
   }
-  for (const person of people) person.element.addEventListener('focusin', () => hear(person))
-  hear(people[0])
-  place('people').replaceChildren(...people.map(({ element }) => element))
+  for (const person of people) person.element.addEventListener('focusin', () => announceOnly(person))
+  announceOnly(people[0])
+  byId('people').replaceChildren(...people.map(({ element }) => element))
   switcher(people)
-  behind(lines, dev ? new Nodes(people, nodes, { tally, announce }).element : undefined)
+  setUpSidePanel(lines, dev ? new Nodes(people, nodes, { tally, announce }).element : undefined)
 
   const [ada, bo] = people
   if (bo) {
-    place('tools').prepend(sampleButton(ada, bo))
+    byId('tools').prepend(sampleButton(ada, bo))
     ada.chat.open({ to: bo.user })
     bo.chat.open({ to: ada.user })
-    open(ada, bo).catch(() => {})
+    playOpening(ada, bo).catch(() => {})
   } else {
     const stop = ada.roost.conversations.subscribe(([newest]) => {
       if (!newest || ada.chat.target) return
@@ -71,7 +71,7 @@ function start({ people: signedIn, nodes, expires_at_ms, dev }) {
     () => {
       for (const { roost } of people) roost.logout()
       signOut('chat')
-      explain('ended')
+      showSignInHelp('ended')
     },
     Math.min(expires_at_ms - Date.now(), 2 ** 31 - 1),
   )
@@ -98,15 +98,15 @@ function switcher(people) {
   const buttons = people.map((person) => {
     const unread = unreadBadge()
     const name = el('span')
-    person.counted = (count) => {
+    person.onUnreadChange = (count) => {
       name.textContent = isolate(person.name)
       showUnread(say, unread, count)
     }
-    person.counted(person.unread)
+    person.onUnreadChange(person.unread)
     const hue = hueOf(person.user)
     return el('button', { type: 'button', 'data-hue': hue, onclick: () => show(person) }, name, unread)
   })
-  place('who').append(...buttons)
+  byId('who').append(...buttons)
   show(people[0])
 }
 
@@ -114,8 +114,8 @@ function switcher(people) {
  * The "Behind the scenes" panel: beside the chat, or an overlay in a narrow window.
  * @param {HTMLElement} lines @param {HTMLElement} [nodes]
  */
-function behind(lines, nodes) {
-  const aside = place('behind')
+function setUpSidePanel(lines, nodes) {
+  const aside = byId('behind')
   const [title, how, api] = [el('h2'), el('p'), el('a', { href: '/api' })]
   const close = el('button', { class: 'icon-button leave', type: 'button' }, icon('close'))
   const label = el('span')
@@ -126,7 +126,7 @@ function behind(lines, nodes) {
     label,
   )
   aside.append(close, ...(nodes ? [nodes] : []), el('section', { class: 'how' }, title, how, lines, api))
-  place('tools').prepend(button)
+  byId('tools').prepend(button)
   const toggle = (/** @type {boolean} */ open) => {
     aside.classList.toggle('open', open)
     button.ariaExpanded = String(open)
@@ -151,10 +151,10 @@ function behind(lines, nodes) {
  * Without a session, explains how to get a sign-in link.
  * @param {'needLink' | 'usedUp' | 'ended' | 'unreachable'} why
  */
-function explain(why) {
+function showSignInHelp(why) {
   document.body.classList.add('alone')
   const [title, text] = [el('h2'), el('p')]
-  place('people').replaceChildren(
+  byId('people').replaceChildren(
     el('section', { class: 'explain' }, title, text, el('pre', { class: 'code' }, 'roost open')),
   )
   onLanguage(() => {

@@ -37,7 +37,7 @@ export class Nodes {
     this.tally = tally
     this.announce = announce
     this.list = el('ul', { class: 'nodes' })
-    this.figures = el('dl', { class: 'tally numbers' })
+    this.counters = el('dl', { class: 'tally numbers' })
     this.count = el('input', { class: 'switch', type: 'checkbox', role: 'switch', id: 'count' })
     const [title, how, label] = [el('h2'), el('p'), el('label', { htmlFor: 'count' })]
     this.element = el(
@@ -46,7 +46,7 @@ export class Nodes {
       title,
       how,
       this.list,
-      this.figures,
+      this.counters,
       el('div', { class: 'counting' }, label, this.count),
     )
     onLanguage(() => {
@@ -55,30 +55,30 @@ export class Nodes {
       label.textContent = say('count')
       label.title = say('countHow')
       this.#draw()
-      this.#tell()
+      this.#drawCounters()
     })
     this.count.onchange = () => {
-      if (this.count.checked) this.#countOn()
+      if (this.count.checked) this.#generateTraffic()
     }
     for (const { roost } of people) roost.status.subscribe(() => this.#draw())
-    this.#look()
+    this.#poll()
     setInterval(() => {
-      tally.pass(250, (user) =>
+      tally.advance(250, (user) =>
         people.some((one) => one.user === user && one.roost.status.value.state === 'online'),
       )
-      this.#tell()
+      this.#drawCounters()
     }, 250)
   }
 
-  async #look() {
+  async #poll() {
     for (;;) {
-      const found = await this.#ask('/v1/dev').catch(() => undefined)
+      const found = await this.#request('/v1/dev').catch(() => undefined)
       this.#nodes = found?.nodes ?? this.#nodes
       this.#draw()
-      const well = this.#nodes.every(({ up }) => up) && this.#nodes.some(({ leads }) => leads)
+      const isHealthy = this.#nodes.every(({ up }) => up) && this.#nodes.some(({ leads }) => leads)
       await new Promise((resolve) => {
         this.#wake = resolve
-        setTimeout(resolve, well ? POLL_MS : FAST_POLL_MS)
+        setTimeout(resolve, isHealthy ? POLL_MS : FAST_POLL_MS)
       })
     }
   }
@@ -87,9 +87,9 @@ export class Nodes {
    * Tries a request at each node in turn, since the one that served the page may be dead.
    * @param {string} path
    * @param {object} [body]
-   * @param {string} [except] the address of one that is not to be asked
+   * @param {string} [except] an address to skip
    */
-  async #ask(path, body, except) {
+  async #request(path, body, except) {
     const [{ token }] = this.people
     for (const address of new Set([location.host, ...this.addresses])) {
       if (address === except) continue
@@ -108,7 +108,7 @@ export class Nodes {
   async #kill({ id, address }) {
     this.#killed.set(id, Date.now() + POLL_MS)
     this.#draw()
-    const killed = await this.#ask('/v1/dev/kill', { node: id }, address).catch(() => undefined)
+    const killed = await this.#request('/v1/dev/kill', { node: id }, address).catch(() => undefined)
     if (killed) this.announce(say('killed', { id }))
     this.#wake()
   }
@@ -125,15 +125,15 @@ export class Nodes {
       row.kill.ariaLabel = say('killNode', { id })
       row.kill.disabled = !alive
       row.name.textContent = say('node', { id })
-      const here = this.people.filter(({ roost }) => {
+      const connected = this.people.filter(({ roost }) => {
         const { state, node } = roost.status.value
         return state === 'online' && node === id
       })
-      const users = here.map(({ user }) => user).join()
+      const users = connected.map(({ user }) => user).join()
       if (row.perch.dataset.users === users) continue
       row.perch.dataset.users = users
       row.perch.replaceChildren(
-        ...here.map((person) =>
+        ...connected.map((person) =>
           el('span', { class: 'bird', 'data-hue': hueOf(person.user), title: person.name }, bird(26)),
         ),
       )
@@ -154,27 +154,27 @@ export class Nodes {
     return row
   }
 
-  #tell() {
+  #drawCounters() {
     const { sent, received, lost } = this.tally
-    const figure = (/** @type {'sent' | 'received' | 'lost'} */ name, /** @type {number} */ value) =>
+    const counter = (/** @type {'sent' | 'received' | 'lost'} */ name, /** @type {number} */ value) =>
       el(
         'div',
         { class: name === 'lost' && value ? 'bad' : '' },
         el('dt', {}, say(name)),
         el('dd', {}, String(value)),
       )
-    const next = [figure('sent', sent), figure('received', received), figure('lost', lost)]
-    if (this.figures.textContent !== next.map((node) => node.textContent).join(''))
-      this.figures.replaceChildren(...next)
+    const next = [counter('sent', sent), counter('received', received), counter('lost', lost)]
+    if (this.counters.textContent !== next.map((node) => node.textContent).join(''))
+      this.counters.replaceChildren(...next)
   }
 
   /**
    * Generates traffic while the switch is on: the two users count up, each replying when the other's number arrives.
    */
-  async #countOn() {
+  async #generateTraffic() {
     const [one, other] = this.people
     if (!other) return
-    one.touched()
+    one.onInput()
     const last = one.roost
       .history({ to: other.user })
       .value.findLast(({ body }) => /^\d{1,9}$/.test(body ?? ''))

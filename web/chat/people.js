@@ -9,7 +9,7 @@ const DEMO = /^demo-[^-]+-(.+)$/
 let people = []
 
 /** @param {Person[]} list the session's users */
-export const introduce = (list) => {
+export const setPeople = (list) => {
   people = list
 }
 

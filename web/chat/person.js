@@ -19,19 +19,19 @@ import { say } from './words.js'
  */
 
 /** The content type that marks scripted messages, so that every client can label them. */
-export const BY_PAGE = 'text/plain; by=page'
+export const SCRIPTED_TYPE = 'text/plain; by=page'
 
 /** @param {Message} message @returns {import('/sdk/elements.js').Annotation} */
 const annotate = ({ content_type, sender }) => ({
-  label: content_type === BY_PAGE ? say('byPage') : undefined,
+  label: content_type === SCRIPTED_TYPE ? say('byPage') : undefined,
   part: hueOf(sender),
 })
 
 export class Person {
   /** Called when the visitor types here, to stop the scripted messages. */
-  touched = () => {}
+  onInput = () => {}
   /** Called when the unread count or the name changes. @type {(unread: number) => void} */
-  counted = () => {}
+  onUnreadChange = () => {}
 
   /** The unread count over all conversations. */
   unread = 0
@@ -85,31 +85,31 @@ export class Person {
   #listen() {
     const { roost, chat, user, page } = this
     roost.conversations.subscribe((list) => {
-      this.unread = list.reduce((sum, row) => sum + unreadOf(row), 0)
-      this.counted(this.unread)
+      this.unread = list.reduce((sum, conversation) => sum + unreadOf(conversation), 0)
+      this.onUnreadChange(this.unread)
     })
-    roost.status.subscribe(() => this.#tell())
-    roost.on('message', (message) => page.tally.saw(user, [message]))
+    roost.status.subscribe(() => this.#drawStatus())
+    roost.on('message', (message) => page.tally.recordReceived(user, [message]))
     // Also watch the history: messages sent before this device first connected cause no event.
     for (const to of page.others)
-      roost.history({ to }).subscribe((messages) => page.tally.saw(user, messages.slice(-1_000)))
-    chat.addEventListener('input', () => this.touched())
-    chat.addEventListener('roost-send', ({ detail }) => this.#count(detail.message, detail.sent))
+      roost.history({ to }).subscribe((messages) => page.tally.recordReceived(user, messages.slice(-1_000)))
+    chat.addEventListener('input', () => this.onInput())
+    chat.addEventListener('roost-send', ({ detail }) => this.#trackSend(detail.message, detail.sent))
     this.switch.onchange = () => {
       if (this.switch.checked) this.cable.plug()
-      else this.cable.pull()
-      this.#tell()
+      else this.cable.unplug()
+      this.#drawStatus()
     }
     this.profile.subscribe(() => this.#draw())
     onLanguage(() => this.#draw())
     this.phone.onclick = () => openPhone(this)
   }
 
-  #tell() {
+  #drawStatus() {
     const { state, node = 0 } = this.roost.status.value
-    const cut = this.cable.out
-    this.element.dataset.state = cut ? 'cut' : state
-    this.status.textContent = cut
+    const isOffline = this.cable.isUnplugged
+    this.element.dataset.state = isOffline ? 'cut' : state
+    this.status.textContent = isOffline
       ? say('cutLong')
       : state === 'online'
         ? say('connected', { node })
@@ -124,19 +124,19 @@ export class Person {
     this.picture.replaceChildren(avatar(url))
     this.switch.ariaLabel = say('connection', { name })
     this.phone.ariaLabel = this.phone.title = say('phone', { name })
-    this.counted(this.unread)
-    this.#tell()
+    this.onUnreadChange(this.unread)
+    this.#drawStatus()
   }
 
   /** Sends a scripted message. @param {Target} target @param {string} body */
   send(target, body) {
-    const sent = this.roost.send({ ...target, body, content_type: BY_PAGE })
-    this.#count(target, sent)
+    const sent = this.roost.send({ ...target, body, content_type: SCRIPTED_TYPE })
+    this.#trackSend(target, sent)
     return sent
   }
 
   /** @param {Target} target @param {Promise<Message>} sent */
-  #count(target, sent) {
+  #trackSend(target, sent) {
     const { others, tally } = this.page
     const to = target.to ?? this.roost.conversations.value.find(({ id }) => id === target.conversation)?.with
     tally.send(to ? others.filter((user) => user === to) : others, sent)

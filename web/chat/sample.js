@@ -7,8 +7,8 @@ import { say } from './words.js'
 
 /** @typedef {import('./person.js').Person} Person */
 
-/** The pause between two pieces of the streamed reply, in milliseconds. */
-const PIECE_MS = 70
+/** The pause between two chunks of the streamed reply, in milliseconds. */
+const CHUNK_DELAY_MS = 70
 
 /** @param {Person} ada @param {Person} bo */
 export function sampleButton(ada, bo) {
@@ -35,11 +35,11 @@ export function sampleButton(ada, bo) {
 
 /** @param {Person} ada @param {Person} bo */
 async function write(ada, bo) {
-  ada.touched()
+  ada.onInput()
   document.body.classList.add('sample')
-  const known = ada.roost.conversations.value.find(({ data }) => data?.sample)
+  const existing = ada.roost.conversations.value.find(({ data }) => data?.sample)
   const conversation =
-    known?.id ??
+    existing?.id ??
     (await bo.roost.createConversation({
       name: say('sampleGroup'),
       members: [ada.user],
@@ -47,7 +47,7 @@ async function write(ada, bo) {
     }))
   await ada.roost.sync()
   for (const { chat } of [ada, bo]) chat.open({ conversation })
-  if (known?.last) return
+  if (existing?.last) return
 
   const { seq: thread } = await bo.roost.send({ conversation, body: say('sampleQuestion') })
   await ada.roost.send({ conversation, thread, body: say('sampleOffer') })
@@ -59,7 +59,7 @@ async function write(ada, bo) {
   await ada.roost.react(conversation, photo.seq, '😮')
   await ada.roost.send({ conversation, body: `@${bo.name} ${say('sampleRoute')}`, mentions: [bo.user] })
   await bo.roost
-    .stream(conversation, pieces(say('sampleAnswer')), { content_type: 'text/markdown' })
+    .stream(conversation, chunks(say('sampleAnswer')), { content_type: 'text/markdown' })
     .catch((error) => {
       // The visitor may stop or recall the streamed reply.
       if (error.code !== 'forbidden' && error.code !== 'not_found') throw error
@@ -67,9 +67,9 @@ async function write(ada, bo) {
 }
 
 /** @param {string} text */
-async function* pieces(text) {
+async function* chunks(text) {
   for (let at = 0; at < text.length; at += 3) {
     yield text.slice(at, at + 3)
-    await new Promise((resolve) => setTimeout(resolve, PIECE_MS))
+    await new Promise((resolve) => setTimeout(resolve, CHUNK_DELAY_MS))
   }
 }

@@ -7,27 +7,27 @@
 export function drawScenery(variant) {
   const [width, height] = [720, 360]
   const canvas = Object.assign(document.createElement('canvas'), { width, height })
-  const pen = /** @type {CanvasRenderingContext2D} */ (canvas.getContext('2d'))
+  const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext('2d'))
   const hue = 215 + variant * 35
-  const sky = pen.createLinearGradient(0, 0, 0, 220)
+  const sky = context.createLinearGradient(0, 0, 0, 220)
   sky.addColorStop(0, `hsl(${hue} 70% 72%)`)
   sky.addColorStop(1, '#ffd9a8')
-  pen.fillStyle = sky
-  pen.fillRect(0, 0, width, height)
-  pen.fillStyle = '#fff6df'
-  pen.arc(500, 125, 42, 0, 7)
-  pen.fill()
+  context.fillStyle = sky
+  context.fillRect(0, 0, width, height)
+  context.fillStyle = '#fff6df'
+  context.arc(500, 125, 42, 0, 7)
+  context.fill()
   for (let ridge = 0; ridge < 4; ridge++) {
-    pen.beginPath()
-    pen.moveTo(0, height)
+    context.beginPath()
+    context.moveTo(0, height)
     for (let x = 0; x <= width; x += 24)
-      pen.lineTo(
+      context.lineTo(
         x,
         170 + ridge * 48 + 32 * Math.sin(x / 85 + ridge * 2 + variant) + 11 * Math.sin(x / 19 + ridge),
       )
-    pen.lineTo(width, height)
-    pen.fillStyle = `hsl(${hue} 34% ${64 - ridge * 14}%)`
-    pen.fill()
+    context.lineTo(width, height)
+    context.fillStyle = `hsl(${hue} 34% ${64 - ridge * 14}%)`
+    context.fill()
   }
   return canvas.toDataURL('image/jpeg').split(',')[1]
 }

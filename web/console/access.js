@@ -3,7 +3,7 @@
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
 import { choices } from './fields.js'
-import { ask, write } from './parts.js'
+import { confirmChange, setText } from './parts.js'
 import { time } from './words.js'
 import { say } from './words-access.js'
 
@@ -16,15 +16,15 @@ const CHANGES = /** @type {const} */ ({
 
 /**
  * Asks for confirmation, and resolves with whether it was done.
- * @param {import('./api.js').Api} api @param {string} user @param {keyof typeof CHANGES} what
+ * @param {import('./api.js').Api} api @param {string} user @param {keyof typeof CHANGES} action
  */
-export function changeAccess(api, user, what) {
-  const [method, route] = CHANGES[what]
-  return ask({
-    title: say(`${what}_title`, { user }),
-    says: say(`${what}_says`),
-    action: say(what),
-    danger: what !== 'unsuspend',
+export function changeAccess(api, user, action) {
+  const [method, route] = CHANGES[action]
+  return confirmChange({
+    title: say(`${action}_title`, { user }),
+    says: say(`${action}_says`),
+    action: say(action),
+    danger: action !== 'unsuspend',
     run: () => api.change(method, path`/v1/users/${user}/${route}`),
   })
 }
@@ -39,7 +39,7 @@ export function deleteUser(api, user) {
     ['keep', say('keep_messages')],
     ['remove', say('remove_messages')],
   ])
-  return ask({
+  return confirmChange({
     title: say('delete_title', { user }),
     says: say('delete_says'),
     field: messages.node,
@@ -53,27 +53,27 @@ export function accessOf(api, user) {
   const base = path`/v1/users/${user}`
   const note = el('p', { class: 'note warn', hidden: true })
   const signOut = el('button', { class: 'button', type: 'button' }, `${say('sign_out')}…`)
-  const turn = el('button', { class: 'button danger', type: 'button', hidden: true })
+  const toggle = el('button', { class: 'button danger', type: 'button', hidden: true })
   const remove = el('button', { class: 'button danger', type: 'button' }, `${say('delete')}…`)
-  const buttons = [signOut, turn, remove]
+  const buttons = [signOut, toggle, remove]
   let deleted = false
 
-  /** @param {keyof typeof CHANGES} what */
-  async function change(what) {
-    await changeAccess(api, user, what)
-    await look()
+  /** @param {keyof typeof CHANGES} action */
+  async function change(action) {
+    await changeAccess(api, user, action)
+    await refresh()
   }
 
-  async function look() {
+  async function refresh() {
     // The user's view reports it if no node answers.
     const state = await api.get(`${base}/suspension`).catch(() => undefined)
     if (!state || deleted) return
-    const what = state.suspended ? 'unsuspend' : 'suspend'
+    const action = state.suspended ? 'unsuspend' : 'suspend'
     note.hidden = !state.suspended
-    if (state.suspended) write(note, say('suspended', { time: time(state.since_ms) }))
-    write(turn, `${say(what)}…`)
-    turn.hidden = false
-    turn.onclick = () => change(what)
+    if (state.suspended) setText(note, say('suspended', { time: time(state.since_ms) }))
+    setText(toggle, `${say(action)}…`)
+    toggle.hidden = false
+    toggle.onclick = () => change(action)
   }
 
   signOut.onclick = () => change('sign_out')
@@ -81,14 +81,14 @@ export function accessOf(api, user) {
     deleted = await deleteUser(api, user)
     if (!deleted) return
     for (const button of buttons) button.hidden = true
-    write(note, say('deleted', { user }))
+    setText(note, say('deleted', { user }))
     note.hidden = false
     document.querySelector('h1')?.focus()
   }
-  return { buttons, note, look }
+  return { buttons, note, refresh }
 }
 
-/** The choice to revoke a device's tokens as it is removed. */
+/** A checkbox that also revokes a removed device's tokens. */
 export function revocation() {
   const box = el('input', { type: 'checkbox' })
   return { field: el('label', {}, box, ' ', say('revoke')), query: () => (box.checked ? '?revoke=true' : '') }

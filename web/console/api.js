@@ -11,11 +11,11 @@ const READ_TIMEOUT_MS = 6_000
 /** Longer than the ten seconds after which a node itself reports that a write has no quorum. */
 const WRITE_TIMEOUT_MS = 12_000
 /** The error codes for a missing quorum or a timeout. */
-const UNDECIDED = ['not_available', 'no_answer', 'deadline_exceeded']
+const UNAVAILABLE_CODES = ['not_available', 'no_answer', 'deadline_exceeded']
 /** The maximum attempts to update a setting that others change concurrently. */
 const MERGE_ATTEMPTS = 10
 
-/** The `ETag` of the last answer, which the next request sends as `If-Match`. @typedef {{ value?: string | null }} Tag */
+/** The `ETag` of the last response, which the next request sends as `If-Match`. @typedef {{ value?: string | null }} Tag */
 
 export class ApiError extends Error {
   /** @param {string} code @param {string} message @param {number} [status] */
@@ -40,29 +40,29 @@ export class Api {
 
   /**
    * @param {{ token: string, nodes: string[] }} session
-   * @param {() => void} [ended] called when a node says that the token has ended
+   * @param {() => void} [onTokenExpired] called when a node rejects the token
    */
-  constructor({ token, nodes }, ended = () => {}) {
+  constructor({ token, nodes }, onTokenExpired = () => {}) {
     this.token = token
-    this.ended = ended
+    this.onTokenExpired = onTokenExpired
     const others = nodes.filter((node) => node !== location.host)
     this.#origins = ['', ...others.map((node) => `${location.protocol}//${node}`)]
   }
 
   /** Whether the cluster is believed to have a quorum. Without one, a node takes ten seconds to refuse a request. */
-  serves = true
+  isAvailable = true
   /** The origins of unreachable nodes, which are tried last. @type {Set<string>} */
-  away = new Set()
+  unreachable = new Set()
 
   /** @param {string} path @returns {Promise<any>} */
   async get(path) {
     const local = `${path}${path.includes('?') ? '&' : '?'}local=true`
-    if (!this.serves) return this.#anywhere('GET', local)
+    if (!this.isAvailable) return this.#requestWithFailover('GET', local)
     try {
-      return await this.#anywhere('GET', path)
+      return await this.#requestWithFailover('GET', path)
     } catch (error) {
-      if (!(error instanceof ApiError) || !UNDECIDED.includes(error.code)) throw error
-      return await this.#anywhere('GET', local)
+      if (!(error instanceof ApiError) || !UNAVAILABLE_CODES.includes(error.code)) throw error
+      return await this.#requestWithFailover('GET', local)
     }
   }
 
@@ -73,7 +73,7 @@ export class Api {
   async change(method, path, body) {
     // A browser resolves these segments, so the request would change something else.
     if (/\/\.\.?(\/|\?|$)/.test(path)) throw new ApiError('dot_id', path)
-    return this.#anywhere(method, path, body)
+    return this.#requestWithFailover(method, path, body)
   }
 
   /**
@@ -83,9 +83,9 @@ export class Api {
   async merge(path, fields) {
     for (let attempt = 1; ; attempt++) {
       const tag = {}
-      const known = await this.#anywhere('GET', path, undefined, tag)
+      const current = await this.#requestWithFailover('GET', path, undefined, tag)
       try {
-        return await this.#anywhere('PUT', path, { ...known, ...fields }, tag)
+        return await this.#requestWithFailover('PUT', path, { ...current, ...fields }, tag)
       } catch (error) {
         if (!(error instanceof ApiError) || error.status !== 412 || attempt === MERGE_ATTEMPTS) throw error
       }
@@ -93,13 +93,13 @@ export class Api {
   }
 
   /** @param {string} method @param {string} path @param {unknown} [body] @param {Tag} [tag] */
-  async #anywhere(method, path, body, tag) {
+  async #requestWithFailover(method, path, body, tag) {
     let failure = new ApiError('not_available', 'no node answers')
-    let unknown = false
-    const last = (/** @type {string} */ origin) => Number(this.away.has(origin))
-    for (const origin of [...this.#origins].sort((a, b) => last(a) - last(b))) {
+    let outcomeUnknown = false
+    const rank = (/** @type {string} */ origin) => Number(this.unreachable.has(origin))
+    for (const origin of [...this.#origins].sort((a, b) => rank(a) - rank(b))) {
       // Once a live node has returned an error, unreachable nodes are not worth trying.
-      if (this.away.has(origin) && failure.status) break
+      if (this.unreachable.has(origin) && failure.status) break
       try {
         const timeoutMs = method === 'GET' ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS
         const value = await this.at(origin, path, { method, body, timeoutMs, tag })
@@ -110,9 +110,9 @@ export class Api {
       } catch (error) {
         if (!(error instanceof ApiError)) throw error
         // An earlier attempt, whose response was lost, deleted the resource.
-        if (unknown && method === 'DELETE' && error.status === 404) return {}
+        if (outcomeUnknown && method === 'DELETE' && error.status === 404) return {}
         if (error.status && error.status !== 503) throw error
-        unknown ||= !error.status
+        outcomeUnknown ||= !error.status
         if (error.status || failure.message === 'no node answers') failure = error
       }
     }
@@ -131,7 +131,7 @@ export class Api {
     if (body !== undefined) headers['Content-Type'] = 'application/json'
     if (tag?.value) headers['If-Match'] = tag.value
     let response
-    let said
+    let payload
     try {
       response = await fetch(origin + path, {
         method,
@@ -140,13 +140,13 @@ export class Api {
         signal: AbortSignal.timeout(timeoutMs),
         cache: 'no-store',
       })
-      said = text && response.ok ? await response.text() : await response.json()
+      payload = text && response.ok ? await response.text() : await response.json()
     } catch {
       throw new ApiError('no_answer', 'no answer')
     }
     if (response.ok && tag) tag.value = response.headers.get('ETag')
-    if (response.ok) return said
-    if (response.status === 401) this.ended()
-    throw new ApiError(said?.error?.code ?? 'internal', said?.error?.message ?? '', response.status)
+    if (response.ok) return payload
+    if (response.status === 401) this.onTokenExpired()
+    throw new ApiError(payload?.error?.code ?? 'internal', payload?.error?.message ?? '', response.status)
   }
 }

@@ -3,7 +3,7 @@
 import { isolate } from '/sdk/elements/direction.js'
 import { size, visibleName } from '/sdk/elements/file.js'
 import { el } from '../shared/dom.js'
-import { facts } from './parts.js'
+import { definitionList } from './parts.js'
 import { count, say, time } from './words.js'
 
 /**
@@ -15,7 +15,7 @@ import { count, say, time } from './words.js'
  */
 
 /** A one-line preview. @param {Message} message */
-export function line(message) {
+export function messagePreview(message) {
   if (!message.files?.length) return bodyLine(message)
   const names = say('files_named') + message.files.map(nameOf).map(isolate).join(', ')
   return el('span', { class: 'text' }, el('span', { class: 'hint' }, names), ' ', bodyLine(message))
@@ -44,21 +44,21 @@ function bodyLine({ body, body_base64: bytes }) {
 }
 
 /** The full message with its metadata. @param {Message} message */
-export function whole(message) {
+export function messageDetails(message) {
   /** @type {[string, import('../shared/dom.js').Child][]} */
-  const known = [
+  const properties = [
     [say('sender'), el('a', { href: `#/users/${encodeURIComponent(message.sender)}` }, message.sender)],
     [say('sent'), time(message.at_ms)],
   ]
-  if (message.expires_at_ms) known.push([say('expires'), time(message.expires_at_ms)])
-  if (message.content_type) known.push([say('type'), message.content_type])
-  if (message.client_id) known.push([say('client_id'), el('span', { class: 'code' }, message.client_id)])
-  if (message.files?.length) known.push([say('files'), el('ul', {}, ...message.files.map(entry))])
+  if (message.expires_at_ms) properties.push([say('expires'), time(message.expires_at_ms)])
+  if (message.content_type) properties.push([say('type'), message.content_type])
+  if (message.client_id) properties.push([say('client_id'), el('span', { class: 'code' }, message.client_id)])
+  if (message.files?.length) properties.push([say('files'), el('ul', {}, ...message.files.map(entry))])
   const text = message.body === undefined ? bodyLine(message) : message.body
   return el(
     'div',
     { class: 'stack' },
     text !== '' && el('div', { class: 'letter', dir: 'auto', tabIndex: 0 }, text),
-    facts(known),
+    definitionList(properties),
   )
 }

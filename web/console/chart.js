@@ -3,7 +3,7 @@
 const SVG = 'http://www.w3.org/2000/svg'
 
 /** @param {string} name @param {Record<string, string | number>} attributes */
-function shape(name, attributes) {
+function svgElement(name, attributes) {
   const node = document.createElementNS(SVG, name)
   for (const [key, value] of Object.entries(attributes)) node.setAttribute(key, String(value))
   return node
@@ -13,23 +13,23 @@ const WIDTH = 600
 const HEIGHT = 100
 
 /** The minimum number of points on the x axis. A shorter series is right-aligned. */
-export const LEAST = 30
+export const MIN_POINTS = 30
 
 /**
- * @returns {{ node: SVGElement, draw: (figures: number[], label: string) => void }} the newest value is on the right
+ * @returns {{ node: SVGElement, draw: (values: number[], label: string) => void }} the newest value is on the right
  */
 export function chart() {
   const node = /** @type {SVGElement} */ (
-    shape('svg', {
+    svgElement('svg', {
       viewBox: `0 0 ${WIDTH} ${HEIGHT}`,
       preserveAspectRatio: 'none',
       class: 'chart',
       role: 'img',
     })
   )
-  const area = shape('path', { class: 'area' })
-  const line = shape('path', { class: 'line', 'vector-effect': 'non-scaling-stroke' })
-  const grid = shape('path', {
+  const area = svgElement('path', { class: 'area' })
+  const line = svgElement('path', { class: 'line', 'vector-effect': 'non-scaling-stroke' })
+  const grid = svgElement('path', {
     class: 'grid',
     d: 'M0,1H600M0,34H600M0,67H600',
     'vector-effect': 'non-scaling-stroke',
@@ -37,13 +37,13 @@ export function chart() {
   node.append(grid, area, line)
   return {
     node,
-    draw(figures, label) {
-      const places = Math.max(LEAST, figures.length)
+    draw(values, label) {
+      const slots = Math.max(MIN_POINTS, values.length)
       // Scale to at least ten a second, or single messages would look like spikes.
-      const most = Math.max(10, ...figures) * 1.1
-      const points = figures.map((figure, index) => {
-        const x = WIDTH - ((figures.length - 1 - index) * WIDTH) / (places - 1)
-        return `${x.toFixed(1)},${(HEIGHT - (figure / most) * HEIGHT).toFixed(1)}`
+      const max = Math.max(10, ...values) * 1.1
+      const points = values.map((value, index) => {
+        const x = WIDTH - ((values.length - 1 - index) * WIDTH) / (slots - 1)
+        return `${x.toFixed(1)},${(HEIGHT - (value / max) * HEIGHT).toFixed(1)}`
       })
       const start = points[0]?.split(',')[0] ?? WIDTH
       line.setAttribute('d', points.length > 1 ? `M${points.join('L')}` : '')

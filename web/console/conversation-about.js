@@ -3,7 +3,7 @@
 import { isolate } from '/sdk/elements/direction.js'
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
-import { ask, facts } from './parts.js'
+import { confirmChange, definitionList } from './parts.js'
 import { count } from './words.js'
 import { say } from './words-members.js'
 
@@ -18,7 +18,7 @@ import { say } from './words-members.js'
  * @param {import('./api.js').Api} api @param {string} conversation
  * @param {{ open: (seq: number) => void, changed: () => void }} view `open` shows a message
  */
-export function aboutOf(api, conversation, { open, changed }) {
+export function detailsCard(api, conversation, { open, changed }) {
   const base = path`/v1/conversations/${conversation}`
   const change = el('button', { class: 'button small', type: 'button' }, say('rename'))
   const list = el('div')
@@ -32,7 +32,7 @@ export function aboutOf(api, conversation, { open, changed }) {
   /** @param {string} name the current name */
   async function rename(name) {
     const field = el('input', { class: 'field', name: 'name', value: name, autocomplete: 'off', dir: 'auto' })
-    const done = await ask({
+    const done = await confirmChange({
       title: say('rename_title'),
       says: say('rename_says'),
       field: el('label', { class: 'labelled' }, say('name'), field),
@@ -44,8 +44,8 @@ export function aboutOf(api, conversation, { open, changed }) {
   }
 
   /** @param {string} user */
-  async function admit(user) {
-    const done = await ask({
+  async function unban(user) {
+    const done = await confirmChange({
       title: say('unban_title', { user }),
       says: say('unban_says', { user }),
       action: say('unban_do'),
@@ -67,29 +67,35 @@ export function aboutOf(api, conversation, { open, changed }) {
 
   return {
     node,
-    /** @param {Conversation} it */
-    show(it) {
-      const { kind, picture, data = {}, pins = [], terms = {}, banned = [] } = it
+    /** @param {Conversation} details */
+    show(details) {
+      const { kind, picture, data = {}, pins = [], terms = {}, banned = [] } = details
       /** @type {[string, import('../shared/dom.js').Child][]} */
-      const known = []
-      if (picture) known.push([say('picture'), picture])
+      const properties = []
+      if (picture) properties.push([say('picture'), picture])
       const texts = Object.entries(data).map(([name, text]) =>
         el('li', {}, `${isolate(name)}: ${isolate(text)}`),
       )
-      if (texts.length) known.push([say('data'), el('ul', {}, ...texts)])
+      if (texts.length) properties.push([say('data'), el('ul', {}, ...texts)])
       if (kind !== 'direct') {
-        const who = kind === 'channel' ? 'admins' : 'members'
+        const defaultRole = kind === 'channel' ? 'admins' : 'members'
         for (const act of /** @type {const} */ (['write', 'add', 'change']))
-          known.push([say(`may_${act}`), say((terms[act] ?? who) === 'admins' ? 'admins' : 'all')])
-        known.push([say('newcomers'), say(terms.history === 'joined' ? 'since_joined' : 'whole_history')])
+          properties.push([
+            say(`may_${act}`),
+            say((terms[act] ?? defaultRole) === 'admins' ? 'admins' : 'all'),
+          ])
+        properties.push([
+          say('newcomers'),
+          say(terms.history === 'joined' ? 'since_joined' : 'whole_history'),
+        ])
       }
       const message = (/** @type {number} */ seq) => say('pinned_message', { seq: count(seq) })
-      if (pins.length) known.push([say('pins'), buttons(pins, message, open)])
-      if (banned.length) known.push([say('banned'), buttons(banned, (user) => user, admit)])
-      node.hidden = !known.length
+      if (pins.length) properties.push([say('pins'), buttons(pins, message, open)])
+      if (banned.length) properties.push([say('banned'), buttons(banned, (user) => user, unban)])
+      node.hidden = !properties.length
       change.hidden = kind === 'direct'
-      change.onclick = () => rename(it.name ?? '')
-      list.replaceChildren(facts(known))
+      change.onclick = () => rename(details.name ?? '')
+      list.replaceChildren(definitionList(properties))
     },
   }
 }

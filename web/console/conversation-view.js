@@ -5,11 +5,11 @@ import { openDialog } from '/sdk/elements/dialog.js'
 import { isolate } from '/sdk/elements/direction.js'
 import { el } from '../shared/dom.js'
 import { ApiError, path } from './api.js'
-import { line, whole } from './body.js'
-import { aboutOf } from './conversation-about.js'
+import { messageDetails, messagePreview } from './body.js'
+import { detailsCard } from './conversation-about.js'
 import { filesButton } from './files.js'
 import { membersOf } from './members.js'
-import { ask, jump, trouble, unknown, write } from './parts.js'
+import { confirmChange, errorNotice, jumpForm, notFoundNotice, setText } from './parts.js'
 import { Sequence } from './sequence.js'
 import { count, duration, say, time } from './words.js'
 
@@ -24,7 +24,7 @@ export function conversationView({ api }, conversation, query) {
   const kind = el('p', { class: 'hint' }, say('conversation'))
   const summary = el('p', { class: 'summary numbers' })
   const failure = el('div')
-  const finish = el('button', { class: 'button danger', type: 'button', hidden: true }, say('finish'))
+  const deleteButton = el('button', { class: 'button danger', type: 'button', hidden: true }, say('finish'))
   const files = filesButton(api, { conversation })
   let tail = 0
 
@@ -44,29 +44,32 @@ export function conversationView({ api }, conversation, query) {
           ? [el('span', { class: 'hint' }, `${say('taken_back')} / ${say('gone')}`)]
           : [
               el('span', { class: 'who' }, message.sender),
-              line(message),
+              messagePreview(message),
               el('span', { class: 'hint numbers when wide' }, time(message.at_ms)),
             ]),
     ],
-    press: (/** @type {Message} */ message) => read(message),
+    press: (/** @type {Message} */ message) => openMessage(message),
   })
 
-  const members = membersOf(api, conversation, () => describe())
-  const about = aboutOf(api, conversation, { open: (seq) => openPinned(seq), changed: () => describe() })
+  const members = membersOf(api, conversation, () => loadDetails())
+  const detailsView = detailsCard(api, conversation, {
+    open: (seq) => openPinned(seq),
+    changed: () => loadDetails(),
+  })
 
   /** @param {Message} message */
-  function read(message) {
+  function openMessage(message) {
     const { seq, sender } = message
-    const back = el('button', { class: 'button danger', type: 'button' }, say('take_back'))
-    const sheet = openDialog(
+    const recallButton = el('button', { class: 'button danger', type: 'button' }, say('take_back'))
+    const dialog = openDialog(
       say('message', { seq: count(seq) }),
-      el('div', { class: 'stack' }, whole(message), el('div', { class: 'actions' }, back)),
+      el('div', { class: 'stack' }, messageDetails(message), el('div', { class: 'actions' }, recallButton)),
       { close: say('close'), wide: true },
     )
-    sheet.addEventListener('click', ({ target }) => target instanceof HTMLAnchorElement && sheet.close())
-    back.onclick = async () => {
-      sheet.close()
-      const done = await ask({
+    dialog.addEventListener('click', ({ target }) => target instanceof HTMLAnchorElement && dialog.close())
+    recallButton.onclick = async () => {
+      dialog.close()
+      const done = await confirmChange({
         title: say('take_back_title', { seq: count(seq), sender }),
         says: say('take_back_says'),
         action: say('take_back_do'),
@@ -80,49 +83,51 @@ export function conversationView({ api }, conversation, query) {
   async function openPinned(seq) {
     messages.go(seq)
     const page = await api.get(`${base}/messages?after=${seq - 1}&limit=1`).catch(() => undefined)
-    if (page?.messages[0]?.seq === seq) read(page.messages[0])
+    if (page?.messages[0]?.seq === seq) openMessage(page.messages[0])
   }
 
-  finish.onclick = async () => {
-    const done = await ask({
+  deleteButton.onclick = async () => {
+    const done = await confirmChange({
       title: say('finish_title', { name: heading.textContent ?? conversation }),
       says: say('finish_says'),
       action: say('finish_do'),
       run: () => api.change('DELETE', base),
     })
-    if (done) describe()
+    if (done) loadDetails()
   }
 
-  async function describe() {
+  async function loadDetails() {
     try {
-      const it = await api.get(base)
-      tail = it.tail
-      finish.hidden = false
+      const details = await api.get(base)
+      tail = details.tail
+      deleteButton.hidden = false
       messages.show({ head: 1, tail })
-      members.show(it)
-      about.show(it)
-      const others = it.members
+      members.show(details)
+      detailsView.show(details)
+      const others = details.members
         .map((/** @type {import('./members.js').Member} */ { user }) => isolate(user))
         .join(' · ')
-      write(heading, it.name ?? (it.kind === 'direct' ? others : conversation))
-      write(kind, say(/** @type {'group'} */ (it.kind)))
-      const ttl = it.retention?.ttl_ms
+      setText(heading, details.name ?? (details.kind === 'direct' ? others : conversation))
+      setText(kind, say(/** @type {'group'} */ (details.kind)))
+      const ttl = details.retention?.ttl_ms
       const parts = [
         ...(heading.textContent === conversation ? [] : [conversation]),
-        say('made', { time: time(it.created_at_ms) }),
+        say('made', { time: time(details.created_at_ms) }),
         ttl ? say('kept_for', { duration: duration(ttl / 1000) }) : say('kept'),
       ]
-      write(summary, parts.join(' · '))
+      setText(summary, parts.join(' · '))
       failure.replaceChildren()
     } catch (error) {
-      const gone = error instanceof ApiError && error.status === 404
-      failure.replaceChildren(gone ? unknown(conversation, say('no_conversation')) : trouble(error, describe))
-      for (const part of [summary, finish, files, columns]) part.hidden = gone
+      const notFound = error instanceof ApiError && error.status === 404
+      failure.replaceChildren(
+        notFound ? notFoundNotice(conversation, say('no_conversation')) : errorNotice(error, loadDetails),
+      )
+      for (const part of [summary, deleteButton, files, columns]) part.hidden = notFound
     }
   }
 
   /** Polls for new messages. Fetching only the newest one avoids loading the member list. */
-  async function follow() {
+  async function pollTail() {
     const page = await api.get(`${base}/messages?limit=1`).catch(() => undefined)
     const newest = page?.messages.at(-1)?.seq ?? 0
     if (newest <= tail) return
@@ -140,16 +145,16 @@ export function conversationView({ api }, conversation, query) {
         'div',
         { class: 'card-head' },
         el('h2', {}, say('messages')),
-        jump((seq) => messages.go(seq)),
+        jumpForm((seq) => messages.go(seq)),
       ),
       messages.node,
     ),
-    el('div', { class: 'side' }, about.node, members.node),
+    el('div', { class: 'side' }, detailsView.node, members.node),
   )
-  describe().then(() => {
+  loadDetails().then(() => {
     if (query.has('seq') && heading.isConnected) openPinned(Number(query.get('seq')))
   })
-  const timer = setInterval(() => !document.hidden && follow(), POLL_MS)
+  const timer = setInterval(() => !document.hidden && pollTail(), POLL_MS)
   const node = el(
     'div',
     { class: 'record' },
@@ -157,7 +162,7 @@ export function conversationView({ api }, conversation, query) {
       'header',
       { class: 'title' },
       el('div', {}, kind, heading),
-      el('div', { class: 'actions' }, files, finish),
+      el('div', { class: 'actions' }, files, deleteButton),
     ),
     summary,
     failure,

@@ -34,11 +34,11 @@ export function choices(legend, type, options) {
 
 /**
  * Shows a secret until it is dismissed or the view is left. The page keeps no other copy.
- * @param {HTMLElement} place
+ * @param {HTMLElement} container
  * @param {string} title
  * @param {string} secret
  */
-export function showSecret(place, title, secret) {
+export function showSecret(container, title, secret) {
   const heading = el('h2', { tabIndex: -1 }, title)
   const done = el('button', { class: 'button', type: 'button' }, say('secret_saved'))
   const box = el(
@@ -53,6 +53,6 @@ export function showSecret(place, title, secret) {
     box.remove()
     document.querySelector('h1')?.focus()
   }
-  place.append(box)
+  container.append(box)
   heading.focus()
 }

@@ -1,7 +1,7 @@
 // Where the cluster's files are: on disk, in the bucket, and waiting to move.
 
 import { el } from '../shared/dom.js'
-import { write } from './parts.js'
+import { setText } from './parts.js'
 import { size } from './words.js'
 import { say } from './words-files.js'
 
@@ -12,10 +12,15 @@ export function fileTotals() {
     /** @param {import('./watch.js').Cluster} cluster */
     show({ nodes }) {
       /** @param {'files_on_disk' | 'files_in_bucket' | 'files_waiting'} name */
-      const most = (name) => Math.max(0, ...nodes.map((it) => (it.up && it.readings.at(-1)?.[name]) || 0))
-      const [disk, bucket, waiting] = [most('files_on_disk'), most('files_in_bucket'), most('files_waiting')]
+      const maxOverNodes = (name) =>
+        Math.max(0, ...nodes.map((member) => (member.up && member.samples.at(-1)?.[name]) || 0))
+      const [disk, bucket, waiting] = [
+        maxOverNodes('files_on_disk'),
+        maxOverNodes('files_in_bucket'),
+        maxOverNodes('files_waiting'),
+      ]
       node.hidden = disk + bucket === 0
-      write(node, say('totals', { disk: size(disk), bucket: size(bucket), waiting: size(waiting) }))
+      setText(node, say('totals', { disk: size(disk), bucket: size(bucket), waiting: size(waiting) }))
     },
   }
 }

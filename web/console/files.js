@@ -4,7 +4,7 @@ import { openDialog } from '/sdk/elements/dialog.js'
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
 import { listWithMore } from './more.js'
-import { ask, trouble } from './parts.js'
+import { confirmChange, errorNotice } from './parts.js'
 import { say as common, count, size } from './words.js'
 import { say } from './words-files.js'
 
@@ -31,7 +31,7 @@ function open(api, owner) {
     const remove = el('button', { class: 'button small danger', type: 'button' }, `${say('remove')}…`)
     remove.ariaLabel = `${remove.textContent} ${name}`
     remove.onclick = async () => {
-      const done = await ask({
+      const done = await confirmChange({
         title: say('remove_title', { name }),
         says: say('remove_says'),
         action: say('remove'),
@@ -39,7 +39,7 @@ function open(api, owner) {
       })
       if (!done) return
       for (const [entry, id] of rows) if (id === file.id) list.remove(entry)
-      quota?.look()
+      quota?.refresh()
     }
     const facts = [size(file.size), seq ? say('message', { seq: count(seq) }) : say(state), !quota && user]
     const entry = el(
@@ -77,13 +77,13 @@ function quotaOf(api, user) {
     placeholder: say('quota'),
   })
 
-  async function look() {
+  async function refresh() {
     try {
       const { used_bytes, quota_bytes, custom_quota } = await api.get(path`/v1/file-usage?user=${user}`)
       usage.textContent = say('usage', { used: size(used_bytes), quota: size(quota_bytes) })
       field.value = custom_quota ? String(quota_bytes / MIB) : ''
     } catch (error) {
-      usage.replaceChildren(trouble(error, look))
+      usage.replaceChildren(errorNotice(error, refresh))
     }
   }
 
@@ -92,7 +92,7 @@ function quotaOf(api, user) {
       api.change('PUT', path`/v1/users/${user}/file-quota`, {
         quota_bytes: field.value ? Math.round(field.valueAsNumber * MIB) : null,
       })
-    await ask({
+    await confirmChange({
       title: say('quota'),
       says: say('quota_says'),
       field,
@@ -100,14 +100,14 @@ function quotaOf(api, user) {
       danger: false,
       run,
     })
-    look()
+    refresh()
   }
 
-  look()
+  refresh()
   const button = el(
     'button',
     { class: 'button small', type: 'button', onclick: change },
     `${say('set_quota')}…`,
   )
-  return { node: el('div', { class: 'card-head' }, usage, button), look }
+  return { node: el('div', { class: 'card-head' }, usage, button), refresh }
 }

@@ -3,7 +3,7 @@
 import { el } from '../shared/dom.js'
 import { ApiError } from './api.js'
 import { choices, input, labelled, showSecret } from './fields.js'
-import { ask, copyable, trouble } from './parts.js'
+import { confirmChange, copyable, errorNotice } from './parts.js'
 import { say as common } from './words.js'
 import { say } from './words-filter.js'
 
@@ -68,7 +68,7 @@ export function filterView({ api }) {
       show(await api.get(PATH))
     } catch (error) {
       if (error instanceof ApiError && error.code === 'not_found') show(undefined)
-      else state.replaceChildren(trouble(error, load))
+      else state.replaceChildren(errorNotice(error, load))
     }
   }
 
@@ -93,11 +93,11 @@ export function filterView({ api }) {
     // Disabling the button would take the focus from it.
     if (saving) return
     saving = true
-    await save().catch((error) => result.replaceChildren(trouble(error)))
+    await save().catch((error) => result.replaceChildren(errorNotice(error)))
     saving = false
   }
   remove.onclick = async () => {
-    const done = await ask({
+    const done = await confirmChange({
       title: say('remove_title'),
       says: say('remove_says'),
       action: say('remove_do'),

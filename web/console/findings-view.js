@@ -14,7 +14,7 @@ export class Findings {
   node = el('section', { class: 'findings', hidden: true, ariaLabel: say('todo') })
   /**
    * The rendered findings by kind and subject, so that an update keeps them expanded and in place.
-   * @type {Map<string, { node: HTMLDetailsElement, said: string }>}
+   * @type {Map<string, { node: HTMLDetailsElement, json: string }>}
    */
   #shown = new Map()
 
@@ -34,14 +34,14 @@ export class Findings {
         this.#shown.delete(key)
       }
     for (const [index, finding] of found.entries()) {
-      const said = JSON.stringify(finding)
+      const json = JSON.stringify(finding)
       const old = this.#shown.get(keys[index])
-      if (old?.said === said && this.node.children[index] === old.node) continue
+      if (old?.json === json && this.node.children[index] === old.node) continue
       const open = finding.level === 'bad' || (!index && finding.level === 'warn')
-      const node = old?.said === said ? old.node : draw(finding, old ? old.node.open : open)
+      const node = old?.json === json ? old.node : draw(finding, old ? old.node.open : open)
       if (old && old.node !== node) old.node.replaceWith(node)
       if (this.node.children[index] !== node) this.node.insertBefore(node, this.node.children[index] ?? null)
-      this.#shown.set(keys[index], { node, said })
+      this.#shown.set(keys[index], { node, json })
     }
     this.node.hidden = !found.length
   }
@@ -53,8 +53,8 @@ const language = () => (tag() === 'en' ? 'en' : 'zh')
 function draw({ kind, level, values }, open) {
   const { title, means, todo } = FINDINGS[kind][language()]
   const steps = todo.map((line) => {
-    const text = fill(line, values)
-    return text.startsWith('$ ') ? copyable(text.slice(2)) : el('p', {}, ...marked(text))
+    const text = interpolate(line, values)
+    return text.startsWith('$ ') ? copyable(text.slice(2)) : el('p', {}, ...withCodeSpans(text))
   })
   return el(
     'details',
@@ -63,12 +63,12 @@ function draw({ kind, level, values }, open) {
       'summary',
       {},
       el('span', { class: `dot ${level === 'info' ? '' : level}` }),
-      el('h2', {}, fill(title, values)),
+      el('h2', {}, interpolate(title, values)),
     ),
     el(
       'div',
       { class: 'means' },
-      el('p', {}, ...marked(fill(means, values))),
+      el('p', {}, ...withCodeSpans(interpolate(means, values))),
       el('h3', {}, say('todo')),
       ...steps,
     ),
@@ -76,7 +76,7 @@ function draw({ kind, level, values }, open) {
 }
 
 /** @param {string} text @param {Finding['values']} values */
-const fill = (text, values) =>
+const interpolate = (text, values) =>
   text.replace(/\{(\w+)\}/g, (_, name) => {
     // A command is copied, so it gets no invisible characters.
     const shown = text.startsWith('$ ') ? String : isolate
@@ -87,5 +87,5 @@ const fill = (text, values) =>
   })
 
 /** Renders text between backquotes as code. @param {string} text */
-const marked = (text) =>
+const withCodeSpans = (text) =>
   text.split('`').map((part, index) => (index % 2 ? el('code', { class: 'code' }, part) : part))

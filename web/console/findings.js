@@ -3,7 +3,7 @@
 // A finding's `kind` selects its texts in words-findings.js, and its `values` fill their placeholders. The worst come
 // first.
 
-import { grown, rate } from './metrics.js'
+import { increase, rate } from './metrics.js'
 
 /** @typedef {import('./watch.js').Cluster} Cluster */
 /** @typedef {import('./watch.js').Node} Node */
@@ -14,29 +14,29 @@ import { grown, rate } from './metrics.js'
  */
 
 /** The replication lag, in log entries, that causes a warning. A busy cluster writes thousands a second. */
-const BEHIND = 20_000
+const LAG_WARNING_ENTRIES = 20_000
 /** The fractions of free disk space below which a finding is a warning, and urgent. */
-const SCARCE = 0.1
-const FULL = 0.03
+const DISK_WARNING_FRACTION = 0.1
+const DISK_URGENT_FRACTION = 0.03
 /** The free fraction of a node's storage limit below which the node itself warns. */
 const LOW_CAPACITY = 0.2
 /** How many metric samples count as recent: half a minute. */
-const RECENT_READINGS = 15
+const RECENT_SAMPLES = 15
 
 const ORDER = { bad: 0, warn: 1, info: 2 }
 
 /** @param {Cluster} cluster @returns {Finding[]} */
 export function findings(cluster) {
-  const found = [...ofAll(cluster), ...cluster.nodes.flatMap((node) => ofNode(node, cluster))]
+  const found = [...clusterFindings(cluster), ...cluster.nodes.flatMap((node) => nodeFindings(node, cluster))]
   return found.sort((a, b) => ORDER[a.level] - ORDER[b.level])
 }
 
 /** @param {Cluster} cluster @returns {Finding[]} */
-function ofAll({ nodes, serves, up, voters, needed, view, webhooks = [] }) {
+function clusterFindings({ nodes, isAvailable, up, voters, needed, view, webhooks = [] }) {
   /** @type {Finding[]} */
   const found = []
-  if (nodes.every((node) => node.asked && !node.up)) return [{ kind: 'nobody', level: 'bad', values: {} }]
-  if (!serves && view)
+  if (nodes.every((node) => node.polled && !node.up)) return [{ kind: 'nobody', level: 'bad', values: {} }]
+  if (!isAvailable && view)
     found.push({ kind: up < needed ? 'majority' : 'election', level: 'bad', values: { up, voters, needed } })
   const alarm = nodes.find((node) => node.up && node.view?.alarm)?.view?.alarm
   if (alarm) found.push({ kind: 'alarm', level: 'bad', values: { alarm } })
@@ -49,7 +49,7 @@ function ofAll({ nodes, serves, up, voters, needed, view, webhooks = [] }) {
   if (versions.length > 1)
     found.push({ kind: 'versions', level: 'info', values: { versions: versions.sort().join(', ') } })
   if (view && voters === 2) found.push({ kind: 'two', level: 'info', values: {} })
-  return [...found, ...ofWarnings(nodes), ...webhooks.flatMap(ofWebhook)]
+  return [...found, ...warningFindings(nodes), ...webhooks.flatMap(webhookFindings)]
 }
 
 /** @param {string} code of a warning @param {string} name @returns {Kind} */
@@ -60,7 +60,7 @@ function kindOf(code, name) {
 }
 
 /** The warnings that the nodes report, each once. @param {Node[]} nodes @returns {Finding[]} */
-function ofWarnings(nodes) {
+function warningFindings(nodes) {
   /** @type {Map<string, Finding>} */
   const found = new Map()
   for (const { id, up, view } of nodes)
@@ -80,15 +80,15 @@ function ofWarnings(nodes) {
 }
 
 /** @param {import('./watch.js').Webhook} webhook @returns {Finding[]} */
-function ofWebhook({ id: webhook, url, paused, lag, last_error: error, next_try_ms: next }) {
+function webhookFindings({ id: webhook, url, paused, lag, last_error: error, next_try_ms: next }) {
   if (paused) return [{ kind: 'paused', level: 'warn', values: { webhook, why: paused, lag } }]
   // An error without a scheduled retry concerns the webhook's reply; the delivery itself succeeded.
   return error && next ? [{ kind: 'failing', level: 'warn', values: { webhook, url, error, lag } }] : []
 }
 
 /** @param {Node} node @param {Cluster} cluster @returns {Finding[]} */
-function ofNode(node, { up, needed, serves, voters }) {
-  const { id, view, address, readings } = node
+function nodeFindings(node, { up, needed, isAvailable, voters }) {
+  const { id, view, address, samples } = node
   const host = address.replace(/:\d+$/, '')
   /** @type {Finding[]} */
   const found = []
@@ -96,12 +96,12 @@ function ofNode(node, { up, needed, serves, voters }) {
   const add = (kind, level, values = {}) =>
     found.push({ kind, level, values: { node: id, address, host, ...values } })
 
-  if (!node.asked) return found
+  if (!node.polled) return found
   if (!node.up || !view) {
-    if (node.heard) add('hidden', 'info')
+    if (node.replicating) add('hidden', 'info')
     else if (node.replica) add('replicaAway', 'warn')
     // Without a quorum, a single cluster-wide finding reports the outage and its remedy.
-    else if (serves) add(up === needed ? 'last' : 'away', 'warn', { spare: up - needed, up, voters })
+    else if (isAvailable) add(up === needed ? 'last' : 'away', 'warn', { spare: up - needed, up, voters })
     return found
   }
   if (view.removed) {
@@ -111,27 +111,31 @@ function ofNode(node, { up, needed, serves, voters }) {
   const ahead = view.time?.clock === 'contradicted' ? view.time.ahead_ms : 0
   if (ahead) add(ahead > 0 ? 'ahead' : 'late', 'warn', { seconds: Math.round(Math.abs(ahead) / 1000) })
   // A node that refuses clients reports the reason in its own warning.
-  const unfit = view.warnings?.some(({ code }) => code.endsWith('_not_serving'))
-  if (serves && node.why && !unfit) add('catching', 'info')
-  else if ((node.behind ?? 0) > BEHIND) add('behind', 'warn', { behind: node.behind ?? 0 })
+  const notServing = view.warnings?.some(({ code }) => code.endsWith('_not_serving'))
+  if (isAvailable && node.why && !notServing) add('catching', 'info')
+  else if ((node.behind ?? 0) > LAG_WARNING_ENTRIES) add('behind', 'warn', { behind: node.behind ?? 0 })
 
-  const { disk_free, disk_size } = readings.at(-1) ?? {}
+  const { disk_free, disk_size } = samples.at(-1) ?? {}
   // Prefer the node's reported storage limit to the size of its disk.
   const { used, most: size } = view.room ?? { used: 0, most: disk_size }
   const free = view.room ? Math.max(0, view.room.most - used) : disk_free
-  if (free !== undefined && size && free / size < (view.room ? LOW_CAPACITY : SCARCE))
-    add(node.replica ? 'replicaDisk' : 'disk', free / size < FULL && !node.replica ? 'bad' : 'warn', {
-      free_bytes: free,
-      percent: Math.floor((100 * free) / size),
-    })
+  if (free !== undefined && size && free / size < (view.room ? LOW_CAPACITY : DISK_WARNING_FRACTION))
+    add(
+      node.replica ? 'replicaDisk' : 'disk',
+      free / size < DISK_URGENT_FRACTION && !node.replica ? 'bad' : 'warn',
+      {
+        free_bytes: free,
+        percent: Math.floor((100 * free) / size),
+      },
+    )
 
-  const recent = readings.slice(-RECENT_READINGS)
+  const recent = samples.slice(-RECENT_SAMPLES)
   const [first, last] = [recent[0], recent.at(-1)]
   if (!first || !last || recent.length < 2) return found
   if ((rate(recent, 'overloaded_total') ?? 0) > 0.2) add('overloaded', 'warn')
-  const refused = grown(first, last, 'refused_total')
+  const refused = increase(first, last, 'refused_total')
   if (refused > 0) add('refused', 'warn', { count: refused })
-  const slow = grown(first, last, 'slow_total')
+  const slow = increase(first, last, 'slow_total')
   if (slow > 0) add('slow', 'info', { count: slow })
   return found
 }

@@ -16,11 +16,11 @@ import { el, icon } from '../shared/dom.js'
 import { languageButton, onLanguage } from '../shared/language.js'
 import { SignInError, signIn, signOut } from '../shared/session.js'
 import { Api, path } from './api.js'
-import { clusterView, verdict } from './cluster-view.js'
+import { clusterView, healthSummary } from './cluster-view.js'
 import { conversationView } from './conversation-view.js'
 import { filterView } from './filter-view.js'
 import { findings } from './findings.js'
-import { copyable, write } from './parts.js'
+import { copyable, setText } from './parts.js'
 import { policiesView } from './policies-view.js'
 import { pushView } from './push-view.js'
 import { reportsView } from './reports-view.js'
@@ -48,7 +48,7 @@ const VIEWS = {
   tokens: tokensView,
 }
 /** The views that need no ID. */
-const ALONE = ['users', 'search', 'reports', 'filter', 'webhooks', 'push', 'policies', 'tokens']
+const VIEWS_WITHOUT_ID = ['users', 'search', 'reports', 'filter', 'webhooks', 'push', 'policies', 'tokens']
 
 /** Stored in `history.state`, to explain after a reload why there is no session. */
 const ENDED = 'ended'
@@ -56,7 +56,7 @@ const ENDED = 'ended'
 /** @param {Context} context @returns {View} */
 function view(context) {
   const [, name, id, query] = /^#\/(\w+)(?:\/(.+?))?(\?seq=\d+)?$/.exec(location.hash) ?? []
-  if (ALONE.includes(name) || (id && name in VIEWS))
+  if (VIEWS_WITHOUT_ID.includes(name) || (id && name in VIEWS))
     return VIEWS[name](context, id ? decodeURIComponent(id) : '', new URLSearchParams(query))
   return clusterView(context)
 }
@@ -66,17 +66,17 @@ function run(context) {
   const main = el('main', { id: 'main' })
   /** @type {View | undefined} */
   let current
-  let header = frame(context)
+  let header = pageHeader(context)
 
-  /** @param {boolean} moved whether the user navigated to another view */
-  const show = (moved) => {
+  /** @param {boolean} navigated whether the user navigated to another view */
+  const show = (navigated) => {
     document.querySelector('dialog')?.close()
     current?.stop()
     current = view(context)
     main.replaceChildren(current.node)
     document.title = `${isolate(current.title)} · Roost`
-    header.mark()
-    if (!moved) return
+    header.markCurrentLink()
+    if (!navigated) return
     scrollTo(0, 0)
     main.querySelector('h1')?.focus({ preventScroll: true })
   }
@@ -84,7 +84,7 @@ function run(context) {
   addEventListener('hashchange', () => show(true))
   onLanguage(() => {
     header.stop()
-    const next = frame(context)
+    const next = pageHeader(context)
     // The language switch is in the header that is being replaced, so restore its focus.
     const switched = header.node.contains(document.activeElement)
     header.node.replaceWith(next.node)
@@ -95,19 +95,19 @@ function run(context) {
 }
 
 /** The header shared by all views. @param {Context} context */
-function frame({ api, watch }) {
+function pageHeader({ api, watch }) {
   const links = [
-    { href: '#/', name: say('cluster'), is: /^(#\/?)?$/ },
-    { href: '#/users', name: say('users'), is: /^#\/users/ },
-    { href: '#/search', name: say('search'), is: /^#\/search/ },
-    { href: '#/reports', name: say('reports'), is: /^#\/reports/ },
-    { href: '#/filter', name: say('filter'), is: /^#\/filter/ },
-    { href: '#/webhooks', name: say('webhooks'), is: /^#\/webhooks/ },
-    { href: '#/push', name: say('push'), is: /^#\/push/ },
-    { href: '#/policies', name: say('policies'), is: /^#\/policies/ },
-    { href: '#/tokens', name: say('tokens'), is: /^#\/tokens/ },
-    { href: '/api', name: say('reference'), is: /^#\/api/ },
-  ].map(({ href, name, is }) => ({ is, link: el('a', { href }, name) }))
+    { href: '#/', name: say('cluster'), pattern: /^(#\/?)?$/ },
+    { href: '#/users', name: say('users'), pattern: /^#\/users/ },
+    { href: '#/search', name: say('search'), pattern: /^#\/search/ },
+    { href: '#/reports', name: say('reports'), pattern: /^#\/reports/ },
+    { href: '#/filter', name: say('filter'), pattern: /^#\/filter/ },
+    { href: '#/webhooks', name: say('webhooks'), pattern: /^#\/webhooks/ },
+    { href: '#/push', name: say('push'), pattern: /^#\/push/ },
+    { href: '#/policies', name: say('policies'), pattern: /^#\/policies/ },
+    { href: '#/tokens', name: say('tokens'), pattern: /^#\/tokens/ },
+    { href: '/api', name: say('reference'), pattern: /^#\/api/ },
+  ].map(({ href, name, pattern }) => ({ pattern, link: el('a', { href }, name) }))
 
   const field = el('input', {
     class: 'field',
@@ -122,13 +122,13 @@ function frame({ api, watch }) {
   search.onsubmit = async (event) => {
     event.preventDefault()
     const id = field.value.trim()
-    if (id) location.hash = `#/${await whose(api, id)}/${encodeURIComponent(id)}`
+    if (id) location.hash = `#/${await viewForId(api, id)}/${encodeURIComponent(id)}`
   }
 
   const dot = el('span', { class: 'dot' })
   const sentence = el('span', { class: 'hidden-text' })
-  const leave = el('button', { class: 'button quiet small', type: 'button' }, say('leave'))
-  leave.onclick = () => end('')
+  const signOutButton = el('button', { class: 'button quiet small', type: 'button' }, say('leave'))
+  signOutButton.onclick = () => endSession('')
   const language = languageButton()
   const node = el(
     'header',
@@ -144,17 +144,17 @@ function frame({ api, watch }) {
     ),
     el('nav', { ariaLabel: say('main') }, ...links.map(({ link }) => link)),
     search,
-    el('div', { class: 'end' }, language, leave),
+    el('div', { class: 'end' }, language, signOutButton),
   )
   const stop = watch.subscribe((cluster) => {
-    const now = verdict(findings(cluster), cluster)
+    const now = healthSummary(findings(cluster), cluster)
     dot.className = `dot ${now.level}`
-    write(sentence, now.sentence)
+    setText(sentence, now.sentence)
   })
-  const mark = () => {
-    for (const { link, is } of links) link.ariaCurrent = is.test(location.hash) ? 'page' : null
+  const markCurrentLink = () => {
+    for (const { link, pattern } of links) link.ariaCurrent = pattern.test(location.hash) ? 'page' : null
   }
-  return { node, stop, mark, language }
+  return { node, stop, markCurrentLink, language }
 }
 
 /** Handles the skip link, since the router would treat `#main` as a view. @param {Event} event */
@@ -167,15 +167,15 @@ function skip(event) {
  * Asks the cluster whether an ID belongs to a user or a conversation, since both look alike.
  * @param {Api} api @param {string} id
  */
-async function whose(api, id) {
+async function viewForId(api, id) {
   const queue = await api.get(`${path`/v1/users/${id}/queue`}?limit=1`).catch(() => undefined)
   if (queue?.tail) return 'users'
-  const there = await api.get(`${path`/v1/conversations/${id}/members`}?limit=1`).catch(() => undefined)
-  return there ? 'conversations' : 'users'
+  const members = await api.get(`${path`/v1/conversations/${id}/members`}?limit=1`).catch(() => undefined)
+  return members ? 'conversations' : 'users'
 }
 
 /** Shows how to sign in. @param {'sign_in_how' | 'sign_in_old' | 'sign_in_ended' | 'sign_in_away'} why */
-function ask(why) {
+function showSignIn(why) {
   onLanguage(() =>
     document.body.replaceChildren(
       el(
@@ -192,7 +192,7 @@ function ask(why) {
 }
 
 /** Signs out and reloads, so that nothing of the session stays in memory. @param {string} why */
-function end(why) {
+function endSession(why) {
   signOut('console')
   history.replaceState(why, '')
   location.reload()
@@ -201,12 +201,12 @@ function end(why) {
 async function start() {
   try {
     const session = await signIn('console')
-    if (!session) return ask(history.state === ENDED ? 'sign_in_ended' : 'sign_in_how')
+    if (!session) return showSignIn(history.state === ENDED ? 'sign_in_ended' : 'sign_in_how')
     history.replaceState(null, '')
-    const api = new Api(session, () => end(ENDED))
+    const api = new Api(session, () => endSession(ENDED))
     run({ api, watch: new Watch(api, session.nodes) })
   } catch (error) {
-    ask(error instanceof SignInError && error.code === 'unauthorized' ? 'sign_in_old' : 'sign_in_away')
+    showSignIn(error instanceof SignInError && error.code === 'unauthorized' ? 'sign_in_old' : 'sign_in_away')
   }
 }
 

@@ -4,18 +4,18 @@ import { openDialog } from '/sdk/elements/dialog.js'
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
 import { Pages } from './pages.js'
-import { ask, small } from './parts.js'
+import { confirmChange, inlineForm } from './parts.js'
 import { count, time } from './words.js'
 import { say } from './words-members.js'
 
 /** @typedef {{ user: string, role: 'owner' | 'admin' | 'member', read: number, muted_until_ms?: number }} Member */
-/** @typedef {'rights' | 'mute' | 'unmute' | 'ban' | 'remove'} Act */
+/** @typedef {'rights' | 'mute' | 'unmute' | 'ban' | 'remove'} Action */
 
 /** The mute durations, in hours; `undefined` is indefinite. */
-const MUTES = /** @type {const} */ ({ hour: 1, day: 24, week: 168, ever: undefined })
+const MUTE_HOURS = /** @type {const} */ ({ hour: 1, day: 24, week: 168, ever: undefined })
 const HOUR = 3_600_000
 /** The largest time that a `Date` can hold. */
-const LAST_DATE = 8.64e15
+const MAX_DATE_MS = 8.64e15
 
 /**
  * @param {import('./api.js').Api} api @param {string} conversation
@@ -23,10 +23,10 @@ const LAST_DATE = 8.64e15
  */
 export function membersOf(api, conversation, changed) {
   const base = path`/v1/conversations/${conversation}`
-  const at = (/** @type {string} */ user) => base + path`/members/${user}`
+  const memberPath = (/** @type {string} */ user) => base + path`/members/${user}`
   let tail = 0
   /** A direct conversation's members cannot change. */
-  let fixed = true
+  let isDirect = true
 
   const list = new Pages({
     label: say('members'),
@@ -43,7 +43,7 @@ export function membersOf(api, conversation, changed) {
       ...(muted ? [el('span', { class: 'badge warn' }, say('muted'))] : []),
       el('span', { class: 'hint numbers when' }, progress(read)),
     ],
-    press: (member) => meet(member),
+    press: (member) => openMemberDialog(member),
   })
 
   /** @param {number} seq */
@@ -52,62 +52,67 @@ export function membersOf(api, conversation, changed) {
 
   /**
    * The actions available for a member. The owner and admins cannot be muted or banned.
-   * @param {Member} member @returns {Act[]}
+   * @param {Member} member @returns {Action[]}
    */
-  function acts({ role, muted_until_ms: muted }) {
-    if (fixed) return []
+  function availableActions({ role, muted_until_ms: muted }) {
+    if (isDirect) return []
     if (role === 'owner') return ['remove']
     return role === 'admin' ? ['rights', 'remove'] : ['rights', muted ? 'unmute' : 'mute', 'ban', 'remove']
   }
 
   /** @param {Member} member */
-  function meet(member) {
+  function openMemberDialog(member) {
     const { user, role, read, muted_until_ms: muted } = member
-    const look = el(
+    const userLink = el(
       'a',
       { class: 'button', href: `#/users/${encodeURIComponent(user)}` },
       say('look_at', { user }),
     )
-    const buttons = acts(member).map((act) => {
+    const buttons = availableActions(member).map((act) => {
       const kind = act === 'ban' || act === 'remove' ? 'button danger' : 'button'
       const onclick = () => {
-        sheet.close()
-        carryOut(act, member)
+        dialog.close()
+        performAction(act, member)
       }
       return el('button', { class: kind, type: 'button', onclick }, say(act))
     })
-    const known = [say(role), progress(read)]
-    if (muted) known.push(muted > LAST_DATE ? say('muted') : say('muted_until', { time: time(muted) }))
-    const sheet = openDialog(
+    const properties = [say(role), progress(read)]
+    if (muted) properties.push(muted > MAX_DATE_MS ? say('muted') : say('muted_until', { time: time(muted) }))
+    const dialog = openDialog(
       user,
       el(
         'div',
         { class: 'stack' },
-        el('p', {}, known.join(' · ')),
-        el('div', { class: 'actions' }, look, ...buttons),
+        el('p', {}, properties.join(' · ')),
+        el('div', { class: 'actions' }, userLink, ...buttons),
       ),
       { close: say('close') },
     )
-    look.onclick = () => sheet.close()
+    userLink.onclick = () => dialog.close()
   }
 
-  /** Asks for confirmation, and performs the action. @param {Act} act @param {Member} member */
-  async function carryOut(act, { user, role }) {
+  /** Asks for confirmation, and performs the action. @param {Action} act @param {Member} member */
+  async function performAction(act, { user, role }) {
     const choice = el('select', { class: 'field' })
-    const options = act === 'rights' ? ['member', 'admin', 'owner'] : act === 'mute' ? Object.keys(MUTES) : []
-    for (const value of options) choice.append(el('option', { value }, say(/** @type {Act} */ (value))))
+    const options =
+      act === 'rights' ? ['member', 'admin', 'owner'] : act === 'mute' ? Object.keys(MUTE_HOURS) : []
+    for (const value of options) choice.append(el('option', { value }, say(/** @type {Action} */ (value))))
     if (act === 'rights') choice.value = role
     const runs = {
-      rights: () => api.change('PUT', `${at(user)}/role`, { role: choice.value }),
+      rights: () => api.change('PUT', `${memberPath(user)}/role`, { role: choice.value }),
       mute: () => {
-        const hours = MUTES[/** @type {keyof typeof MUTES} */ (choice.value)]
-        return api.change('PUT', `${at(user)}/mute`, hours ? { until_ms: Date.now() + hours * HOUR } : {})
+        const hours = MUTE_HOURS[/** @type {keyof typeof MUTE_HOURS} */ (choice.value)]
+        return api.change(
+          'PUT',
+          `${memberPath(user)}/mute`,
+          hours ? { until_ms: Date.now() + hours * HOUR } : {},
+        )
       },
-      unmute: () => api.change('DELETE', `${at(user)}/mute`),
+      unmute: () => api.change('DELETE', `${memberPath(user)}/mute`),
       ban: () => api.change('PUT', base + path`/banned/${user}`),
-      remove: () => api.change('DELETE', at(user)),
+      remove: () => api.change('DELETE', memberPath(user)),
     }
-    const done = await ask({
+    const done = await confirmChange({
       title: say(`${act}_title`, { user }),
       says: say(`${act}_says`, { user }),
       field: options.length
@@ -122,13 +127,13 @@ export function membersOf(api, conversation, changed) {
     if (act === 'ban') changed()
   }
 
-  const add = small({ name: 'member', label: say('user_id'), action: say('add') }, async (user) => {
-    const done = await ask({
+  const add = inlineForm({ name: 'member', label: say('user_id'), action: say('add') }, async (user) => {
+    const done = await confirmChange({
       title: say('add_title', { user }),
       says: say('add_says', { user }),
       action: say('add'),
       danger: false,
-      run: () => api.change('PUT', at(user)),
+      run: () => api.change('PUT', memberPath(user)),
     })
     if (!done) return
     add.reset()
@@ -146,8 +151,8 @@ export function membersOf(api, conversation, changed) {
     /** @param {{ kind: string, tail: number }} it the conversation */
     show(it) {
       tail = it.tail
-      fixed = it.kind === 'direct'
-      add.hidden = fixed
+      isDirect = it.kind === 'direct'
+      add.hidden = isDirect
       list.rows.refresh()
     },
   }

@@ -1,4 +1,4 @@
-// Parses a node's Prometheus `/metrics`, and computes rates from successive samples (readings).
+// Parses a node's Prometheus `/metrics`, and computes rates from successive samples.
 
 /** @typedef {{ name: string, labels: Record<string, string>, value: number }} Metric */
 
@@ -16,7 +16,7 @@ export function parse(exposition) {
  * Extracts the values that the console shows. Those ending in `_total` are counters, which reset on restart.
  * @param {Metric[]} metrics
  */
-export function reading(metrics) {
+export function toSample(metrics) {
   /** @param {string} name @param {Record<string, string>} [labels] */
   const sum = (name, labels = {}) => {
     const found = metrics.filter(
@@ -47,27 +47,27 @@ export function reading(metrics) {
   }
 }
 
-/** @typedef {ReturnType<typeof reading>} Reading */
+/** @typedef {ReturnType<typeof toSample>} Sample */
 /** @typedef {'sent_total' | 'pushed_total' | 'overloaded_total' | 'slow_total' | 'refused_total' | 'cpu_total' | 'written_total'} Counter */
 
 /**
- * A counter's increase between two readings, allowing for a reset by a restart.
- * @param {Reading} before @param {Reading} after @param {Counter} counter
+ * A counter's increase between two samples, allowing for a reset by a restart.
+ * @param {Sample} before @param {Sample} after @param {Counter} counter
  */
-export const grown = (before, after, counter) =>
+export const increase = (before, after, counter) =>
   after[counter] >= before[counter] ? after[counter] - before[counter] : after[counter]
 
 /** The window for rates, in milliseconds: long enough to be stable under a steady load. */
-const SPAN = 10_000
+const RATE_WINDOW_MS = 10_000
 
-/** A counter's rate per second over the newest readings. @param {Reading[]} readings @param {Counter} counter */
-export function rate(readings, counter) {
-  const last = readings.at(-1)
-  if (!last || readings.length < 2) return undefined
-  let first = readings.length - 2
-  while (first > 0 && last.at - readings[first].at < SPAN) first -= 1
+/** A counter's rate per second over the newest samples. @param {Sample[]} samples @param {Counter} counter */
+export function rate(samples, counter) {
+  const last = samples.at(-1)
+  if (!last || samples.length < 2) return undefined
+  let first = samples.length - 2
+  while (first > 0 && last.at - samples[first].at < RATE_WINDOW_MS) first -= 1
   let total = 0
-  for (let index = first; index < readings.length - 1; index += 1)
-    total += grown(readings[index], readings[index + 1], counter)
-  return (total * 1000) / (last.at - readings[first].at)
+  for (let index = first; index < samples.length - 1; index += 1)
+    total += increase(samples[index], samples[index + 1], counter)
+  return (total * 1000) / (last.at - samples[first].at)
 }

@@ -1,26 +1,26 @@
 // A paginated list with a button that loads more, for entries that have their own buttons.
 
 import { el } from '../shared/dom.js'
-import { trouble } from './parts.js'
+import { errorNotice } from './parts.js'
 import { say } from './words.js'
 
 /**
- * Gives the page after a cursor; the first one after `undefined`. `next` is `null` at the end.
+ * Loads the page after a cursor, or the first page without one. `next` is `null` at the end.
  * @typedef {(after?: string) => Promise<{ entries: HTMLElement[], next: string | null }>} Load
  */
 
 /** @param {{ label: string, empty: string }} texts */
 export function listWithMore({ label, empty }) {
   const list = el('ul', { class: 'entries', ariaLabel: label })
-  const nothing = el('p', { class: 'note', role: 'status', hidden: true }, empty)
+  const emptyNotice = el('p', { class: 'note', role: 'status', hidden: true }, empty)
   const failure = el('div')
   const more = el('button', { class: 'button', type: 'button', hidden: true }, say('show_more'))
-  const node = el('div', { class: 'record' }, list, nothing, failure, more)
+  const node = el('div', { class: 'record' }, list, emptyNotice, failure, more)
   /** Counts the requests, so that only the latest one shows its page. */
   let requests = 0
 
   const showIfEmpty = () => {
-    nothing.hidden = list.childElementCount > 0 || !more.hidden
+    emptyNotice.hidden = list.childElementCount > 0 || !more.hidden
   }
 
   /** @param {Load} load @param {string} [after] */
@@ -41,7 +41,7 @@ export function listWithMore({ label, empty }) {
       showIfEmpty()
       if (hadFocus) focus(entries[0] ?? list.lastElementChild)
     } catch (error) {
-      if (request === requests) failure.replaceChildren(trouble(error, () => add(load, after)))
+      if (request === requests) failure.replaceChildren(errorNotice(error, () => add(load, after)))
     }
   }
 
@@ -51,7 +51,7 @@ export function listWithMore({ label, empty }) {
     show(load) {
       list.replaceChildren()
       failure.replaceChildren()
-      more.hidden = nothing.hidden = true
+      more.hidden = emptyNotice.hidden = true
       add(load)
     },
     /** Takes an entry out, and moves the focus to its neighbour. @param {HTMLElement} entry */

@@ -3,8 +3,8 @@
 import { el, icon } from '../shared/dom.js'
 import { latencyFacts } from './latency.js'
 import { rate } from './metrics.js'
-import { ask, facts, fill, write } from './parts.js'
-import { count, duration, pace, say, size } from './words.js'
+import { confirmChange, definitionList, setText, updateDefinitions } from './parts.js'
+import { count, duration, formatRate, say, size } from './words.js'
 
 /** @typedef {import('./watch.js').Node} Node */
 /** @typedef {import('./watch.js').Cluster} Cluster */
@@ -22,10 +22,10 @@ const COLUMNS = [
   ['received', (node) => perSecond(node, 'sent_total')],
   ['delivered', (node) => perSecond(node, 'pushed_total')],
   ['devices_online', ({ up, view }) => count(up ? view?.connected_devices : undefined)],
-  ['processor', (node) => percent(node.up ? rate(node.readings, 'cpu_total') : undefined)],
-  ['memory', ({ up, readings }) => size(up ? readings.at(-1)?.memory : undefined)],
-  ['data', ({ readings }) => size(readings.at(-1)?.data)],
-  ['disk_free', ({ readings }) => size(readings.at(-1)?.disk_free)],
+  ['processor', (node) => percent(node.up ? rate(node.samples, 'cpu_total') : undefined)],
+  ['memory', ({ up, samples }) => size(up ? samples.at(-1)?.memory : undefined)],
+  ['data', ({ samples }) => size(samples.at(-1)?.data)],
+  ['disk_free', ({ samples }) => size(samples.at(-1)?.disk_free)],
 ]
 
 export class NodeTable {
@@ -65,7 +65,7 @@ export class NodeTable {
     for (const node of cluster.nodes) {
       let shown = this.#rows.get(node.id)
       if (!shown) {
-        shown = row(node.id, (leader) => this.#lead(node.id, leader))
+        shown = row(node.id, (leader) => this.#transferLeadership(node.id, leader))
         this.#rows.set(node.id, shown)
         this.#body.append(shown.node)
       }
@@ -74,8 +74,8 @@ export class NodeTable {
   }
 
   /** @param {number} node @param {number} leader */
-  #lead(node, leader) {
-    return ask({
+  #transferLeadership(node, leader) {
+    return confirmChange({
       title: say('lead_title', { node }),
       says: say('lead_says', { node, leader }),
       action: say('lead'),
@@ -96,7 +96,7 @@ function row(id, lead) {
       cell: el('span', { role: 'cell', class: 'numbers' }, el('span', { class: 'label' }, say(name)), value),
     }
   })
-  const more = el('div', { class: 'more', id: `node-${id}`, hidden: true, role: 'row' })
+  const detailsRow = el('div', { class: 'more', id: `node-${id}`, hidden: true, role: 'row' })
   const toggle = el(
     'button',
     {
@@ -104,13 +104,13 @@ function row(id, lead) {
       type: 'button',
       ariaExpanded: 'false',
       ariaLabel: say('details', { node: id }),
-      'aria-controls': more.id,
+      'aria-controls': detailsRow.id,
     },
     icon('down', 18),
   )
   toggle.onclick = () => {
-    more.hidden = !more.hidden
-    toggle.ariaExpanded = String(!more.hidden)
+    detailsRow.hidden = !detailsRow.hidden
+    toggle.ariaExpanded = String(!detailsRow.hidden)
   }
   const main = el(
     'div',
@@ -125,19 +125,19 @@ function row(id, lead) {
     el('span', { role: 'cell' }, badge),
     ...cells.map(({ cell }) => cell),
   )
-  const details = facts([])
+  const details = definitionList([])
   const button = el('button', { class: 'button small', type: 'button' }, say('lead'))
-  more.append(el('div', { role: 'cell' }, details, button))
+  detailsRow.append(el('div', { role: 'cell' }, details, button))
   return {
-    node: el('div', { class: 'node', role: 'presentation' }, main, more),
+    node: el('div', { class: 'node', role: 'presentation' }, main, detailsRow),
     /** @param {Node} node @param {Cluster} cluster */
     show(node, cluster) {
       const { text, level } = state(node, cluster)
-      write(address, node.address)
-      write(badge, text)
+      setText(address, node.address)
+      setText(badge, text)
       badge.className = `badge ${level}`
-      for (const [index, [, value]] of COLUMNS.entries()) write(cells[index].value, value(node))
-      fill(details, describe(node))
+      for (const [index, [, value]] of COLUMNS.entries()) setText(cells[index].value, value(node))
+      updateDefinitions(details, describe(node))
       const leader = cluster.leader?.id
       button.hidden = !(node.up && node.voter && !node.why && leader && leader !== id)
       button.onclick = () => leader && lead(leader)
@@ -146,12 +146,12 @@ function row(id, lead) {
 }
 
 /** @param {Node} node @param {Cluster} cluster @returns {{ text: string, level: string }} */
-function state({ id, asked, up, heard, view, why }, { serves, leader }) {
-  if (!asked) return { text: '…', level: '' }
+function state({ id, polled, up, replicating, view, why }, { isAvailable, leader }) {
+  if (!polled) return { text: '…', level: '' }
   if (!up || !view)
-    return heard ? { text: say('out_of_sight'), level: '' } : { text: say('away'), level: 'bad' }
+    return replicating ? { text: say('out_of_sight'), level: '' } : { text: say('away'), level: 'bad' }
   if (view.removed) return { text: say('removed'), level: 'warn' }
-  if (why) return { text: serves ? say('catching_up') : say('waits'), level: 'warn' }
+  if (why) return { text: isAvailable ? say('catching_up') : say('waits'), level: 'warn' }
   // A partitioned leader claims leadership until it learns of its successor.
   if (view.role === 'leader' && leader && leader.id !== id) return { text: say('catching_up'), level: 'warn' }
   const role = /** @type {Parameters<typeof say>[0]} */ (view.role)
@@ -159,22 +159,22 @@ function state({ id, asked, up, heard, view, why }, { serves, leader }) {
 }
 
 /** @param {Node} node @returns {[string, string][]} */
-function describe({ view, peer, address, readings, voter, replica }) {
+function describe({ view, peer, address, samples, voter, replica }) {
   /** @type {[string, string][]} */
-  const known = [
+  const properties = [
     [say('clients_address'), address],
     [say('peers_address'), peer],
     [say('membership'), say(replica ? 'replica' : voter ? 'voter' : 'learner')],
   ]
-  if (!view) return known
+  if (!view) return properties
   const { clock = '', ahead_ms: ahead = 0 } = view.time ?? {}
-  const off = duration(Math.abs(ahead) / 1000)
+  const skew = duration(Math.abs(ahead) / 1000)
   const clocks = new Map([
     ['shared', say('clock_shared')],
-    ['contradicted', say('clock_contradicted', { duration: off })],
+    ['contradicted', say('clock_contradicted', { duration: skew })],
   ])
   return [
-    ...known,
+    ...properties,
     [say('version'), view.version],
     [say('term'), count(view.term)],
     [say('log'), say('log_value', { last: count(view.last_log ?? 0), applied: count(view.applied ?? 0) })],
@@ -182,15 +182,15 @@ function describe({ view, peer, address, readings, voter, replica }) {
     [say('clock'), clocks.get(clock) ?? say('clock_unknown')],
     ...latencyFacts(view),
     [say('in_memory'), size(view.tiers.dirty_bytes)],
-    [say('writes'), say('per_second', { n: size(rate(readings, 'written_total')) })],
+    [say('writes'), say('per_second', { n: size(rate(samples, 'written_total')) })],
   ]
 }
 
 /** @param {Node} node @param {import('./metrics.js').Counter} counter */
 function perSecond(node, counter) {
-  const n = node.up ? rate(node.readings, counter) : undefined
-  return n === undefined ? '–' : say('per_second', { n: pace(n) })
+  const n = node.up ? rate(node.samples, counter) : undefined
+  return n === undefined ? '–' : say('per_second', { n: formatRate(n) })
 }
 
-/** @param {number | undefined} part a fraction of one CPU core */
-const percent = (part) => (part === undefined ? '–' : `${count(Math.round(part * 100))} %`)
+/** @param {number | undefined} fraction a fraction of one CPU core */
+const percent = (fraction) => (fraction === undefined ? '–' : `${count(Math.round(fraction * 100))} %`)

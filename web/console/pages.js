@@ -2,7 +2,7 @@
 
 import { Rows } from '/sdk/elements/rows.js'
 import { el } from '../shared/dom.js'
-import { trouble } from './parts.js'
+import { errorNotice } from './parts.js'
 
 /**
  * @template Item
@@ -42,12 +42,12 @@ export class Pages {
       },
       press: options.press,
     })
-    this.element.addEventListener('scroll', () => this.#near() && this.#load(), { passive: true })
+    this.element.addEventListener('scroll', () => this.#isNearEnd() && this.#load(), { passive: true })
     this.#load()
   }
 
   /** Whether the scroll position is near the end of the loaded items. */
-  #near() {
+  #isNearEnd() {
     const { scrollTop, clientHeight, scrollHeight } = this.element
     return scrollTop + 3 * clientHeight > scrollHeight
   }
@@ -66,17 +66,17 @@ export class Pages {
       const first = this.#next === ''
       const { items, next } = await this.options.load(this.#next)
       // Drop duplicates, since the order may change between two page requests.
-      const known = new Set(first ? [] : this.#items.map(this.options.key))
+      const loadedKeys = new Set(first ? [] : this.#items.map(this.options.key))
       this.#items = [
         ...(first ? [] : this.#items),
-        ...items.filter((item) => !known.has(this.options.key(item))),
+        ...items.filter((item) => !loadedKeys.has(this.options.key(item))),
       ]
       this.#next = next
       this.rows.show(this.#items)
       this.#empty.hidden = this.#items.length > 0
       this.element.hidden = !this.#items.length
     } catch (error) {
-      this.node.prepend(trouble(error, () => this.#load()))
+      this.node.prepend(errorNotice(error, () => this.#load()))
     }
     this.#busy = false
   }

@@ -5,7 +5,7 @@ import { el, icon } from '../shared/dom.js'
 import { explain, say } from './words.js'
 
 /** Sets a text only if it changed, so that screen readers do not repeat it. @param {Node} node @param {string} text */
-export function write(node, text) {
+export function setText(node, text) {
   if (node.textContent !== text) node.textContent = text
 }
 
@@ -28,17 +28,17 @@ export function copyable(text, name = text) {
 }
 
 /** A definition list of names and values. @param {[string, import('../shared/dom.js').Child][]} pairs */
-export const facts = (pairs) =>
+export const definitionList = (pairs) =>
   el('dl', { class: 'facts' }, ...pairs.flatMap(([name, value]) => [el('dt', {}, name), el('dd', {}, value)]))
 
 /**
  * Updates a definition list in place, which preserves the selection and the keyboard position.
  * @param {HTMLElement} list @param {[string, string][]} pairs
  */
-export function fill(list, pairs) {
+export function updateDefinitions(list, pairs) {
   const texts = pairs.flat()
-  if (list.children.length !== texts.length) list.replaceChildren(...facts(pairs).children)
-  else for (const [index, text] of texts.entries()) write(list.children[index], text)
+  if (list.children.length !== texts.length) list.replaceChildren(...definitionList(pairs).children)
+  else for (const [index, text] of texts.entries()) setText(list.children[index], text)
 }
 
 /**
@@ -46,7 +46,7 @@ export function fill(list, pairs) {
  * @param {{ name: string, label: string, action: string, numeric?: boolean }} texts
  * @param {(value: string) => void} run
  */
-export function small({ name, label, action, numeric = false }, run) {
+export function inlineForm({ name, label, action, numeric = false }, run) {
   const field = el('input', {
     class: 'field',
     name,
@@ -65,14 +65,14 @@ export function small({ name, label, action, numeric = false }, run) {
 }
 
 /** A form that jumps to a sequence number. @param {(seq: number) => void} go */
-export const jump = (go) =>
-  small({ name: 'seq', label: say('jump'), action: say('go'), numeric: true }, (value) => {
+export const jumpForm = (go) =>
+  inlineForm({ name: 'seq', label: say('jump'), action: say('go'), numeric: true }, (value) => {
     const seq = Number(value.replace(/\D/g, ''))
     if (seq) go(seq)
   })
 
 /** The "not found" notice for an ID. @param {string} id @param {string} hint */
-export const unknown = (id, hint) =>
+export const notFoundNotice = (id, hint) =>
   el(
     'section',
     { class: 'card nothing', role: 'status' },
@@ -80,13 +80,13 @@ export const unknown = (id, hint) =>
     el('p', {}, hint),
   )
 
-/** @param {any} error @param {() => void} [again] */
-export function trouble(error, again) {
+/** @param {any} error @param {() => void} [retry] */
+export function errorNotice(error, retry) {
   // These codes have several causes, such as an upgrade that is not complete.
   const detail = error?.status && ['not_available', 'forbidden'].includes(error.code) && ` (${error.message})`
   const note = el('div', { class: 'note bad trouble', role: 'alert' }, el('p', {}, explain(error), detail))
-  if (again)
-    note.append(el('button', { class: 'button small', type: 'button', onclick: again }, say('again')))
+  if (retry)
+    note.append(el('button', { class: 'button small', type: 'button', onclick: retry }, say('again')))
   return note
 }
 
@@ -96,10 +96,10 @@ export function trouble(error, again) {
  *   `field` is an optional input
  * @returns {Promise<boolean>} whether it was done
  */
-export function ask({ title, says, field, action, danger = true, run }) {
+export function confirmChange({ title, says, field, action, danger = true, run }) {
   return new Promise((resolve) => {
     const go = el('button', { class: danger ? 'button destroys' : 'button primary', type: 'submit' }, action)
-    const stay = el('button', { class: 'button', type: 'button', autofocus: true }, say('cancel'))
+    const cancel = el('button', { class: 'button', type: 'button', autofocus: true }, say('cancel'))
     const failure = el('div')
     const form = el(
       'form',
@@ -107,11 +107,11 @@ export function ask({ title, says, field, action, danger = true, run }) {
       el('p', {}, says),
       field,
       failure,
-      el('div', { class: 'actions' }, stay, go),
+      el('div', { class: 'actions' }, cancel, go),
     )
     const dialog = openDialog(title, form, { close: say('close') })
     let done = false
-    stay.onclick = () => dialog.close()
+    cancel.onclick = () => dialog.close()
     dialog.addEventListener('close', () => resolve(done))
     form.onsubmit = async (event) => {
       event.preventDefault()
@@ -121,7 +121,7 @@ export function ask({ title, says, field, action, danger = true, run }) {
         done = true
         dialog.close()
       } catch (error) {
-        failure.replaceChildren(trouble(error))
+        failure.replaceChildren(errorNotice(error))
         go.disabled = false
         // The button lost the focus while it was disabled.
         if (document.activeElement === document.body) go.focus()

@@ -1,18 +1,18 @@
 // The console's form for the cluster's policies, which set what users may do.
 
 import { el } from '../shared/dom.js'
-import { trouble } from './parts.js'
+import { errorNotice } from './parts.js'
 import { say } from './words-policies.js'
 
-const WHOM = /** @type {const} */ (['anyone', 'shared', 'contacts', 'back_end'])
-const OR_NOBODY = /** @type {const} */ (['anyone', 'back_end'])
+const AUDIENCES = /** @type {const} */ (['anyone', 'shared', 'contacts', 'back_end'])
+const ANYONE_OR_BACKEND = /** @type {const} */ (['anyone', 'back_end'])
 /** The options of the enumerated policies. The others are numbers, or empty for no limit. */
 const CHOICES = {
-  direct: WHOM,
-  groups: OR_NOBODY,
-  add: WHOM,
-  presence: WHOM,
-  profiles: OR_NOBODY,
+  direct: AUDIENCES,
+  groups: ANYONE_OR_BACKEND,
+  add: AUDIENCES,
+  presence: AUDIENCES,
+  profiles: ANYONE_OR_BACKEND,
   edits: /** @type {const} */ (['senders', 'writers']),
   blocks: /** @type {const} */ (['basic', 'strict']),
   push_tokens: /** @type {const} */ (['shared', 'exclusive']),
@@ -60,10 +60,10 @@ export function policiesView({ api }) {
   /** The policies as last loaded into the form. @type {Policies} */
   let policies = {}
 
-  /** @param {Policies} now */
-  function show(now) {
-    policies = now
-    for (const field of fields) field.value = String(now[field.name] ?? '')
+  /** @param {Policies} current */
+  function show(current) {
+    policies = current
+    for (const field of fields) field.value = String(current[field.name] ?? '')
     form.hidden = false
   }
 
@@ -72,7 +72,7 @@ export function policiesView({ api }) {
       show(await api.get('/v1/policies'))
       result.replaceChildren()
     } catch (error) {
-      result.replaceChildren(trouble(error, load))
+      result.replaceChildren(errorNotice(error, load))
     }
   }
 
@@ -81,15 +81,15 @@ export function policiesView({ api }) {
     event.preventDefault()
     save.disabled = true
     const changed = fields.filter(({ name, value }) => value !== String(policies[name] ?? ''))
-    const wanted = changed.map(({ name, type, value }) => [
+    const updates = changed.map(({ name, type, value }) => [
       name,
       type === 'number' ? Number(value) || null : value,
     ])
     try {
-      show(await api.merge('/v1/policies', Object.fromEntries(wanted)))
+      show(await api.merge('/v1/policies', Object.fromEntries(updates)))
       result.replaceChildren(el('p', { class: 'note' }, say('saved')))
     } catch (error) {
-      result.replaceChildren(trouble(error))
+      result.replaceChildren(errorNotice(error))
     }
     save.disabled = false
   }

@@ -1,16 +1,16 @@
 // The push senders and the bridges to WeChat official accounts, as the leader sees them. Only the command line changes them.
 
 import { el } from '../shared/dom.js'
-import { copyable, facts, trouble } from './parts.js'
+import { copyable, definitionList, errorNotice } from './parts.js'
 import { count } from './words.js'
 import { say } from './words-push.js'
 
 /**
- * A sender or a bridge.
+ * The status of a push sender or a WeChat bridge.
  * @typedef {{
  *   name: string, kind?: 'web_push' | 'apns' | 'fcm' | null, user?: string, app_id?: string, paused?: string | null,
  *   credentials_rejected: boolean, last_error?: string | null, failure?: { message: string, action: string },
- * } & Partial<Record<(typeof COUNTS)[number], number>>} Outlet
+ * } & Partial<Record<(typeof COUNTS)[number], number>>} Provider
  */
 
 const COUNTS = /** @type {const} */ ([
@@ -27,7 +27,7 @@ const COUNTS = /** @type {const} */ ([
 export function pushView(context) {
   const lists = [list(context, 'senders', 'push'), list(context, 'accounts', 'wechat')]
   const stop = context.watch.subscribe((cluster) => {
-    for (const { look } of lists) look(cluster)
+    for (const { refresh } of lists) refresh(cluster)
   })
   const node = el(
     'div',
@@ -42,50 +42,50 @@ export function pushView(context) {
 /** @param {import('./main.js').Context} context @param {'senders' | 'accounts'} field @param {'push' | 'wechat'} name of the route and the command */
 function list({ api, watch }, field, name) {
   const cards = el('div', { class: 'hooks' })
-  let shown = ''
+  let renderedJson = ''
   /**
    * Redraws only on a change, so that selected text stays selected.
    * @param {unknown} state @param {() => HTMLElement[]} draw
    */
   function show(state, draw) {
-    if (JSON.stringify(state) !== shown) cards.replaceChildren(...draw())
-    shown = JSON.stringify(state)
+    if (JSON.stringify(state) !== renderedJson) cards.replaceChildren(...draw())
+    renderedJson = JSON.stringify(state)
   }
-  const none = () =>
+  const emptyState = () =>
     el('div', { class: 'card stack' }, el('p', {}, say(`no_${field}`)), copyable(`roost ${name} set --help`))
   return {
     node: el('section', { class: 'record', ariaLabel: say(field) }, el('h2', {}, say(field)), cards),
     /** @param {import('./watch.js').Cluster} cluster */
-    look({ leader, nodes }) {
-      // Any node may refuse a bridge's callbacks.
+    refresh({ leader, nodes }) {
+      // Collect the warnings of all nodes, since any of them may reject a bridge's callbacks.
       const warnings = nodes.flatMap(({ up, view }) => (up && view?.warnings) || [])
-      /** @param {Outlet} outlet */
-      const judged = (outlet) => ({
-        ...outlet,
-        failure: warnings.find((it) => it.code.startsWith(name) && it.name === outlet.name),
+      /** @param {Provider} provider */
+      const withWarning = (provider) => ({
+        ...provider,
+        failure: warnings.find((warning) => warning.code.startsWith(name) && warning.name === provider.name),
       })
-      const asked = leader ? watch.at(leader, `/v1/${name}`) : api.get(`/v1/${name}`)
-      asked.then(
+      const request = leader ? watch.at(leader, `/v1/${name}`) : api.get(`/v1/${name}`)
+      request.then(
         ({ [field]: found }) => {
-          const outlets = found.map(judged)
-          show(outlets, () => (outlets.length ? outlets.map(card) : [none()]))
+          const providers = found.map(withWarning)
+          show(providers, () => (providers.length ? providers.map(card) : [emptyState()]))
         },
-        (error) => show(error.message, () => [trouble(error)]),
+        (error) => show(error.message, () => [errorNotice(error)]),
       )
     },
   }
 }
 
-/** @param {Outlet} outlet */
-function card(outlet) {
-  const { name, kind, user, app_id, paused, credentials_rejected, last_error, failure } = outlet
+/** @param {Provider} provider */
+function card(provider) {
+  const { name, kind, user, app_id, paused, credentials_rejected, last_error, failure } = provider
   const state = credentials_rejected ? 'rejected' : paused ? 'paused' : failure ? 'failing' : 'active'
   const level = { rejected: 'bad', paused: 'warn', failing: 'bad', active: 'good' }[state]
   const pairs = /** @type {[string, string | null | undefined][]} */ ([
     [say('kind'), kind && say(kind)],
     [say('user'), user],
     [say('app_id'), app_id],
-    ...COUNTS.map((key) => [say(key), key in outlet ? count(outlet[key]) : '']),
+    ...COUNTS.map((key) => [say(key), key in provider ? count(provider[key]) : '']),
     [say('why'), paused],
     [say('warning'), failure && `${failure.message}. ${failure.action}.`.replaceAll('`', '')],
     [say('error'), last_error],
@@ -94,6 +94,6 @@ function card(outlet) {
     'section',
     { class: 'card hook', ariaLabel: name },
     el('header', {}, el('h3', {}, name), el('span', { class: `badge ${level}` }, say(state))),
-    facts(pairs.filter(([, value]) => value)),
+    definitionList(pairs.filter(([, value]) => value)),
   )
 }

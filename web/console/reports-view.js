@@ -3,9 +3,9 @@
 import { el } from '../shared/dom.js'
 import { changeAccess } from './access.js'
 import { path } from './api.js'
-import { whole } from './body.js'
+import { messageDetails } from './body.js'
 import { listWithMore } from './more.js'
-import { ask, facts } from './parts.js'
+import { confirmChange, definitionList } from './parts.js'
 import { say as common, count, time } from './words.js'
 import { say } from './words-moderation.js'
 
@@ -59,7 +59,7 @@ function card(api, { id, at_ms, reporter, user, reason, conversation, message },
 
   /** @param {string} conversation @param {import('./body.js').Message} message */
   async function recall(conversation, { seq, sender }) {
-    const done = await ask({
+    const done = await confirmChange({
       title: common('take_back_title', { seq: count(seq), sender }),
       says: `${common('take_back_says')} ${say('copy_stays')}`,
       action: common('take_back_do'),
@@ -73,7 +73,7 @@ function card(api, { id, at_ms, reporter, user, reason, conversation, message },
   }
 
   async function close() {
-    const done = await ask({
+    const done = await confirmChange({
       title: say('close_title', { id }),
       says: say('close_says'),
       action: say('close_report'),
@@ -83,22 +83,22 @@ function card(api, { id, at_ms, reporter, user, reason, conversation, message },
   }
 
   /** @type {[string, import('../shared/dom.js').Child][]} */
-  const known = [
+  const properties = [
     [say('reported_user'), link('users', user)],
     [say('reporter'), link('users', reporter)],
     [say('reported_at'), time(at_ms)],
     [say('reason'), reason ? el('span', { dir: 'auto' }, reason) : say('no_reason')],
   ]
   const seen = message?.data?.['roost.reporter_text']
-  if (seen) known.push([say('reporter_text'), el('span', { dir: 'auto' }, seen)])
-  if (conversation) known.push([common('conversation'), link('conversations', conversation)])
+  if (seen) properties.push([say('reporter_text'), el('span', { dir: 'auto' }, seen)])
+  if (conversation) properties.push([common('conversation'), link('conversations', conversation)])
   const entry = el(
     'li',
     { class: 'card stack report', ariaLabel: title },
     el('h2', {}, title),
-    facts(known),
+    definitionList(properties),
     message && el('h3', {}, say('copy', { seq: count(message.seq) })),
-    message && (message.expires_at_ms === 0 ? el('p', {}, say('no_copy')) : whole(message)),
+    message && (message.expires_at_ms === 0 ? el('p', {}, say('no_copy')) : messageDetails(message)),
     outcome,
     el(
       'div',

@@ -6,7 +6,7 @@ import { el, icon } from '../shared/dom.js'
 import { path } from './api.js'
 import { input, labelled } from './fields.js'
 import { listWithMore } from './more.js'
-import { ask, facts, fill, write } from './parts.js'
+import { confirmChange, definitionList, setText, updateDefinitions } from './parts.js'
 import { count, duration, size, time } from './words.js'
 import { say } from './words-search.js'
 
@@ -15,40 +15,40 @@ import { say } from './words-search.js'
  *   enabled: boolean, state: 'off' | 'building' | 'ready' | 'paused' | 'failed', percent: number, messages: number,
  *   bytes: number, lag_ms: number, purge_age_ms: number, problem?: string,
  * }} Index
- * @typedef {Index | 'no_answer' | 'too_old'} Answer
+ * @typedef {Index | 'no_answer' | 'too_old'} IndexStatus
  * @typedef {import('./main.js').Context} Context
  */
 
 /** The amount of context before a message's first match, in widths of a Latin letter. */
-const LEAD = 100
+const CONTEXT_WIDTH = 100
 /** @type {Record<string, string>} */
 const LEVELS = { ready: 'good', building: 'warn', paused: 'warn', failed: 'bad', no_answer: 'bad' }
 
 /** @param {Context} context */
 export function searchView(context) {
   const { api, watch } = context
-  const turn = el('button', { class: 'button', type: 'button', hidden: true })
+  const toggle = el('button', { class: 'button', type: 'button', hidden: true })
   const indexes = el('div', { class: 'hooks' })
-  const finder = finderOf(api)
+  const searchForm = searchSection(api)
   /** By node. @type {Map<number, ReturnType<typeof card>>} */
   const cards = new Map()
 
   /** @param {boolean} enabled */
   function showSetting(enabled) {
     const change = enabled ? 'disable' : 'enable'
-    finder.hidden = !enabled
-    turn.hidden = false
-    turn.className = enabled ? 'button danger' : 'button primary'
-    write(turn, say(change))
-    turn.onclick = async () => {
-      const done = await ask({
+    searchForm.hidden = !enabled
+    toggle.hidden = false
+    toggle.className = enabled ? 'button danger' : 'button primary'
+    setText(toggle, say(change))
+    toggle.onclick = async () => {
+      const done = await confirmChange({
         title: say(`${change}_title`),
         says: say(`${change}_says`),
         action: say(`${change}_do`),
         danger: enabled,
         run: () => api.change('PUT', '/v1/search/settings', { enabled: !enabled }),
       })
-      if (done) watch.look()
+      if (done) watch.refresh()
     }
   }
 
@@ -59,23 +59,23 @@ export function searchView(context) {
         cards.delete(id)
       }
     for (const member of nodes) {
-      const known = cards.get(member.id) ?? card(context, member)
-      if (!cards.has(member.id)) indexes.append(known.node)
-      cards.set(member.id, known)
-      known.look().then((answer) => {
+      const nodeCard = cards.get(member.id) ?? card(context, member)
+      if (!cards.has(member.id)) indexes.append(nodeCard.node)
+      cards.set(member.id, nodeCard)
+      nodeCard.refresh().then((status) => {
         // The leader has the newest setting.
-        const decides = member === leader || !leader || turn.hidden
-        if (typeof answer === 'object' && decides) showSetting(answer.enabled)
+        const isAuthoritative = member === leader || !leader || toggle.hidden
+        if (typeof status === 'object' && isAuthoritative) showSetting(status.enabled)
       })
     }
   })
   const node = el(
     'div',
     { class: 'record' },
-    el('header', { class: 'title' }, el('h1', { tabIndex: -1 }, say('title')), turn),
+    el('header', { class: 'title' }, el('h1', { tabIndex: -1 }, say('title')), toggle),
     el('p', { class: 'summary' }, say('says')),
     indexes,
-    finder,
+    searchForm,
   )
   return { node, title: say('title'), stop }
 }
@@ -86,29 +86,29 @@ function card({ watch }, member) {
   const title = say('node', { id })
   const badge = el('span', { class: 'badge', hidden: true })
   const progress = el('progress', { max: 100, hidden: true, ariaLabel: say('progress', { id }) })
-  const known = facts([])
+  const details = definitionList([])
   const rebuild = el('button', { class: 'button small', type: 'button', hidden: true }, say('rebuild'))
   rebuild.ariaLabel = `${say('rebuild')} ${title}`
   rebuild.onclick = () =>
-    ask({
+    confirmChange({
       title: say('rebuild_title', { id }),
       says: say('rebuild_says'),
       action: say('rebuild_do'),
       run: async () => show(await watch.at(member, '/v1/search/rebuild', 'POST')),
     })
 
-  /** @param {Answer} answer */
-  function show(answer) {
-    const index = typeof answer === 'object' ? answer : undefined
-    const state = typeof answer === 'object' ? answer.state : answer
-    write(badge, say(state, { percent: index?.percent ?? 0 }))
+  /** @param {IndexStatus} status */
+  function show(status) {
+    const index = typeof status === 'object' ? status : undefined
+    const state = typeof status === 'object' ? status.state : status
+    setText(badge, say(state, { percent: index?.percent ?? 0 }))
     badge.className = `badge ${LEVELS[state] ?? ''}`
     badge.hidden = false
     progress.hidden = state !== 'building' && state !== 'paused'
     progress.value = index?.percent ?? 0
     rebuild.hidden = !index?.enabled
-    fill(known, index?.enabled ? describe(index) : [])
-    return answer
+    updateDefinitions(details, index?.enabled ? describe(index) : [])
+    return status
   }
 
   return {
@@ -117,10 +117,10 @@ function card({ watch }, member) {
       { class: 'card hook index', ariaLabel: title },
       el('header', {}, el('h2', {}, title), badge),
       progress,
-      known,
+      details,
       el('div', { class: 'actions' }, rebuild),
     ),
-    look: () =>
+    refresh: () =>
       watch
         .at(member, '/v1/search/status')
         .then(show, (error) => show(error.status === 404 ? 'too_old' : 'no_answer')),
@@ -130,18 +130,18 @@ function card({ watch }, member) {
 /** @param {Index} index @returns {[string, string][]} */
 function describe({ messages, bytes, lag_ms, purge_age_ms, problem }) {
   /** @type {[string, string][]} */
-  const known = [
+  const details = [
     [say('messages'), count(messages)],
     [say('size'), size(bytes)],
     [say('lag'), duration(lag_ms / 1_000)],
   ]
-  if (purge_age_ms) known.push([say('purge'), duration(purge_age_ms / 1_000)])
-  if (problem) known.push([say('problem'), problem])
-  return known
+  if (purge_age_ms) details.push([say('purge'), duration(purge_age_ms / 1_000)])
+  if (problem) details.push([say('problem'), problem])
+  return details
 }
 
 /** The form and its results. @param {import('./api.js').Api} api */
-function finderOf(api) {
+function searchSection(api) {
   const names = /** @type {const} */ (['text', 'user', 'conversation', 'sender'])
   const fields = names.map((name) => input({ name, required: name === 'text', dir: 'auto' }))
   const form = el(
@@ -161,7 +161,7 @@ function finderOf(api) {
     incomplete.replaceChildren()
     list.show(async (after) => {
       const page = searchPage(
-        await api.change('POST', '/v1/search', { text: '', ...query, after, local: !api.serves }),
+        await api.change('POST', '/v1/search', { text: '', ...query, after, local: !api.isAvailable }),
       )
       if (!page.complete && latest === query)
         incomplete.replaceChildren(el('p', { class: 'note warn' }, say('incomplete')))
@@ -194,9 +194,9 @@ function entry({ conversation, message, ranges, files }) {
       ),
       el('span', { class: 'hint' }, time(at_ms)),
     ),
-    body && el('p', { dir: 'auto' }, ...marked(body, ranges, LEAD)),
+    body && el('p', { dir: 'auto' }, ...marked(body, ranges, CONTEXT_WIDTH)),
     ...files.map(({ index, ranges }) =>
-      el('p', { dir: 'auto' }, icon('file', 16), ...markedName(attached[index], ranges, LEAD)),
+      el('p', { dir: 'auto' }, icon('file', 16), ...markedName(attached[index], ranges, CONTEXT_WIDTH)),
     ),
   )
 }

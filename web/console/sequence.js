@@ -7,7 +7,7 @@
 
 import { Rows } from '/sdk/elements/rows.js'
 import { el } from '../shared/dom.js'
-import { trouble } from './parts.js'
+import { errorNotice } from './parts.js'
 
 /** How many sequence numbers are fetched together. */
 const CHUNK = 100
@@ -41,7 +41,7 @@ export class Sequence {
   /** @type {Map<number, Map<number, Item>>} */
   #chunks = new Map()
   /** The most recently requested chunk. Chunks that were only scrolled past are not loaded. */
-  #wanted = -1
+  #requestedChunk = -1
   #busy = false
 
   /** @param {Options<Item>} options */
@@ -63,21 +63,21 @@ export class Sequence {
   /** @param {{ head: number, tail: number }} range */
   show({ head, tail }) {
     if (head === this.#head && tail === this.#tail) return
-    const followed = this.#top === this.#tail
+    const wasAtTail = this.#top === this.#tail
     const added = tail - this.#tail
-    this.#forget(Math.min(this.#tail, tail))
+    this.#invalidate(Math.min(this.#tail, tail))
     this.#head = head
     this.#tail = tail
-    if (!followed) return
+    if (!wasAtTail) return
     // If the user has scrolled down, keep their position when rows are added above.
-    const reads = this.element.scrollTop > this.options.height
+    const isScrolled = this.element.scrollTop > this.options.height
     this.#list(tail)
-    if (reads) this.element.scrollTop += added * this.options.height
+    if (isScrolled) this.element.scrollTop += added * this.options.height
   }
 
   /** Refetches a row after a change. @param {number} seq */
   reload(seq) {
-    this.#forget(seq)
+    this.#invalidate(seq)
     this.rows.refresh()
   }
 
@@ -98,7 +98,7 @@ export class Sequence {
   }
 
   /** @param {number} seq */
-  #forget(seq) {
+  #invalidate(seq) {
     this.#chunks.delete(chunk(seq))
   }
 
@@ -114,7 +114,7 @@ export class Sequence {
     node.className = 'entry'
     node.replaceChildren(...this.options.draw(seq, item))
     if (item !== 'loading') return
-    this.#wanted = chunk(seq)
+    this.#requestedChunk = chunk(seq)
     if (!this.#busy) this.#load()
   }
 
@@ -122,9 +122,9 @@ export class Sequence {
     this.#busy = true
     // Let all rows of this render make their requests first. The last one wins.
     await Promise.resolve()
-    while (this.#wanted >= 0) {
-      const number = this.#wanted
-      this.#wanted = -1
+    while (this.#requestedChunk >= 0) {
+      const number = this.#requestedChunk
+      this.#requestedChunk = -1
       try {
         this.#chunks.set(number, await this.#fetch(number * CHUNK, (number + 1) * CHUNK))
         if (this.#chunks.size > MAX_CACHED_CHUNKS) this.#chunks.delete([...this.#chunks.keys()][0])
@@ -132,9 +132,9 @@ export class Sequence {
         // Visible rows that still lack their content request it again.
         this.rows.refresh()
       } catch (error) {
-        this.#wanted = -1
+        this.#requestedChunk = -1
         this.node.querySelector('.trouble')?.remove()
-        this.node.prepend(trouble(error, () => this.rows.refresh()))
+        this.node.prepend(errorNotice(error, () => this.rows.refresh()))
       }
     }
     this.#busy = false

@@ -1,12 +1,12 @@
 // The console's form that issues a token for a user.
 
 import { el } from '../shared/dom.js'
-import { copyable, trouble } from './parts.js'
+import { copyable, errorNotice } from './parts.js'
 import { say, time } from './words.js'
 
 const HOUR = 3_600
 /** @type {[Parameters<typeof say>[0], number][]} */
-const TIMES = [
+const LIFETIMES = [
   ['hour', HOUR],
   ['day', 24 * HOUR],
   ['week', 7 * 24 * HOUR],
@@ -33,38 +33,38 @@ export function tokensView({ api }, user = '') {
   const ttl = el(
     'select',
     { class: 'field', name: 'ttl' },
-    ...TIMES.map(([text, value]) => el('option', { value }, say(text))),
+    ...LIFETIMES.map(([text, value]) => el('option', { value }, say(text))),
   )
   const result = el('div', { 'aria-live': 'polite' })
-  const go = el('button', { class: 'button primary' }, say('issue'))
+  const submit = el('button', { class: 'button primary' }, say('issue'))
   const form = el(
     'form',
     { class: 'card form' },
     el('label', { class: 'labelled' }, say('for_user'), name),
     el('label', { class: 'labelled' }, say('for_device'), device),
     el('label', { class: 'labelled' }, say('good_for'), ttl),
-    go,
+    submit,
   )
   form.onsubmit = async (event) => {
     event.preventDefault()
-    go.disabled = true
-    const [who, where] = [name.value, device.value]
+    submit.disabled = true
+    const [userId, deviceId] = [name.value, device.value]
     try {
-      const params = { user: who, ttl_s: Number(ttl.value), ...(where && { device: where }) }
-      const { token, expires_at_ms: end } = await api.change('POST', '/v1/tokens', params)
+      const params = { user: userId, ttl_s: Number(ttl.value), ...(deviceId && { device: deviceId }) }
+      const { token, expires_at_ms: expiresAt } = await api.change('POST', '/v1/tokens', params)
       result.replaceChildren(
         el(
           'section',
           { class: 'card stack' },
-          el('h2', {}, say('issued', { user: who })),
-          copyable(token, say('issued', { user: who })),
-          el('p', { class: 'hint' }, say('issued_says', { user: who, time: time(end) })),
+          el('h2', {}, say('issued', { user: userId })),
+          copyable(token, say('issued', { user: userId })),
+          el('p', { class: 'hint' }, say('issued_says', { user: userId, time: time(expiresAt) })),
         ),
       )
     } catch (error) {
-      result.replaceChildren(trouble(error))
+      result.replaceChildren(errorNotice(error))
     }
-    go.disabled = false
+    submit.disabled = false
   }
   const node = el(
     'div',

@@ -5,10 +5,10 @@ import { isolate } from '/sdk/elements/direction.js'
 import { el } from '../shared/dom.js'
 import { accessOf, revocation } from './access.js'
 import { path } from './api.js'
-import { line, whole } from './body.js'
+import { messageDetails, messagePreview } from './body.js'
 import { filesButton } from './files.js'
 import { Pages } from './pages.js'
-import { ask, jump, trouble, unknown, write } from './parts.js'
+import { confirmChange, errorNotice, jumpForm, notFoundNotice, setText } from './parts.js'
 import { Sequence } from './sequence.js'
 import { count, say, time } from './words.js'
 
@@ -29,9 +29,9 @@ import { count, say, time } from './words.js'
 /** The poll interval for the devices and the queue's tail. */
 const POLL_MS = 4_000
 /** The number of unacknowledged items at which a device's lag is highlighted. */
-const FAR = 1_000
+const LAG_WARNING_ITEMS = 1_000
 /** A cursor past any queue's end, so that the response has only the queue's head and tail. */
-const BEYOND = Number.MAX_SAFE_INTEGER
+const PAST_END = Number.MAX_SAFE_INTEGER
 
 /** @param {import('./main.js').Context} context @param {string} user */
 export function userView({ api }, user) {
@@ -40,8 +40,8 @@ export function userView({ api }, user) {
   const queue = queueOf(api, user)
   const conversations = conversationsOf(api, user)
   const access = accessOf(api, user)
-  const nobody = unknown(user, say('not_there_hint'))
-  nobody.hidden = true
+  const notFound = notFoundNotice(user, say('not_there_hint'))
+  notFound.hidden = true
   const columns = el(
     'div',
     { class: 'columns' },
@@ -64,66 +64,66 @@ export function userView({ api }, user) {
       ),
     ),
     access.note,
-    nobody,
+    notFound,
     summary,
     devices,
     columns,
   )
 
-  let said = ''
+  let renderedJson = ''
   let newest = -1
-  async function look() {
-    access.look()
+  async function refresh() {
+    access.refresh()
     try {
       const [{ devices: known }, { head, tail }] = await Promise.all([
         api.get(path`/v1/users/${user}/devices`),
-        api.get(`${path`/v1/users/${user}/queue`}?after=${BEYOND}&limit=1`),
+        api.get(`${path`/v1/users/${user}/queue`}?after=${PAST_END}&limit=1`),
       ])
       queue.list.show({ head, tail })
       // Reload the list only if the user has not scrolled down.
       if (tail !== newest && newest >= 0 && !conversations.element.scrollTop) conversations.reload()
       newest = tail
-      write(
+      setText(
         summary,
         `${say('queue_holds', { n: count(tail - head + 1) })} · ${say('looked', { time: time(Date.now()) })}`,
       )
-      nobody.hidden = known.length > 0 || tail > 0
-      for (const part of [summary, devices, columns]) part.hidden = !nobody.hidden
-      const now = JSON.stringify([known, tail])
-      if (now === said) return
-      said = now
-      const again = devices.contains(document.activeElement)
+      notFound.hidden = known.length > 0 || tail > 0
+      for (const part of [summary, devices, columns]) part.hidden = !notFound.hidden
+      const json = JSON.stringify([known, tail])
+      if (json === renderedJson) return
+      renderedJson = json
+      const hadFocus = devices.contains(document.activeElement)
       devices.replaceChildren(
         el('h2', { tabIndex: -1 }, say('devices')),
-        known.length ? list(known, tail, forget) : el('p', { class: 'nothing' }, say('no_devices')),
+        known.length ? list(known, tail, removeDevice) : el('p', { class: 'nothing' }, say('no_devices')),
       )
-      if (again) devices.querySelector('h2')?.focus()
+      if (hadFocus) devices.querySelector('h2')?.focus()
     } catch (error) {
-      said = ''
-      devices.replaceChildren(trouble(error, look))
+      renderedJson = ''
+      devices.replaceChildren(errorNotice(error, refresh))
     }
   }
 
   /** @param {Device} device */
-  async function forget({ id: device }) {
+  async function removeDevice({ id: device }) {
     const { field, query } = revocation()
-    const done = await ask({
+    const done = await confirmChange({
       title: say('forget_title', { device }),
       says: say('forget_says'),
       field,
       action: say('forget'),
       run: () => api.change('DELETE', path`/v1/users/${user}/devices/${device}` + query()),
     })
-    if (done) look()
+    if (done) refresh()
   }
 
-  look()
-  const timer = setInterval(() => !document.hidden && look(), POLL_MS)
+  refresh()
+  const timer = setInterval(() => !document.hidden && refresh(), POLL_MS)
   return { node, title: user, stop: () => clearInterval(timer) }
 }
 
-/** @param {Device[]} devices @param {number} tail @param {(device: Device) => void} forget */
-function list(devices, tail, forget) {
+/** @param {Device[]} devices @param {number} tail @param {(device: Device) => void} removeDevice */
+function list(devices, tail, removeDevice) {
   const names = [
     say('device'),
     say('cursor'),
@@ -151,7 +151,7 @@ function list(devices, tail, forget) {
         {},
         el(
           'span',
-          { class: `badge ${behind > FAR ? 'warn' : behind ? '' : 'good'}` },
+          { class: `badge ${behind > LAG_WARNING_ITEMS ? 'warn' : behind ? '' : 'good'}` },
           behind ? say('items_behind', { n: count(behind) }) : say('up_to_date'),
         ),
       ),
@@ -164,7 +164,7 @@ function list(devices, tail, forget) {
           {
             class: 'button small',
             type: 'button',
-            onclick: () => forget(device),
+            onclick: () => removeDevice(device),
             ariaLabel: `${say('forget')}: ${device.id}`,
           },
           say('forget'),
@@ -172,7 +172,7 @@ function list(devices, tail, forget) {
       ),
     )
   })
-  const far = devices.filter((device) => tail - device.cursor > FAR)
+  const lagging = devices.filter((device) => tail - device.cursor > LAG_WARNING_ITEMS)
   return el(
     'div',
     {},
@@ -192,7 +192,7 @@ function list(devices, tail, forget) {
       ),
       el('tbody', {}, ...rows),
     ),
-    ...far.map((device) =>
+    ...lagging.map((device) =>
       el(
         'p',
         { class: 'note warn' },
@@ -225,7 +225,7 @@ function conversationsOf(api, user) {
         'span',
         { class: 'entry-text' },
         el('span', { class: 'hint' }, say(/** @type {'group'} */ (kind))),
-        last ? line(last) : null,
+        last ? messagePreview(last) : null,
         unread ? el('span', { class: 'badge' }, say('unread', { n: count(unread) })) : null,
       ),
     ],
@@ -242,7 +242,7 @@ function queueOf(api, user) {
     empty: say('no_queue'),
     height: 40,
     load: async (after, limit) => api.get(`${path`/v1/users/${user}/queue`}?after=${after}&limit=${limit}`),
-    draw: (seq, item) => [el('span', { class: 'seq numbers' }, count(seq)), ...tell(item)],
+    draw: (seq, item) => [el('span', { class: 'seq numbers' }, count(seq)), ...itemSummary(item)],
     press: (/** @type {Item} */ item) => show(user, item),
   })
   return {
@@ -251,7 +251,7 @@ function queueOf(api, user) {
       'div',
       { class: 'card-head' },
       el('h2', {}, say('recent')),
-      jump((seq) => list.go(seq)),
+      jumpForm((seq) => list.go(seq)),
     ),
   }
 }
@@ -275,7 +275,7 @@ const FIELDS_SHOWN = 300
 const knownKind = (item) => KINDS.find((kind) => kind === item.kind)
 
 /** One item of a queue in one line. @param {Item | 'loading' | 'gone'} item @returns {Node[]} */
-function tell(item) {
+function itemSummary(item) {
   if (item === 'loading') return [el('span', { class: 'blank' })]
   if (item === 'gone') return [el('span', { class: 'hint' }, say('gone'))]
   const known = knownKind(item)
@@ -283,8 +283,8 @@ function tell(item) {
   const { message } = item
   if (known && message) {
     const who = el('span', { class: 'who' }, message.sender)
-    if (known === 'message') return [who, line(message)]
-    return [kind, who, known === 'recall' ? el('span') : line(message)]
+    if (known === 'message') return [who, messagePreview(message)]
+    return [kind, who, known === 'recall' ? el('span') : messagePreview(message)]
   }
   return [kind, el('span', { class: 'text' }, known ? describe(item) : fields(item).slice(0, FIELDS_SHOWN))]
 }
@@ -322,7 +322,7 @@ function show(user, item) {
     el(
       'div',
       { class: 'stack' },
-      message ? whole(message) : el('p', {}, ...tell(item).flatMap((part) => [part, ' '])),
+      message ? messageDetails(message) : el('p', {}, ...itemSummary(item).flatMap((part) => [part, ' '])),
       !knownKind(item) && el('div', { class: 'letter code', tabIndex: 0 }, fields(item, 2)),
       conversation
         ? el(

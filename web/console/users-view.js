@@ -4,7 +4,7 @@ import { el } from '../shared/dom.js'
 import { changeAccess, deleteUser } from './access.js'
 import { input, labelled } from './fields.js'
 import { listWithMore } from './more.js'
-import { write } from './parts.js'
+import { setText } from './parts.js'
 import { say as common, time } from './words.js'
 import { say as access } from './words-access.js'
 import { say } from './words-moderation.js'
@@ -69,18 +69,18 @@ export function usersView({ api }) {
 /** @param {import('./api.js').Api} api @param {User} user @param {(entry: HTMLElement, user: string) => void} deleted */
 function row(api, { id, profile, suspended, last_seen_at_ms: seen }, deleted) {
   const badge = el('span', { class: 'badge warn' }, say('suspended'))
-  const turn = el('button', { class: 'button small', type: 'button' })
+  const toggle = el('button', { class: 'button small', type: 'button' })
   const remove = el('button', { class: 'button small danger', type: 'button' }, `${access('delete')}…`)
   remove.ariaLabel = `${remove.textContent} ${id}`
 
   /** @param {boolean} suspended */
   function show(suspended) {
-    const what = suspended ? 'unsuspend' : 'suspend'
+    const action = suspended ? 'unsuspend' : 'suspend'
     badge.hidden = !suspended
-    write(turn, `${access(what)}…`)
-    turn.ariaLabel = `${turn.textContent} ${id}`
-    turn.onclick = async () => {
-      if (await changeAccess(api, id, what)) show(!suspended)
+    setText(toggle, `${access(action)}…`)
+    toggle.ariaLabel = `${toggle.textContent} ${id}`
+    toggle.onclick = async () => {
+      if (await changeAccess(api, id, action)) show(!suspended)
     }
   }
 
@@ -95,7 +95,7 @@ function row(api, { id, profile, suspended, last_seen_at_ms: seen }, deleted) {
     profile.name && el('strong', { dir: 'auto' }, profile.name),
     el('span', { class: 'hint' }, seen === null ? say('never_seen') : say('last_seen', { time: time(seen) })),
     badge,
-    el('div', { class: 'actions' }, turn, remove),
+    el('div', { class: 'actions' }, toggle, remove),
   )
   return entry
 }

@@ -6,10 +6,10 @@
 // Polling pauses while the page is hidden. Each node is polled directly, since this browser may reach a node that its
 // peers cannot, and vice versa. The results also steer the console's other requests to live nodes.
 
-import { grown, parse, reading } from './metrics.js'
+import { increase, parse, toSample } from './metrics.js'
 
 /**
- * What a node answers to `GET /v1/cluster`, as far as the console reads it.
+ * A node's status: the fields of `GET /v1/cluster` that the console uses.
  * @typedef {{
  *   version: string, ready: boolean, node: number, role: string, leader: number | null, term: number,
  *   last_log: number | null, applied: number | null, committed: number | null, checkpoint: number | null,
@@ -29,7 +29,7 @@ import { grown, parse, reading } from './metrics.js'
  *   }>,
  * }} View
  *
- * @typedef {import('./metrics.js').Reading} Reading
+ * @typedef {import('./metrics.js').Sample} Sample
  *
  * @typedef {{
  *   id: string, url: string, user: string | null, kinds: string[], paused: string | null, lag: number,
@@ -44,42 +44,42 @@ import { grown, parse, reading } from './metrics.js'
  * @property {string} peer its address for the other nodes
  * @property {boolean} voter
  * @property {boolean} [replica] whether it never votes
- * @property {boolean} asked whether its first poll has finished
- * @property {boolean} up whether it answered the last time it was asked
- * @property {boolean} heard unreachable from this browser, but still replicating from the leader
- * @property {View} [view] what it answered last
- * @property {string} [why] why it can't serve, in its words; empty if it can
- * @property {Reading[]} readings of its metrics, the oldest first
- * @property {number} [behind] entries of the log that it still has to apply; unknown without a leader
+ * @property {boolean} polled whether its first poll has finished
+ * @property {boolean} up whether the last poll succeeded
+ * @property {boolean} replicating unreachable from this browser, but still replicating from the leader
+ * @property {View} [view] its last reported status
+ * @property {string} [why] its `/readyz` error; empty if it is ready
+ * @property {Sample[]} samples of its metrics, the oldest first
+ * @property {number} [behind] its lag in log entries; unknown without a leader
  * @property {number} [matched_when_lost] its match index when it stopped answering
  *
  * @typedef {object} Cluster
  * @property {Date} at
- * @property {Node[]} nodes by their numbers
+ * @property {Node[]} nodes sorted by ID
  * @property {Node} [leader]
- * @property {View} [view] the newest
- * @property {number[]} flow messages a second in each round, the newest last
+ * @property {View} [view] the status from the leader, or else from the node with the highest term
+ * @property {number[]} sendRates messages per second at each poll, the newest last
  * @property {number} voters how many nodes have a vote
  * @property {number} needed the quorum size
  * @property {number} up how many voters are up
- * @property {boolean} serves whether the cluster accepts writes
- * @property {Webhook[]} [webhooks] unknown until a node has told
+ * @property {boolean} isAvailable whether the cluster accepts writes
+ * @property {Webhook[]} [webhooks] undefined until first fetched
  */
 
 const POLL_MS = 2_000
 const TIMEOUT_MS = 1_800
-/** Rounds that are kept: five minutes. */
-const KEPT = 150
+/** The number of samples kept: five minutes. */
+const MAX_SAMPLES = 150
 
 export class Watch {
   /** @type {Map<number, Node>} */
   #nodes = new Map()
   /** The node that this page comes from: reached through the page's own address, also behind a proxy. */
-  #home = 0
+  #originNode = 0
   /** @type {Cluster | undefined} */
   #cluster
   /** @type {number[]} */
-  #flow = []
+  #rateHistory = []
   /** @type {Webhook[] | undefined} */
   #webhooks
   /** @type {Set<(cluster: Cluster) => void>} */
@@ -87,12 +87,12 @@ export class Watch {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
 
-  /** @param {import('./api.js').Api} api @param {string[]} addresses where nodes may be */
+  /** @param {import('./api.js').Api} api @param {string[]} addresses seed addresses for discovery */
   constructor(api, addresses) {
     this.api = api
     this.addresses = addresses
-    document.addEventListener('visibilitychange', () => !document.hidden && this.#round())
-    this.#round()
+    document.addEventListener('visibilitychange', () => !document.hidden && this.#poll())
+    this.#poll()
   }
 
   /** @param {(cluster: Cluster) => void} listener @returns {() => void} */
@@ -103,8 +103,8 @@ export class Watch {
   }
 
   /** Polls immediately, such as after a change. */
-  look() {
-    return this.#round()
+  refresh() {
+    return this.#poll()
   }
 
   /** A request that concerns one node. @param {Node} node @param {string} path @param {'GET' | 'POST'} [method] */
@@ -112,52 +112,52 @@ export class Watch {
     return this.api.at(this.#origin(node), path, { method })
   }
 
-  async #round() {
+  async #poll() {
     clearTimeout(this.#timer)
     this.#timer = undefined
-    if (!this.#nodes.size) await this.#find()
-    const begins = !this.#cluster
+    if (!this.#nodes.size) await this.#discover()
+    const isFirstPoll = !this.#cluster
     await Promise.all(
       [...this.#nodes.values()].map(async (node) => {
-        await this.#ask(node)
-        node.asked = true
+        await this.#pollNode(node)
+        node.polled = true
         // In the first round, publish each response at once instead of waiting for unreachable nodes.
-        if (begins) this.#conclude()
+        if (isFirstPoll) this.#publish()
       }),
     )
     this.#webhooks = (await this.#fetchWebhooks()) ?? this.#webhooks
-    this.#conclude()
+    this.#publish()
     clearTimeout(this.#timer)
-    if (!document.hidden) this.#timer = setTimeout(() => this.#round(), POLL_MS)
+    if (!document.hidden) this.#timer = setTimeout(() => this.#poll(), POLL_MS)
   }
 
   /** @param {Node} node */
   #origin(node) {
-    return node.id === this.#home ? '' : `${location.protocol}//${node.address}`
+    return node.id === this.#originNode ? '' : `${location.protocol}//${node.address}`
   }
 
   /** Discovers the cluster's members from the first node that responds. */
-  async #find() {
+  async #discover() {
     const others = this.addresses.map((address) => `${location.protocol}//${address}`)
     for (const origin of ['', ...others]) {
-      const view = await this.#view(origin)
+      const view = await this.#fetchStatus(origin)
       if (!view) continue
-      if (!origin) this.#home = view.node
-      return this.#members(view)
+      if (!origin) this.#originNode = view.node
+      return this.#updateMembers(view)
     }
   }
 
   /** @param {string} origin @returns {Promise<View | undefined>} */
-  #view(origin) {
+  #fetchStatus(origin) {
     return this.api.at(origin, '/v1/cluster', { timeoutMs: TIMEOUT_MS }).catch(() => undefined)
   }
 
   /** @param {Node} node */
-  async #ask(node) {
+  async #pollNode(node) {
     const origin = this.#origin(node)
     const options = { timeoutMs: TIMEOUT_MS, text: true }
     const [view, metrics, ready] = await Promise.all([
-      this.#view(origin),
+      this.#fetchStatus(origin),
       this.api.at(origin, '/metrics', options).catch(() => ''),
       this.api.at(origin, '/readyz', options).then(
         () => '',
@@ -169,36 +169,37 @@ export class Watch {
     if (!view || !node.up) return
     node.view = view
     node.why = ready
-    if (metrics) node.readings = [...node.readings.slice(1 - KEPT), reading(parse(metrics))]
+    if (metrics) node.samples = [...node.samples.slice(1 - MAX_SAMPLES), toSample(parse(metrics))]
   }
 
   /** Fetches the webhooks' status from the node that delivers them, usually the leader, or else from any other. */
   async #fetchWebhooks() {
     /** @type {Webhook[] | undefined} */
     let found
-    const able = [...this.#nodes.values()].filter((node) => node.up && !node.why)
-    for (const node of able.sort((a, b) => leads(b) - leads(a))) {
+    const readyNodes = [...this.#nodes.values()].filter((node) => node.up && !node.why)
+    for (const node of readyNodes.sort((a, b) => leads(b) - leads(a))) {
       const options = { timeoutMs: TIMEOUT_MS }
-      const told = await this.api.at(this.#origin(node), '/v1/webhooks', options).catch(() => undefined)
-      if (told && told.called_by === told.node) return told.webhooks
-      found ??= told?.webhooks
+      const response = await this.api.at(this.#origin(node), '/v1/webhooks', options).catch(() => undefined)
+      if (response && response.called_by === response.node) return response.webhooks
+      found ??= response?.webhooks
     }
     return found
   }
 
-  /** @param {View} view who belongs to the cluster, as one of its nodes says */
-  #members(view) {
-    for (const id of this.#nodes.keys()) if (!(id in view.nodes) && id !== this.#home) this.#nodes.delete(id)
+  /** @param {View} view a node's status, which lists the members */
+  #updateMembers(view) {
+    for (const id of this.#nodes.keys())
+      if (!(id in view.nodes) && id !== this.#originNode) this.#nodes.delete(id)
     for (const [text, { client_addr: address, peer_addr: peer, voter, replica }] of Object.entries(
       view.nodes,
     )) {
       const id = Number(text)
       const node = this.#nodes.get(id) ?? {
         id,
-        asked: false,
+        polled: false,
         up: false,
-        heard: false,
-        readings: [],
+        replicating: false,
+        samples: [],
         address,
         peer,
         voter,
@@ -207,17 +208,17 @@ export class Watch {
     }
   }
 
-  #conclude() {
+  #publish() {
     const answering = [...this.#nodes.values()].filter((node) => node.up && node.view)
     const members = answering.filter(({ view }) => !view?.removed)
     const newest = members.sort((a, b) => (b.view?.term ?? 0) - (a.view?.term ?? 0))
     // A partitioned node may still claim leadership in an older term.
     const leader = newest.find(({ view }) => view?.role === 'leader' && view.leader === view.node)
     const view = (leader ?? newest[0])?.view
-    if (view) this.#members(view)
+    if (view) this.#updateMembers(view)
     const nodes = [...this.#nodes.values()].sort((a, b) => a.id - b.id)
-    for (const node of nodes) measure(node, leader?.view)
-    this.#flow = [...this.#flow, flow(nodes)].slice(-KEPT)
+    for (const node of nodes) updateLag(node, leader?.view)
+    this.#rateHistory = [...this.#rateHistory, totalSendRate(nodes)].slice(-MAX_SAMPLES)
     const voters = nodes.filter((node) => node.voter)
     const needed = Math.floor(voters.length / 2) + 1
     this.#cluster = {
@@ -225,15 +226,17 @@ export class Watch {
       nodes,
       leader,
       view,
-      flow: this.#flow,
+      sendRates: this.#rateHistory,
       voters: voters.length,
       needed,
-      up: voters.filter((node) => node.up || node.heard || !node.asked).length,
-      serves: members.some((node) => node.view?.leader != null && !node.why),
+      up: voters.filter((node) => node.up || node.replicating || !node.polled).length,
+      isAvailable: members.some((node) => node.view?.leader != null && !node.why),
       webhooks: this.#webhooks,
     }
-    this.api.serves = this.#cluster.serves || nodes.some((node) => !node.asked)
-    this.api.away = new Set(nodes.filter((node) => node.asked && !node.up).map((node) => this.#origin(node)))
+    this.api.isAvailable = this.#cluster.isAvailable || nodes.some((node) => !node.polled)
+    this.api.unreachable = new Set(
+      nodes.filter((node) => node.polled && !node.up).map((node) => this.#origin(node)),
+    )
     for (const listener of this.#listeners) listener(this.#cluster)
   }
 }
@@ -246,21 +249,21 @@ const leads = ({ view }) => Number(view?.role === 'leader')
  * from a single response, so that its two indexes are from the same moment.
  * @param {Node} node @param {View | undefined} leader
  */
-function measure(node, leader) {
+function updateLag(node, leader) {
   const matched = leader?.nodes[node.id]?.matched?.index
   const missing = leader && matched !== undefined ? (leader.last_log ?? 0) - matched : undefined
-  const waiting = node.up && node.view ? (node.view.last_log ?? 0) - (node.view.applied ?? 0) : 0
-  node.behind = missing === undefined ? undefined : Math.max(0, missing) + Math.max(0, waiting)
+  const unapplied = node.up && node.view ? (node.view.last_log ?? 0) - (node.view.applied ?? 0) : 0
+  node.behind = missing === undefined ? undefined : Math.max(0, missing) + Math.max(0, unapplied)
   if (node.up) node.matched_when_lost = undefined
   else node.matched_when_lost ??= matched
-  node.heard = !node.up && matched !== undefined && matched > (node.matched_when_lost ?? matched)
+  node.replicating = !node.up && matched !== undefined && matched > (node.matched_when_lost ?? matched)
 }
 
 /** The cluster-wide rate of sent messages per second since the previous poll. @param {Node[]} nodes */
-function flow(nodes) {
-  const rates = nodes.map(({ up, readings }) => {
-    const [before, after] = readings.slice(-2)
-    return up && after ? (grown(before, after, 'sent_total') * 1000) / (after.at - before.at) : 0
+function totalSendRate(nodes) {
+  const rates = nodes.map(({ up, samples }) => {
+    const [before, after] = samples.slice(-2)
+    return up && after ? (increase(before, after, 'sent_total') * 1000) / (after.at - before.at) : 0
   })
   return rates.reduce((sum, rate) => sum + rate, 0)
 }

@@ -3,7 +3,7 @@
 import { el } from '../shared/dom.js'
 import { ApiError, path } from './api.js'
 import { choices, input, labelled, showSecret } from './fields.js'
-import { ask, copyable } from './parts.js'
+import { confirmChange, copyable } from './parts.js'
 import { say as common } from './words.js'
 import { say } from './words-webhooks.js'
 
@@ -23,10 +23,10 @@ const checkboxes = (legend, kinds) =>
 
 /**
  * @param {import('./api.js').Api} api
- * @param {HTMLElement} place where the secret is shown
+ * @param {HTMLElement} container where the secret is shown
  * @returns {Promise<boolean>} whether one was created
  */
-export async function createWebhook(api, place) {
+export async function createWebhook(api, container) {
   const id = input({ name: 'id', required: true })
   const url = input({ name: 'url', required: true, inputMode: 'url' })
   const user = input({ name: 'user', placeholder: common('optional') })
@@ -49,7 +49,7 @@ export async function createWebhook(api, place) {
 
   /** @type {Promise<void> | undefined} */
   let request
-  await ask({
+  await confirmChange({
     title: say('create_title'),
     says: say('create_says'),
     field: el(
@@ -71,7 +71,7 @@ export async function createWebhook(api, place) {
   // The dialog may be closed before the response, which has the only copy of the secret.
   await request?.catch(() => {})
   if (!created) return false
-  if (created.secret) showSecret(place, say('secret', { id: created.id }), created.secret)
-  else place.append(el('p', {}, common('secret_lost')), copyable('roost webhook secret ID'))
+  if (created.secret) showSecret(container, say('secret', { id: created.id }), created.secret)
+  else container.append(el('p', {}, common('secret_lost')), copyable('roost webhook secret ID'))
   return true
 }

@@ -3,7 +3,7 @@
 
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
-import { ask, copyable, facts, fill, trouble, write } from './parts.js'
+import { confirmChange, copyable, definitionList, errorNotice, setText, updateDefinitions } from './parts.js'
 import { createWebhook } from './webhook-form.js'
 import { count, time } from './words.js'
 import { say } from './words-webhooks.js'
@@ -25,7 +25,7 @@ export function webhooksView({ api, watch }) {
   const secrets = el('div', { class: 'record' })
   const create = el('button', { class: 'button primary', type: 'button' }, say('create'))
   create.onclick = async () => {
-    if (await createWebhook(api, secrets)) watch.look()
+    if (await createWebhook(api, secrets)) watch.refresh()
   }
   const node = el(
     'div',
@@ -47,10 +47,10 @@ export function webhooksView({ api, watch }) {
         shown.delete(id)
       }
     for (const hook of webhooks) {
-      const known = shown.get(hook.id) ?? card(hook.id, api, () => watch.look())
-      if (!shown.has(hook.id)) list.append(known.node)
-      shown.set(hook.id, known)
-      known.show(hook)
+      const hookCard = shown.get(hook.id) ?? card(hook.id, api, () => watch.refresh())
+      if (!shown.has(hook.id)) list.append(hookCard.node)
+      shown.set(hook.id, hookCard)
+      hookCard.show(hook)
     }
   })
   return { node, stop, title: say('title') }
@@ -62,7 +62,7 @@ function card(id, api, changed) {
   const badge = el('span', { class: 'badge' })
   const address = el('p', { class: 'address code' })
   const gets = el('p')
-  const known = facts([])
+  const details = definitionList([])
   const failure = el('div')
   const button = (/** @type {'replay' | 'remove'} */ name, kind = '') =>
     el(
@@ -70,11 +70,11 @@ function card(id, api, changed) {
       { class: `button small ${kind}`, type: 'button', ariaLabel: `${say(name)} ${id}` },
       say(name),
     )
-  const turn = el('button', { class: 'button small', type: 'button' })
+  const toggle = el('button', { class: 'button small', type: 'button' })
   const [replay, remove] = [button('replay'), button('remove', 'danger')]
 
   replay.onclick = async () => {
-    const done = await ask({
+    const done = await confirmChange({
       title: say('replay_title', { id }),
       says: say('replay_says'),
       action: say('replay_do'),
@@ -83,7 +83,7 @@ function card(id, api, changed) {
     if (done) changed()
   }
   remove.onclick = async () => {
-    const done = await ask({
+    const done = await confirmChange({
       title: say('remove_title', { id }),
       says: say('remove_says'),
       action: say('remove_do'),
@@ -99,31 +99,31 @@ function card(id, api, changed) {
       el('header', {}, el('h2', {}, id), badge),
       address,
       gets,
-      known,
+      details,
       failure,
-      el('div', { class: 'actions' }, turn, replay, remove),
+      el('div', { class: 'actions' }, toggle, replay, remove),
     ),
     /** @param {Webhook} hook */
     show(hook) {
       const { url, user, kinds, paused } = hook
       const { text, level } = state(hook)
-      write(badge, text)
+      setText(badge, text)
       badge.className = `badge ${level}`
-      write(address, url)
+      setText(address, url)
       const what = kinds.length ? kinds.join(', ') : say('all')
-      write(gets, user ? say('of_user', { user, what }) : say('of_feed', { what }))
-      fill(known, describe(hook))
-      write(turn, say(paused ? 'resume' : 'pause'))
-      turn.ariaLabel = `${turn.textContent} ${id}`
-      turn.onclick = async () => {
-        turn.disabled = true
+      setText(gets, user ? say('of_user', { user, what }) : say('of_feed', { what }))
+      updateDefinitions(details, describe(hook))
+      setText(toggle, say(paused ? 'resume' : 'pause'))
+      toggle.ariaLabel = `${toggle.textContent} ${id}`
+      toggle.onclick = async () => {
+        toggle.disabled = true
         const params = { url, user, kinds, paused: !paused }
         const refused = await api.change('PUT', base, params).then(
           () => [],
-          (error) => [trouble(error)],
+          (error) => [errorNotice(error)],
         )
         failure.replaceChildren(...refused)
-        turn.disabled = false
+        toggle.disabled = false
         changed()
       }
     },
@@ -140,17 +140,17 @@ function state({ paused, next_try_ms: next, lag }) {
 /** @param {Webhook} hook @returns {[string, string][]} */
 function describe({ paused, lag, calls, last_error: error, next_try_ms: next, dropped }) {
   /** @type {[string, string][]} */
-  const known = [
+  const details = [
     [say('waits'), count(lag)],
     [say('calls'), say('calls_value', { taken: count(calls.taken), failed: count(calls.failed) })],
   ]
-  if (paused) known.push([say('why'), paused])
-  if (error) known.push([say('error'), error])
+  if (paused) details.push([say('why'), paused])
+  if (error) details.push([say('error'), error])
   if (dropped)
-    known.push([
+    details.push([
       say('dropped'),
       say('dropped_value', { n: count(dropped.count), time: time(dropped.at_ms), why: dropped.last }),
     ])
-  if (next && !paused) known.push([say('next'), time(next)])
-  return known
+  if (next && !paused) details.push([say('next'), time(next)])
+  return details
 }

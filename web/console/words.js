@@ -448,7 +448,7 @@ export const { say } = words(EN, ZH)
 export const count = (n) => (n == null ? '–' : n.toLocaleString(tag()))
 
 /** Formats a rate, with a decimal below 10. @param {number | undefined} n */
-export const pace = (n) =>
+export const formatRate = (n) =>
   n === undefined ? '–' : n.toLocaleString(tag(), { maximumFractionDigits: n < 10 ? 1 : 0 })
 
 export { size } from '/sdk/elements/file.js'

@@ -7,14 +7,14 @@ export { drawing, el, icon } from '/sdk/elements/dom.js'
 /** @typedef {import('/sdk/elements/dom.js').Child} Child */
 
 /** The duration of a highlight, in milliseconds. */
-const GLOW = 1_600
+const HIGHLIGHT_MS = 1_600
 
 /** Highlights an element with a fading background. @param {HTMLElement} node @param {string} colour */
 export function glow(node, colour) {
-  const calm = matchMedia('(prefers-reduced-motion: reduce)').matches
+  const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)').matches
   node.animate(
     { backgroundColor: [colour, 'transparent'] },
-    { duration: GLOW, easing: calm ? 'steps(1)' : 'ease-out' },
+    { duration: HIGHLIGHT_MS, easing: reducedMotion ? 'steps(1)' : 'ease-out' },
   )
 }
 

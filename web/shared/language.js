@@ -20,7 +20,7 @@ const KEY = 'roost-language'
 const listeners = new Set()
 
 /** @returns {Language} */
-function first() {
+function initialLanguage() {
   const chosen = stored()
   if (chosen === 'en' || chosen === 'zh') return chosen
   return navigator.languages.find((name) => /^(en|zh)\b/.test(name))?.startsWith('zh') ? 'zh' : 'en'
@@ -36,7 +36,7 @@ function stored() {
 }
 
 /** @type {Language} */
-let language = first()
+let language = initialLanguage()
 document.documentElement.lang = tag()
 
 /** For `lang`, and for dates and numbers: `date.toLocaleTimeString(tag())`. */

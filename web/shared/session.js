@@ -44,8 +44,8 @@ export async function signIn(page) {
     sessionStorage.setItem(key(session.page), JSON.stringify(session))
     if (session.page !== page) location.replace(session.page === 'console' ? '/console' : '/')
   }
-  const kept = JSON.parse(sessionStorage.getItem(key(page)) ?? 'null')
-  return kept?.expires_at_ms > Date.now() ? kept : undefined
+  const saved = JSON.parse(sessionStorage.getItem(key(page)) ?? 'null')
+  return saved?.expires_at_ms > Date.now() ? saved : undefined
 }
 
 /** @param {'chat' | 'console'} page */

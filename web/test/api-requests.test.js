@@ -7,9 +7,9 @@ import { Description } from '../api/description.js'
 
 const GOLDEN = new URL('../../protocol/tests/golden/', import.meta.url)
 /** The route refuses these: they concern a device or a connection. */
-const OF_DEVICES = ['connect', 'ack', 'ping', 'set_push', 'presence']
+const DEVICE_OPERATIONS = ['connect', 'ack', 'ping', 'set_push', 'presence']
 /** These have no golden file: `protocol/tests/it/` pins their fields. */
-const ADDED = ['join', 'report', 'signal', 'append', 'partial', 'search']
+const WITHOUT_GOLDEN = ['join', 'report', 'signal', 'append', 'partial', 'search']
 
 const api = new Description(
   JSON.parse(readFileSync(new URL('../../docs/reference/openapi.json', import.meta.url), 'utf8')),
@@ -28,27 +28,27 @@ const golden = (prefix) =>
 
 /** @param {import('../api/description.js').Schema} schema @param {object} value @param {string} name */
 function assertDescribes(schema, value, name) {
-  const { properties, required = [], additionalProperties: others } = api.follow(schema)
+  const { properties, required = [], additionalProperties: others } = api.resolve(schema)
   for (const field of required) assert.ok(field in value, `${name} has no ${field}`)
   if (typeof others === 'object') return
   for (const field of Object.keys(value)) assert.ok(field in properties, `${name}.${field} is not described`)
 }
 
 test('every operation that a back end may ask for is described with all its fields', () => {
-  const asked = new Set(ADDED)
+  const covered = new Set(WITHOUT_GOLDEN)
   for (const { envelope } of golden('request_')) {
     const [[operation, fields]] = Object.entries(envelope)
-    if (OF_DEVICES.includes(operation)) continue
-    asked.add(operation)
+    if (DEVICE_OPERATIONS.includes(operation)) continue
+    covered.add(operation)
     assert.ok(operation in operations, `${operation} is not described`)
     assertDescribes(operations[operation], fields, operation)
   }
-  assert.deepEqual(Object.keys(operations).sort(), [...asked].sort())
+  assert.deepEqual(Object.keys(operations).sort(), [...covered].sort())
 })
 
 test('every operation names the schema of its answer, and the route lists that', () => {
   const { responses } = api.document.paths['/v1/users/{user}/requests'].post
-  const answers = api.follow(responses[200].content['application/json'].schema).anyOf
+  const answers = api.resolve(responses[200].content['application/json'].schema).anyOf
   const named = new Set(Object.values(operations).map((operation) => operation['x-answer'].$ref))
   assert.deepEqual(new Set(answers.map((/** @type {{ $ref: string }} */ { $ref }) => $ref)), named)
   for (const { name, envelope } of golden('reply_'))

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Description } from '../api/description.js'
 import { example } from '../api/example.js'
-import { pieces } from '../api/json-pieces.js'
+import { tokenizeJson } from '../api/json-pieces.js'
 import { curl, request } from '../api/request.js'
-import { inside, limits, notation } from '../api/schema.js'
+import { limits, nestedEntries, notation } from '../api/schema.js'
 
 const schemas = {
   Id: { type: 'string', minLength: 1, maxLength: 64 },
@@ -30,7 +30,7 @@ const schemas = {
 }
 /** @param {string} name */
 const ref = (name) => ({ $ref: `#/components/schemas/${name}` })
-const from = new Description({ components: { schemas } })
+const api = new Description({ components: { schemas } })
 
 test('every kind of schema has a short name, fields and an example', () => {
   /** @type {[import('../api/description.js').Schema, string, string[], unknown][]} */
@@ -61,13 +61,13 @@ test('every kind of schema has a short name, fields and an example', () => {
     [{}, 'any', [], '…'],
   ]
   for (const [schema, name, fields, value] of expected) {
-    assert.equal(notation(from, schema), name)
+    assert.equal(notation(api, schema), name)
     assert.deepEqual(
-      inside(from, schema).map((field) => field.name),
+      nestedEntries(api, schema).map((field) => field.name),
       fields,
       name,
     )
-    assert.deepEqual(example(from, schema), value, name)
+    assert.deepEqual(example(api, schema), value, name)
   }
 })
 
@@ -77,15 +77,15 @@ test('an example can be sent as it stands', () => {
     properties: { body: text, body_base64: text, ttl_ms: { type: 'integer' } },
     oneOf: [{ required: ['body'] }, { required: ['body_base64'] }],
   }
-  assert.deepEqual(example(from, message), { body: 'Hello' })
+  assert.deepEqual(example(api, message), { body: 'Hello' })
 })
 
 test('limits are told with their units', () => {
-  const told = (/** @type {object} */ schema) =>
+  const formatLimits = (/** @type {object} */ schema) =>
     limits(schema).map(({ text, word }) => [text, word].join(' ').trim())
-  assert.deepEqual(told({ minimum: 1, maximum: 500, default: 100 }), ['1 – 500', '100 preset'])
-  assert.deepEqual(told({ maxItems: 1000 }), ['≤ 1,000 items'])
-  assert.deepEqual(told({ minimum: 0 }), [])
+  assert.deepEqual(formatLimits({ minimum: 1, maximum: 500, default: 100 }), ['1 – 500', '100 preset'])
+  assert.deepEqual(formatLimits({ maxItems: 1000 }), ['≤ 1,000 items'])
+  assert.deepEqual(formatLimits({ minimum: 0 }), [])
 })
 
 test('a request is the same for the browser and for a terminal', () => {
@@ -118,7 +118,7 @@ test('a request is the same for the browser and for a terminal', () => {
 
 test('numbers that no JavaScript number holds are shown as they came', () => {
   const json = '{"id":18446744073709551615,"none":[],"text":"a \\" {b}, c"}'
-  const shown = pieces(json)
+  const shown = tokenizeJson(json)
     .map(({ text }) => text)
     .join('')
   assert.equal(shown, '{\n  "id": 18446744073709551615,\n  "none": [],\n  "text": "a \\" {b}, c"\n}')

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { begin, complaints, nightly, overhang, until, visit } from './support.js'
+import { errorsOf, horizontalOverflow, nightly, setUp, until, visit } from './support.js'
 
-const { nodes, browser } = await begin(1)
+const { nodes, browser } = await setUp(1)
 
 nightly('every operation of openapi.json is listed, and can be read on a phone', async () => {
   const address = `http://${nodes.addresses[0]}`
@@ -23,9 +23,9 @@ nightly('every operation of openapi.json is listed, and can be read on a phone',
       location.hash = id
     }, operationId)
     await page.getByRole('heading', { level: 1, name: summary.replaceAll('`', '') }).waitFor()
-    assert.equal(await overhang(page), 0, operationId)
+    assert.equal(await horizontalOverflow(page), 0, operationId)
   }
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -45,6 +45,6 @@ test("an operation is found by a field's name, and carried out with the console'
   await page.getByRole('link', { name: 'listMembers' }).click()
   await page.getByRole('button', { name: 'Send', exact: true }).click()
   await until('both are members', async () => /"bob"/.test(await page.locator('.result').innerText()))
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })

@@ -5,30 +5,30 @@ import { randomUUID } from 'node:crypto'
 import { afterEach, test } from 'node:test'
 import { Roost } from '../../sdk/js/src/node.js'
 import { Source } from '../../sdk/js/test/source.js'
-import { begin, choose, complaints, nightly, overhang, until, visit } from './support.js'
+import { choose, errorsOf, horizontalOverflow, nightly, setUp, until, visit } from './support.js'
 
 /** @typedef {import('playwright-core').Page} Page */
 /** @typedef {import('playwright-core').Locator} Locator */
 
-const { nodes, browser } = await begin()
+const { nodes, browser } = await setUp()
 /** @type {Page} */
 let page
 afterEach(async () => {
-  const said = complaints(page)
+  const errors = errorsOf(page)
   await page?.close()
-  assert.deepEqual(said, [])
+  assert.deepEqual(errors, [])
 })
 
 /** Opens the page for two new people. @param {import('playwright-core').BrowserContextOptions} [options] */
 async function open(options) {
   page = await visit(browser, await nodes.link(), options)
-  const people = /** @type {const} */ (['Ada', 'Bo']).map((name) => new Side(name))
+  const people = /** @type {const} */ (['Ada', 'Bo']).map((name) => new ChatPane(name))
   for (const { element } of people) await element.waitFor({ state: 'attached' })
   return people
 }
 
 /** One person's side of the page. */
-class Side {
+class ChatPane {
   /** @param {string} name */
   constructor(name) {
     this.element = page.locator(`section[aria-label="${name}"]`)
@@ -42,14 +42,14 @@ class Side {
     await this.field.press('Enter')
   }
 
-  /** Finds a message by its accessible name, which includes the sender and the delivery status. @param {RegExp} told */
-  message(told) {
-    return this.element.getByRole('article', { name: told })
+  /** Finds a message by its accessible name, which includes the sender and the delivery status. @param {RegExp} name */
+  message(name) {
+    return this.element.getByRole('article', { name })
   }
 
-  /** @param {RegExp} told */
-  async sees(told) {
-    await this.message(told).waitFor()
+  /** @param {RegExp} name */
+  async sees(name) {
+    await this.message(name).waitFor()
   }
 }
 
@@ -340,17 +340,17 @@ nightly('a window of 360 pixels holds it all', async () => {
   const [ada] = await open({ viewport: { width: 360, height: 740 } })
   await ada.write(`${'Donaudampfschifffahrt'.repeat(9)} https://example.org/${'a'.repeat(200)}`)
   await ada.sees(/example.*stored|read$/)
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
   await ada.connection.uncheck()
   await ada.element.getByText(/^Offline/).waitFor()
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
   await page.getByRole('button', { name: 'How it works' }).click()
   await page.getByRole('heading', { name: 'How this page works' }).waitFor()
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
   await page.keyboard.press('Escape')
   await page.getByRole('button', { name: /^Bo/ }).click()
   await page.getByRole('textbox', { name: 'Message to Ada, as Bo' }).waitFor()
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
 })
 
 test('a link works once', async () => {

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
 import { Roost } from '../../sdk/js/src/node.js'
-import { begin, complaints, nightly, overhang, until, visit } from './support.js'
+import { errorsOf, horizontalOverflow, nightly, setUp, until, visit } from './support.js'
 
-const { nodes, browser } = await begin()
+const { nodes, browser } = await setUp()
 
 test('an operator finds a user and a conversation, takes a message back and removes a member', async () => {
   const id = await nodes.run('group', 'create', '--as', 'alice', '--name', 'Lunch', 'bob', 'carol')
@@ -32,7 +32,7 @@ test('an operator finds a user and a conversation, takes a message back and remo
   await page.getByRole('button', { name: 'Remove', exact: true }).click()
   await row(/^carol/).waitFor({ state: 'detached' })
   assert.doesNotMatch(await nodes.run('group', 'members', id), /carol/)
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -45,7 +45,7 @@ nightly('the details of a node have its round trips and its sync time', async ()
       .getByText(/\d ms$/)
       .waitFor()
   assert.equal(await value('Expected latency').textContent(), '200 ms')
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -87,7 +87,7 @@ nightly('an operator renames a group, gives roles, mutes and bans, and lifts bot
   await press('carol')
   await press('Unban')
   await page.getByRole('button', { name: 'carol' }).waitFor({ state: 'detached' })
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -114,7 +114,7 @@ test('an operator says what users may do', async () => {
   await save('Anyone', '')
   assert.match(await nodes.run('policy'), /blocks=strict.*edits=writers.*push_tokens=exclusive/s)
   await nodes.run('policy', 'connection_rate=none')
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -148,12 +148,12 @@ nightly('an operator revokes a lost phone, signs a user out, and suspends them f
   await press('Suspend…')
   await confirm()
   await page.getByText(/^Suspended since/).waitFor()
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
   await press('End suspension…')
   await confirm()
   await page.getByText(/^Suspended since/).waitFor({ state: 'hidden' })
   assert.ok(await connects(await nodes.run('token', 'dora'), 'laptop'))
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -210,7 +210,7 @@ nightly('an operator sees why a webhook gets nothing, and has it called again', 
   await press('Remove… shop')
   await press('Remove')
   await page.getByRole('heading', { name: 'No webhooks yet' }).waitFor()
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -233,7 +233,7 @@ nightly('the console shows each warning of the nodes once', async () => {
   await page.getByText('On node 1, 2, 3, anybody may log in.').waitFor({ state: 'attached' })
   await page.getByText('Repair it.').waitFor()
   await page.unrouteAll({ behavior: 'ignoreErrors' })
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -241,7 +241,7 @@ test('the console shows the nodes, and says what to do when one is killed', asyn
   const page = await visit(browser, await nodes.link('console'), { viewport: { width: 360, height: 740 } })
   await page.getByRole('heading', { name: 'The cluster is healthy' }).waitFor()
   assert.equal(await page.getByRole('rowheader', { name: /^Node \d/ }).count(), 3)
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
 
   const token = await nodes.run('token', 'alice')
   const advice = page
@@ -258,6 +258,6 @@ test('the console shows the nodes, and says what to do when one is killed', asyn
     return advice.isVisible()
   })
   await page.getByRole('heading', { name: 'The cluster is healthy' }).waitFor()
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })

@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, test } from 'node:test'
 import { clip, photo, sample, silence } from './samples.js'
-import { begin, choose, complaints, nightly, overhang, until, visit } from './support.js'
+import { choose, errorsOf, horizontalOverflow, nightly, setUp, until, visit } from './support.js'
 
 /**
  * @typedef {import('playwright-core').Locator} Locator
@@ -18,26 +18,26 @@ process.env.ROOST_MAX_FILE_SIZE = '30MiB'
 process.env.ROOST_FILE_QUOTA = '40MiB'
 
 // Bo is at another node than the page came from, so his files come from another origin.
-const { nodes, browser } = await begin()
+const { nodes, browser } = await setUp()
 const token = await nodes.run('token', 'shop', '--backend')
 /** @type {import('playwright-core').Page} */
 let page
 afterEach(async () => {
-  const said = complaints(page)
+  const errors = errorsOf(page)
   await page?.close()
-  assert.deepEqual(said, [])
+  assert.deepEqual(errors, [])
 })
 
 /** Opens the page for two new people. */
 async function open() {
   page = await visit(browser, await nodes.link(), { permissions: ['clipboard-read', 'clipboard-write'] })
-  const people = ['Ada', 'Bo'].map((name) => new Side(name))
+  const people = ['Ada', 'Bo'].map((name) => new ChatPane(name))
   await people[1].element.getByRole('article').first().waitFor()
   return people
 }
 
 /** One person's side of the page. */
-class Side {
+class ChatPane {
   /** @param {string} name */
   constructor(name) {
     this.element = page.locator(`section[aria-label="${name}"]`)
@@ -71,9 +71,9 @@ class Side {
     await this.field.press('Enter')
   }
 
-  /** @param {RegExp} told */
-  message(told) {
-    return this.element.getByRole('article', { name: told })
+  /** @param {RegExp} name */
+  message(name) {
+    return this.element.getByRole('article', { name })
   }
 
   /** The newest message with files, as the cluster has it. */
@@ -103,9 +103,9 @@ const pixels = (image) =>
 const hrefOf = (link) => until('its URL', () => link.getAttribute('href'))
 
 /** Removes the errors that a test caused on purpose from the page's recorded errors. @param {RegExp} expected */
-function excuse(expected) {
-  const said = complaints(page)
-  said.splice(0, Infinity, ...said.filter((text) => !expected.test(text)))
+function ignoreErrors(expected) {
+  const errors = errorsOf(page)
+  errors.splice(0, Infinity, ...errors.filter((text) => !expected.test(text)))
 }
 
 test('a picture has its dimensions and a thumbnail, keeps its space, opens in full, and goes with a recall', async () => {
@@ -239,8 +239,8 @@ nightly('it says that a file is too large, past the quota, or one too many', asy
   await ada.alert.getByText('at most 10 files').waitFor()
   await ada.uploaded(10)
   await page.setViewportSize({ width: 360, height: 740 })
-  assert.equal(await overhang(page), 0)
-  excuse(/status of 413/)
+  assert.equal(await horizontalOverflow(page), 0)
+  ignoreErrors(/status of 413/)
 })
 
 nightly('a recording has its duration, seeks by a range, and plays on when its row changes', async () => {
@@ -282,7 +282,7 @@ nightly('a recording has its duration, seeks by a range, and plays on when its r
   const [wave, webm] = (await ada.stored()).files
   assert.deepEqual([wave.duration_ms, webm.width, webm.height], [300_000, 160, 90])
   await page.setViewportSize({ width: 360, height: 740 })
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
 })
 
 test('uploaded HTML and SVG run no script, even when their URL is opened', async () => {
@@ -332,9 +332,9 @@ nightly("a file's name stays text and reverses nothing, in the chat page and in 
   )
   assert.deepEqual(areInOrder, [true, true, true, true])
   await page.setViewportSize({ width: 360, height: 740 })
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
   const { conversation, user, files } = await ada.stored()
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 
   page = await visit(browser, await nodes.link('console'))
@@ -374,5 +374,5 @@ nightly('a player keeps its position, and gets another URL, when its node is kil
   await until('another node serves it', async () => ![host, ''].includes((await state()).host))
   assert.equal((await state()).position, 40)
   assert.notEqual(new URL(await hrefOf(message.getByRole('link'))).host, host)
-  excuse(/status of 503/)
+  ignoreErrors(/status of 503/)
 })

@@ -5,9 +5,9 @@ import { createServer } from 'node:http'
 import { buffer } from 'node:stream/consumers'
 import { after, test } from 'node:test'
 import { Backend, verifyWebhook } from '../../sdk/js/src/backend.js'
-import { begin, complaints, nightly, overhang, until, visit } from './support.js'
+import { errorsOf, horizontalOverflow, nightly, setUp, until, visit } from './support.js'
 
-const { nodes, browser } = await begin(1)
+const { nodes, browser } = await setUp(1)
 const backend = new Backend({ nodes: nodes.addresses, token: await nodes.run('token', 'ops', '--admin') })
 const page = await visit(browser, await nodes.link('console'), { viewport: { width: 360, height: 740 } })
 const dialog = page.getByRole('dialog')
@@ -40,7 +40,7 @@ async function confirm(name) {
 /** @param {import('playwright-core').Locator} locator */
 const hasFocus = (locator) => locator.and(page.locator(':focus')).waitFor()
 /** The browser logs each refusal. */
-const faults = () => complaints(page).filter((text) => !/status of (400|404|503)/.test(text))
+const unexpectedErrors = () => errorsOf(page).filter((text) => !/status of (400|404|503)/.test(text))
 
 test('a moderator pages through reports, recalls a message, suspends its sender and closes the report', async () => {
   await open('Reports')
@@ -69,7 +69,7 @@ test('a moderator pages through reports, recalls a message, suspends its sender 
   await hasFocus(entry(`Report ${ids[20]}`))
   assert.equal(await page.locator('.report').count(), 22)
   assert.equal(await page.getByRole('button', { name: 'Show more' }).count(), 0)
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
 
   await press(`Recall… ${first}`)
   await confirm('Recall')
@@ -93,7 +93,7 @@ test('a moderator pages through reports, recalls a message, suspends its sender 
   await page.locator('.report', { hasText: '(unverified)' }).getByText('<i>before the recall</i>').waitFor()
   assert.equal(await entry(first).count(), 0)
   await assert.rejects(backend.report(ids[0]), { code: 'not_found' })
-  assert.deepEqual(faults(), [])
+  assert.deepEqual(unexpectedErrors(), [])
 })
 
 test('an operator finds users by ID and by name, suspends and deletes them', async () => {
@@ -115,7 +115,7 @@ test('an operator finds users by ID and by name, suspends and deletes them', asy
   await find('Name', 'team', [])
   await find('Name', 'zE', [odd])
   await entry(odd).getByText(MARKUP).waitFor()
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
 
   await press(`Suspend… ${odd}`)
   await confirm('Suspend')
@@ -140,7 +140,7 @@ test('an operator finds users by ID and by name, suspends and deletes them', asy
   await confirm('Delete user')
   await page.getByText('team-b is deleted.').waitFor()
   assert.equal((await backend.deletion('team-b')).messages, 'keep')
-  assert.deepEqual(faults(), [])
+  assert.deepEqual(unexpectedErrors(), [])
 })
 
 test("a list goes on after an empty page, and shows the node's reason for a refusal", async () => {
@@ -174,12 +174,12 @@ test('an operator creates a webhook, and sees its secret once', async () => {
   await dialog.getByRole('alert').getByText('must begin with http').waitFor()
   await field('URL').fill(`${origin}/shop`)
   await page.getByRole('checkbox', { name: 'report' }).press('Space')
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
   await confirm('Create')
   await hasFocus(page.getByRole('heading', { name: 'Secret of shop' }))
   const secret = await page.locator('.secret code').innerText()
   await page.getByText('Receives report from all conversations').waitFor()
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
 
   await backend.act('owner', 'report', { user: 'ann', reason: 'rude' })
   const { body, headers } = await until('a request', () => requests.find(({ url }) => url === '/shop'))
@@ -194,7 +194,7 @@ test('an operator creates a webhook, and sees its secret once', async () => {
   await dialog.getByRole('alert').getByText('already exists').waitFor()
   await confirm('Cancel')
   assert.equal((await backend.webhooks())[0].url, `${origin}/shop`)
-  assert.deepEqual(faults(), [])
+  assert.deepEqual(unexpectedErrors(), [])
 })
 
 nightly('an operator sets, changes and removes the filter', async () => {
@@ -227,7 +227,7 @@ nightly('an operator sets, changes and removes the filter', async () => {
   await confirm('Remove')
   await page.getByText('No filter is set.').waitFor()
   await send()
-  assert.deepEqual(faults(), [])
+  assert.deepEqual(unexpectedErrors(), [])
 })
 
 nightly('a moderator sets a quota, and removes files of a user and of a conversation', async () => {
@@ -260,5 +260,5 @@ nightly('a moderator sets a quota, and removes files of a user and of a conversa
   })
   for (const { file } of (await backend.listFiles({ conversation })).files) await backend.removeFile(file)
   const { files: left, custom_quota } = await backend.setFileQuota('max', null)
-  assert.deepEqual([left, custom_quota, faults()], [0, false, []])
+  assert.deepEqual([left, custom_quota, unexpectedErrors()], [0, false, []])
 })

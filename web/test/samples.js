@@ -1,12 +1,15 @@
-// Files for the tests of the pages, made on the spot.
+// Generates media files for the web tests.
 
 /** @typedef {{ name: string, mimeType: string, buffer: Buffer }} Sample */
 
 /** @param {string} name @param {string} mimeType @param {string | Uint8Array} content @returns {Sample} */
 export const sample = (name, mimeType, content) => ({ name, mimeType, buffer: Buffer.from(content) })
 
-/** An Exif segment that says only to turn the picture a quarter to the right. */
-const TURN = Buffer.from('ffe100224578696600004d4d002a00000008000101120003000000010006000000000000', 'hex')
+/** An Exif segment with only an orientation: 90 degrees clockwise. */
+const EXIF_ROTATION = Buffer.from(
+  'ffe100224578696600004d4d002a00000008000101120003000000010006000000000000',
+  'hex',
+)
 
 /** A JPEG that is stored as 1200 by 800 pixels, and shown as 800 by 1200. @param {import('playwright-core').Page} page */
 export async function photo(page) {
@@ -20,7 +23,11 @@ export async function photo(page) {
     return canvas.toDataURL('image/jpeg')
   })
   const plain = Buffer.from(url.split(',')[1], 'base64')
-  return sample('photo.jpg', 'image/jpeg', Buffer.concat([plain.subarray(0, 2), TURN, plain.subarray(2)]))
+  return sample(
+    'photo.jpg',
+    'image/jpeg',
+    Buffer.concat([plain.subarray(0, 2), EXIF_ROTATION, plain.subarray(2)]),
+  )
 }
 
 /** Silence as a WAV file of 96,000 bytes a second. @param {number} seconds */
@@ -42,10 +49,10 @@ export async function clip(page) {
     const context = canvas.getContext('2d')
     const recorder = new MediaRecorder(canvas.captureStream(), { mimeType: 'video/webm;codecs=vp8' })
     /** @type {Blob[]} */
-    const pieces = []
-    recorder.ondataavailable = ({ data }) => data.size && pieces.push(data)
+    const chunks = []
+    recorder.ondataavailable = ({ data }) => data.size && chunks.push(data)
     recorder.start(50)
-    for (let frame = 0; pieces.length < 5; frame++) {
+    for (let frame = 0; chunks.length < 5; frame++) {
       context?.fillRect(frame, 0, 1, 90)
       await new Promise((resolve) => setTimeout(resolve, 30))
     }
@@ -53,7 +60,7 @@ export async function clip(page) {
       recorder.onstop = resolve
       recorder.stop()
     })
-    return [...new Uint8Array(await new Blob(pieces).arrayBuffer())]
+    return [...new Uint8Array(await new Blob(chunks).arrayBuffer())]
   })
   return sample('clip.webm', 'video/webm', Uint8Array.from(bytes))
 }

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { begin, complaints, nightly, overhang, until, visit } from './support.js'
+import { errorsOf, horizontalOverflow, nightly, setUp, until, visit } from './support.js'
 
-const { nodes, browser } = await begin(1)
+const { nodes, browser } = await setUp(1)
 const token = await nodes.run('token', 'ops', '--admin')
 
 nightly('in the chat page a result jumps to its message', async () => {
@@ -20,7 +20,7 @@ nightly('in the chat page a result jumps to its message', async () => {
   assert.equal(await hit.locator('mark').textContent(), '故宫')
   await hit.click()
   await message.and(page.locator('[part~=highlighted]:focus')).waitFor()
-  assert.deepEqual([await overhang(page), complaints(page)], [0, []])
+  assert.deepEqual([await horizontalOverflow(page), errorsOf(page)], [0, []])
   await page.close()
 })
 
@@ -45,7 +45,7 @@ test('an operator searches, rebuilds an index, and turns search off and on', asy
   await page.getByRole('textbox', { name: /^As user/ }).fill('bob')
   await page.keyboard.press('Enter')
   await marks('ＲＥＦＵＮＤ')
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
   await page.getByRole('link', { name: /^Message 1 in/ }).click()
   await dialog.getByText('😀<b>ＲＥＦＵＮＤ</b> please').waitFor()
   await page.goBack()
@@ -69,7 +69,7 @@ test('an operator searches, rebuilds an index, and turns search off and on', asy
   assert.equal(await page.getByRole('textbox', { name: /^Words/ }).count(), 0)
   await change('Turn on')
   await index.getByText('ready').waitFor()
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -103,13 +103,13 @@ test('an operator sees the push senders and the bridges', async () => {
   })
   await page.getByRole('region', { name: 'store' }).getByText('failing', { exact: true }).waitFor()
   await page.getByText('the key is wrong. Repair it.').waitFor()
-  assert.equal(await overhang(page), 0)
+  assert.equal(await horizontalOverflow(page), 0)
   await page.getByRole('link', { name: 'Cluster' }).click()
   await page
     .getByRole('heading', { name: /^Calls of .?store.? keep failing/ })
     .nth(1)
     .waitFor()
   await page.unrouteAll({ behavior: 'ignoreErrors' })
-  assert.deepEqual([await overhang(page), complaints(page)], [0, []])
+  assert.deepEqual([await horizontalOverflow(page), errorsOf(page)], [0, []])
   await page.close()
 })

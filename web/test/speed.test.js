@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { before, test } from 'node:test'
-import { ALL, begin, complaints, nightly, until, visit } from './support.js'
+import { ALL, errorsOf, nightly, setUp, until, visit } from './support.js'
 
 /** @typedef {import('playwright-core').Locator} Locator */
 
@@ -15,11 +15,11 @@ const [MESSAGES, CONVERSATIONS] = process.env.ROOST_LONG ? [100_000, 2_000] : AL
 /** How often each page is loaded, for the median of its first paint. */
 const VISITS = ALL ? 3 : 1
 /** Most rows that a list may have in the document, however long it is. */
-const MOST_ROWS = 200
+const MAX_ROWS = 200
 /** Concurrent requests while creating the test data. */
 const PARALLEL = 64
 
-const { nodes, browser } = await begin(1)
+const { nodes, browser } = await setUp(1)
 /** @type {import('../shared/session.js').ChatSession} */
 let session
 /** The conversation between the session's two users. */
@@ -55,14 +55,14 @@ test('a page asks for all of its modules at once', async () => {
       paints.push(paint)
       await page.close()
     }
-    console.log(`first paint of ${path}: ${Math.round(part(paints, 0.5))} ms`)
+    console.log(`first paint of ${path}: ${Math.round(percentile(paints, 0.5))} ms`)
   }
 })
 
 test('a long conversation and a long list scroll with few rows and no gap in the chat page', async () => {
   // Inject the session, since signing in through the page would start the scripted conversation.
   const page = await visit(browser, `http://${nodes.addresses[0]}/api`)
-  await page.evaluate((kept) => sessionStorage.setItem('roost-chat', kept), JSON.stringify(session))
+  await page.evaluate((json) => sessionStorage.setItem('roost-chat', json), JSON.stringify(session))
   await page.goto(`http://${nodes.addresses[0]}/`)
 
   const side = page.locator('section[aria-label="Ada"]')
@@ -73,19 +73,19 @@ test('a long conversation and a long list scroll with few rows and no gap in the
   await until('all is listed', async () => (await size(list.getByRole('option'))) > CONVERSATIONS)
   await log.getByRole('article').first().waitFor()
 
-  judge(`${CONVERSATIONS} conversations`, await scroll(list, 300, 60))
-  judge('while older messages come', await scroll(log, -300, 60))
+  checkScrolling(`${CONVERSATIONS} conversations`, await scroll(list, 300, 60))
+  checkScrolling('while older messages come', await scroll(log, -300, 60))
   /** @type {number[]} */
   const times = []
-  const allThere = async () => {
+  const allLoaded = async () => {
     // Scroll past the oldest loaded message, so that older ones load.
     times.push(...(await scroll(log, -1e9, 20)).times)
     return (await size(log.getByRole('article'))) === MESSAGES
   }
-  await until('all messages are there', allThere, 60_000 + MESSAGES * 10)
-  judge('up to the oldest', { times, blank: 0, rows: await log.getByRole('article').count() })
-  judge(`${MESSAGES} messages`, await scroll(log, 300, 60))
-  assert.deepEqual(complaints(page), [])
+  await until('all messages are there', allLoaded, 60_000 + MESSAGES * 10)
+  checkScrolling('up to the oldest', { times, blank: 0, rows: await log.getByRole('article').count() })
+  checkScrolling(`${MESSAGES} messages`, await scroll(log, 300, 60))
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -99,9 +99,9 @@ nightly('they do in the console', async () => {
     await page.evaluate((hash) => location.assign(hash), `#/${hash}`)
     const list = page.getByRole('listbox', { name })
     await list.getByRole('option').first().waitFor()
-    judge(`${name} in the console`, await scroll(list, 300, 60))
+    checkScrolling(`${name} in the console`, await scroll(list, 300, 60))
   }
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -176,12 +176,12 @@ const scroll = (element, step, frames) =>
   )
 
 /** A quantile of the times. @param {number[]} times @param {number} most */
-const part = (times, most) => times.toSorted((a, b) => a - b)[Math.ceil(most * times.length) - 1]
+const percentile = (times, most) => times.toSorted((a, b) => a - b)[Math.ceil(most * times.length) - 1]
 
 /** @param {string} what @param {Awaited<ReturnType<typeof scroll>>} seen */
-function judge(what, { times, blank, rows }) {
-  const [median, late, worst] = [0.5, 0.99, 1].map((most) => part(times, most))
+function checkScrolling(what, { times, blank, rows }) {
+  const [median, late, worst] = [0.5, 0.99, 1].map((most) => percentile(times, most))
   const said = `${what}: frames of ${median.toFixed(1)} ms, p99 ${late.toFixed(1)}, at most ${worst.toFixed(1)}; ${blank} blank, ${rows} rows`
   console.log(said)
-  assert.ok(rows <= MOST_ROWS && !blank, said)
+  assert.ok(rows <= MAX_ROWS && !blank, said)
 }

@@ -1,9 +1,9 @@
 // Shared setup for the web tests: a private cluster, a real browser, and the recording of page errors.
 //
-//   const { nodes, browser } = await begin()                `roost dev` with three nodes; both end with the tests
+//   const { nodes, browser } = await setUp()                `roost dev` with three nodes; both end with the tests
 //   const page = await visit(browser, await nodes.link('console'), { viewport: { width: 360, height: 740 } })
 //   await until('the list is there', async () => (await page.getByRole('option').count()) > 3)
-//   assert.deepEqual(complaints(page), [])
+//   assert.deepEqual(errorsOf(page), [])
 //
 // ROOST_BINARY names the server's program, by default this repository's release build.
 // `chromium` is found on PATH.
@@ -19,7 +19,7 @@ export { ALL, nightly, until }
 /** @typedef {import('playwright-core').Page} Page */
 
 /** Starts nodes and a browser for the tests of a file, and ends them after the last one. @param {number} [count] of nodes */
-export async function begin(count = 3) {
+export async function setUp(count = 3) {
   const browser = await launch()
   after(() => browser.close())
   const nodes = await new Nodes().start(count)
@@ -41,27 +41,27 @@ class Nodes extends DevCluster {
         headers: { 'Content-Type': 'application/json', ...(token && { Authorization: `Bearer ${token}` }) },
         body: body && JSON.stringify(body),
       })
-      const said = await response.json()
+      const output = await response.json()
       if (response.ok && method !== 'GET' && this.addresses.length > 1) await this.catchUp()
-      if (response.ok) return said
+      if (response.ok) return output
       // A node that has just started may return retryable errors.
-      if (!said.error?.retry) throw new Error(`${method} ${path}: ${JSON.stringify(said)}`)
+      if (!output.error?.retry) throw new Error(`${method} ${path}: ${JSON.stringify(output)}`)
     })
   }
 
   /** A link that signs a browser in once. @param {'chat' | 'console'} [page] */
   async link(page = 'chat') {
-    const said = await this.run('open', ...(page === 'console' ? ['--console'] : []))
-    const [url] = /https?:\S+/.exec(said) ?? []
-    if (!url) throw new Error(`no link: ${said}`)
+    const output = await this.run('open', ...(page === 'console' ? ['--console'] : []))
+    const [url] = /https?:\S+/.exec(output) ?? []
+    if (!url) throw new Error(`no link: ${output}`)
     return url
   }
 }
 
 /** Debian's Chromium, or whichever comes first on PATH. */
 function launch() {
-  const places = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, 'chromium'))
-  const executablePath = places.find((path) => {
+  const candidates = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, 'chromium'))
+  const executablePath = candidates.find((path) => {
     try {
       accessSync(path, constants.X_OK)
       return true
@@ -74,11 +74,11 @@ function launch() {
 }
 
 /** Browser errors about a node that is down or not ready, which are not the page's fault. */
-const DOWN =
+const NODE_DOWN_ERROR =
   /net::ERR_(CONNECTION_|EMPTY_RESPONSE|SOCKET_NOT_CONNECTED)|^WebSocket connection to .* failed|status of 503 .*\/readyz$/
 
 /** @type {WeakMap<Page, string[]>} */
-const said = new WeakMap()
+const errorsByPage = new WeakMap()
 
 /**
  * Opens an address in a browser of its own, in English, which is closed with the page.
@@ -97,13 +97,13 @@ export async function visit(browser, url, options) {
   const page = await context.newPage()
   page.once('close', () => context.close().catch(() => {}))
   /** @type {string[]} */
-  const complaints = []
-  said.set(page, complaints)
-  page.on('pageerror', (error) => complaints.push(String(error.stack)))
+  const pageErrors = []
+  errorsByPage.set(page, pageErrors)
+  page.on('pageerror', (error) => pageErrors.push(String(error.stack)))
   page.on('console', (message) => {
     const bad = message.type() === 'error' || message.type() === 'warning'
     const text = `${message.text()} ${message.location().url}`
-    if (bad && !DOWN.test(text)) complaints.push(text)
+    if (bad && !NODE_DOWN_ERROR.test(text)) pageErrors.push(text)
   })
   // Some errors, such as a ResizeObserver's, reach only the window.
   await page.addInitScript(
@@ -119,10 +119,10 @@ export async function visit(browser, url, options) {
  * The errors, warnings and CSP violations since the page was opened, except those about a node being down.
  * @param {Page} page
  */
-export const complaints = (page) => said.get(page) ?? []
+export const errorsOf = (page) => errorsByPage.get(page) ?? []
 
 /** The page's horizontal overflow, in pixels. @param {Page} page */
-export const overhang = (page) =>
+export const horizontalOverflow = (page) =>
   page.evaluate(() => {
     const { scrollWidth, clientWidth } = document.documentElement
     /** @type {(root: ParentNode) => Element[]} */

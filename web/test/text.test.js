@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { balance, isolate } from '../../sdk/js/src/elements/direction.js'
-import { begin, complaints, visit } from './support.js'
+import { errorsOf, setUp, visit } from './support.js'
 
-const { nodes, browser } = await begin(1)
+const { nodes, browser } = await setUp(1)
 const token = await nodes.run('token', 'shop', '--backend')
 
 /** Names that try to reverse what follows them: plainly, after ending an isolate or a paragraph, and in an open isolate. */
@@ -83,7 +83,7 @@ test('the console shows every kind of item, also one that it does not know', asy
     await page.getByRole('option', { name }).first().waitFor()
   await page.getByRole('option', { name: /poll.*Noon\?/ }).click()
   await page.getByRole('dialog').getByText('"question": "Noon?"').waitFor()
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -95,7 +95,7 @@ test("a name does not reverse the console's words", async () => {
   const page = await userPage('cy')
   await page.getByRole('option', { name: /cy joined/ }).waitFor()
   assert.deepEqual(await directions(page.locator('main'), 'joined'), Array(NAMES.length + 1).fill(true))
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })
 
@@ -118,6 +118,6 @@ test("a name does not reverse the chat page's words", async () => {
   if (await back.isVisible()) await back.click()
   for (const index of NAMES.keys()) await side.getByRole('option', { name: `forwards ${index}` }).waitFor()
   assert.deepEqual(await directions(side.getByRole('listbox'), 'forwards'), Array(NAMES.length).fill(true))
-  assert.deepEqual(complaints(page), [])
+  assert.deepEqual(errorsOf(page), [])
   await page.close()
 })

@@ -54,8 +54,8 @@ export async function upload(transport, source, options) {
   const name = options.name ?? (typeof source === 'string' ? basename(source) : (Object(source).name ?? ''))
   const content_type = options.content_type || blob.type || TYPES[extname(name).toLowerCase()] || ANY_TYPE
   const media = Object.entries({ width, height, duration_ms }).filter(([, value]) => value !== undefined)
-  const about = { name, content_type, ...Object.fromEntries(media) }
-  const metadata = { ...about, thumbnail: thumbnail?.id, client_id: client_id || randomId(), user }
+  const attributes = { name, content_type, ...Object.fromEntries(media) }
+  const metadata = { ...attributes, thumbnail: thumbnail?.id, client_id: client_id || randomId(), user }
   const tus = new Tus(transport, blob, metadata)
   try {
     await tus.run(signal, ({ sent, total, error }) => error || onProgress?.(sent, total))
@@ -66,7 +66,7 @@ export async function upload(transport, source, options) {
     if (isAbandoned) await unlessAborted(tus.remove(), AbortSignal.timeout(CLEANUP_MS)).catch(() => {})
     throw error
   }
-  return { id: tus.id, ...about, size: blob.size, ...(thumbnail && { thumbnail: true }) }
+  return { id: tus.id, ...attributes, size: blob.size, ...(thumbnail && { thumbnail: true }) }
 }
 
 /** @param {string | import('./types.js').FileData} source @returns {Promise<Blob>} */
@@ -92,7 +92,7 @@ export async function* pieces(transport, { id, conversation, seq, profile }, opt
   const { thumbnail, user, signal, onProgress, start = 0 } = options
   if (!Number.isSafeInteger(start) || start < 0) throw new RangeError('`start` is an offset in bytes')
   const query = { conversation, seq, profile, thumbnail: thumbnail || undefined, user }
-  const place = withQuery(path('files', id), query)
+  const url = withQuery(path('files', id), query)
   /** The file offset of the next byte to yield, the file offset of the current response, and the file's size. */
   let [offset, position, size] = [start, 0, -1]
   /** @type {(import('./http.js').Exchange & { reader?: ReadableStreamDefaultReader<Uint8Array> }) | undefined} */
@@ -100,7 +100,7 @@ export async function* pieces(transport, { id, conversation, seq, profile }, opt
 
   async function resume() {
     const exchange = await transport.open(
-      place,
+      url,
       { headers: offset ? { range: `bytes=${offset}-` } : {} },
       signal,
     )

@@ -21,7 +21,7 @@ import { Tokens } from './token.js'
  */
 
 /** Inactivity timeouts before failing over to the next node, for API calls and for transfers, in milliseconds. */
-const [ANSWER_MS, STALL_MS] = [5_000, 10_000]
+const [RESPONSE_MS, STALL_MS] = [5_000, 10_000]
 /** The backoff doubles this many times, up to about three seconds. */
 const DOUBLINGS = 5
 /** The longest response that is read, except a file or an export. */
@@ -41,10 +41,10 @@ export function path(...parts) {
 
 /** @param {string} path @param {Query} [query] */
 export function withQuery(path, query = {}) {
-  const given = Object.entries(query).flatMap(([name, value]) =>
+  const params = Object.entries(query).flatMap(([name, value]) =>
     value == null ? [] : [[name, String(value)]],
   )
-  return given.length ? `${path}${path.includes('?') ? '&' : '?'}${new URLSearchParams(given)}` : path
+  return params.length ? `${path}${path.includes('?') ? '&' : '?'}${new URLSearchParams(params)}` : path
 }
 
 /** The error for a 2xx response that is not valid for the Roost API. */
@@ -129,7 +129,7 @@ export class Transport {
       // A retried long poll waits only for the remaining time.
       const wait_s = Math.max(0, Math.ceil((waited_ms - performance.now()) / 1_000))
       const target = withQuery(path, wait_s ? { ...query, wait: `${wait_s}s` } : query)
-      const idle_ms = Math.min(ANSWER_MS + wait_s * 1_000, Math.max(10, end_ms - performance.now()))
+      const idle_ms = Math.min(RESPONSE_MS + wait_s * 1_000, Math.max(10, end_ms - performance.now()))
       try {
         return parse(await readText(await this.open(target, init, signal, { idle_ms })))
       } catch (error) {
@@ -145,7 +145,7 @@ export class Transport {
 
   /** One node's JSON response, without retries. @param {string} node @param {string} path */
   async readAt(node, path) {
-    return parse(await readText(await this.open(path, {}, undefined, { node, idle_ms: ANSWER_MS })))
+    return parse(await readText(await this.open(path, {}, undefined, { node, idle_ms: RESPONSE_MS })))
   }
 
   /**

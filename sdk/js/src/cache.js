@@ -31,17 +31,17 @@ const purgeAt = (message, row) => (isPurged(message, row, NEVER) && message.expi
 /**
  * Updates each row's `bytes` and `purge_ms` for a transaction's messages. A replaced or recalled message stays counted
  * until the next eviction.
- * @param {Changes} changes @param {Map<string, Conversation>} known @returns {Changes}
+ * @param {Changes} changes @param {Map<string, Conversation>} stored @returns {Changes}
  */
-export function accounted(changes, known) {
+export function accounted(changes, stored) {
   /** @type {Map<string, Conversation>} */
   const rows = new Map()
   for (const row of changes.conversations ?? []) {
-    const { bytes, purge_ms } = (!changes.reset && known.get(row.id)) || { bytes: 0, purge_ms: NEVER }
+    const { bytes, purge_ms } = (!changes.reset && stored.get(row.id)) || { bytes: 0, purge_ms: NEVER }
     rows.set(row.id, { bytes, purge_ms, ...row })
   }
   for (const message of changes.messages ?? []) {
-    const old = known.get(message.conversation)
+    const old = stored.get(message.conversation)
     const row = rows.get(message.conversation) ?? (old && { ...old })
     if (row?.bytes === undefined) continue
     row.bytes += sizeOf([message], row)
@@ -82,8 +82,8 @@ export class Evictor {
     const above = (/** @type {number} */ keep) => this.#rows.filter(({ bytes, tail }) => bytes && tail > keep)
     const largest = above(SCREEN).sort((a, b) => Number(b.bytes) - Number(a.bytes))
     await commit(() => this.#sweep(largest, SCREEN, target))
-    const quietest = above(1).sort((a, b) => rank(a) - rank(b))
-    if (this.#total > target) await commit(() => this.#sweep(quietest, 1, target))
+    const leastActive = above(1).sort((a, b) => rank(a) - rank(b))
+    if (this.#total > target) await commit(() => this.#sweep(leastActive, 1, target))
     this.#threshold = this.#total + limit / 4
   }
 
@@ -99,11 +99,11 @@ export class Evictor {
     ]
     let excess = this.#total - target
     for (const { id } of candidates) {
-      const known = this.parts.state.conversations.get(id)
-      if (!known || excess <= 0) continue
+      const stored = this.parts.state.conversations.get(id)
+      if (!stored || excess <= 0) continue
       const messages = await this.parts.page(id, Infinity, Infinity)
-      const row = { ...known, bytes: sizeOf(messages, known), purge_ms: NEVER }
-      excess += row.bytes - (known.bytes ?? 0)
+      const row = { ...stored, bytes: sizeOf(messages, stored), purge_ms: NEVER }
+      excess += row.bytes - (stored.bytes ?? 0)
       for (const [at, message] of messages.entries()) {
         if (excess > 0 && at < messages.length - keep && message.seq > keptTo(row)) {
           const size = sizeOf([message], row)

@@ -9,23 +9,23 @@ import { HttpError } from './http.js'
  * @param {AbortSignal} [signal]
  * @returns {Promise<{ type: string, stream: ReadableStream<Uint8Array<ArrayBuffer>> }>} `type` is what the node serves it as
  */
-export async function download(http, { id, ...place }, signal) {
-  const query = Object.entries(place).flatMap(([name, value]) =>
+export async function download(http, { id, ...scope }, signal) {
+  const query = Object.entries(scope).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, String(value)]],
   )
   const path = `/v1/files/${encodeURIComponent(id)}?${new URLSearchParams(query)}`
   const stopped = new AbortController()
   const abort = () => stopped.abort(signal?.reason)
   /** The number of bytes delivered to the caller, and the file offset of the current response. */
-  let [passed, position] = [0, 0]
+  let [delivered, position] = [0, 0]
   /** @type {Awaited<ReturnType<typeof open>> | undefined} */
   let source
 
   const open = async () => {
-    const headers = passed ? { range: `bytes=${passed}-` } : undefined
+    const headers = delivered ? { range: `bytes=${delivered}-` } : undefined
     const exchange = await http.open(path, { headers }, stopped.signal)
     // A proxy may ignore the range.
-    position = exchange.response.status === 206 ? passed : 0
+    position = exchange.response.status === 206 ? delivered : 0
     return { ...exchange, reader: exchange.response.body?.getReader() }
   }
 
@@ -37,9 +37,9 @@ export async function download(http, { id, ...place }, signal) {
         const { done, value } = await source.within(source.reader.read())
         if (done) return
         position += value.length
-        if (position <= passed) continue
-        const fresh = value.subarray(value.length - (position - passed))
-        passed = position
+        if (position <= delivered) continue
+        const fresh = value.subarray(value.length - (position - delivered))
+        delivered = position
         return fresh
       }
     } catch (error) {

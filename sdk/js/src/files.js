@@ -99,9 +99,9 @@ export class Files {
   async blob(file, { thumbnail, signal } = {}) {
     if (isLocal(file)) return this.previews.blob(file, thumbnail)
     const { stream, type } = await download(this.http, readable(file, thumbnail), signal)
-    const [reader, pieces] = [stream.getReader(), /** @type {BlobPart[]} */ ([])]
-    for (let next = await reader.read(); !next.done; next = await reader.read()) pieces.push(next.value)
-    return new Blob(pieces, { type })
+    const [reader, chunks] = [stream.getReader(), /** @type {BlobPart[]} */ ([])]
+    for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value)
+    return new Blob(chunks, { type })
   }
 
   /** A file's content. @param {FileRef} file @param {DownloadOptions} [options] */

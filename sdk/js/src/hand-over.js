@@ -17,7 +17,7 @@ const LOGOUT_MS = 1_000
  * This page's open clients, each with its store's name (once known) and a promise for the store's opening.
  * @type {Map<Roost, { name: string, opened?: Promise<unknown> }>}
  */
-const watched = new Map()
+const openClients = new Map()
 
 /** This page's sign-outs in progress, by store name. @type {Map<string, Promise<unknown>>} */
 const signOuts = new Map()
@@ -39,9 +39,9 @@ async function signingOut(name, work) {
 
 /** Logs a user out, but keeps the messages of which this device may have the only copy. @param {Roost} client */
 export function handOver(client) {
-  const name = watched.get(client)?.name ?? ''
-  watched.delete(client)
-  return signingOut(name, client.logout({ clear: keepOnlyCopies }))
+  const name = openClients.get(client)?.name ?? ''
+  openClients.delete(client)
+  return signingOut(name, client.logout({ clear: clearCachedData }))
 }
 
 /**
@@ -60,10 +60,10 @@ export function openSuccessor(options, url) {
   const client = new Roost({ ...options, platform: { open } })
   // Any read waits for the store.
   store.opened = client.draft('').catch(() => {})
-  watched.set(client, store)
+  openClients.set(client, store)
   let isRecorded = false
   client.status.subscribe(({ state }) => {
-    if (state === 'closed') watched.delete(client)
+    if (state === 'closed') openClients.delete(client)
     if (isRecorded || state !== 'online') return
     isRecorded = true
     // The browser may forbid `localStorage`, and React Native has none.
@@ -88,7 +88,7 @@ async function recordSignIn(client, { name: cluster = '', nodes = [location.host
   const source = url && checksum(new URL(url, document.baseURI).href)
   localStorage.setItem(own, [source, ...recordOf(own).slice(1)].join(' '))
   client.status.subscribe(({ error }) => error?.code === 'logged_out' && localStorage.removeItem(own))
-  await Promise.all([...watched.values()].map(({ opened }) => opened))
+  await Promise.all([...openClients.values()].map(({ opened }) => opened))
   for (const name of Object.keys(localStorage)) {
     const isPredecessor = () =>
       recordOf(name)[0] === source &&
@@ -96,7 +96,7 @@ async function recordSignIn(client, { name: cluster = '', nodes = [location.host
       !recordOf(own).includes(checksum(name), 1)
     if (name === own || !name.startsWith(sharedName(cluster, '')) || !isPredecessor()) continue
     // This client was closed or replaced, so its successor signs the others out.
-    if (!watched.has(client)) return
+    if (!openClients.has(client)) return
     const signOut = async () => {
       if (!isPredecessor()) return
       const store = await web.open(name, { gone() {}, damaged() {} })
@@ -104,14 +104,14 @@ async function recordSignIn(client, { name: cluster = '', nodes = [location.host
         const { position, device } = await store.load()
         await new Logouts(web, nodes, fetch).add(
           position?.logout_key,
-          () => keepOnlyCopies(store),
+          () => clearCachedData(store),
           LOGOUT_MS,
           `${name} ${device}`,
         )
       }
       localStorage.removeItem(name)
     }
-    const isShown = [...watched.values()].some((store) => store.name === name)
+    const isShown = [...openClients.values()].some((store) => store.name === name)
     if (!isShown) await signingOut(name, unlessOpen(name, signOut))
     // Record that these users share a page, which may load either first. A token URL serves only one user at a time.
     else if (!url && own in localStorage) localStorage[own] += ` ${checksum(name)}`
@@ -122,7 +122,7 @@ async function recordSignIn(client, { name: cluster = '', nodes = [location.host
  * Erases a store except for the data that may exist nowhere else. Retries if another tab wrote concurrently.
  * @param {import('./types.js').Store} store
  */
-async function keepOnlyCopies(store) {
+async function clearCachedData(store) {
   for (let attempt = 1; ; attempt++) {
     try {
       return await deleteRefetchable(store)

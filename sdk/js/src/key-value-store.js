@@ -44,7 +44,7 @@ const IN_MEMORY = 1_000
 /** How many of a conversation's newest messages stay out of archive pages. Archiving starts at twice this number. */
 const RECENT = 50
 /** How long a client waits before it tries a full storage again, in milliseconds. */
-const FULL_MS = 3_000
+const FULL_RETRY_MS = 3_000
 
 /** The open stores of each storage, by name. @type {WeakMap<object, Map<string, KeyValueStore>>} */
 const opened = new WeakMap()
@@ -64,7 +64,7 @@ const isMessage = ({ table }) => table === 'history' || table === 'kept'
 
 /** @param {string} what @param {any} error */
 const failure = (what, error) =>
-  new RoostError('storage', `${what}: ${error?.message ?? error}`, { retry_after_ms: FULL_MS })
+  new RoostError('storage', `${what}: ${error?.message ?? error}`, { retry_after_ms: FULL_RETRY_MS })
 
 /** @implements {Store} */
 export class KeyValueStore {
@@ -217,11 +217,11 @@ export class KeyValueStore {
         ...waiting.map((one) => one.bytes),
       )
       const reserve = Math.min(MAX_VALUE_BYTES, 2 ** Math.ceil(Math.log2(2 * page + ROW_BYTES)))
-      const write = async (/** @type {number} */ room) => {
+      const write = async (/** @type {number} */ capacity) => {
         await this.#pages.reserve(reserve)
         for (const [name, content] of copies ?? [])
           await this.#folder?.write(`${added.place}-${name}`, content)
-        await this.#write({ outbox: [added] }, room)
+        await this.#write({ outbox: [added] }, capacity)
       }
       // Dropping the history cannot make room for files that exceed the whole limit.
       const size = [...(copies?.values() ?? [])].reduce((sum, { size }) => sum + size, 0)
@@ -312,8 +312,8 @@ export class KeyValueStore {
     })
   }
 
-  /** Changes the storage, and then memory. @param {Changes} changes @param {number} room the maximum size of the `history` table, in bytes @returns {Promise<void>} */
-  async #write(changes, room) {
+  /** Changes the storage, and then memory. @param {Changes} changes @param {number} capacity the maximum size of the `history` table, in bytes @returns {Promise<void>} */
+  async #write(changes, capacity) {
     const {
       reset,
       position,
@@ -343,17 +343,17 @@ export class KeyValueStore {
       edits.set(`c ${id}`, row && this.#rowEntry(row, floors.get(id)))
     }
     for (const id of [...conversations.map(({ id }) => id), ...gone]) putRow(id)
-    const evicted = this.#pickEvictions(edits, room)
+    const evicted = this.#pickEvictions(edits, capacity)
     // Load archive pages before evicting them, since the running client still expects their messages.
     if (evicted.some((one) => this.#pages.placeholders.has(one)))
-      return this.#read(evicted).then(() => this.#write(changes, room))
+      return this.#read(evicted).then(() => this.#write(changes, capacity))
     for (const { key, value } of evicted) {
       edits.set(key, undefined)
       floors.set(value.conversation, Math.max(floors.get(value.conversation) ?? 0, value.seq + 1))
     }
     for (const id of new Set(evicted.map(({ value }) => value.conversation))) putRow(id)
 
-    if (room && !reset) this.#archive(edits, messages)
+    if (capacity && !reset) this.#archive(edits, messages)
     const places = outbox.reduce((last, { place }) => Math.max(last, place), this.#head.places)
     const head = { ...this.#head, position: position ?? this.#head.position, places }
     // `kept` messages are never evicted, so reserve the space that deleting them will need.
@@ -442,8 +442,8 @@ export class KeyValueStore {
     })
   }
 
-  /** The messages to evict: the oldest. @param {Edits} edits @param {number} room */
-  #pickEvictions(edits, room) {
+  /** The messages to evict: the oldest. @param {Edits} edits @param {number} capacity */
+  #pickEvictions(edits, capacity) {
     const pages = this.#pages
     const size = { outbox: 0, conversations: 0, kept: 0, history: 0 }
     for (const table of /** @type {Entry['table'][]} */ (Object.keys(size))) size[table] = pages.bytes(table)
@@ -452,7 +452,7 @@ export class KeyValueStore {
       if (old) size[old.table] -= old.bytes
       if (added) size[added.table] += added.bytes
     }
-    const max = Math.min(room, this.#limit - size.outbox - size.conversations - size.kept)
+    const max = Math.min(capacity, this.#limit - size.outbox - size.conversations - size.kept)
     if (size.history <= Math.max(0, max)) return []
     const added = [...edits.values()].flatMap((one) => (one?.table === 'history' ? one : []))
     const all = added.concat(pages.of('history').filter(({ key }) => !edits.has(key)))

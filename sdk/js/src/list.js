@@ -16,7 +16,7 @@ import { same, variant } from './variant.js'
 /** An observable list of messages in order, followed by pending sends. @extends {Live<Message[]>} */
 export class MessageList extends Live {
   /** The arguments of the last `show` call. @type {[Message[], Extent]} */
-  #given = [[], {}]
+  #input = [[], {}]
   /** The stored messages as displayed: without expired ones, and with pending edits applied. @type {Message[]} */
   #visible = []
   /** @type {Message[]} */
@@ -57,8 +57,8 @@ export class MessageList extends Live {
    * @param {Message[]} stored in order; replaced with each change @param {Extent} [extent]
    */
   show(stored, extent = {}) {
-    const [before, { to }] = this.#given
-    this.#given = [stored, extent]
+    const [before, { to }] = this.#input
+    this.#input = [stored, extent]
     this.#update(stored !== before || extent.to !== to || Boolean(this.#expiry))
   }
 
@@ -69,7 +69,7 @@ export class MessageList extends Live {
 
   /** @param {boolean} isStale whether the stored messages may look different now */
   #update(isStale) {
-    const [stored, { thread, to = Infinity }] = this.#given
+    const [stored, { thread, to = Infinity }] = this.#input
     const { state } = this.device
     const lane = state.lane(this.target)
     const amendments = state.amendments(lane)
@@ -84,20 +84,20 @@ export class MessageList extends Live {
     )
     // Avoid duplicates: a confirmed send that is still in the outbox may also be in a page fetched since.
     const sent = new Set(outgoing.length ? stored.slice(-200).map(({ client_id }) => client_id) : [])
-    const waiting = outgoing.filter(({ seq, client_id }) => !seq || !sent.has(client_id))
+    const pending = outgoing.filter(({ seq, client_id }) => !seq || !sent.has(client_id))
 
-    const lasting = isStale ? this.#present(stored, to) : this.#visible
-    if (same(waiting, this.#outgoing) && (!isStale || same(lasting, this.#visible))) return
-    this.#outgoing = waiting
-    this.#visible = lasting
-    this.set(waiting.length ? lasting.concat(waiting) : lasting)
+    const visible = isStale ? this.#computeVisible(stored, to) : this.#visible
+    if (same(pending, this.#outgoing) && (!isStale || same(visible, this.#visible))) return
+    this.#outgoing = pending
+    this.#visible = visible
+    this.set(pending.length ? visible.concat(pending) : visible)
   }
 
   /**
    * Computes the visible messages, and schedules a refresh for the next expiry.
    * @param {Message[]} stored @param {number} to
    */
-  #present(stored, to) {
+  #computeVisible(stored, to) {
     const now = Date.now() + this.device.tokens.ahead_ms
     let next = Infinity
     /**

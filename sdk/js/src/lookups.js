@@ -38,7 +38,7 @@ async function* pages(connection, user) {
       limit: after ? 200 : 50,
       times: true,
     })
-    yield { rows: page.conversations.map((told) => conversation(told, user)), more: page.more }
+    yield { rows: page.conversations.map((summary) => conversation(summary, user)), more: page.more }
     if (!page.more) return
     after = page.next
   }
@@ -46,16 +46,16 @@ async function* pages(connection, user) {
 
 /**
  * Fetches the whole conversation list.
- * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [each] gets each page
+ * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [onPage] gets each page
  */
-export async function all(connection, user, each) {
+export async function all(connection, user, onPage) {
   /** @type {Map<string, Conversation>} */
   const listed = new Map()
   let isPaged = false
   for await (const { rows, more } of pages(connection, user)) {
     for (const row of rows) listed.set(row.id, row)
     isPaged ||= more
-    await each?.(rows, more)
+    await onPage?.(rows, more)
   }
   // A conversation that moved to the front between two page requests is on neither page, so read the front again.
   const front = []
@@ -75,9 +75,9 @@ export async function all(connection, user, each) {
 export async function profiles(connection, wanted) {
   /** @type {[string, import('./types.js').Profile][]} */
   const found = []
-  const ask = async (/** @type {string[]} */ users) =>
+  const fetchBatch = async (/** @type {string[]} */ users) =>
     found.push(...Object.entries(await connection.request('profiles', { users })))
-  await inBatches(wanted, ask).catch(() => {})
+  await inBatches(wanted, fetchBatch).catch(() => {})
   return found
 }
 
@@ -200,8 +200,8 @@ export async function shown(connection, items, user) {
   /** @type {Map<string, Shown>} */
   const found = new Map()
   const look = async (/** @type {string} */ id) => {
-    const told = await one(connection, id, user)
-    if (told) found.set(id, { ...told, gone_to: await goneTo(connection, told) })
+    const summary = await one(connection, id, user)
+    if (summary) found.set(id, { ...summary, gone_to: await goneTo(connection, summary) })
   }
   const changed = items.filter(({ kind }) => kind === 'conversation')
   await Promise.all([...new Set(changed.map((item) => item.conversation ?? ''))].map(look))
@@ -212,20 +212,20 @@ export async function shown(connection, items, user) {
  * Extends a transaction to delete the stored messages that are no longer visible. If a conversation's retention or
  * history access changed, all its messages are deleted and reloaded, except those that may exist only on this device.
  * @param {Changes} changes
- * @param {Map<string, Shown>} told
+ * @param {Map<string, Shown>} summaries
  * @param {Map<string, Conversation>} before the conversations before these changes
  * @param {Stored} stored
  * @param {number} now
  * @returns {Promise<Changes>}
  */
-export async function withStored(changes, told, before, stored, now) {
+export async function withStored(changes, summaries, before, stored, now) {
   const { conversations = [], recalled = [] } = changes
   let { messages = [] } = changes
   /** @type {string[]} */
   const reloaded = []
   for (const row of conversations) {
     const { id, cleared_to = 0, retention, terms, version = 0 } = row
-    const [old = row, shown] = [before.get(id), told.get(id)]
+    const [old = row, shown] = [before.get(id), summaries.get(id)]
     if (!shown) continue
     const released = await newestReleased(row, stored)
     if (released > keptTo(row)) row.kept_to = released

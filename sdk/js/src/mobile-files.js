@@ -13,7 +13,7 @@ import { isLocal } from './local-files.js'
  */
 
 /** Sizes of a range, in bytes. */
-const [SMALLEST, FIRST, LARGEST] = [2 ** 14, 2 ** 18, 2 ** 22]
+const [MIN_CHUNK, FIRST_CHUNK, MAX_CHUNK] = [2 ** 14, 2 ** 18, 2 ** 22]
 /** The range size doubles after a request that took less than this many milliseconds. */
 const QUICK_MS = 1_000
 
@@ -26,9 +26,9 @@ export class MobileFiles extends Files {
       file,
       options,
       (response) => response.arrayBuffer(),
-      (piece, offset, total) => {
-        if (!offset) bytes = new Uint8Array(Math.max(total, piece.byteLength))
-        bytes.set(new Uint8Array(piece), offset)
+      (chunk, offset, total) => {
+        if (!offset) bytes = new Uint8Array(Math.max(total, chunk.byteLength))
+        bytes.set(new Uint8Array(chunk), offset)
       },
     )
     return bytes
@@ -40,34 +40,34 @@ export class MobileFiles extends Files {
   }
 
   /**
-   * Downloads a file range by range, and calls `take` for each. For an empty file, `take` may never be called.
+   * Downloads a file range by range, and calls `onChunk` for each. For an empty file, `onChunk` may never be called.
    * @protected
    * @template {ArrayBuffer | Blob} T
    * @param {FileRef} file
    * @param {DownloadOptions | undefined} options
    * @param {(response: Response) => Promise<T>} read
-   * @param {(piece: T, offset: number, total: number) => unknown} take must start over whenever `offset` is 0
+   * @param {(chunk: T, offset: number, total: number) => unknown} onChunk must start over whenever `offset` is 0
    * @returns {Promise<string>} the type that nodes serve it as
    */
-  async ranges(file, { thumbnail, signal } = {}, read, take) {
+  async ranges(file, { thumbnail, signal } = {}, read, onChunk) {
     const { http } = this
-    const { id, ...place } = readable(file, thumbnail)
-    const query = Object.entries(place).flatMap(([name, value]) =>
+    const { id, ...scope } = readable(file, thumbnail)
+    const query = Object.entries(scope).flatMap(([name, value]) =>
       value === undefined ? [] : `${name}=${encodeURIComponent(value)}`,
     )
     const path = `/v1/files/${encodeURIComponent(id)}?${query.join('&')}`
-    let [offset, total, size, type] = [0, Infinity, FIRST, '']
+    let [offset, total, size, type] = [0, Infinity, FIRST_CHUNK, '']
 
     const next = async () => {
       const began = http.platform.now()
       const headers = { range: `bytes=${offset}-${offset + size - 1}` }
       const { response, within, end } = await http.open(path, { headers }, signal)
-      const piece = await within(read(response)).finally(end)
-      if (http.platform.now() - began < QUICK_MS) size = Math.min(LARGEST, 2 * size)
+      const chunk = await within(read(response)).finally(end)
+      if (http.platform.now() - began < QUICK_MS) size = Math.min(MAX_CHUNK, 2 * size)
       type = response.headers.get('content-type') ?? ''
-      const length = 'size' in piece ? piece.size : piece.byteLength
+      const length = 'size' in chunk ? chunk.size : chunk.byteLength
       // A proxy may ignore the range.
-      if (response.status !== 206) return { piece, length, start: 0, all: length }
+      if (response.status !== 206) return { chunk, length, start: 0, all: length }
       const [, start, all] =
         /^bytes (\d+)-\d+\/(\d+)$/.exec(response.headers.get('content-range') ?? '') ?? []
       if (Number(start) !== offset || !length)
@@ -75,10 +75,10 @@ export class MobileFiles extends Files {
           'internal',
           'the response has no valid Content-Range; a proxy may have changed it',
         )
-      return { piece, length, start: offset, all: Number(all) }
+      return { chunk, length, start: offset, all: Number(all) }
     }
     const failed = (/** @type {RoostError} */ error) => {
-      if (error.code === 'lost') size = Math.max(SMALLEST, size / 4)
+      if (error.code === 'lost') size = Math.max(MIN_CHUNK, size / 4)
     }
 
     while (offset < total) {
@@ -89,7 +89,7 @@ export class MobileFiles extends Files {
       if (!range) break
       total = range.all
       offset = range.start + range.length
-      await take(range.piece, range.start, total)
+      await onChunk(range.chunk, range.start, total)
     }
     return type
   }

@@ -31,7 +31,8 @@ export class Presence {
    */
   async watch(users) {
     for (const user of users) if (!this.#devices.has(user)) this.#devices.set(user, new Set())
-    for (let from = 0; from < users.length; from += BATCH) await this.#ask(users.slice(from, from + BATCH))
+    for (let from = 0; from < users.length; from += BATCH)
+      await this.#request(users.slice(from, from + BATCH))
   }
 
   /**
@@ -50,7 +51,7 @@ export class Presence {
   }
 
   /** @param {string[]} users */
-  async #ask(users) {
+  async #request(users) {
     /** @type {Change[]} */
     const changes = []
     this.#pushed.add(changes)

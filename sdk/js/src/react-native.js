@@ -27,12 +27,12 @@ class NativeFiles extends MobileFiles {
   /** @override @param {import('./types.js').FileRef} file @param {import('./types.js').DownloadOptions} [options] */
   async blob(file, options) {
     /** React Native can build a `Blob` from other blobs, but not from bytes. @type {Blob[]} */
-    let pieces = []
-    const take = (/** @type {Blob} */ piece, /** @type {number} */ offset) => {
-      pieces = offset ? [...pieces, piece] : [piece]
+    let chunks = []
+    const onChunk = (/** @type {Blob} */ chunk, /** @type {number} */ offset) => {
+      chunks = offset ? [...chunks, chunk] : [chunk]
     }
-    const type = await this.ranges(file, options, (response) => response.blob(), take)
-    return new Blob(pieces, { type })
+    const type = await this.ranges(file, options, (response) => response.blob(), onChunk)
+    return new Blob(chunks, { type })
   }
 }
 
@@ -68,8 +68,8 @@ const ofBlob = (blob) => ({
   type: blob.type,
   name: /** @type {Partial<File>} */ (blob).name,
   slice(start, end) {
-    const piece = blob.slice(start, Math.min(end, blob.size))
-    return { arrayBuffer: () => piece.arrayBuffer?.() ?? read(piece) }
+    const chunk = blob.slice(start, Math.min(end, blob.size))
+    return { arrayBuffer: () => chunk.arrayBuffer?.() ?? read(chunk) }
   },
 })
 
@@ -83,8 +83,8 @@ async function content(data) {
     path.startsWith('/') ? `file://${path.split('/').map(encodeURIComponent).join('/')}` : path,
   )
   // Pickers give 0 for what they cannot measure.
-  const sides = data.width > 0 && data.height > 0 && { width: data.width, height: data.height }
-  return { ...ofBlob(blob), name, type: type || blob.type, ...sides }
+  const dimensions = data.width > 0 && data.height > 0 && { width: data.width, height: data.height }
+  return { ...ofBlob(blob), name, type: type || blob.type, ...dimensions }
 }
 
 /** @param {Options} options @returns {Partial<import('./platform.js').Platform>} */

@@ -72,34 +72,34 @@ export function reviewAt(row) {
 
 /**
  * Merges the server's summary into a stored row.
- * @param {Conversation} known
- * @param {Conversation | undefined} told the server's answer, if it gave one
- * @param {number} asked_ms when it was asked, in the server's time
+ * @param {Conversation} local
+ * @param {Conversation | undefined} summary the server's answer, if it gave one
+ * @param {number} requested_ms when it was asked, in the server's time
  */
-export function reviewed(known, told, asked_ms) {
-  const ends = known.ends?.filter((end) => end > asked_ms)
-  const row = { ...known, review: undefined, ends }
+export function reviewed(local, summary, requested_ms) {
+  const ends = local.ends?.filter((end) => end > requested_ms)
+  const row = { ...local, review: undefined, ends }
   // `ends` is capped, so more unread messages may expire after its last entry.
-  if (known.ends?.length && !ends?.length) row.ends_known = false
-  if (told && told.tail >= row.tail) {
-    Object.assign(row, Object.fromEntries(REVIEWED.map((name) => [name, told[name]])))
+  if (local.ends?.length && !ends?.length) row.ends_known = false
+  if (summary && summary.tail >= row.tail) {
+    Object.assign(row, Object.fromEntries(REVIEWED.map((name) => [name, summary[name]])))
     if (row.unconfirmed === 'overdue') row.unconfirmed = undefined
     // This device's read position may not have reached the server yet.
-    else if (known.read > row.read) readUpTo(row, known.read)
+    else if (local.read > row.read) readUpTo(row, local.read)
     row.rank_ms = rank(row)
-    row.active_ms = Math.max(row.active_ms, told.active_ms)
-    row.with = told.with ?? row.with
-    if (told.ends_known) {
+    row.active_ms = Math.max(row.active_ms, summary.active_ms)
+    row.with = summary.with ?? row.with
+    if (summary.ends_known) {
       row.ends_known = true
       addEnds(
         row,
-        (told.ends ?? []).map((end) => ({ expires_at_ms: Math.max(end, asked_ms + 1) })),
+        (summary.ends ?? []).map((end) => ({ expires_at_ms: Math.max(end, requested_ms + 1) })),
       )
     }
   }
   row.ends_known ||= !row.unread
-  if (hasExpired(row.last, asked_ms)) row.last = null
-  if ((row.muted_until_ms ?? Infinity) <= asked_ms) row.muted_until_ms = undefined
+  if (hasExpired(row.last, requested_ms)) row.last = null
+  if ((row.muted_until_ms ?? Infinity) <= requested_ms) row.muted_until_ms = undefined
   return readBy(row, {})
 }
 
@@ -111,11 +111,11 @@ export function reviewed(known, told, asked_ms) {
  * @param {number} now
  */
 export function addKept(row, stored, user, now) {
-  const lasting = stored.filter((message) => !hasExpired(message, now))
-  const unread = lasting.filter((message) => message.seq > row.read && counts(message, user))
+  const unexpired = stored.filter((message) => !hasExpired(message, now))
+  const unread = unexpired.filter((message) => message.seq > row.read && counts(message, user))
   row.unread = Math.max(row.unread, unread.length)
   row.mentions = Math.max(row.mentions, unread.filter(({ mentions }) => mentions?.includes(user)).length)
-  row.last ??= lasting.filter(({ seq }) => seq <= keptTo(row)).pop() ?? null
+  row.last ??= unexpired.filter(({ seq }) => seq <= keptTo(row)).pop() ?? null
   return unread
 }
 

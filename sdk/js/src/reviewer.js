@@ -10,14 +10,14 @@ import { addKept, hasExpired, ranked, reviewAt, reviewed } from './review.js'
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Message} Message
- * @typedef {object} Answers the server's responses for one conversation
- * @property {Conversation} [told] its summary
+ * @typedef {object} Responses the server's responses for one conversation
+ * @property {Conversation} [remote] its summary
  * @property {Message[]} [unread] the oldest unread messages
  * @property {import('./lookups.js').Page} [older] messages that the device is about to have the only copy of
  */
 
 /** How many stored messages are searched for the newest unexpired one. */
-const SEARCHED = 200
+const SCAN_LIMIT = 200
 
 export class Reviewer {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -40,59 +40,60 @@ export class Reviewer {
    */
   async review(connection) {
     const { state, commit } = this.parts
-    const asked_ms = this.now
+    const requested_ms = this.now
     const position = state.position?.review && { ...state.position, review: undefined }
     const listed = position ? await lookups.all(connection, state.user) : []
-    /** @type {Map<string, Answers>} */
-    const answers = new Map(listed.map((told) => [told.id, { told }]))
-    const due = [...state.conversations.values()].filter((row) => reviewAt(row) <= asked_ms)
-    const ask = async (/** @type {Conversation} */ row) =>
-      answers.set(row.id, await this.#ask(connection, row))
-    await Promise.all(due.slice(0, lookups.AT_A_TIME).map(ask))
-    if (!position && !answers.size) return
+    /** @type {Map<string, Responses>} */
+    const responses = new Map(listed.map((remote) => [remote.id, { remote }]))
+    const due = [...state.conversations.values()].filter((row) => reviewAt(row) <= requested_ms)
+    const fetch = async (/** @type {Conversation} */ row) =>
+      responses.set(row.id, await this.#fetch(connection, row))
+    await Promise.all(due.slice(0, lookups.AT_A_TIME).map(fetch))
+    if (!position && !responses.size) return
     await commit(async () => {
       const [conversations, messages] = /** @type {[Conversation[], Message[]]} */ ([[], []])
-      for (const [id, answer] of answers) {
-        const known = state.conversations.get(id)
-        if (known) conversations.push(await this.#reviewed(known, answer, asked_ms))
-        else if (answer.told) conversations.push(answer.told)
-        messages.push(...(answer.older?.messages ?? []))
-        if (!known && answer.told?.last) messages.push(answer.told.last)
+      for (const [id, response] of responses) {
+        const local = state.conversations.get(id)
+        if (local) conversations.push(await this.#reviewed(local, response, requested_ms))
+        else if (response.remote) conversations.push(response.remote)
+        messages.push(...(response.older?.messages ?? []))
+        if (!local && response.remote?.last) messages.push(response.remote.last)
       }
       return { conversations: ranked(listed, conversations), messages, ...(position && { position }) }
     })
   }
 
-  /** @param {Connection} connection @param {Conversation} row @returns {Promise<Answers>} */
-  async #ask(connection, row) {
+  /** @param {Connection} connection @param {Conversation} row @returns {Promise<Responses>} */
+  async #fetch(connection, row) {
     const { id, from, read, unread, ends_known } = row
-    /** @type {Answers} */
-    const answers = {}
-    if (lacks(row)) answers.older = await lookups.page(connection, id, { before: from })
+    /** @type {Responses} */
+    const responses = {}
+    if (needsBackfill(row)) responses.older = await lookups.page(connection, id, { before: from })
     const summary = () => lookups.one(connection, id, this.parts.state.user)
-    const told = await summary()
-    if (!unread || ends_known || (told?.ends_known && told.tail >= row.tail)) return { ...answers, told }
+    const remote = await summary()
+    if (!unread || ends_known || (remote?.ends_known && remote.tail >= row.tail))
+      return { ...responses, remote }
     // Nodes up to 0.1.3 report no next expiry. The counts are read last, since a message may expire in between.
-    answers.unread = (await lookups.page(connection, id, { after: read })).messages
-    return { ...answers, told: await summary() }
+    responses.unread = (await lookups.page(connection, id, { after: read })).messages
+    return { ...responses, remote: await summary() }
   }
 
-  /** @param {Conversation} known @param {Answers} answers @param {number} asked_ms */
-  async #reviewed(known, { told, unread, older }, asked_ms) {
+  /** @param {Conversation} local @param {Responses} answers @param {number} requested_ms */
+  async #reviewed(local, { remote, unread, older }, requested_ms) {
     const { state, page } = this.parts
-    const row = reviewed(known, told, asked_ms)
+    const row = reviewed(local, remote, requested_ms)
     if (unread) {
       row.ends_known = true
-      addEnds(row, unread, asked_ms)
+      addEnds(row, unread, requested_ms)
     }
     if (older) row.from = Math.min(row.from, older.from)
     if (!keptTo(row)) return row
-    const stored = await page(row.id, Infinity, Math.max(0, row.tail - row.read) + SEARCHED)
+    const stored = await page(row.id, Infinity, Math.max(0, row.tail - row.read) + SCAN_LIMIT)
     const all = new Map([...stored, ...(older?.messages ?? [])].map((message) => [message.seq, message]))
     const sorted = [...all.values()].sort((a, b) => a.seq - b.seq)
-    addEnds(row, addKept(row, sorted, state.user, asked_ms), asked_ms)
+    addEnds(row, addKept(row, sorted, state.user, requested_ms), requested_ms)
     // A summary from the list comes without the missing messages, so another review must fetch them.
-    return { ...row, review: (!older && lacks(row)) || undefined }
+    return { ...row, review: (!older && needsBackfill(row)) || undefined }
   }
 
   /**
@@ -122,10 +123,10 @@ export class Reviewer {
     await commit(async () => {
       const conversations = []
       for (const row of expired()) {
-        const lasting = (await page(row.id, Infinity, SEARCHED)).filter(
+        const unexpired = (await page(row.id, Infinity, SCAN_LIMIT)).filter(
           (message) => !hasExpired(message, now),
         )
-        conversations.push({ ...row, last: lasting.pop() ?? null, review: true })
+        conversations.push({ ...row, last: unexpired.pop() ?? null, review: true })
       }
       return { conversations }
     })
@@ -136,4 +137,4 @@ export class Reviewer {
  * Whether the device must fetch more messages, to keep them past the server's deletion or to count the unread ones.
  * @param {Conversation} row
  */
-const lacks = (row) => keptTo(row) > 0 && row.from > (keptTo(row) < Infinity ? row.read + 1 : 1)
+const needsBackfill = (row) => keptTo(row) > 0 && row.from > (keptTo(row) < Infinity ? row.read + 1 : 1)

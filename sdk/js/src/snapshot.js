@@ -23,10 +23,10 @@ import { differ, ranked } from './review.js'
 /** Whether the store belongs to a deleted user whose name was reused. @param {import('./state.js').State} state @param {Start} start */
 export function hasNewOwner({ position, conversations }, { cursor, previous_owner_deleted_at_ms = 0 }) {
   if (!position || cursor) return false
-  const known =
+  const since =
     position.owner_since ??
     [...conversations.values()].reduce((ms, { last }) => Math.max(ms, last?.at_ms ?? 0), 0)
-  return previous_owner_deleted_at_ms > known
+  return previous_owner_deleted_at_ms > since
 }
 
 /**
@@ -69,8 +69,8 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
     onPreview()
   })
   const isReusedId = (/** @type {Conversation} */ { id, kind, name, version }) => {
-    const known = state.conversations.get(id)
-    return known && (known.kind !== kind || (!known.version && !version && known.name !== name))
+    const local = state.conversations.get(id)
+    return local && (local.kind !== kind || (!local.version && !version && local.name !== name))
   }
   const reusedIds = new Set(restored ? listed.filter(isReusedId).map(({ id }) => id) : [])
   // Deleting a user removes their devices, queue and direct conversations. So if the server knows neither this device
@@ -130,9 +130,9 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
   return { reused: reusedIds, refusal }
 }
 
-/** Carries over a read position that the server has not confirmed. @param {Conversation} row @param {Conversation} [known] */
-function keepUnsentRead(row, known) {
-  row.unsent = known?.unsent
+/** Carries over a read position that the server has not confirmed. @param {Conversation} row @param {Conversation} [local] */
+function keepUnsentRead(row, local) {
+  row.unsent = local?.unsent
   if (row.unsent) readUpTo(Object.assign(row, { unconfirmed: 'waiting' }), row.unsent)
 }
 
@@ -143,11 +143,11 @@ function keepUnsentRead(row, known) {
  */
 function preview({ conversations: stored, position }, rows) {
   const conversations = rows.flatMap((summary) => {
-    const known = stored.get(summary.id)
-    if (known && (known.tail === summary.tail || differ(known.retention, summary.retention))) return []
-    if (known && known.delivered_to !== summary.delivered_to) return []
-    const row = { ...summary, kept_to: known?.kept_to }
-    keepUnsentRead(row, known)
+    const local = stored.get(summary.id)
+    if (local && (local.tail === summary.tail || differ(local.retention, summary.retention))) return []
+    if (local && local.delivered_to !== summary.delivered_to) return []
+    const row = { ...summary, kept_to: local?.kept_to }
+    keepUnsentRead(row, local)
     return row
   })
   return {

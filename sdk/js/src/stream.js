@@ -16,7 +16,7 @@ const MAX_BODY_BYTES = 65_536
  * The maximum and minimum interval between `append`s, in milliseconds. The leader interrupts a stream after 15 idle
  * seconds.
  */
-const [KEEP_ALIVE_MS, PACE_MS] = [4_000, 40]
+const [KEEP_ALIVE_MS, MIN_INTERVAL_MS] = [4_000, 40]
 
 export class Stream {
   #roost
@@ -99,15 +99,15 @@ export class Stream {
   /** Reads the input into the buffer, without backpressure. */
   async #read() {
     /** The high surrogate of a pair that is split between two pieces. */
-    let half = ''
+    let surrogate = ''
     try {
       for (;;) {
         const { done, value } = await this.#iterator.next()
         if (done || this.#hasEnded) break
         if (typeof value !== 'string') throw new TypeError('each piece of a stream must be a string')
-        const all = half + value
-        half = /[\ud800-\udbff]$/.test(all) ? all.slice(-1) : ''
-        const piece = half ? all.slice(0, -1) : all
+        const all = surrogate + value
+        surrogate = /[\ud800-\udbff]$/.test(all) ? all.slice(-1) : ''
+        const piece = surrogate ? all.slice(0, -1) : all
         const bytes = this.#device.platform.encode(piece)
         let fitting = Math.min(bytes.length, MAX_BODY_BYTES - this.#length)
         // Truncate at a character boundary.
@@ -178,7 +178,7 @@ export class Stream {
         offered = has < offset ? has : end
         offset = has
         tries = 0
-        await this.#wait(PACE_MS)
+        await this.#wait(MIN_INTERVAL_MS)
       } catch (failed) {
         const { code, retry, retry_after_ms } = /** @type {RoostError} */ (failed)
         // The leader has marked the message as interrupted. It can still be completed or stopped.

@@ -28,12 +28,12 @@ export class Texts {
   /** @type {Map<string, Text>} */
   #texts = new Map()
   #device
-  #grew
+  #onGrowth
 
-  /** @param {import('./device.js').Device} device @param {(conversation: string) => void} grew */
-  constructor(device, grew) {
+  /** @param {import('./device.js').Device} device @param {(conversation: string) => void} onGrowth */
+  constructor(device, onGrowth) {
     this.#device = device
-    this.#grew = grew
+    this.#onGrowth = onGrowth
   }
 
   /**
@@ -96,7 +96,7 @@ export class Texts {
     }
     text.early = text.early.filter(({ offset }) => offset > text.bytes)
     this.#scheduleFetch(text, text.early.length ? GAP_MS : QUIET_MS)
-    if (text.bytes > before) this.#grew(text.conversation)
+    if (text.bytes > before) this.#onGrowth(text.conversation)
   }
 
   /** @param {Text} text @param {number} ms */
@@ -111,12 +111,12 @@ export class Texts {
     text.isAsking = true
     clearTimeout(text.timer)
     const { conversation, seq } = text
-    const answer = await this.#device.once('partial', { conversation, seq }).catch((error) => ({ error }))
+    const response = await this.#device.once('partial', { conversation, seq }).catch((error) => ({ error }))
     text.isAsking = false
     if (this.#texts.get(key(text)) !== text) return
-    if (answer.streaming) this.#add(text, { offset: 0, body: answer.body })
-    else if (answer.error && !answer.error.retry) this.#forget(text)
+    if (response.streaming) this.#add(text, { offset: 0, body: response.body })
+    else if (response.error && !response.error.retry) this.#forget(text)
     // Retry after a transient error. Without an error, the stream has ended and its final `edit` item will arrive.
-    else if (answer.error) this.#scheduleFetch(text, answer.error.code === 'lost' ? GAP_MS : QUIET_MS)
+    else if (response.error) this.#scheduleFetch(text, response.error.code === 'lost' ? GAP_MS : QUIET_MS)
   }
 }

@@ -12,7 +12,7 @@ const PATH = '/v1/uploads'
 const VERSION = { 'tus-resumable': '1.0.0' }
 
 /** Chunk sizes, in bytes. They are powers of two, so that chunks align with the parts in which nodes store a file. */
-const [SMALLEST, FIRST, LARGEST] = [2 ** 14, 2 ** 18, 2 ** 23]
+const [MIN_CHUNK, FIRST_CHUNK, MAX_CHUNK] = [2 ** 14, 2 ** 18, 2 ** 23]
 /** The chunk size doubles after a request faster than `QUICK_MS`, and halves after one slower than `SLOW_MS`. */
 const [QUICK_MS, SLOW_MS] = [500, 2_000]
 
@@ -36,8 +36,8 @@ export class Tus {
   #offset = 0
   /** Whether a response was lost, so that the server's offset may be ahead of `#offset`. */
   #isOffsetUncertain = false
-  #chunk = FIRST
-  #largest = LARGEST
+  #chunk = FIRST_CHUNK
+  #largest = MAX_CHUNK
 
   /** @param {Http} http @param {import('./platform.js').Content} blob @param {Record<string, string | number | undefined>} metadata with a `client_id` */
   constructor(http, blob, metadata) {
@@ -56,11 +56,11 @@ export class Tus {
    */
   async run(signal, report) {
     const total = this.#blob.size
-    const tell = (/** @type {RoostError | undefined} */ error) =>
+    const notify = (/** @type {RoostError | undefined} */ error) =>
       report?.({ sent: this.#offset, total, ...(error && { error }) })
     do {
-      await this.#http.persist(() => (this.id ? this.#append(signal) : this.#create(signal)), signal, tell)
-      tell(undefined)
+      await this.#http.persist(() => (this.id ? this.#append(signal) : this.#create(signal)), signal, notify)
+      notify(undefined)
     } while (this.#offset < total)
   }
 
@@ -80,13 +80,13 @@ export class Tus {
     }
     throwIfAborted(signal)
     this.#isOffsetUncertain = true
-    const answer = await this.#http.once(PATH, { method: 'POST', headers }, signal).catch((error) => {
+    const response = await this.#http.once(PATH, { method: 'POST', headers }, signal).catch((error) => {
       if (error instanceof HttpError && !error.retry) this.#isOffsetUncertain = false
       throw error
     })
-    this.id = answer.headers.get('location')?.split('/').pop() ?? ''
+    this.id = response.headers.get('location')?.split('/').pop() ?? ''
     if (!this.id) throw malformed('Location')
-    this.#updateOffset(answer)
+    this.#updateOffset(response)
   }
 
   /**
@@ -124,7 +124,7 @@ export class Tus {
     // An interrupted request was committed meanwhile.
     if (error.status === 409) error.retry = true
     // The nodes accepted the file's length, so this is a proxy's limit for one request.
-    if (error.status === 413 && this.#chunk > SMALLEST) {
+    if (error.status === 413 && this.#chunk > MIN_CHUNK) {
       this.#chunk = this.#largest = this.#chunk / 2
       error.retry = true
     }
@@ -132,7 +132,7 @@ export class Tus {
 
   /** @param {number} factor */
   #resize(factor) {
-    this.#chunk = Math.max(SMALLEST, Math.min(this.#largest, this.#chunk * factor))
+    this.#chunk = Math.max(MIN_CHUNK, Math.min(this.#largest, this.#chunk * factor))
   }
 
   /** @param {{ headers: Headers }} answer */

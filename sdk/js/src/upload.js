@@ -26,12 +26,12 @@ export async function describe(platform, blob, options, isMeasured = false) {
       ? {}
       : await platform.examine(blob, content_type, options.thumbnail === undefined)
   const { width, height } = options.width === undefined && options.height === undefined ? found : options
-  const { duration_ms = found.duration_ms, thumbnail: small = found.thumbnail } = options
-  const known = Object.entries({ width, height, duration_ms }).flatMap(([name, value]) =>
+  const { duration_ms = found.duration_ms, thumbnail: preview = found.thumbnail } = options
+  const media = Object.entries({ width, height, duration_ms }).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, Math.round(value)]],
   )
-  const thumbnail = small ? await platform.content(small) : undefined
-  const about = { name, content_type, ...Object.fromEntries(known) }
+  const thumbnail = preview ? await platform.content(preview) : undefined
+  const about = { name, content_type, ...Object.fromEntries(media) }
   return { about, thumbnail, thumbnail_type: options.thumbnail_type ?? thumbnail?.type }
 }
 
@@ -56,25 +56,25 @@ export async function upload(http, data, options, isMeasured) {
   }
 
   /** @type {Tus | undefined} */
-  let small
+  let preview
   /** @type {Tus | undefined} */
   let file
   try {
     if (thumbnail) {
-      small = new Tus(http, thumbnail, {
+      preview = new Tus(http, thumbnail, {
         content_type: thumbnail_type,
         client_id: thumbnailId(platform.encode(client_id)),
       })
-      await small.run(signal, ({ error }) => error && report({ sent: 0, total: blob.size, error }))
+      await preview.run(signal, ({ error }) => error && report({ sent: 0, total: blob.size, error }))
     }
-    file = new Tus(http, blob, { ...about, client_id, thumbnail: small?.id })
+    file = new Tus(http, blob, { ...about, client_id, thumbnail: preview?.id })
     await file.run(signal, report)
     throwIfAborted(signal)
-    return { id: file.id, ...about, size: blob.size, ...(small && { thumbnail: true }) }
+    return { id: file.id, ...about, size: blob.size, ...(preview && { thumbnail: true }) }
   } catch (error) {
     if (signal?.reason === PAUSED) throw error
     // Only a caller who chose the client ID can resume.
-    if (signal?.aborted || !options.client_id || !file?.id) await within(CLEANUP_MS, remove(file, small))
+    if (signal?.aborted || !options.client_id || !file?.id) await within(CLEANUP_MS, remove(file, preview))
     throw error
   }
 }

@@ -6,7 +6,7 @@ import { isLocal } from './local-files.js'
 
 /**
  * @typedef {ReturnType<typeof import('./attachments.js').readable>} Wanted
- * @typedef {{ file: Wanted, resolve: (path: string) => void, reject: (error: unknown) => void, key: string }} Asked
+ * @typedef {{ file: Wanted, resolve: (path: string) => void, reject: (error: unknown) => void, key: string }} Pending
  * @typedef {{ file: Wanted, listener: (url: string | null) => void, url?: string | null }} Watcher
  */
 
@@ -22,7 +22,7 @@ export class Urls {
    * @type {Map<string, { path: Promise<string>, renew_ms: number }>}
    */
   #cache = new Map()
-  /** @type {Asked[]} */
+  /** @type {Pending[]} */
   #queued = []
   /** @type {Set<Watcher>} */
   #watchers = new Set()
@@ -59,7 +59,7 @@ export class Urls {
   watch(file, listener) {
     const watcher = { file, listener }
     this.#watchers.add(watcher)
-    this.#show(watcher)
+    this.#notify(watcher)
     return () => {
       this.#watchers.delete(watcher)
       if (!this.#watchers.size) this.#stopTimer()
@@ -69,7 +69,7 @@ export class Urls {
   /** Gives watchers another URL where theirs is about to expire, or names a node that is no longer in use. */
   refresh() {
     this.#stopTimer()
-    for (const watcher of this.#watchers) this.#show(watcher)
+    for (const watcher of this.#watchers) this.#notify(watcher)
   }
 
   close() {
@@ -84,7 +84,7 @@ export class Urls {
   }
 
   /** @param {Watcher} watcher */
-  async #show(watcher) {
+  async #notify(watcher) {
     const url = await this.get(watcher.file).catch((error) => {
       // A closed client sends no more updates.
       if (error.code === 'closed' || error.code === 'logged_out') this.#watchers.delete(watcher)
@@ -105,23 +105,23 @@ export class Urls {
     while (this.#queued.length) this.#sign(this.#queued.splice(0, BATCH))
   }
 
-  /** @param {Asked[]} batch */
+  /** @param {Pending[]} batch */
   async #sign(batch) {
     const body = JSON.stringify({ files: batch.map(({ file }) => file) })
     const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body }
-    let asked_ms = 0
+    let requested_ms = 0
     try {
-      const answer = await this.#http.persist(() => {
-        asked_ms = Date.now()
+      const response = await this.#http.persist(() => {
+        requested_ms = Date.now()
         return this.#http.once('/v1/file-urls', init)
       })
-      const { urls, valid_ms } = JSON.parse(answer.body)
+      const { urls, valid_ms } = JSON.parse(response.body)
       this.#valid_ms = valid_ms
-      for (const [at, asked] of batch.entries()) {
-        const entry = this.#cache.get(asked.key)
-        if (entry) entry.renew_ms = asked_ms + RENEW_FRACTION * valid_ms
-        if (urls[at]) asked.resolve(urls[at])
-        else this.#fail(asked, new RoostError('not_found', 'file not found'))
+      for (const [at, pending] of batch.entries()) {
+        const entry = this.#cache.get(pending.key)
+        if (entry) entry.renew_ms = requested_ms + RENEW_FRACTION * valid_ms
+        if (urls[at]) pending.resolve(urls[at])
+        else this.#fail(pending, new RoostError('not_found', 'file not found'))
       }
     } catch (error) {
       // Bisect the batch: one malformed reference, such as another user's `picture`, must not fail the rest.
@@ -129,11 +129,11 @@ export class Urls {
         const half = batch.splice(batch.length >> 1)
         this.#sign(batch)
         this.#sign(half)
-      } else for (const asked of batch) this.#fail(asked, error)
+      } else for (const pending of batch) this.#fail(pending, error)
     }
   }
 
-  /** @param {Asked} asked @param {unknown} error */
+  /** @param {Pending} pending @param {unknown} error */
   #fail({ key, reject }, error) {
     this.#cache.delete(key)
     reject(error)

@@ -13,12 +13,12 @@ const [MAX_WATCHES, RENEWED] = [5_000, 4_000]
 /**
  * Asks for profiles in batches that a node accepts.
  * @param {string[]} users
- * @param {(batch: string[]) => Promise<unknown>} ask
+ * @param {(batch: string[]) => Promise<unknown>} request
  */
-export async function inBatches(users, ask) {
+export async function inBatches(users, request) {
   for (let from = 0, size = 100; from < users.length; )
     try {
-      await ask(users.slice(from, from + size))
+      await request(users.slice(from, from + size))
       from += size
     } catch (error) {
       if (size < 100 || /** @type {any} */ (error).code !== 'too_large') throw error
@@ -66,15 +66,15 @@ export class Watches {
       this.tell({ unwatched: all.slice(0, -RENEWED) })
       await inBatches(
         users.filter((user) => !this.#watched.has(user)),
-        (batch) => this.#ask(batch, false),
+        (batch) => this.#request(batch, false),
       )
-      await this.#ask([], true)
+      await this.#request([], true)
     }
-    await inBatches(wanted, (batch) => this.#ask(batch, true))
+    await inBatches(wanted, (batch) => this.#request(batch, true))
   }
 
   /** @param {string[]} users @param {boolean} watch @returns {Promise<unknown>} */
-  async #ask(users, watch) {
+  async #request(users, watch) {
     for (let tries = 0; ; tries++) {
       this.pushed.clear()
       try {
@@ -85,7 +85,7 @@ export class Watches {
         const { code, retry, retry_after_ms } = /** @type {import('./errors.js').RoostError} */ (failed)
         if (code === 'bad_request') {
           // Retry one by one, so that an invalid ID does not fail the whole batch.
-          if (users.length > 1) for (const user of users) await this.#ask([user], watch)
+          if (users.length > 1) for (const user of users) await this.#request([user], watch)
           return
         }
         if (!retry || code === 'lost') throw failed

@@ -1,4 +1,4 @@
-// A mini program's files: uploads read its temporary files piece by piece, and downloads write to its file system.
+// A mini program's files: uploads read its temporary files in chunks, and downloads write to its file system.
 
 /// <reference path="../wx.d.ts" />
 
@@ -32,7 +32,7 @@ export const called = (call, code = 'storage') =>
 
 /** @param {string} filePath @returns {Promise<number>} */
 const sizeOf = (filePath) =>
-  called((then) => wx.getFileSystemManager().getFileInfo({ filePath, ...then }), 'unreadable').then(
+  called((callbacks) => wx.getFileSystemManager().getFileInfo({ filePath, ...callbacks }), 'unreadable').then(
     ({ size }) => size,
   )
 
@@ -46,12 +46,12 @@ export async function content(data) {
   const read = async (position, length) => {
     /** @type {WechatMiniprogram.ReadFileSuccessCallbackResult} */
     const result = await called(
-      (then) => wx.getFileSystemManager().readFile({ filePath: path, position, length, ...then }),
+      (callbacks) => wx.getFileSystemManager().readFile({ filePath: path, position, length, ...callbacks }),
       'unreadable',
     )
-    const piece = /** @type {ArrayBuffer} */ (result.data)
-    if (piece.byteLength !== length) throw new RoostError('unreadable', `${path} changed during its upload`)
-    return piece
+    const chunk = /** @type {ArrayBuffer} */ (result.data)
+    if (chunk.byteLength !== length) throw new RoostError('unreadable', `${path} changed during its upload`)
+    return chunk
   }
   // The video metadata from `wx.chooseMedia`.
   const { fileType, width, height, duration, thumbTempFilePath } = data
@@ -77,7 +77,9 @@ export async function examine({ path, video }, type, wantsThumbnail) {
   if (video) return video
   if (!path || !/^image\//i.test(type)) return {}
   /** @type {WechatMiniprogram.GetImageInfoSuccessCallbackResult | undefined} */
-  const info = await called((then) => wx.getImageInfo({ src: path, ...then })).catch(() => undefined)
+  const info = await called((callbacks) => wx.getImageInfo({ src: path, ...callbacks })).catch(
+    () => undefined,
+  )
   if (!info) return {}
   // WeChat reports the dimensions before rotation.
   const [width, height] = /^(left|right)/.test(info.orientation)
@@ -86,8 +88,8 @@ export async function examine({ path, video }, type, wantsThumbnail) {
   const compressedWidth = Math.ceil(width * Math.min(1, THUMBNAIL / Math.max(width, height)))
   const shrink = async () => {
     /** @type {WechatMiniprogram.CompressImageSuccessCallbackResult} */
-    const { tempFilePath } = await called((then) =>
-      wx.compressImage({ src: path, quality: 80, compressedWidth, ...then }),
+    const { tempFilePath } = await called((callbacks) =>
+      wx.compressImage({ src: path, quality: 80, compressedWidth, ...callbacks }),
     )
     if ((await sizeOf(tempFilePath)) <= THUMBNAIL_BYTES) return { tempFilePath }
   }
@@ -102,17 +104,18 @@ export function folderOf(store) {
   const pathOf = (/** @type {string} */ name) => `${dirPath}/${prefix}${name}`
   return {
     async write(name, /** @type {Content} */ { path: srcPath, slice, size }) {
-      if (srcPath) return called((then) => files.copyFile({ srcPath, destPath: pathOf(name), ...then }))
+      if (srcPath)
+        return called((callbacks) => files.copyFile({ srcPath, destPath: pathOf(name), ...callbacks }))
       const data = await slice(0, size).arrayBuffer()
-      return called((then) => files.writeFile({ filePath: pathOf(name), data, ...then }))
+      return called((callbacks) => files.writeFile({ filePath: pathOf(name), data, ...callbacks }))
     },
     open: async (name) => ({ path: pathOf(name) }),
     async list() {
       /** @type {WechatMiniprogram.ReaddirSuccessCallbackResult} */
-      const found = await called((then) => files.readdir({ dirPath, ...then }))
+      const found = await called((callbacks) => files.readdir({ dirPath, ...callbacks }))
       return found.files.flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : []))
     },
-    remove: (name) => called((then) => files.unlink({ filePath: pathOf(name), ...then })),
+    remove: (name) => called((callbacks) => files.unlink({ filePath: pathOf(name), ...callbacks })),
   }
 }
 
@@ -134,14 +137,14 @@ export class WeChatFiles extends MobileFiles {
     const files = wx.getFileSystemManager()
     const filePath = `${path}.${randomId(this.http.platform)}`
     const write = (/** @type {ArrayBuffer} */ data, /** @type {number} */ offset) =>
-      called((then) => files[offset ? 'appendFile' : 'writeFile']({ filePath, data, ...then }))
+      called((callbacks) => files[offset ? 'appendFile' : 'writeFile']({ filePath, data, ...callbacks }))
     const remove = (/** @type {string} */ filePath) =>
-      called((then) => files.unlink({ filePath, ...then })).catch(() => {})
+      called((callbacks) => files.unlink({ filePath, ...callbacks })).catch(() => {})
     try {
       await write(new ArrayBuffer(0), 0)
       await this.ranges(file, options, (response) => response.arrayBuffer(), write)
       await remove(path)
-      await called((then) => files.rename({ oldPath: filePath, newPath: path, ...then }))
+      await called((callbacks) => files.rename({ oldPath: filePath, newPath: path, ...callbacks }))
       return path
     } catch (error) {
       await remove(filePath)

@@ -26,13 +26,13 @@ const storages = new WeakMap()
 function storageOf(api) {
   const storage = storages.get(api) ?? {
     getItem: (key) =>
-      called((then) => api.getStorage({ key, ...then })).then(
+      called((callbacks) => api.getStorage({ key, ...callbacks })).then(
         ({ data }) => data,
         (error) => (/not found/i.test(error.message) ? null : Promise.reject(error)),
       ),
-    setItem: (key, data) => called((then) => api.setStorage({ key, data, ...then })),
-    removeItem: (key) => called((then) => api.removeStorage({ key, ...then })),
-    getAllKeys: () => called((then) => api.getStorageInfo(then)).then(({ keys }) => keys),
+    setItem: (key, data) => called((callbacks) => api.setStorage({ key, data, ...callbacks })),
+    removeItem: (key) => called((callbacks) => api.removeStorage({ key, ...callbacks })),
+    getAllKeys: () => called((callbacks) => api.getStorageInfo(callbacks)).then(({ keys }) => keys),
   }
   storages.set(api, storage)
   return storage
@@ -47,7 +47,7 @@ function randomSource() {
   let isFetching = false
   const fetch = () => {
     isFetching = true
-    return called((then) => wx.getRandomValues({ length: RANDOM_BYTES, ...then })).then(
+    return called((callbacks) => wx.getRandomValues({ length: RANDOM_BYTES, ...callbacks })).then(
       ({ randomValues }) => {
         pool = new Uint8Array(randomValues)
         isFetching = false

@@ -54,7 +54,7 @@ const bodies = async (conversation, options) =>
   (await backend.history(conversation, options)).items.map(({ body }) => body)
 
 /** A client whose requests pass through `fetch`. @param {typeof globalThis.fetch} fetch */
-const through = (fetch) => new Backend({ nodes: cluster.addresses, token, fetch })
+const backendWith = (fetch) => new Backend({ nodes: cluster.addresses, token, fetch })
 
 test("the documentation's first program works as it stands", async () => {
   const text = readFileSync(new URL('../backend.md', import.meta.url), 'utf8')
@@ -263,7 +263,7 @@ test('files are uploaded, sent and read, also when requests break', async () => 
   writeFileSync(source, content)
   const broken = new Set()
   // Loses the response to the first chunk, and ends the first download after one byte.
-  const flaky = through(async (url, init) => {
+  const flaky = backendWith(async (url, init) => {
     const response = await fetch(url, init)
     const kind = String(url).includes('/v1/files/') ? 'download' : init?.method
     if (broken.has(kind) || (kind !== 'PATCH' && kind !== 'download')) return response
@@ -376,7 +376,7 @@ test('a call leaves a node that says nothing', async () => {
 
 test('with lost responses and a killed leader, each call takes effect once', async () => {
   const seen = new Set()
-  const lossy = through(async (url, init) => {
+  const lossy = backendWith(async (url, init) => {
     const response = await fetch(url, init)
     const request = `${init?.method} ${new URL(String(url)).pathname} ${init?.body}`
     if (seen.has(request)) return response

@@ -19,8 +19,8 @@ let count = 0
 /** Creates Bob's group with Ann, and returns helpers to act in it. @param {import('node:test').TestContext} test @param {object} [params] */
 async function group(test, params) {
   const [ann, bob] = [`ann-${++count}`, `bob-${count}`]
-  const made = await cluster.act(bob, 'create_conversation', { kind: 'group', members: [ann], ...params })
-  const { conversation } = made
+  const created = await cluster.act(bob, 'create_conversation', { kind: 'group', members: [ann], ...params })
+  const { conversation } = created
   /** @param {string} user @returns {(operation: string, fields?: object) => Promise<any>} */
   const as = (user) => (operation, fields) => cluster.act(user, operation, { conversation, ...fields })
   return {
@@ -30,7 +30,7 @@ async function group(test, params) {
     byAnn: as(ann),
     byBob: as(bob),
     /** @param {object[]} messages */
-    async say(...messages) {
+    async sendAll(...messages) {
       for (const more of messages) await as(bob)('send', { body: 'hello', ...more })
     },
     async phone(user = ann) {
@@ -41,7 +41,7 @@ async function group(test, params) {
       return phone
     },
     /** @param {Phone} phone */
-    async agrees(phone) {
+    async assertInSync(phone) {
       await phone.online()
       await eventually(async () => assertSame(await onDevice(phone.roost), await onServer(as(ann))))
     },
@@ -50,10 +50,10 @@ async function group(test, params) {
 
 /** @typedef {Awaited<ReturnType<typeof group>>} Group @type {Record<string, (it: Group) => Promise<unknown>>} */
 const WHILE_OFFLINE = {
-  'a removal and a new invitation': async ({ ann, byBob, say }) => {
+  'a removal and a new invitation': async ({ ann, byBob, sendAll }) => {
     await byBob('remove_members', { members: [ann] })
     await byBob('add_members', { members: [ann] })
-    await say({})
+    await sendAll({})
   },
   'a shorter retention': ({ byBob }) => byBob('set_retention', { retention: { ttl_ms: 1 } }),
   'an edit of a cleared message': async ({ byAnn, byBob }) => {
@@ -69,20 +69,20 @@ const WHILE_OFFLINE = {
   'the owner leaving': ({ byBob }) => byBob('leave'),
 }
 
-for (const [what, happens] of Object.entries(WHILE_OFFLINE))
+for (const [what, action] of Object.entries(WHILE_OFFLINE))
   test(`a device that was offline catches up with ${what}`, async (test) => {
-    const it = await group(test)
-    await it.say({}, {})
-    const phone = await it.phone()
-    await it.agrees(phone)
+    const fixture = await group(test)
+    await fixture.sendAll({}, {})
+    const phone = await fixture.phone()
+    await fixture.assertInSync(phone)
     phone.use('down')
-    await happens(it)
-    await it.agrees(phone)
+    await action(fixture)
+    await fixture.assertInSync(phone)
   })
 
 test('a new device counts a partial read of messages that it never loaded', async (test) => {
-  const { ann, say, phone, byAnn } = await group(test)
-  await say({ mentions: [ann] }, {}, { silent: true }, { mentions: [ann] })
+  const { ann, sendAll, phone, byAnn } = await group(test)
+  await sendAll({ mentions: [ann] }, {}, { silent: true }, { mentions: [ann] })
   const { roost } = await phone()
   await byAnn('read', { seq: 2 })
   await eventually(async () => {
@@ -92,8 +92,8 @@ test('a new device counts a partial read of messages that it never loaded', asyn
 })
 
 test('messages stop counting when they expire, also those that a new device never loaded', async (test) => {
-  const { ann, say, phone } = await group(test)
-  await say({ ttl_ms: 3_000, mentions: [ann] }, {}, { ttl_ms: 2_000 })
+  const { ann, sendAll, phone } = await group(test)
+  await sendAll({ ttl_ms: 3_000, mentions: [ann] }, {}, { ttl_ms: 2_000 })
   const { roost } = await phone()
   await eventually(async () => {
     const [{ unread, mentions, last }] = roost.conversations.value
@@ -102,29 +102,31 @@ test('messages stop counting when they expire, also those that a new device neve
 })
 
 test('a read mark that the server refuses is taken back', async (test) => {
-  const it = await group(test)
-  await it.say({}, {})
-  const phone = await it.phone()
-  await assert.rejects(phone.roost.read({ conversation: it.conversation, seq: 9 }), { code: 'bad_request' })
-  await it.agrees(phone)
+  const fixture = await group(test)
+  await fixture.sendAll({}, {})
+  const phone = await fixture.phone()
+  await assert.rejects(phone.roost.read({ conversation: fixture.conversation, seq: 9 }), {
+    code: 'bad_request',
+  })
+  await fixture.assertInSync(phone)
 })
 
 test('a message that expires before its answer arrives leaves the outbox', async (test) => {
-  const it = await group(test)
-  const phone = await it.phone()
-  await it.agrees(phone)
+  const fixture = await group(test)
+  const phone = await fixture.phone()
+  await fixture.assertInSync(phone)
   phone.use('stalled')
-  phone.roost.send({ conversation: it.conversation, body: 'ghost', ttl_ms: 1 })
-  await until('it is stored', async () => (await it.byAnn('conversation')).conversation.tail === 1)
+  phone.roost.send({ conversation: fixture.conversation, body: 'ghost', ttl_ms: 1 })
+  await until('it is stored', async () => (await fixture.byAnn('conversation')).conversation.tail === 1)
   phone.use('down')
-  await it.say({})
-  await it.agrees(phone)
+  await fixture.sendAll({})
+  await fixture.assertInSync(phone)
 })
 
 test("a user's first device keeps what its acknowledgement releases", async (test) => {
-  const { bob, conversation, say, phone, byAnn } = await group(test, { retention: 'until_delivered' })
+  const { bob, conversation, sendAll, phone, byAnn } = await group(test, { retention: 'until_delivered' })
   await phone(bob)
-  await say({ body: 'one' }, { body: 'two' }, { body: 'three' })
+  await sendAll({ body: 'one' }, { body: 'two' }, { body: 'three' })
   const first = await phone()
   await until('all are released', async () => !(await byAnn('history')).messages.length)
   await byAnn('read', { seq: 1 })

@@ -12,7 +12,7 @@ testFeatures(0)
 
 test('the tag loads one compressed, cacheable file of at most 100 KB', async (test) => {
   const ann = await Visitor.create('desktop')
-  await ann.gets('Hello')
+  await ann.receives('Hello')
   await ann.open()
   await ann.sees('Hello')
   const url = `http://${NODE}/sdk/elements.js`
@@ -86,7 +86,7 @@ test('no message runs script, loads a resource or hides where a link goes', asyn
     [`${'*'.repeat(9_000)}a${'*'.repeat(9_000)}`, MARKDOWN, []],
   ]
   for (const [index, [body, type, links]] of cases.entries()) {
-    await ann.gets(`${body}\n\ncase ${index}`, type)
+    await ann.receives(`${body}\n\ncase ${index}`, type)
     const text = ann.page.locator('.text:not(.pending)', { hasText: `case ${index}` })
     await text.waitFor()
     assert.deepEqual(await text.locator('a').allTextContents(), links)
@@ -96,11 +96,11 @@ test('no message runs script, loads a resource or hides where a link goes', asyn
 
 test("a change that has the history read again keeps the reader's place", async () => {
   const ann = await Visitor.create('desktop')
-  await ann.getsMany(10)
-  await ann.gets('Being read')
-  await ann.getsMany(25)
+  await ann.receivesMany(10)
+  await ann.receives('Being read')
+  await ann.receivesMany(25)
   // With an expiry of its own, any change of the conversation drops the stored messages.
-  const { conversation, seq } = await ann.gets('Expires', { ttl_ms: 3_600_000 })
+  const { conversation, seq } = await ann.receives('Expires', { ttl_ms: 3_600_000 })
   await cluster.act(ann.user, 'read', { conversation, seq })
   await ann.open()
   await ann.page.locator('[aria-setsize="37"]').first().waitFor()
@@ -109,7 +109,7 @@ test("a change that has the history read again keeps the reader's place", async 
   const before = await row?.boundingBox()
   await bob.changeConversation(conversation, { name: 'Renamed' })
   await ann.sees('Renamed')
-  await ann.gets('Afterwards')
+  await ann.receives('Afterwards')
   await ann.page.locator('[aria-setsize="38"]').first().waitFor()
   await ann.scroll(0)
   assert.deepEqual(await row?.boundingBox(), before)
@@ -117,7 +117,7 @@ test("a change that has the history read again keeps the reader's place", async 
 
 test("a mention does not decide a message's direction", async () => {
   const ann = await Visitor.create('desktop')
-  await ann.gets('@Ann مرحبا', { mentions: [ann.user] })
+  await ann.receives('@Ann مرحبا', { mentions: [ann.user] })
   await ann.open()
   await ann.page.locator('.content:dir(rtl) .mention:dir(ltr)').waitFor()
 })
@@ -142,7 +142,7 @@ test('text survives a slow beforeSend, one that names no target, and a full stor
 
 test('a reply whose thread is gone can be sent to the conversation', async () => {
   const ann = await Visitor.create('phone')
-  const root = await ann.gets('Lunch?')
+  const root = await ann.receives('Lunch?')
   await ann.open()
   await ann.choose('Open thread', 'Lunch')
   await bob.recall(root)
@@ -155,7 +155,7 @@ test('a reply whose thread is gone can be sent to the conversation', async () =>
 
 test('emphasis ends at Chinese punctuation', async () => {
   const ann = await Visitor.create('desktop')
-  await ann.gets('**注意：**请带上**“门票”**和水', MARKDOWN)
+  await ann.receives('**注意：**请带上**“门票”**和水', MARKDOWN)
   await ann.open()
   await ann.page.locator('.markdown').waitFor()
   assert.deepEqual(await ann.page.locator('strong').allTextContents(), ['注意：', '“门票”'])

@@ -86,18 +86,18 @@ test('a file stays with the user when the storage is full, and when the cluster 
   await ann.page.reload()
   await ann.press('Send again')
   const { files = [] } = await ann.delivered(({ body }) => body === 'look')
-  await ann.holds('!chat.client.outbox.value.length')
+  await ann.waitUntil('!chat.client.outbox.value.length')
   assert.ok((await bob.files.bytes(files[0], { thumbnail: true })).length)
   assert.equal((await ann.summary()).tail, 1)
 })
 
 test('edits and a recall without a connection block nothing, survive a reload, and report a refusal', async () => {
   ann = await Visitor.create('desktop')
-  for (const body of ['helo', 'mistake', 'doomed']) await ann.gets(body, {}, ann.user)
+  for (const body of ['helo', 'mistake', 'doomed']) await ann.receives(body, {}, ann.user)
   await ann.open()
   await ann.message('helo').waitFor()
   await ann.page.evaluate('WebSocket.prototype.send = () => {}; chat.client.reconnect()')
-  await ann.holds('chat.client.status.value.error')
+  await ann.waitUntil('chat.client.status.value.error')
   for (const [old, body] of [
     ['helo', 'hello'],
     ['doomed', 'too late'],
@@ -126,7 +126,7 @@ test('a database of version 1 opens whole, and its unsent message is sent', asyn
   ann = await Visitor.create('desktop')
   const { conversation, user } = ann
   const last = { conversation, seq: 1, sender: 'bob', at_ms: Date.now(), body: 'only stored here' }
-  await ann.gets('on the server')
+  await ann.receives('on the server')
   const row = {
     ...(await ann.summary()),
     last,

@@ -4,21 +4,23 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { transformSync } from 'esbuild'
 import { until } from './cluster.js'
-import { cluster, complaints, files, newTabs, ORIGIN } from './embedding.js'
+import { cluster, files, newTabs, ORIGIN, pageErrors } from './embedding.js'
 import { MARKDOWN, Visitor } from './visitor.js'
 
 test('in a modal drawer the wheel scrolls, and Escape closes only the inner dialog', async () => {
   const ann = await Visitor.create('desktop')
-  await ann.getsMany(100)
+  await ann.receivesMany(100)
   await cluster.act(ann.user, 'read', { conversation: ann.conversation, seq: 100 })
   await ann.open()
-  await ann.holds('chat.tabIndex === 0 && chat.shadowRoot.querySelector("[role=feed]")?.scrollHeight > 1500')
+  await ann.waitUntil(
+    'chat.tabIndex === 0 && chat.shadowRoot.querySelector("[role=feed]")?.scrollHeight > 1500',
+  )
   await ann.log.hover()
   await ann.page.mouse.wheel(0, -600)
-  await ann.holds('chat.shadowRoot.querySelector("[role=feed]").scrollTop < -300')
+  await ann.waitUntil('chat.shadowRoot.querySelector("[role=feed]").scrollTop < -300')
   await ann.press('Details')
   await ann.page.keyboard.press('Escape')
-  await ann.holds('!chat.shadowRoot.querySelector("dialog")')
+  await ann.waitUntil('!chat.shadowRoot.querySelector("dialog")')
 })
 
 test('a refused token closes the view until the user is back, and an outage does not', async () => {
@@ -35,15 +37,15 @@ test('a refused token closes the view until the user is back, and an outage does
     ])
   }
   await answer(503)
-  await ann.gets('secret')
+  await ann.receives('secret')
   await ann.message(/secret/).waitFor()
   await answer(401)
   await ann.sees('You have signed out')
   assert.equal(await ann.page.getByText('secret').count(), 0)
   await answer()
-  await ann.holds('chat.shadowRoot.querySelector("[part~=input]")?.value === "a draft"')
+  await ann.waitUntil('chat.shadowRoot.querySelector("[part~=input]")?.value === "a draft"')
   assert.deepEqual(
-    complaints.splice(0).filter((text) => !/401|503/.test(text)),
+    pageErrors.splice(0).filter((text) => !/401|503/.test(text)),
     [],
   )
 })
@@ -63,8 +65,8 @@ test('a user blocks another in the details, and unblocks', async () => {
 
 test('a card keeps what was typed into it, however far it is scrolled away', async () => {
   const ann = await Visitor.create('desktop')
-  await ann.getsMany(100)
-  await ann.gets('card', {}, ann.user)
+  await ann.receivesMany(100)
+  await ann.receives('card', {}, ann.user)
   await ann.open()
   await ann.page.evaluate(
     'chat.renderMessage = ({ body }) => (body === "card" ? document.createElement("input") : undefined); 0',
@@ -82,9 +84,9 @@ test('a card keeps what was typed into it, however far it is scrolled away', asy
 
 test('no address is lost or lengthened, and no raw mark remains', async () => {
   const ann = await Visitor.create('desktop')
-  await ann.gets('请看https://a.test/17这个和https://a.test/北京')
-  await ann.gets('[order](/orders/17)\n\n| a |\n| - |\n| b<br>c |', MARKDOWN)
-  const { seq } = await ann.gets('', { ...MARKDOWN, streaming: true })
+  await ann.receives('请看https://a.test/17这个和https://a.test/北京')
+  await ann.receives('[order](/orders/17)\n\n| a |\n| - |\n| b<br>c |', MARKDOWN)
+  const { seq } = await ann.receives('', { ...MARKDOWN, streaming: true })
   await cluster.call('PATCH', `/v1/conversations/${ann.conversation}/messages/${seq}`, {
     body: 'the **north rid',
     interrupted: true,
@@ -98,7 +100,7 @@ test('no address is lost or lengthened, and no raw mark remains', async () => {
 
 test('the read mark follows a reader through many unread messages', async () => {
   const ann = await Visitor.create('desktop')
-  await ann.getsMany(150)
+  await ann.receivesMany(150)
   await ann.open()
   await ann.hasInView(ann.page.locator('[part~=unread-divider]'))
   await ann.log.hover()
@@ -116,18 +118,18 @@ test('a draft that another tab has sent leaves the field', async () => {
   const draft = `chat.client.draft('${JSON.stringify({ conversation: ann.conversation })}')`
   await first.open()
   await first.field.fill('once')
-  await first.holds(draft)
+  await first.waitUntil(draft)
   await second.open()
   await until('it has the draft', () => second.field.inputValue())
   await second.field.press('Enter')
-  await first.holds(`${draft}.then((stored) => !stored)`)
+  await first.waitUntil(`${draft}.then((stored) => !stored)`)
   await first.page.evaluate('dispatchEvent(new Event("focus"))')
   await until('it is empty', async () => !(await first.field.inputValue()))
 })
 
 test('an action bar covers no message, and no search is offered while that is off', async () => {
   const ann = await Visitor.create('desktop')
-  for (const body of ['long '.repeat(60), 'short', 'wide '.repeat(60)]) await ann.gets(body)
+  for (const body of ['long '.repeat(60), 'short', 'wide '.repeat(60)]) await ann.receives(body)
   await ann.open()
   for (const width of ['100%', '320px'])
     for (const name of ['short', 'wide']) {

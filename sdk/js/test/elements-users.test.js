@@ -30,7 +30,7 @@ const storedUsers = (page) =>
 
 test("the next user finds nothing of the last, on the screen or in the browser's storage", async () => {
   const ann = await Visitor.create('desktop')
-  await ann.gets('secret results')
+  await ann.receives('secret results')
   await ann.open()
   await ann.field.fill('secret draft')
   await ann.choose('Who has read it', 'secret')
@@ -42,7 +42,7 @@ test("the next user finds nothing of the last, on the screen or in the browser's
     ['next', false],
   )
   assert.equal(await ann.field.inputValue(), '')
-  await ann.holds(
+  await ann.waitUntil(
     `indexedDB.databases().then((all) => !all.some(({ name }) => name.endsWith('/${ann.user}')))`,
   )
 })
@@ -52,15 +52,15 @@ test('a change of user between two page views deletes history and drafts', async
   await ann.open()
   await ann.field.fill('secret draft')
   const name = `roost//${ann.user}`
-  await ann.holds(`'${name}' in localStorage`)
+  await ann.waitUntil(`'${name}' in localStorage`)
   await ann.page.goto(`${ORIGIN}/full.css`)
-  await ann.holds('navigator.locks.query().then(({ held }) => !held.length)')
+  await ann.waitUntil('navigator.locks.query().then(({ held }) => !held.length)')
   const next = await Visitor.create('desktop')
   await next.open()
-  await next.holds(`!('${name}' in localStorage)`)
-  await next.holds(`indexedDB.databases().then((all) => !all.some(({ name }) => name === '${name}'))`)
+  await next.waitUntil(`!('${name}' in localStorage)`)
+  await next.waitUntil(`indexedDB.databases().then((all) => !all.some(({ name }) => name === '${name}'))`)
   await next.page.evaluate('chat.client.logout()')
-  await next.holds(`!('roost//${next.user}' in localStorage)`)
+  await next.waitUntil(`!('roost//${next.user}' in localStorage)`)
 })
 
 for (const hasLocks of [true, false])
@@ -97,11 +97,11 @@ test('a change of user keeps only the messages that have no other copy, for thei
     members: [user],
     retention: 'until_delivered',
   })
-  await ann.gets('secret results')
+  await ann.receives('secret results')
   await ann.open()
   await bob.send({ conversation, body: 'only here' })
   const hasCopy = `chat.client.history('${conversation}').value[0]?.body === 'only here'`
-  await ann.holds(hasCopy)
+  await ann.waitUntil(hasCopy)
   await page.evaluate(`{
     const { send } = WebSocket.prototype
     WebSocket.prototype.send = function (frame) { frame.includes('unsent words') || send.call(this, frame) }
@@ -113,7 +113,7 @@ test('a change of user keeps only the messages that have no other copy, for thei
   await page.evaluate('document.dispatchEvent(new Event("visibilitychange"))')
   await ann.sees('you are not a member')
   assert.doesNotMatch(await page.evaluate('chat.shadowRoot.innerHTML'), /secret|unsent/)
-  await ann.holds('first.status.value.error?.code === "logged_out"')
+  await ann.waitUntil('first.status.value.error?.code === "logged_out"')
   const stored = () =>
     page.evaluate(async (name) => {
       /** @template T @param {IDBRequest<T>} request @returns {Promise<T>} */
@@ -128,7 +128,7 @@ test('a change of user keeps only the messages that have no other copy, for thei
   await ann.open()
   assert.equal((await ann.delivered(({ body }) => body === 'unsent words')).sender, user)
   await ann.sees('secret results')
-  await ann.holds(hasCopy)
+  await ann.waitUntil(hasCopy)
   assert.equal((await ann.summary()).tail, 2)
 })
 

@@ -14,8 +14,8 @@ import { Cluster, DEADLINE_MS, freePort, until } from './cluster.js'
 
 /** @typedef {import('playwright-core').Locator} Locator */
 
-const PAGES = freePort()
-export const ORIGIN = `http://127.0.0.1:${PAGES}`
+const PAGE_PORT = freePort()
+export const ORIGIN = `http://127.0.0.1:${PAGE_PORT}`
 export const cluster = await Cluster.start(1, ['--allowed-origins', ORIGIN])
 export const [NODE] = cluster.addresses
 const POLICY = `default-src 'none'; script-src 'self' http://${NODE}; style-src 'self'; img-src 'self' http://${NODE};
@@ -50,7 +50,7 @@ const server = createServer(({ url = '' }, response) => {
   )
   response.setHeader('Content-Security-Policy', POLICY.replace('\n', ''))
   response.end(files[url])
-}).listen(PAGES, '127.0.0.1')
+}).listen(PAGE_PORT, '127.0.0.1')
 const browser = await launch()
 export const page = await browser.newPage({ viewport: { width: 900, height: 640 }, locale: 'en' })
 export const bob = new Roost({ nodes: cluster.addresses, token: cluster.token('bob') })
@@ -62,12 +62,12 @@ after(async () => {
 })
 
 /** Page errors and CSP violations. @type {string[]} */
-export const complaints = []
+export const pageErrors = []
 /** The page's open connections. */
 export const sockets = new Set()
 page.on('websocket', (socket) => sockets.add(socket.on('close', () => sockets.delete(socket))))
 await watch(page)
-afterEach(() => assert.deepEqual(complaints.splice(0), []))
+afterEach(() => assert.deepEqual(pageErrors.splice(0), []))
 
 /** @param {import('playwright-core').Page} page */
 export async function watch(page) {
@@ -76,8 +76,8 @@ export async function watch(page) {
     'addEventListener("error", ({ error, message }) => error || console.error(message))',
   )
   page.setDefaultTimeout(DEADLINE_MS)
-  page.on('pageerror', (error) => complaints.push(String(error.stack)))
-  page.on('console', (message) => /error|warning/.test(message.type()) && complaints.push(message.text()))
+  page.on('pageerror', (error) => pageErrors.push(String(error.stack)))
+  page.on('console', (message) => /error|warning/.test(message.type()) && pageErrors.push(message.text()))
   return page
 }
 

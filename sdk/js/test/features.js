@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { test } from 'node:test'
 import { freePort, until } from './cluster.js'
-import { bob, cluster, complaints, style } from './embedding.js'
+import { bob, cluster, pageErrors, style } from './embedding.js'
 import { scenery } from './scenery.js'
 import { Source } from './source.js'
 import { MARKDOWN, Visitor } from './visitor.js'
@@ -18,7 +18,7 @@ const FIND_PEOPLE = `void (chat.findPeople = async (text) => [{ user: 'dee', nam
 const FEATURES = {
   async 'a press does nothing to a message, and a recall asks first'(device) {
     const ann = await Visitor.create(device)
-    await ann.gets('See you at the station at half past six, and bring the tickets', {}, ann.user)
+    await ann.receives('See you at the station at half past six, and bring the tickets', {}, ann.user)
     await ann.open()
     await ann.press(ann.page.locator('.text'))
     assert.equal(await ann.page.locator('[part~=recall]').isVisible(), device === 'desktop')
@@ -48,7 +48,7 @@ const FEATURES = {
     test.after(() => cluster.call('DELETE', '/v1/filter').then(() => filter.close()))
     const has = (/** @type {string} */ text) =>
       until(text, async () => (await ann.field.inputValue()) === text)
-    await ann.gets('first', {}, ann.user)
+    await ann.receives('first', {}, ann.user)
     await ann.open()
     await ann.write('Call 555')
     await ann.sees('Not sent: No phone numbers')
@@ -72,7 +72,7 @@ const FEATURES = {
 
   async 'Markdown streams while the reader keeps place and selection, and can be stopped'(device) {
     const ann = await Visitor.create(device)
-    await ann.gets('Explain', {}, ann.user)
+    await ann.receives('Explain', {}, ann.user)
     await ann.open()
     const source = new Source()
     const stopped = assert.rejects(bob.stream(ann.conversation, source, MARKDOWN))
@@ -82,7 +82,7 @@ const FEATURES = {
     await ann.page.locator('strong', { hasText: 'impor' }).waitFor()
     await ann.page.getByRole('cell', { name: 'Sat' }).waitFor()
     await ann.press('Copy code')
-    await ann.holds('navigator.clipboard.readText().then((text) => text === "roost <serve>")')
+    await ann.waitUntil('navigator.clipboard.readText().then((text) => text === "roost <serve>")')
     await ann.audit('markdown')
     await ann.page
       .locator('strong')
@@ -95,7 +95,7 @@ const FEATURES = {
     const top = async () => (await ann.log.getByText('Line 10.').boundingBox())?.y ?? Number.NaN
     const before = await top()
     source.push(lines(40))
-    await ann.gets('Meanwhile')
+    await ann.receives('Meanwhile')
     await ann.sees('Line 79.')
     await ann.scroll(0)
     assert.ok(Math.abs((await top()) - before) <= 1)
@@ -114,8 +114,8 @@ const FEATURES = {
       until('all is read', () => ann.summary().then((row) => !row.unread && !row.marked_unread))
     for (const missed of [250, 40]) {
       await ann.page.goto('about:blank')
-      await ann.gets(`first of ${missed}`)
-      await ann.getsMany(missed)
+      await ann.receives(`first of ${missed}`)
+      await ann.receivesMany(missed)
       await ann.open()
       await ann.hasInView(ann.message(`first of ${missed}`).filter({ has: divider }))
       // Longer than a message takes to count as read.
@@ -124,8 +124,8 @@ const FEATURES = {
       await ann.press(ann.page.locator('[part~=newest]'))
       await isRead()
     }
-    await ann.gets('For later')
-    await ann.gets('Last')
+    await ann.receives('For later')
+    await ann.receives('Last')
     await isRead()
     await ann.choose('Mark as unread', 'For later')
     await until('the mark', async () => (await ann.summary()).marked_unread)
@@ -138,7 +138,7 @@ const FEATURES = {
 
   async 'mentions, pins, reactions, readers and threads'(device) {
     const ann = await Visitor.create(device)
-    const root = await ann.gets('Lunch, @Ann?', { mentions: [ann.user] })
+    const root = await ann.receives('Lunch, @Ann?', { mentions: [ann.user] })
     await bob.react(root.conversation, root.seq, '🎉')
     await ann.open()
     await ann.page.locator('[part~=mention][part~=me]').getByText('@Ann').waitFor()
@@ -171,9 +171,9 @@ const FEATURES = {
     await ann.write('Noon')
     await ann.delivered(({ thread }) => thread === root.seq)
     assert.equal(await ann.page.getByRole('feed').count(), device === 'phone' ? 1 : 2)
-    const reply = await ann.gets('Fine', { thread: root.seq })
-    await ann.gets('Outside')
-    const last = await ann.gets('Later', { thread: root.seq })
+    const reply = await ann.receives('Fine', { thread: root.seq })
+    await ann.receives('Outside')
+    const last = await ann.receives('Later', { thread: root.seq })
     await until(
       'what is shown is read',
       async () => (await ann.summary()).read === (device === 'phone' ? reply : last).seq,
@@ -225,7 +225,7 @@ const FEATURES = {
 
   async 'a member is offered only what the role allows'(device) {
     const ann = await Visitor.create(device, { kind: 'channel' })
-    await ann.gets('Welcome')
+    await ann.receives('Welcome')
     await ann.open()
     await ann.sees('Only the owner and admins can write here')
     assert.equal(await ann.field.isVisible(), false)
@@ -241,7 +241,7 @@ const FEATURES = {
     await bob.edit({ conversation: ann.conversation, seq: 1, body: 'Changed' })
     await ann.sees('Changed')
     await ann.press('Report', ann.dialog)
-    assert.equal(await ann.holds('window.reported'), 'Welcome')
+    assert.equal(await ann.waitUntil('window.reported'), 'Welcome')
     await ann.press('Close')
     await ann.press('Details')
     await ann.sees('Bob Owner')
@@ -287,7 +287,7 @@ const FEATURES = {
       files.map((file) => [file.content_type.split('/')[0], Number(file.duration_ms) > 0]),
       [['audio', true]],
     )
-    await ann.getsMany(80)
+    await ann.receivesMany(80)
     await ann.write('I am listening')
     await ann.hasInView(ann.message(/listening.*stored/))
     assert.equal(await audio.evaluate((/** @type {HTMLAudioElement} */ node) => node.paused), false)
@@ -295,7 +295,7 @@ const FEATURES = {
 
   async 'a page draws its own parts, adds actions, and decides what is sent'(device) {
     const ann = await Visitor.create(device)
-    const card = await ann.gets('Order', { content_type: 'x/order' })
+    const card = await ann.receives('Order', { content_type: 'x/order' })
     await ann.open({ hasList: true })
     await ann.page.evaluate(`
       const make = (tag, textContent) => Object.assign(document.createElement(tag), { textContent, className: 'card' })
@@ -311,7 +311,7 @@ const FEATURES = {
     await ann.press(ann.page.getByRole('option'))
     await ann.sees('Desk of Team')
     await ann.choose('Translate', 'Order')
-    await ann.holds('window.translated === 1')
+    await ann.waitUntil('window.translated === 1')
     await ann.press('Pay')
     await bob.react(card.conversation, card.seq, '👍')
     await ann.message('👍 1').waitFor()
@@ -323,12 +323,12 @@ const FEATURES = {
     await ann.press('Off')
     const { body, data } = await ann.delivered(({ seq }) => seq === 2)
     assert.deepEqual([body, data], ['yes', { page: 'cart' }])
-    await ann.gets('broken')
+    await ann.receives('broken')
     await ann.log.getByText('broken').waitFor()
     await ann.page.evaluate('chat.client.logout()')
-    await ann.holds('!chat.children.length')
+    await ann.waitUntil('!chat.children.length')
     assert.ok(
-      complaints.length && complaints.splice(0).every((text) => text.includes('missing is not defined')),
+      pageErrors.length && pageErrors.splice(0).every((text) => text.includes('missing is not defined')),
     )
   },
 }

@@ -29,7 +29,7 @@ after(() => cluster?.stop())
  * @param {Partial<import('../src/index.js').Options> & { via?: (sent: Sent, pass: () => Promise<Response>) => Promise<Response> }} [options]
  *   `via` stands between the client and the nodes
  */
-function client(test, user, { via = (_, pass) => pass(), ...options } = {}) {
+function client(test, user, { via = (_, forward) => forward(), ...options } = {}) {
   /** @type {Sent[]} */
   const requests = []
   const token = cluster.token(user)
@@ -73,15 +73,18 @@ test('a file is uploaded with progress in growing chunks, sent, and read in ever
   const event = new Promise((resolve) => bob.on('message', resolve))
   const bytes = randomBytes(5 * MIB + 7)
   /** @type {Progress[]} */
-  const told = []
-  const about = { name: 'план, 计划.pdf', content_type: 'application/pdf' }
-  const file = await ann.files.upload(bytes, { ...about, onProgress: (progress) => told.push(progress) })
-  assert.deepEqual(file, { id: file.id, ...about, size: bytes.length })
+  const reports = []
+  const metadata = { name: 'план, 计划.pdf', content_type: 'application/pdf' }
+  const file = await ann.files.upload(bytes, {
+    ...metadata,
+    onProgress: (progress) => reports.push(progress),
+  })
+  assert.deepEqual(file, { id: file.id, ...metadata, size: bytes.length })
   assert.deepEqual(
-    told.map(({ sent }) => sent),
+    reports.map(({ sent }) => sent),
     [...patches(ann.requests).map(({ offset }) => offset), bytes.length],
   )
-  assert.ok(told.length > 3 && told.length < 21, `${told.length} reports`)
+  assert.ok(reports.length > 3 && reports.length < 21, `${reports.length} reports`)
   assert.equal(sha256(await ann.files.bytes(file)), sha256(bytes))
 
   const sent = await ann.send({ to: 'bob', files: [file] })
@@ -137,8 +140,8 @@ test('a cancelled upload is deleted, also if its creation was not answered', asy
     const aborter = new AbortController()
     let location = ''
     const ann = client(test, 'ann', {
-      via: async (sent, pass) => {
-        const response = await pass()
+      via: async (sent, forward) => {
+        const response = await forward()
         location ||= response.headers.get('location') ?? ''
         if (sent.method === method && sent.offset >= Number(offset)) aborter.abort()
         return response
@@ -159,8 +162,8 @@ test('an upload whose node is killed goes on at another, from the committed offs
   /** @type {Promise<void> | undefined} */
   let killed
   const ann = client(test, 'ann', {
-    via: (sent, pass) => {
-      const response = pass()
+    via: (sent, forward) => {
+      const response = forward()
       if (sent.offset >= 4 * MIB)
         killed ??= new Promise((go) => setTimeout(go, 5)).then(() => killFirst(test))
       return response
@@ -206,12 +209,12 @@ test("an upload gets past 429, 503, an old token, a lost answer and a proxy's bo
   let tokens = 0
   const ann = client(test, 'ann', {
     token: () => cluster.token('ann', `${++tokens}h`),
-    via: async ({ method, body }, pass) => {
-      if (method !== 'PATCH') return pass()
+    via: async ({ method, body }, forward) => {
+      if (method !== 'PATCH') return forward()
       if (body.byteLength > 100_000) return new Response('<html>', { status: 413 })
       const status = statuses.shift()
       if (status) return new Response('', { status })
-      const response = await pass()
+      const response = await forward()
       if (status === 0) throw new TypeError('fetch failed')
       return response
     },
@@ -302,8 +305,8 @@ test('URLs are signed in batches of 100, and cached; a bad name fails alone', as
 test('a watched URL is renewed before it expires, follows the client to another node, and ends with a recall', async (test) => {
   const valid_ms = 3_000
   const ida = client(test, 'ida', {
-    via: async ({ url }, pass) => {
-      const response = await pass()
+    via: async ({ url }, forward) => {
+      const response = await forward()
       if (!url.endsWith('/file-urls') || !response.ok) return response
       // A node's URLs change only once in their real lifetime.
       const signed = (await response.text()).replaceAll('?grant', `?at=${Date.now()}&grant`)

@@ -30,10 +30,10 @@ let devices = 0
 /** @param {Disk} disk @param {{ limit?: number, name?: string }} [options] */
 async function open(disk, { limit, name = 'roost//ann' } = {}) {
   /** @type {unknown[]} */
-  const told = []
+  const reported = []
   const events = {
-    gone: (/** @type {{ code: string }} */ { code }) => told.push(code),
-    damaged: (/** @type {object} */ damage) => told.push(damage),
+    gone: (/** @type {{ code: string }} */ { code }) => reported.push(code),
+    damaged: (/** @type {object} */ damage) => reported.push(damage),
   }
   const store = new KeyValueStore(disk, name, {
     newDevice: async () => `device-${++devices}`,
@@ -41,7 +41,7 @@ async function open(disk, { limit, name = 'roost//ann' } = {}) {
     limit,
     folder: chunkFolder(disk, name),
   })
-  return { store, told, loaded: await store.load() }
+  return { store, reported, loaded: await store.load() }
 }
 
 /** Opens a copy of the disk, as after a restart. @param {Disk} disk */
@@ -61,7 +61,7 @@ const outgoing = (length = 300) => ({ ...message('a', 0, length), sender: 'ann' 
  * The transaction that stores the messages from `first` to `last`.
  * @param {string} id @param {number} first @param {number} last @param {{ length?: number, retention?: string }} [more] @returns {Changes}
  */
-function arrival(id, first, last, { length, retention } = {}) {
+function messageBatch(id, first, last, { length, retention } = {}) {
   const messages = Array.from({ length: last - first + 1 }, (_, at) => message(id, first + at, length))
   const row = conversation(
     { id, kind: 'group', name: id, tail: last, read: 0, unread: 0, last: messages.at(-1), retention },
@@ -80,8 +80,8 @@ async function contents(store, { position, conversations, outbox }) {
 }
 
 /** Each conversation has all messages from its `from` on. @param {Awaited<ReturnType<typeof open>>} opened */
-async function assertNoGaps({ store, loaded, told }) {
-  assert.deepEqual(told, [])
+async function assertNoGaps({ store, loaded, reported }) {
+  assert.deepEqual(reported, [])
   for (const { id, from, tail } of loaded.conversations) {
     const seqs = (await store.page(id, Infinity, Infinity)).map(({ seq }) => seq).filter((seq) => seq >= from)
     assert.equal(seqs.length, tail + 1 - Math.max(from, 1), `${id} from ${from}`)
@@ -103,15 +103,15 @@ test('killed after any write, it has the state before or after the operation, an
   /** @type {((store: Store) => Promise<unknown>)[]} */
   const operations = [
     (store) => store.enqueue({ ...outgoing(), body: 'half a pair: \ud83d' }),
-    (store) => store.commit(arrival('a', 1, 120)),
+    (store) => store.commit(messageBatch('a', 1, 120)),
     (store) => store.enqueue(outgoing(20_000)),
-    (store) => store.commit({ ...arrival('b', 1, 60), settled: [1] }),
+    (store) => store.commit({ ...messageBatch('b', 1, 60), settled: [1] }),
     (store) =>
       store.commit({ messages: [message('a', 7, 10)], recalled: [message('a', 100), message('b', 3)] }),
     (store) => store.commit({ outbox: [{ ...outgoing(), place: 2, seq: 121 }] }),
-    (store) => store.commit(arrival('a', 121, 122, { retention: 'until_delivered' })),
+    (store) => store.commit(messageBatch('a', 121, 122, { retention: 'until_delivered' })),
     (store) => store.commit({ gone: ['b'], position: { after: 200 } }),
-    (store) => store.commit({ ...arrival('b', 5, 9), reset: true }),
+    (store) => store.commit({ ...messageBatch('b', 5, 9), reset: true }),
     (store) => store.commit({ settled: [2] }),
     (store) => store.enqueue(outgoing()),
   ]
@@ -125,7 +125,7 @@ test('killed after any write, it has the state before or after the operation, an
       const found = await contents(next.store, next.loaded)
       isCommitted ||= JSON.stringify(found) !== JSON.stringify(before)
       assert.deepEqual(
-        [found, next.told, next.loaded.device],
+        [found, next.reported, next.loaded.device],
         [isCommitted ? after : before, [], loaded.device],
       )
       if (isCommitted) assert.deepEqual(copy.getAllKeys().sort(), disk.getAllKeys().sort())
@@ -134,8 +134,11 @@ test('killed after any write, it has the state before or after the operation, an
   }
   await store.clear()
   for (const copy of copies) {
-    const { loaded, told } = await open(copy)
-    assert.deepEqual([loaded.position, loaded.conversations, loaded.outbox, told], [undefined, [], [], []])
+    const { loaded, reported } = await open(copy)
+    assert.deepEqual(
+      [loaded.position, loaded.conversations, loaded.outbox, reported],
+      [undefined, [], [], []],
+    )
   }
   assert.deepEqual(disk.getAllKeys(), [])
 })
@@ -144,9 +147,9 @@ test('past its limit it evicts the oldest history, but not the outbox, kept mess
   const disk = new Disk()
   const { store } = await open(disk, { limit: 200_000 })
   await store.enqueue(outgoing())
-  await store.commit(arrival('b', 1, 20, { retention: 'until_delivered' }))
+  await store.commit(messageBatch('b', 1, 20, { retention: 'until_delivered' }))
   const copies = record(disk)
-  for (let seq = 1; seq < 600; seq += 50) await store.commit(arrival('a', seq, seq + 49))
+  for (let seq = 1; seq < 600; seq += 50) await store.commit(messageBatch('a', seq, seq + 49))
   for (const copy of copies) await assertNoGaps(await open(copy))
   assert.ok(disk.bytes > 150_000 && disk.bytes < 220_000, `${disk.bytes}`)
   assert.equal((await store.page('a', Infinity, Infinity)).length, 600)
@@ -156,22 +159,22 @@ test('past its limit it evicts the oldest history, but not the outbox, kept mess
   assert.equal(next.loaded.outbox.length, 1)
 
   // `until_delivered` messages may exceed the limit, until the storage itself is full.
-  await store.commit(arrival('b', 21, 400, { retention: 'until_delivered' }))
+  await store.commit(messageBatch('b', 21, 400, { retention: 'until_delivered' }))
   assert.equal((await (await restart(disk)).store.page('b', Infinity, Infinity)).length, 400)
   disk.capacity = disk.bytes
-  await assert.rejects(store.commit(arrival('b', 401, 420, { retention: 'until_delivered' })), {
+  await assert.rejects(store.commit(messageBatch('b', 401, 420, { retention: 'until_delivered' })), {
     code: 'storage',
   })
-  await store.commit({ ...arrival('b', 1, 400, { retention: 'until_delivered' }), reset: true })
+  await store.commit({ ...messageBatch('b', 1, 400, { retention: 'until_delivered' }), reset: true })
   assert.equal((await (await restart(disk)).store.page('b', Infinity, Infinity)).length, 400)
 })
 
 test('memory is limited too', async () => {
   const disk = new Disk()
   const { store } = await open(disk, { limit: 20_000 })
-  let changes = arrival('a', 1, 1)
+  let changes = messageBatch('a', 1, 1)
   for (let seq = 1; seq < 2_500; seq += 500) {
-    changes = arrival('a', seq, seq + 499, { length: 1 })
+    changes = messageBatch('a', seq, seq + 499, { length: 1 })
     await store.commit(changes)
   }
   const all = await store.page('a', Infinity, Infinity)
@@ -182,7 +185,7 @@ test("the longest messages in many conversations stay within WeChat's limits", a
   const disk = new Disk()
   const { store } = await open(disk)
   for (let id = 0; id < 40; id++) {
-    const changes = arrival(`g${id}`, id + 1, id + 1)
+    const changes = messageBatch(`g${id}`, id + 1, id + 1)
     const [row] = changes.conversations ?? []
     const last = { ...message(row.id, id + 1), body: '\0'.repeat(65_536) }
     await store.commit({ ...changes, conversations: [{ ...row, last, from: last.seq }], messages: [last] })
@@ -197,8 +200,8 @@ test("the longest messages in many conversations stay within WeChat's limits", a
 test('a full storage loses its history, then refuses to send, and still lets the outbox empty', async () => {
   const disk = new Disk()
   const { store } = await open(disk)
-  await store.commit(arrival('a', 1, 400))
-  await store.commit(arrival('b', 1, 5, { retention: 'until_delivered' }))
+  await store.commit(messageBatch('a', 1, 400))
+  await store.commit(messageBatch('b', 1, 5, { retention: 'until_delivered' }))
   disk.capacity = disk.bytes
   const copies = record(disk)
   const waiting = []
@@ -216,7 +219,10 @@ test('a full storage loses its history, then refuses to send, and still lets the
   disk.capacity = disk.bytes
   for (let place = 1; place <= waiting.length; place++) {
     await store.commit({ outbox: [{ ...outgoing(2_000), place, seq: 400 + place }] })
-    await store.commit({ ...arrival('a', 400 + place, 400 + place, { length: 2_000 }), settled: [place] })
+    await store.commit({
+      ...messageBatch('a', 400 + place, 400 + place, { length: 2_000 }),
+      settled: [place],
+    })
   }
   assert.deepEqual((await restart(disk)).loaded.outbox, [])
   for (const copy of copies) await assertNoGaps(await open(copy))
@@ -226,10 +232,10 @@ test('a full storage loses its history, then refuses to send, and still lets the
 test('a write that fails changes nothing, and one that only reports a failure counts', async () => {
   const disk = new Disk()
   const { store } = await open(disk)
-  await store.commit(arrival('b', 1, 5, { retention: 'until_delivered' }))
+  await store.commit(messageBatch('b', 1, 5, { retention: 'until_delivered' }))
   const { capacity } = disk
   disk.capacity = 0
-  await assert.rejects(store.commit(arrival('b', 6, 9, { retention: 'until_delivered' })), {
+  await assert.rejects(store.commit(messageBatch('b', 6, 9, { retention: 'until_delivered' })), {
     code: 'storage',
   })
   assert.equal((await store.page('b', Infinity, Infinity)).length, 5)
@@ -240,8 +246,8 @@ test('a write that fails changes nothing, and one that only reports a failure co
     if (key.endsWith('root')) throw new Error('timed out')
   }
   await store.enqueue(outgoing())
-  const { loaded, told } = await restart(disk)
-  assert.deepEqual([loaded.outbox.length, told], [1, []])
+  const { loaded, reported } = await restart(disk)
+  assert.deepEqual([loaded.outbox.length, reported], [1, []])
 })
 
 test('the outbox takes 1,000 messages or half of the limit, and no message that is too large for a key', async () => {
@@ -260,8 +266,8 @@ test('the outbox takes 1,000 messages or half of the limit, and no message that 
 test('damage to any key is reported once, and costs the position but nothing that is intact', async () => {
   const disk = new Disk()
   const { store } = await open(disk)
-  await store.commit(arrival('a', 1, 50))
-  await store.commit(arrival('b', 1, 5, { retention: 'until_delivered' }))
+  await store.commit(messageBatch('a', 1, 50))
+  await store.commit(messageBatch('b', 1, 5, { retention: 'until_delivered' }))
   await store.enqueue(outgoing())
   /** @type {((text: string) => any)[]} */
   const harms = [
@@ -278,10 +284,10 @@ test('damage to any key is reported once, and costs the position but nothing tha
       else copy.items.set(key, harm(text))
       // This disk measures only strings.
       Object.defineProperty(copy, 'bytes', { value: 0 })
-      const { store, loaded, told } = await open(copy)
+      const { store, loaded, reported } = await open(copy)
       const outbox = /root|outbox/.test(key)
       assert.deepEqual(
-        [told, loaded.position, copy.items.has('roost//ann/damaged')],
+        [reported, loaded.position, copy.items.has('roost//ann/damaged')],
         [[{ outbox }], undefined, outbox],
         key,
       )
@@ -289,7 +295,7 @@ test('damage to any key is reported once, and costs the position but nothing tha
       assert.equal((await store.page('b', Infinity, Infinity)).length, key.includes('kept') ? 0 : 5)
       assert.equal((await store.enqueue(outgoing())).place, 2)
       const next = await restart(copy)
-      assert.deepEqual([next.told, next.loaded.position], [[], undefined])
+      assert.deepEqual([next.reported, next.loaded.position], [[], undefined])
     }
 })
 
@@ -305,7 +311,7 @@ test('recalled and expired messages leave the storage', async () => {
   const disk = new Disk()
   const { store } = await open(disk)
   const has = (/** @type {string} */ text) => [...disk.items.values()].some((value) => value.includes(text))
-  await store.commit(arrival('a', 1, 9))
+  await store.commit(messageBatch('a', 1, 9))
   await store.commit({
     messages: [
       { ...message('a', 2), expires_at_ms: 8 },
@@ -325,7 +331,7 @@ test('a start keeps `until_delivered` messages past the 30 days of the server', 
     { ...message('a', 1), expires_at_ms: end },
     { ...message('a', 2), at_ms: end },
   ]
-  await store.commit({ ...arrival('a', 1, 2, { retention: 'until_delivered' }), messages })
+  await store.commit({ ...messageBatch('a', 1, 2, { retention: 'until_delivered' }), messages })
   await open(disk)
   assert.deepEqual(await (await restart(disk)).store.page('a', Infinity, 9), messages)
 })
@@ -338,7 +344,7 @@ test("a second store takes over after the first one's writes, and a logout remov
   const first = await open(disk)
   first.store.enqueue(outgoing())
   const second = await open(disk)
-  assert.deepEqual([first.told, second.loaded.outbox.length], [['replaced'], 1])
+  assert.deepEqual([first.reported, second.loaded.outbox.length], [['replaced'], 1])
   await assert.rejects(first.store.enqueue(outgoing()), { code: 'closed' })
   await assert.rejects(first.store.clear(), { code: 'closed' })
   await second.store.clear()
@@ -347,28 +353,28 @@ test("a second store takes over after the first one's writes, and a logout remov
 
 test('the first stored format stays readable', async () => {
   const disk = Object.assign(new Disk(), { items: new Map(Object.entries(GOLDEN)) })
-  const { store, loaded, told } = await open(disk)
-  assert.deepEqual([told, loaded.device, loaded.position], [[], 'phone', { after: 1 }])
+  const { store, loaded, reported } = await open(disk)
+  assert.deepEqual([reported, loaded.device, loaded.position], [[], 'phone', { after: 1 }])
   assert.deepEqual([loaded.conversations[0].id, loaded.outbox[0].place], ['a', 1])
   assert.deepEqual(await store.page('a', Infinity, 9), [message('a', 1, 5)])
 })
 
 test('the second stored format stays readable', async () => {
   const golden = JSON.parse(readFileSync(new URL('golden/key-value-2.json', import.meta.url), 'utf8'))
-  const { store, loaded, told } = await open(
+  const { store, loaded, reported } = await open(
     Object.assign(new Disk(), { items: new Map(Object.entries(golden)) }),
   )
   const copy = /** @type {Blob} */ (await store.file(1, 'local-1'))
   assert.equal(String(Buffer.from(await copy.slice(0, copy.size).arrayBuffer())), 'photo')
   assert.deepEqual(await store.page('a', Infinity, 9), [message('a', 1, 5)])
-  assert.deepEqual([told, loaded.outbox[1].operation, loaded.position?.replay], [[], 'recall', 0])
+  assert.deepEqual([reported, loaded.outbox[1].operation, loaded.position?.replay], [[], 'recall', 0])
 })
 
 test('a start reads only recent messages; older ones are read, changed, evicted and found damaged later', async (test) => {
   const [disk, model] = [new Disk(), new MemoryStore()]
   const { store } = await open(disk)
   for (let seq = 1; seq < 1_000; seq += 50)
-    for (const one of [store, model]) await one.commit(arrival('a', seq, seq + 49, { length: 20 }))
+    for (const one of [store, model]) await one.commit(messageBatch('a', seq, seq + 49, { length: 20 }))
   const copy = disk.copy()
   const { mock } = test.mock.method(copy, 'getItem')
   const next = await open(copy)
@@ -386,14 +392,14 @@ test('a start reads only recent messages; older ones are read, changed, evicted 
 
   const small = disk.copy()
   const limited = await open(small, { limit: 40_000 })
-  await limited.store.commit(arrival('b', 1, 1))
+  await limited.store.commit(messageBatch('b', 1, 1))
   for (const opened of [limited, await restart(small)]) await assertNoGaps(opened)
   assert.ok(small.bytes < 45_000)
 
   for (const [key, value] of disk.items) if (value.includes('a:7:')) disk.items.set(key, value.slice(1))
   const damaged = await restart(disk)
   await damaged.store.page('a', 9, 9)
-  assert.deepEqual(damaged.told, [{ outbox: false }])
+  assert.deepEqual(damaged.reported, [{ outbox: false }])
 })
 
 test('a file is stored with its entry or not at all, also after a kill and with a full storage', async () => {

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { withoutLocation } from '../src/elements/location.js'
 
 const hex = (/** @type {string} */ text) => Buffer.from(text.replaceAll(' ', ''), 'hex')
-const PLACE = Buffer.from('48 degrees 51 minutes N.')
+const LOCATION = Buffer.from('48 degrees 51 minutes N.')
 const PIXELS = hex('ffda 0002 0102 ffd9')
 /** An orientation, and a GPS directory whose latitude follows, in both byte orders. */
 const TIFFS = [
@@ -14,7 +14,7 @@ const TIFFS = [
 ].map(hex)
 
 /** @param {Buffer[]} parts of one APP1 segment */
-async function sent(...parts) {
+async function assertStripped(...parts) {
   const content = Buffer.concat(parts)
   const photo = new File([hex('ffd8 ffe1 00'), Buffer.of(content.length + 2), content, PIXELS], 'a.jpg', {
     type: 'image/jpeg',
@@ -22,18 +22,18 @@ async function sent(...parts) {
   const clean = await withoutLocation(photo)
   assert.deepEqual([clean.name, clean.type, clean.size], [photo.name, photo.type, photo.size])
   const bytes = Buffer.from(await clean.arrayBuffer())
-  assert.ok(bytes.includes(PIXELS) && !bytes.includes(PLACE))
+  assert.ok(bytes.includes(PIXELS) && !bytes.includes(LOCATION))
   return bytes
 }
 
 test('Exif keeps its orientation, and loses its location', async () => {
   for (const tiff of TIFFS)
-    assert.ok((await sent(Buffer.from('Exif\0\0'), tiff, PLACE)).includes(tiff.subarray(0, 38)))
+    assert.ok((await assertStripped(Buffer.from('Exif\0\0'), tiff, LOCATION)).includes(tiff.subarray(0, 38)))
 })
 
 test('XMP and malformed Exif lose it too, and other files stay as they are', async () => {
-  await sent(Buffer.from('http://ns.adobe.com/xap/1.0/\0 exif:GPSLatitude='), PLACE)
-  await sent(Buffer.from('Exif\0\0'), PLACE)
-  for (const file of [new File([], 'empty'), new File([PLACE], 'a.txt')])
+  await assertStripped(Buffer.from('http://ns.adobe.com/xap/1.0/\0 exif:GPSLatitude='), LOCATION)
+  await assertStripped(Buffer.from('Exif\0\0'), LOCATION)
+  for (const file of [new File([], 'empty'), new File([LOCATION], 'a.txt')])
     assert.equal(await withoutLocation(file), file)
 })

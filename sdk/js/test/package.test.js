@@ -1,4 +1,4 @@
-// The package as others get it: installed outside this repository, it talks to a cluster there.
+// Tests the package's size budgets, and that it works when installed outside this repository.
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
@@ -18,7 +18,7 @@ const ROOT = join(SDK, '../..')
 /** The browser's SDK at 798530d4, before it had other platforms: bundled, minified and compressed as below. */
 const BASELINE_BYTES = 25_300
 
-/** What a user writes first, with types that an editor would complain about. */
+/** A minimal user program, which is both run and type-checked. */
 const PROGRAM = `
 import { Roost } from 'roost-im'
 import { Backend } from 'roost-im/backend'
@@ -47,9 +47,9 @@ after(async () => {
   await cluster.stop()
 })
 
-/** @param {string} program @param {string[]} words @param {string} cwd */
-const run = (program, words, cwd) =>
-  execFileSync(program, words, { cwd, stdio: ['ignore', 'pipe', 'inherit'] }).toString()
+/** @param {string} program @param {string[]} args @param {string} cwd */
+const run = (program, args, cwd) =>
+  execFileSync(program, args, { cwd, stdio: ['ignore', 'pipe', 'inherit'] }).toString()
 
 /** The SDK's part of a fresh clone: nothing is installed in it. @param {string} name */
 function clone(name) {
@@ -61,7 +61,7 @@ function clone(name) {
 }
 
 /** Each way to install it, with what npm is given. @type {Record<string, () => string>} */
-const ways = {
+const installMethods = {
   'a packed tarball': () =>
     join(
       folder,
@@ -81,7 +81,7 @@ const ways = {
   },
 }
 
-for (const [way, source] of variants('ways to install it', Object.entries(ways))) {
+for (const [way, source] of variants('ways to install it', Object.entries(installMethods))) {
   test(`installed from ${way}, it sends a message and has its types`, () => {
     const project = mkdtempSync(join(folder, 'project-'))
     writeFileSync(join(project, 'package.json'), '{ "type": "module", "private": true }')

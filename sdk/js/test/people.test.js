@@ -39,7 +39,7 @@ test('each call asks what the protocol has, and gives what it answers', async ()
     node.answers[name] = () => ({ applied: 9 })
   const roost = node.client()
   await online(roost)
-  const place = { conversation: 'g', seq: 7 }
+  const messageRef = { conversation: 'g', seq: 7 }
   const people = Array.from({ length: 101 }, (_, index) => `u${index}`)
 
   /** @type {[() => Promise<unknown>, unknown, string, object][]} */
@@ -71,8 +71,13 @@ test('each call asks what the protocol has, and gives what it answers', async ()
       { conversation: 'g', user: 'bob', until_ms: 5, on: true },
     ],
     [() => roost.ban('g', 'bob', false), undefined, 'ban', { conversation: 'g', user: 'bob', on: false }],
-    [() => roost.pin(place), undefined, 'pin', { ...place, on: true }],
-    [() => roost.reactions(place), [{ user: 'bob', texts: ['👍'] }], 'reactions', { ...place, limit: 500 }],
+    [() => roost.pin(messageRef), undefined, 'pin', { ...messageRef, on: true }],
+    [
+      () => roost.reactions(messageRef),
+      [{ user: 'bob', texts: ['👍'] }],
+      'reactions',
+      { ...messageRef, limit: 500 },
+    ],
     [
       () => roost.setRetention('g', 'until_delivered'),
       undefined,

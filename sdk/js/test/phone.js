@@ -9,7 +9,7 @@ import { until } from './cluster.js'
  * @typedef {object} Host
  * @property {(options: import('../src/roost.js').Options) => Roost} start
  * @property {(roost: Roost) => Promise<void>} stop
- * @property {(network: Phone['network']) => void} [network] hears of each change
+ * @property {(network: Phone['network']) => void} [network] called on each network change
  */
 
 /** @type {Host} */
@@ -19,7 +19,7 @@ export class Phone {
   store = new MemoryStore()
   /** A stalled network delivers requests, but holds back the node's frames. @type {'up' | 'stalled' | 'down'} */
   network = 'up'
-  /** Sees each request, and when its connection began. @type {(request: Record<string, any>, since: number) => void} */
+  /** Called with each request and its connection's start time. @type {(request: Record<string, any>, since: number) => void} */
   onrequest = () => {}
   /** Whether requests lose the fields that nodes up to 0.1.3 ignore. */
   hasOldNode = false
@@ -43,9 +43,9 @@ export class Phone {
         phone.#sockets.add(this)
         /** @type {NodeWebSocket['onmessage']} */
         let listener = null
-        const hear = (/** @type {{ data: string }} */ event) =>
+        const receive = (/** @type {{ data: string }} */ event) =>
           phone.network === 'up' ? listener?.(event) : phone.#held.push(() => listener?.(event))
-        Object.defineProperty(this, 'onmessage', { get: () => hear, set: (given) => (listener = given) })
+        Object.defineProperty(this, 'onmessage', { get: () => receive, set: (given) => (listener = given) })
       }
 
       /** @override @param {string} text */

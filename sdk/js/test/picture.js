@@ -8,8 +8,8 @@ import { scenery } from './scenery.js'
 import { Source } from './source.js'
 
 const [, , path] = process.argv
-const PAGES = freePort()
-const ORIGIN = `http://127.0.0.1:${PAGES}`
+const PAGE_PORT = freePort()
+const ORIGIN = `http://127.0.0.1:${PAGE_PORT}`
 const NAMES = {
   ada: 'Ada Okafor',
   bo: 'Bo Lindgren',
@@ -30,7 +30,7 @@ const cluster = await Cluster.start(3, ['--allowed-origins', ORIGIN])
 await cluster.upgraded()
 const chat = (/** @type {string} */ user, /** @type {string} */ more) =>
   `<roost-chat nodes="${cluster.addresses}" token="${cluster.token(user)}" ${more}></roost-chat>`
-const server = await serve(PAGES, {
+const server = await serve(PAGE_PORT, {
   '/': `<!doctype html><html lang="en"><meta charset="utf-8"><style>${STYLE}</style>
     <script type="module" src="http://${cluster.addresses[0]}/sdk/elements.js"></script>
     ${chat('ada', 'id="wide"')}${chat('bo', 'id="phone" theme="dark"')}<footer></footer>`,

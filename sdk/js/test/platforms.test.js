@@ -39,9 +39,9 @@ const online = (roost) => until('a connection', () => roost.status.value.state =
 /** @param {Client} roost @param {string} to */
 const bodies = (roost, to) => Array.from(roost.history({ to }).value, ({ body }) => body)
 /** @param {Client} roost */
-const agrees = (roost) =>
+const assertInSync = (roost) =>
   eventually(async () =>
-    assertSame(await onDevice(roost), await onServer((...asked) => cluster.act(roost.user, ...asked))),
+    assertSame(await onDevice(roost), await onServer((...request) => cluster.act(roost.user, ...request))),
   )
 /** An address at which nothing listens. */
 const nowhere = () => [`127.0.0.1:${freePort()}`]
@@ -112,7 +112,7 @@ for (const platform of PLATFORMS)
       second.runtime.kill()
       const { roost } = start(test, ann, { disk })
       await until('it is sent', () => roost.history({ to: bob }).value[2]?.seq === 3)
-      await agrees(roost)
+      await assertInSync(roost)
     })
 
     test('killed after each number of writes, it loses and repeats nothing', async (test) => {
@@ -136,7 +136,7 @@ for (const platform of PLATFORMS)
       const { roost } = start(test, ann, { disk, device: 'phone' })
       roost.on('damaged', () => assert.fail('damaged'))
       const { conversation } = await roost.send({ to: bob, body: 'last' })
-      await agrees(roost)
+      await assertInSync(roost)
       const all = roost.history({ conversation }).value.map(({ body }) => body)
       assert.equal(new Set(all).size, all.length)
       assert.ok(shown.size > 24)
@@ -164,7 +164,7 @@ for (const platform of PLATFORMS)
       await first.roost.close()
       assert.ok(disk.bytes < 7_000)
       const second = start(test, ann, { disk })
-      await agrees(second.roost)
+      await assertInSync(second.roost)
       await second.roost.close()
       for (const [key, value] of disk.items)
         if (key.includes('history')) disk.items.set(key, value.slice(0, 99))
@@ -174,7 +174,7 @@ for (const platform of PLATFORMS)
         { outbox: false },
       )
       await online(roost)
-      await agrees(roost)
+      await assertInSync(roost)
     })
 
     test('with full storage, a send fails at once and nothing is acknowledged; then it goes on', async (test) => {

@@ -15,10 +15,10 @@ import { item, message, online, ScriptedNode, withBob } from './scripted.js'
 const MONTH = 30 * 86_400_000
 
 /** By the device's clock it expired in 1970. @param {number} seq @param {number} [expires_at_ms] */
-const ending = (seq, expires_at_ms) => ({ ...message(seq, ''), conversation: 'a', at_ms: 0, expires_at_ms })
+const expiring = (seq, expires_at_ms) => ({ ...message(seq, ''), conversation: 'a', at_ms: 0, expires_at_ms })
 
 /** A store that an earlier client wrote. @param {import('../src/types.js').Message[]} messages @param {object} [row] */
-async function storing(messages, row) {
+async function storeWith(messages, row) {
   const [store, state] = [new MemoryStore(), new State()]
   state.merge({ conversations: [conversation({ id: 'a', ...row }, 'ann')] })
   await store.commit({ messages })
@@ -29,42 +29,42 @@ async function storing(messages, row) {
     commit: async (change) => store.commit(await change()),
   })
   /** Runs a purge, and returns the `seq` of each remaining message. @param {() => Promise<number>} [clock] */
-  const left = async (clock) => {
+  const remaining = async (clock) => {
     purger.use(clock)
     await purger.run()
     purger.use()
     return (await store.page('a', Infinity, Infinity)).map(({ seq }) => seq)
   }
-  return { store, left }
+  return { store, remaining }
 }
 
 test("only a node's time deletes, however far back a message is", async () => {
-  const many = Array.from({ length: 450 }, (_, at) => ending(at + 3, 10))
-  const { left } = await storing([ending(1, 20), ending(2), ...many])
-  assert.equal((await left()).length, 452)
-  assert.equal((await left(async () => 9)).length, 452)
-  assert.deepEqual(await left(async () => 10), [1, 2])
-  assert.deepEqual(await left(async () => 20), [2])
+  const many = Array.from({ length: 450 }, (_, at) => expiring(at + 3, 10))
+  const { remaining } = await storeWith([expiring(1, 20), expiring(2), ...many])
+  assert.equal((await remaining()).length, 452)
+  assert.equal((await remaining(async () => 9)).length, 452)
+  assert.deepEqual(await remaining(async () => 10), [1, 2])
+  assert.deepEqual(await remaining(async () => 20), [2])
 })
 
 test('`until_delivered` messages stay, unless they have another lifetime', async () => {
-  const left = async (/** @type {object} */ row) =>
-    (await storing([ending(1, MONTH), ending(2, 10)], row)).left(async () => 2 * MONTH)
-  assert.deepEqual(await left({ retention: 'until_delivered' }), [1])
-  assert.deepEqual(await left({ retention: 'forever', kept_to: 2 }), [1])
-  assert.deepEqual(await left({ retention: { ttl_ms: MONTH }, kept_to: 2 }), [])
+  const remaining = async (/** @type {object} */ row) =>
+    (await storeWith([expiring(1, MONTH), expiring(2, 10)], row)).remaining(async () => 2 * MONTH)
+  assert.deepEqual(await remaining({ retention: 'until_delivered' }), [1])
+  assert.deepEqual(await remaining({ retention: 'forever', kept_to: 2 }), [1])
+  assert.deepEqual(await remaining({ retention: { ttl_ms: MONTH }, kept_to: 2 }), [])
 })
 
 test('a message stays if its lifetime was extended meanwhile', async () => {
-  const { store, left } = await storing([ending(1, 10), ending(2, 10)])
-  assert.deepEqual(await left(() => store.commit({ messages: [ending(1)] }).then(() => 10)), [1])
+  const { store, remaining } = await storeWith([expiring(1, 10), expiring(2, 10)])
+  assert.deepEqual(await remaining(() => store.commit({ messages: [expiring(1)] }).then(() => 10)), [1])
 })
 
 test('a purge that failed is repeated', async (test) => {
-  const { store, left } = await storing([ending(1, 10)])
+  const { store, remaining } = await storeWith([expiring(1, 10)])
   test.mock.method(store, 'commit', () => Promise.reject(new Error('full')), { times: 1 })
-  assert.deepEqual(await left(async () => 10), [1])
-  assert.deepEqual(await left(async () => 10), [])
+  assert.deepEqual(await remaining(async () => 10), [1])
+  assert.deepEqual(await remaining(async () => 10), [])
 })
 
 test("a running client removes expired text from a phone's storage", async (test) => {

@@ -14,8 +14,8 @@ import { Roost } from '../src/node.js'
 import { launch, PLAIN, serve } from './browser.js'
 import { Cluster, freePort, until } from './cluster.js'
 
-const [PAGES, SERVICE] = [freePort(), freePort()]
-const ORIGIN = `http://127.0.0.1:${PAGES}`
+const [PAGE_PORT, SERVICE] = [freePort(), freePort()]
+const ORIGIN = `http://127.0.0.1:${PAGE_PORT}`
 const SENDER = { kind: 'web_push', subject: 'mailto:ops@shop.example', hosts: [`127.0.0.1:${SERVICE}`] }
 
 const folder = mkdtempSync(join(tmpdir(), 'roost-push-'))
@@ -54,7 +54,7 @@ const service = createServer(
 
 const cluster = await Cluster.start(1, ['--allowed-origins', ORIGIN, '--webhook-authorities', cert])
 const NODE = `http://${cluster.addresses[0]}`
-const server = await serve(PAGES, {
+const server = await serve(PAGE_PORT, {
   '/push-worker.js': `importScripts('${NODE}/sdk/push-worker.js')`,
   '/own.js': '//',
 })
@@ -210,7 +210,7 @@ test('it says why it cannot subscribe', async (test) => {
     page.evaluate(`roost.subscribePush('${sender}').catch(({ code }) => code)`)
   assert.equal(await failure(await open(test, 'eve', ORIGIN), 'missing'), 'not_found')
   assert.equal(await failure(await open(test, 'eve', ORIGIN, []), 'web'), 'denied')
-  assert.equal(await failure(await open(test, 'eve', `http://${PLAIN}:${PAGES}`), 'web'), 'unsupported')
+  assert.equal(await failure(await open(test, 'eve', `http://${PLAIN}:${PAGE_PORT}`), 'web'), 'unsupported')
   const roost = new Roost({ nodes: cluster.addresses, token: cluster.token('eve') })
   test.after(() => roost.close())
   await assert.rejects(roost.subscribePush('web'), { code: 'unsupported' })

@@ -11,7 +11,7 @@ import * as hooks from '../src/react.js'
 import { launch, serve } from './browser.js'
 import { Cluster, freePort, nightly, until } from './cluster.js'
 
-const PAGES = freePort()
+const PAGE_PORT = freePort()
 const path = (/** @type {string} */ name) => fileURLToPath(new URL(name, import.meta.url))
 
 /** Lets a test render any provider, with components that publish what their hooks return. */
@@ -87,7 +87,7 @@ const pages = {
   '/app.js': outputFiles[0].text,
   '/chat-token': cluster.token('alice'),
 }
-const server = await serve(PAGES, pages, cluster.addresses[0])
+const server = await serve(PAGE_PORT, pages, cluster.addresses[0])
 const browser = await launch()
 const bob = new Roost({ nodes: cluster.addresses, token: cluster.token('bob') })
 after(async () => {
@@ -108,7 +108,7 @@ async function open(test) {
   page.on('websocket', (socket) => sockets.add(socket.on('close', () => sockets.delete(socket))))
   page.on('pageerror', (error) => complaints.push(String(error)))
   page.on('console', (message) => /error|warning/.test(message.type()) && complaints.push(message.text()))
-  await page.goto(`http://127.0.0.1:${PAGES}`)
+  await page.goto(`http://127.0.0.1:${PAGE_PORT}`)
   /** Calls `render` in the page. @param {unknown[]} input */
   const render = (...input) => page.evaluate(`render(...${JSON.stringify(input)})`)
   /** @param {string} condition an expression */

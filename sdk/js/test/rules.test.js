@@ -18,7 +18,7 @@ after(() => cluster.stop())
 let count = 0
 
 /** Ann's phone, in a group with Bob. @param {import('node:test').TestContext} test @param {Options} [options] @param {object} [group] */
-async function begin(test, options, group) {
+async function setUp(test, options, group) {
   const [ann, bob] = [`ann-${++count}`, `bob-${count}`]
   const { conversation } = await cluster.act(bob, 'create_conversation', {
     kind: 'group',
@@ -46,9 +46,9 @@ async function begin(test, options, group) {
       for (let left = length; left > 0; left -= 50)
         await Promise.all(Array.from({ length: Math.min(50, left) }, () => byBob('send', { body: 'hello' })))
     },
-    agrees: () =>
+    assertInSync: () =>
       eventually(async () =>
-        assertSame(await onDevice(phone.roost), await onServer((...asked) => cluster.act(ann, ...asked))),
+        assertSame(await onDevice(phone.roost), await onServer((...request) => cluster.act(ann, ...request))),
       ),
     /** @returns {Promise<any[]>} */
     devices: async () => (await cluster.call('GET', `/v1/users/${ann}/devices`)).devices,
@@ -56,7 +56,7 @@ async function begin(test, options, group) {
 }
 
 test('a local file can be read at once, and one past a limit is refused and holds up nothing', async (test) => {
-  const { phone, conversation, byBob } = await begin(test)
+  const { phone, conversation, byBob } = await setUp(test)
   const { roost } = phone
   phone.use('down')
   const huge = new Blob(Array(101).fill(new Blob([new Uint8Array(2 ** 20)])))
@@ -86,7 +86,7 @@ test('a local file can be read at once, and one past a limit is refused and hold
 
 test('an upload that has expired is made again, and a discarded one frees its conversation', async (test) => {
   let isStuck = false
-  const { phone, conversation } = await begin(test, {
+  const { phone, conversation } = await setUp(test, {
     fetch: (url, init) => (isStuck && init.method === 'PATCH' ? new Promise(() => {}) : fetch(url, init)),
   })
   const { roost } = phone
@@ -112,9 +112,9 @@ test('an upload that has expired is made again, and a discarded one frees its co
 })
 
 test('a refused edit is undone, and stays in the outbox only if its caller is gone', async (test) => {
-  const { phone, conversation, fill, agrees } = await begin(test)
+  const { phone, conversation, fill, assertInSync } = await setUp(test)
   await fill()
-  await agrees()
+  await assertInSync()
   const edit = { conversation, seq: 1, body: 'not hers' }
   await assert.rejects(phone.roost.edit(edit), { code: 'forbidden' })
   assert.equal(phone.roost.outbox.value.length, 0)
@@ -124,7 +124,7 @@ test('a refused edit is undone, and stays in the outbox only if its caller is go
   phone.use('up')
   await phone.reload()
   await phone.roost.sync()
-  await agrees()
+  await assertInSync()
   assert.deepEqual(
     phone.roost.outbox.value.map(({ operation, error }) => `${operation} ${error}`),
     ['edit forbidden'],
@@ -132,10 +132,10 @@ test('a refused edit is undone, and stays in the outbox only if its caller is go
 })
 
 test('evicted messages stay live on screen, and a start reads no message', async (test) => {
-  const { phone, conversation, fill, agrees, byBob } = await begin(test, { storageLimit: 2_000 })
+  const { phone, conversation, fill, assertInSync, byBob } = await setUp(test, { storageLimit: 2_000 })
   const history = phone.roost.history(conversation)
   await fill(60)
-  await agrees()
+  await assertInSync()
   await until('the eviction', async () => (await phone.store.page(conversation, Infinity, 99)).length < 15)
   assert.equal(history.value.length, 60)
   history.trim(30)
@@ -143,7 +143,7 @@ test('evicted messages stay live on screen, and a start reads no message', async
   await byBob('react', { seq: 32, reaction: 'a' })
   await byBob('recall', { seq: 33 })
   await phone.roost.sync()
-  await agrees()
+  await assertInSync()
 
   const { mock } = test.mock.method(phone.store, 'page')
   await phone.reload()
@@ -157,15 +157,15 @@ test('evicted messages stay live on screen, and a start reads no message', async
   assert.deepEqual([around.value.at(-1)?.seq, around.more, around.moreNewer], [60, true, false])
 
   await phone.online()
-  await agrees()
+  await assertInSync()
   await fill()
   await until('the eviction', () => phone.roost.conversations.value[0].from > 1)
   await phone.roost.arrange(conversation, { cleared_to: 60 })
-  await agrees()
+  await assertInSync()
 })
 
 test('messages that only the device has survive eviction and skipping ahead', async (test) => {
-  const { phone, bob, conversation, fill, byBob } = await begin(
+  const { phone, bob, conversation, fill, byBob } = await setUp(
     test,
     { storageLimit: 500, maxBacklog: 5 },
     { retention: 'until_delivered' },
@@ -183,7 +183,7 @@ test('messages that only the device has survive eviction and skipping ahead', as
 })
 
 test('skipped items reach a listener once and in order across a restart, and are otherwise not downloaded', async (test) => {
-  const { phone, fill, requests, agrees, devices } = await begin(test, { maxBacklog: 10 })
+  const { phone, fill, requests, assertInSync, devices } = await setUp(test, { maxBacklog: 10 })
   let skips = 0
   phone.roost.on('message', () => {}, { onSkip: () => skips++ })
   phone.use('down')
@@ -208,11 +208,11 @@ test('skipped items reach a listener once and in order across a restart, and are
     seen,
     Array.from({ length: 255 }, (_, at) => at + 21),
   )
-  await agrees()
+  await assertInSync()
 })
 
 test('a new device shows its first page with names before the rest, and reads no history', async (test) => {
-  const { ann, bob, settings } = await begin(test)
+  const { ann, bob, settings } = await setUp(test)
   await cluster.act(bob, 'set_profile', { name: 'Bob' })
   await Promise.all(
     Array.from({ length: 120 }, (_, at) => cluster.act(`peer-${at % 60}`, 'send', { to: ann, body: 'hi' })),
@@ -233,7 +233,7 @@ test('a new device shows its first page with names before the rest, and reads no
 })
 
 test('in the background, sync passes a full window and acknowledges nothing; a logout spares a device that is back', async (test) => {
-  const { settings, phone, fill, devices } = await begin(test, { device: 'phone' })
+  const { settings, phone, fill, devices } = await setUp(test, { device: 'phone' })
   await phone.roost.close()
   const runtime = new Runtime('react-native', new Disk())
   test.after(() => runtime.kill())
@@ -265,7 +265,7 @@ test('in the background, sync passes a full window and acknowledges nothing; a l
 
 test('a logout without a network is completed when that returns, with no other client', async (test) => {
   let isDown = true
-  const { phone, devices } = await begin(test, {
+  const { phone, devices } = await setUp(test, {
     fetch: async (url, init) => (isDown ? new Response('<html>A captive portal') : fetch(url, init)),
   })
   phone.use('down')
@@ -285,7 +285,7 @@ test('reconnect ends the wait for a token that never comes', async (test) => {
 })
 
 test("a deleted user's outbox and read positions are not sent as the name's next owner", async (test) => {
-  const { ann, bob, phone, conversation, byBob, fill } = await begin(test, { maxBacklog: 2 })
+  const { ann, bob, phone, conversation, byBob, fill } = await setUp(test, { maxBacklog: 2 })
   await fill()
   await phone.roost.sync()
   phone.use('down')

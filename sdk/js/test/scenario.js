@@ -14,7 +14,7 @@ import { assertSame, assertSameList, listOnServer, onDevice, onServer, withKept 
  */
 
 /** The errors that a random step may legitimately get. */
-const REFUSALS = ['not_a_member', 'not_found', 'forbidden', 'bad_request']
+const EXPECTED_ERRORS = ['not_a_member', 'not_found', 'forbidden', 'bad_request']
 /** Lifetimes that end during a run. */
 const SHORT_MS = [1, 400, 1_500]
 
@@ -34,12 +34,12 @@ function target({ id: _, ...request }) {
 }
 
 export class Scenario {
-  /** What was done, for the report of a failure. @type {string[]} */
+  /** The steps taken, for the failure report. @type {string[]} */
   done = []
   /** The newest message of each conversation, as far as the steps know. @type {Map<string, number>} */
   #tails = new Map()
   /** Conversations that have had `until_delivered`. @type {Set<string>} */
-  #keeping = new Set()
+  #untilDelivered = new Set()
   /**
    * The conversations in which a device cannot tell a message's removal from its deletion on delivery.
    * @type {Set<string>}
@@ -51,20 +51,20 @@ export class Scenario {
    * By request, the send times of the messages that the phone's actions were meant for.
    * @type {Map<string, number[]>}
    */
-  #meant = new Map()
+  #intendedTargets = new Map()
   /** Requests that went out for a message that a restore had removed. @type {string[]} */
   #misdirected = []
   /** Messages that were sent between these times are lost. */
   #lost = { from: Infinity, to: 0 }
   /** When the last short lifetime ends. */
-  #quietAt = 0
+  #lastExpiryAt = 0
 
   /** @param {import('./cluster.js').Cluster} cluster @param {number} seed @param {import('./platforms/runtime.js').Name} [platform] Node by default */
   constructor(cluster, seed, platform) {
     this.platform = platform
     this.cluster = cluster
     this.seed = seed
-    this.below = random(seed)
+    this.randomBelow = random(seed)
     this.ann = `ann-${platform ?? ''}${seed}`
     this.bob = `bob-${platform ?? ''}${seed}`
     this.cat = `cat-${platform ?? ''}${seed}`
@@ -73,7 +73,7 @@ export class Scenario {
   /** @type {Phone | undefined} */
   #phone
   /** Bob's device: without one, nothing counts as delivered. @type {Roost | undefined} */
-  #other
+  #bobClient
   #token = ''
 
   get phone() {
@@ -83,21 +83,21 @@ export class Scenario {
 
   /** @template T @param {T[]} all */
   #pick(all) {
-    return all[this.below(all.length)]
+    return all[this.randomBelow(all.length)]
   }
 
   async begin() {
     const token = async (/** @type {string} */ user) =>
       (await this.cluster.call('POST', '/v1/tokens', { user })).token
     this.#token = await token(this.ann)
-    if (this.below(4))
-      this.#other = new Roost({ nodes: this.cluster.addresses, token: await token(this.bob) })
+    if (this.randomBelow(4))
+      this.#bobClient = new Roost({ nodes: this.cluster.addresses, token: await token(this.bob) })
     await this.#group()
     this.#newPhone()
   }
 
   async close() {
-    await Promise.all([this.#phone?.roost.close(), this.#other?.close()])
+    await Promise.all([this.#phone?.roost.close(), this.#bobClient?.close()])
   }
 
   /** The same device without its store, or another one. @param {string} device */
@@ -114,7 +114,7 @@ export class Scenario {
     )
     this.#phone.hasOldNode = this.seed % 5 === 4
     this.#phone.onrequest = (request, since) => {
-      const meant = this.#meant.get(target(request) ?? '')
+      const meant = this.#intendedTargets.get(target(request) ?? '')
       const { from, to } = this.#lost
       // The phone may not have noticed yet that the node of this connection was killed.
       if (since < to) return
@@ -125,7 +125,7 @@ export class Scenario {
   /** Does something without the SDK, as on another device. @param {string} user @param {string} operation @param {Record<string, any>} fields */
   async #act(user, operation, fields) {
     const answer = await this.cluster.act(user, operation, fields).catch((error) => {
-      if (!REFUSALS.includes(error.code)) throw error
+      if (!EXPECTED_ERRORS.includes(error.code)) throw error
       this.done.push(`  ${user} ${operation}: ${error.code}`)
     })
     if (!answer) return
@@ -133,30 +133,30 @@ export class Scenario {
     const id = answer.conversation ?? fields.conversation
     if (answer.conversation) this.#tails.set(id, answer.seq ?? 0)
     if (operation === 'recall') this.#recalled.add(`${id} ${fields.seq}`)
-    if (fields.retention === 'until_delivered') this.#keeping.add(id)
+    if (fields.retention === 'until_delivered') this.#untilDelivered.add(id)
     if (fields.terms || fields.retention?.ttl_ms < 60_000) this.#ambiguous.add(id)
   }
 
-  #said() {
-    const ttl_ms = this.#short()
+  #randomMessage() {
+    const ttl_ms = this.#shortLifetime()
     return {
       body: `m${this.done.length}`,
       ...this.#pick([{}, {}, {}, { mentions: [this.ann] }, { silent: true }, { ttl_ms }]),
     }
   }
 
-  #short() {
-    this.#quietAt = Date.now() + Math.max(...SHORT_MS)
+  #shortLifetime() {
+    this.#lastExpiryAt = Date.now() + Math.max(...SHORT_MS)
     return this.#pick(SHORT_MS)
   }
 
   #retention() {
-    const ttl_ms = this.#short()
+    const ttl_ms = this.#shortLifetime()
     return this.#pick(['forever', 'forever', 'until_delivered', { ttl_ms }, { ttl_ms: 3_600_000 }])
   }
 
   #group() {
-    const [owner, member] = this.below(3) ? [this.bob, this.ann] : [this.ann, this.bob]
+    const [owner, member] = this.randomBelow(3) ? [this.bob, this.ann] : [this.ann, this.bob]
     const params = { kind: 'group', name: `group ${this.done.length}`, members: [member] }
     return this.#act(owner, 'create_conversation', { ...params, retention: this.#retention() })
   }
@@ -167,22 +167,30 @@ export class Scenario {
     const either = () => this.#pick([bob, bob, ann])
     return {
       group: () => this.#group(),
-      send: ({ conversation }) => this.#act(bob, 'send', { conversation, ...this.#said() }),
-      direct: () => this.#act(bob, 'send', { to: ann, ...this.#said() }),
-      own: ({ conversation }) => this.#act(ann, 'send', { conversation, ...this.#said() }),
+      send: ({ conversation }) => this.#act(bob, 'send', { conversation, ...this.#randomMessage() }),
+      direct: () => this.#act(bob, 'send', { to: ann, ...this.#randomMessage() }),
+      own: ({ conversation }) => this.#act(ann, 'send', { conversation, ...this.#randomMessage() }),
       edit: (place) => this.#act(bob, 'edit', { ...place, body: `edit ${this.done.length}` }),
       recall: (place) => this.#act(either(), 'recall', place),
       react: (place) =>
-        this.#act(either(), 'react', { ...place, reaction: this.#pick(['a', 'b']), on: this.below(4) > 0 }),
+        this.#act(either(), 'react', {
+          ...place,
+          reaction: this.#pick(['a', 'b']),
+          on: this.randomBelow(4) > 0,
+        }),
       read: (place) => this.#act(ann, 'read', place),
       clear: ({ conversation, seq }) => this.#act(ann, 'arrange', { conversation, cleared_to: seq }),
       arrange: ({ conversation }) =>
         this.#act(ann, 'arrange', {
           conversation,
-          [this.#pick(['pinned', 'hidden', 'unread'])]: this.below(3) > 0,
+          [this.#pick(['pinned', 'hidden', 'unread'])]: this.randomBelow(3) > 0,
         }),
       notify: ({ conversation }) =>
-        this.#act(ann, 'set_notifications', { conversation, on: !this.below(3), mentions: !this.below(2) }),
+        this.#act(ann, 'set_notifications', {
+          conversation,
+          on: !this.randomBelow(3),
+          mentions: !this.randomBelow(2),
+        }),
       leave: ({ conversation }) => this.#act(this.#pick([ann, ann, bob]), 'leave', { conversation }),
       remove: ({ conversation }) =>
         this.#act(bob, 'remove_members', { conversation, members: [this.#pick([ann, cat])] }),
@@ -207,17 +215,21 @@ export class Scenario {
       (operation, act) =>
       (/** @type {Place} */ { conversation }) => {
         const shown = roost.history({ conversation }).value.filter(({ seq }) => seq)
-        const message = shown[Math.max(0, shown.length - 1 - this.below(3))]
+        const message = shown[Math.max(0, shown.length - 1 - this.randomBelow(3))]
         if (!message) return
         const key = `${operation} ${conversation} ${message.seq}`
         this.done.push(`  ${key}`)
-        this.#meant.set(key, [...(this.#meant.get(key) ?? []), message.at_ms])
+        this.#intendedTargets.set(key, [...(this.#intendedTargets.get(key) ?? []), message.at_ms])
         act(message).catch(() => {})
       }
     return {
-      writes: ({ conversation }) => void roost.send({ conversation, ...this.#said() }),
+      writes: ({ conversation }) => void roost.send({ conversation, ...this.#randomMessage() }),
       attaches: ({ conversation }) =>
-        void roost.send({ conversation, ...this.#said(), files: [new Uint8Array(this.done.length)] }),
+        void roost.send({
+          conversation,
+          ...this.#randomMessage(),
+          files: [new Uint8Array(this.done.length)],
+        }),
       replies: on('send', ({ conversation, seq }) =>
         roost.send({ conversation, body: 'reply', reply_to: seq }),
       ),
@@ -244,7 +256,7 @@ export class Scenario {
       const name = this.#pick([...Object.keys(steps), ...often])
       const [conversation, tail] = this.#pick([...this.#tails].slice(-3))
       this.done.push(`${name} ${conversation}`)
-      await steps[name]({ conversation, seq: Math.max(1, tail - this.below(4)) })
+      await steps[name]({ conversation, seq: Math.max(1, tail - this.randomBelow(4)) })
     }
   }
 
@@ -252,10 +264,10 @@ export class Scenario {
     return {
       waits: () => this.phone.network === 'down' || this.phone.online(),
       replaced: async () => {
-        if (this.below(2)) return
+        if (this.randomBelow(2)) return
         const { roost, options } = this.phone
         await roost.close()
-        if (this.below(2)) return this.#newPhone(options.device)
+        if (this.randomBelow(2)) return this.#newPhone(options.device)
         await this.#forget(options.device ?? '')
         this.#newPhone()
       },
@@ -281,22 +293,22 @@ export class Scenario {
   async compare({ fresh = false } = {}) {
     this.done.push('COMPARE')
     await this.phone.online()
-    await until('the short lifetimes have ended', () => Date.now() > this.#quietAt)
-    await this.#agrees(this.phone.roost)
+    await until('the short lifetimes have ended', () => Date.now() > this.#lastExpiryAt)
+    await this.#assertInSync(this.phone.roost)
     assert.deepEqual(this.#misdirected, [])
     if (!fresh) return
     this.done.push('COMPARE A NEW DEVICE')
     const roost = new Roost({ nodes: this.cluster.addresses, token: this.#token })
-    await this.#agrees(roost).finally(() => roost.close())
+    await this.#assertInSync(roost).finally(() => roost.close())
   }
 
   /** @param {Roost} roost */
-  async #agrees(roost) {
+  async #assertInSync(roost) {
     const ask = (/** @type {string} */ operation, /** @type {object} */ fields) =>
       this.cluster.act(this.ann, operation, fields)
-    const plain = (/** @type {{ id: string }} */ { id }) => !this.#keeping.has(id)
+    const plain = (/** @type {{ id: string }} */ { id }) => !this.#untilDelivered.has(id)
     const mayKeep = (/** @type {Message} */ { conversation: id, seq, expires_at_ms = Infinity }) =>
-      this.#keeping.has(id) &&
+      this.#untilDelivered.has(id) &&
       expires_at_ms > Date.now() &&
       (this.#ambiguous.has(id) || !this.#recalled.has(`${id} ${seq}`))
     // The list must be right before any history is opened, which asks the server too.

@@ -4,7 +4,7 @@ import { Readable } from 'node:stream'
 
 export class Source {
   #pieces = new Readable({ objectMode: true, read() {} })
-  /** Whether its reader has given up. */
+  /** Whether the consumer has closed the iterator. */
   isStopped = false
 
   /** @param {string[]} pieces */

@@ -53,11 +53,11 @@ describe('with a scripted node', { concurrency: true }, () => {
     piece(2, '好')
     assert.deepEqual(bodies(roost), ['é好'])
     text = 'é好ab'
-    const asked = node.count('partial')
+    const requestCount = node.count('partial')
     piece(7, 'c')
     piece(8, 'd')
     await until('the gap', () => bodies(roost)[0] === 'é好abcd')
-    assert.equal(node.count('partial'), asked + 1)
+    assert.equal(node.count('partial'), requestCount + 1)
     text = 'é好abcd, unannounced'
     await until('the rest', () => bodies(roost)[0] === text)
   })
@@ -65,21 +65,21 @@ describe('with a scripted node', { concurrency: true }, () => {
   test('a writer loses no text to refusals, a held-back piece or a node that has less', async (test) => {
     let text = ''
     /** @type {(() => object)[]} */
-    const troubles = []
+    const faults = []
     const { source, done, fields } = await writer(test, ({ offset, body }) => {
-      if (troubles.length) return troubles.shift()?.() ?? {}
+      if (faults.length) return faults.shift()?.() ?? {}
       if (offset <= text.length) text += body.slice(text.length - offset)
       return { offset: text.length }
     })
-    const refusal = (/** @type {string} */ code) => () => ({
+    const errorResponse = (/** @type {string} */ code) => () => ({
       code,
       message: '',
       retry: true,
       retry_after_ms: 10,
     })
-    troubles.push(refusal('rate_limited'), refusal('overloaded'), () => ({ offset: 0 }))
+    faults.push(errorResponse('rate_limited'), errorResponse('overloaded'), () => ({ offset: 0 }))
     source.push(...'abcdefgh')
-    await until('all three', () => !troubles.length)
+    await until('all three', () => !faults.length)
     source.push('i')
     await until('the text', () => text === 'abcdefghi')
     text = 'abc'

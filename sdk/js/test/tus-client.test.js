@@ -11,7 +11,7 @@ import { launch, serve } from './browser.js'
 import { Cluster, freePort, variants } from './cluster.js'
 import { MIB, sha256 } from './content.js'
 
-const PAGES = freePort()
+const PAGE_PORT = freePort()
 const BUNDLE = createRequire(import.meta.url)
   .resolve('tus-js-client/package.json')
   .replace(/package\.json$/, 'dist/tus.js')
@@ -23,10 +23,10 @@ let browser
 /** @type {import('node:http').Server} */
 let server
 before(async () => {
-  cluster = await Cluster.start(3, ['--allowed-origins', `http://127.0.0.1:${PAGES}`])
+  cluster = await Cluster.start(3, ['--allowed-origins', `http://127.0.0.1:${PAGE_PORT}`])
   await cluster.upgraded()
   const page = '<!doctype html><script src="/tus.js"></script><input type="file">'
-  server = await serve(PAGES, { '/': page, '/tus.js': readFileSync(BUNDLE, 'utf8') })
+  server = await serve(PAGE_PORT, { '/': page, '/tus.js': readFileSync(BUNDLE, 'utf8') })
   browser = await launch()
 })
 afterEach(async () => {
@@ -97,7 +97,7 @@ const places = {
     const [page, path] = [await browser.newPage(), join(cluster.folder, 'upload')]
     writeFileSync(path, bytes)
     await page.exposeFunction('kill', () => cluster.kill(1))
-    await page.goto(`http://127.0.0.1:${PAGES}`)
+    await page.goto(`http://127.0.0.1:${PAGE_PORT}`)
     await page.setInputFiles('input', path)
     const call = `(${interrupted})(tus, document.querySelector('input').files[0], ${JSON.stringify(plan)}, kill)`
     return /** @type {ReturnType<typeof interrupted>} */ (page.evaluate(call)).finally(() => page.close())

@@ -1,7 +1,7 @@
 // Property test: a caught-up device shows the server's state, and no queued action affects the wrong message.
 //
 // ROOST_TEST_SEED is the first seed, ROOST_TEST_VIEWS how many are run. A seed fixes the steps, not
-// their timing. Seeds run side by side on one node, which is backed up and restored once for all.
+// their timing. Seeds run concurrently on one node, which is backed up and restored once for all.
 // A fifth of the seeds also run in a mini program's and in React Native's runtime.
 
 import { test } from 'node:test'
@@ -9,9 +9,9 @@ import { Cluster } from './cluster.js'
 import { PLATFORMS } from './platforms/runtime.js'
 import { Scenario } from './scenario.js'
 
-const FIRST = Number(BigInt(process.env.ROOST_TEST_SEED ?? 1) % 2n ** 32n)
+const FIRST_SEED = Number(BigInt(process.env.ROOST_TEST_SEED ?? 1) % 2n ** 32n)
 const SEEDS = Number(process.env.ROOST_TEST_VIEWS ?? 5)
-const SIDE_BY_SIDE = 25
+const CONCURRENT_SEEDS = 25
 
 /** @param {number[]} seeds */
 async function run(seeds) {
@@ -22,31 +22,35 @@ async function run(seeds) {
   /** @type {Map<Scenario, unknown>} */
   const failed = new Map()
   /** @param {(one: Scenario) => Promise<unknown>} phase */
-  const each = (phase) =>
-    Promise.all(all.map((one) => failed.has(one) || phase(one).catch((error) => failed.set(one, error))))
-  /** @param {Scenario} one @param {number} steps */
-  const play = async (one, steps) => {
-    await one.steps(steps)
-    if (one.below(2)) await one.compare()
+  const runPhase = (phase) =>
+    Promise.all(
+      all.map(
+        (scenario) => failed.has(scenario) || phase(scenario).catch((error) => failed.set(scenario, error)),
+      ),
+    )
+  /** @param {Scenario} scenario @param {number} steps */
+  const play = async (scenario, steps) => {
+    await scenario.steps(steps)
+    if (scenario.randomBelow(2)) await scenario.compare()
   }
   try {
     await cluster.upgraded()
-    await each((one) => one.begin())
-    await each((one) => play(one, 50))
+    await runPhase((scenario) => scenario.begin())
+    await runPhase((scenario) => play(scenario, 50))
     await cluster.backUp()
     const backedUp = Date.now()
-    await each((one) => play(one, 25))
+    await runPhase((scenario) => play(scenario, 25))
     await cluster.kill(1)
     const killed = Date.now()
-    await each((one) => one.steps(6, false))
+    await runPhase((scenario) => scenario.steps(6, false))
     for (const one of all) one.restored(backedUp, killed)
     await cluster.restore()
-    await each(async (one) => {
-      await one.steps(5 + one.below(30))
-      await one.compare({ fresh: true })
+    await runPhase(async (scenario) => {
+      await scenario.steps(5 + scenario.randomBelow(30))
+      await scenario.compare({ fresh: true })
     })
   } finally {
-    await Promise.all(all.map((one) => one.close()))
+    await Promise.all(all.map((scenario) => scenario.close()))
     await cluster.stop()
   }
   const reports = [...failed].map(
@@ -59,7 +63,10 @@ async function run(seeds) {
   throw new Error([...reports, ...done].join('\n'), { cause })
 }
 
-for (let done = 0; done < SEEDS; done += SIDE_BY_SIDE) {
-  const seeds = Array.from({ length: Math.min(SIDE_BY_SIDE, SEEDS - done) }, (_, at) => FIRST + done + at)
+for (let done = 0; done < SEEDS; done += CONCURRENT_SEEDS) {
+  const seeds = Array.from(
+    { length: Math.min(CONCURRENT_SEEDS, SEEDS - done) },
+    (_, at) => FIRST_SEED + done + at,
+  )
   test(`a device shows what the server does, for the seeds ${seeds[0]} to ${seeds.at(-1)}`, () => run(seeds))
 }

@@ -27,7 +27,7 @@ const FIELDS = [
 ]
 
 /** @param {Message | null} message */
-function line(message) {
+function formatMessage(message) {
   if (!message) return null
   const { seq, client_id, body, expires_at_ms, reactions = [], files = [] } = message
   const reacted = reactions.map(({ text, count, mine }) => `${text} ${count}${mine ? ' mine' : ''}`).sort()
@@ -44,7 +44,7 @@ function line(message) {
 /** @param {Conversation} row */
 const summary = (row) => ({
   ...Object.fromEntries(FIELDS.map((name) => [name, row[name] || 0])),
-  last: line(row.last),
+  last: formatMessage(row.last),
 })
 
 /** Also for objects of a phone's runtime, which have other prototypes. @param {unknown} shown @param {unknown} expected */
@@ -56,7 +56,7 @@ export const assertSameList = (shown, expected) => assertEqual(shown.map(summary
 /** @param {View} shown @param {View} expected */
 export function assertSame(shown, expected) {
   const plain = (/** @type {View} */ view) =>
-    view.map(({ row, messages }) => ({ ...summary(row), messages: messages.map(line) }))
+    view.map(({ row, messages }) => ({ ...summary(row), messages: messages.map(formatMessage) }))
   assertEqual(plain(shown), plain(expected))
 }
 
@@ -70,19 +70,19 @@ export async function onDevice(roost) {
   }))
 }
 
-/** The list in the order that the SDK documents. @param {(operation: string, fields: object) => Promise<any>} ask @returns {Promise<Conversation[]>} */
-export async function listOnServer(ask) {
+/** The list in the order that the SDK documents. @param {(operation: string, fields: object) => Promise<any>} request @returns {Promise<Conversation[]>} */
+export async function listOnServer(request) {
   /** @type {{ conversations: Conversation[] }} */
-  const { conversations } = await ask('conversations', { order: 'activity' })
+  const { conversations } = await request('conversations', { order: 'activity' })
   const listed = conversations.filter(({ hidden }) => !hidden)
   return [...listed.filter(({ pinned }) => pinned), ...listed.filter(({ pinned }) => !pinned)]
 }
 
-/** @param {(operation: string, fields: object) => Promise<any>} ask @returns {Promise<View>} */
-export async function onServer(ask) {
-  const view = (await listOnServer(ask)).map(async (row) => ({
+/** @param {(operation: string, fields: object) => Promise<any>} request @returns {Promise<View>} */
+export async function onServer(request) {
+  const view = (await listOnServer(request)).map(async (row) => ({
     row,
-    messages: (await ask('history', { conversation: row.id, limit: 500 })).messages,
+    messages: (await request('history', { conversation: row.id, limit: 500 })).messages,
   }))
   return Promise.all(view)
 }

@@ -69,11 +69,11 @@ export class Visitor {
       <main><h1>Shop</h1><script src="/drawer.js"></script><div role="alertdialog" aria-modal="true" aria-label="Help">
       <roost-chat id="chat" token-url="/token" ${hasList ? '' : `conversation="${this.conversation}"`}></roost-chat></div></main>`
     await this.page.goto(`${ORIGIN}/visit`)
-    await this.holds('chat.client?.status.value.state === "online"')
+    await this.waitUntil('chat.client?.status.value.state === "online"')
   }
 
   /** @param {string} condition an expression */
-  holds = (condition) => until(condition, () => this.page.evaluate(condition))
+  waitUntil = (condition) => until(condition, () => this.page.evaluate(condition))
   /** @param {string} name */
   audit = (name) => audit(`${this.device}-${name}`, this.page)
   /** @param {string | RegExp} name */
@@ -81,7 +81,7 @@ export class Visitor {
   /** @param {string | RegExp} text */
   sees = (text) => this.page.getByText(text).filter({ visible: true }).first().waitFor()
   /** @param {string} body @param {object} [more] @returns {Promise<import('../src/roost.js').Place>} */
-  gets = (body, more, sender = 'bob') =>
+  receives = (body, more, sender = 'bob') =>
     cluster.act(sender, 'send', { conversation: this.conversation, body, ...more })
   /** The group as the server has it for this user. */
   summary = async () =>
@@ -90,11 +90,11 @@ export class Visitor {
   delivered = (matches) => until(String(matches), () => bob.history(this.conversation).value.find(matches))
 
   /** @param {number} length @param {(n: number) => object} [more] */
-  async getsMany(length, more) {
+  async receivesMany(length, more) {
     for (let from = 0; from < length; from += 50)
       await Promise.all(
         Array.from({ length: Math.min(50, length - from) }, (_, n) =>
-          this.gets(`chatter ${from + n}`, more?.(from + n)),
+          this.receives(`chatter ${from + n}`, more?.(from + n)),
         ),
       )
   }

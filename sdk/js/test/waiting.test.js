@@ -12,16 +12,16 @@ test('after a restore, nothing that waits hits the message that has its seq now'
   const node = new ScriptedNode(withBob([message(1, 'after the backup')]))
   const roost = node.client()
   await online(roost)
-  const place = { conversation, seq: 1 }
+  const messageRef = { conversation, seq: 1 }
   const waiting = [
-    roost.recall(place),
-    roost.edit({ ...place, body: 'other' }),
+    roost.recall(messageRef),
+    roost.edit({ ...messageRef, body: 'other' }),
     roost.react(conversation, 1, 'yes'),
-    roost.pin(place),
+    roost.pin(messageRef),
     roost.arrange(conversation, { cleared_to: 1 }),
     roost.send({ conversation, body: 'an answer', reply_to: 1 }),
   ].map((call) => call.catch((error) => error.code))
-  const [read, left] = [roost.read(place), roost.leave(conversation)]
+  const [read, left] = [roost.read(messageRef), roost.leave(conversation)]
   await until('the first were asked', () => node.count('recall') && node.count('read'))
   node.asked.length = 0
   Object.assign(node.answers, withBob([message(1, 'another')]), {

@@ -17,9 +17,9 @@ export declare const sizeOf: (messages: Message[], row: Conversation) => number;
 /**
  * Updates each row's `bytes` and `purge_ms` for a transaction's messages. A replaced or recalled message stays counted
  * until the next eviction.
- * @param {Changes} changes @param {Map<string, Conversation>} known @returns {Changes}
+ * @param {Changes} changes @param {Map<string, Conversation>} stored @returns {Changes}
  */
-export declare function accounted(changes: Changes, known: Map<string, Conversation>): Changes;
+export declare function accounted(changes: Changes, stored: Map<string, Conversation>): Changes;
 export declare class Evictor {
     #private;
     parts: Pick<{

@@ -5,7 +5,7 @@
  * @param {AbortSignal} [signal]
  * @returns {Promise<{ type: string, stream: ReadableStream<Uint8Array<ArrayBuffer>> }>} `type` is what the node serves it as
  */
-export declare function download(http: import('./http.js').Http, { id, ...place }: ReturnType<typeof import('./attachments.js').readable>, signal?: AbortSignal): Promise<{
+export declare function download(http: import('./http.js').Http, { id, ...scope }: ReturnType<typeof import('./attachments.js').readable>, signal?: AbortSignal): Promise<{
     type: string;
     stream: ReadableStream<Uint8Array<ArrayBuffer>>;
 }>;

@@ -27,9 +27,9 @@ export type Shown = Conversation & {
 export declare const AT_A_TIME = 32;
 /**
  * Fetches the whole conversation list.
- * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [each] gets each page
+ * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [onPage] gets each page
  */
-export declare function all(connection: Connection, user: string, each?: (rows: Conversation[], more: boolean) => Promise<void>): Promise<import("./types.js").Conversation[]>;
+export declare function all(connection: Connection, user: string, onPage?: (rows: Conversation[], more: boolean) => Promise<void>): Promise<import("./types.js").Conversation[]>;
 /**
  * Fetches profiles, best effort: the list can be shown without them.
  * @param {Connection} connection @param {string[]} wanted
@@ -90,10 +90,10 @@ export declare function shown(connection: Connection, items: Item[], user: strin
  * Extends a transaction to delete the stored messages that are no longer visible. If a conversation's retention or
  * history access changed, all its messages are deleted and reloaded, except those that may exist only on this device.
  * @param {Changes} changes
- * @param {Map<string, Shown>} told
+ * @param {Map<string, Shown>} summaries
  * @param {Map<string, Conversation>} before the conversations before these changes
  * @param {Stored} stored
  * @param {number} now
  * @returns {Promise<Changes>}
  */
-export declare function withStored(changes: Changes, told: Map<string, Shown>, before: Map<string, Conversation>, stored: Stored, now: number): Promise<Changes>;
+export declare function withStored(changes: Changes, summaries: Map<string, Shown>, before: Map<string, Conversation>, stored: Stored, now: number): Promise<Changes>;

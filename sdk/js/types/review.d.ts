@@ -24,11 +24,11 @@ export declare const isUnconfirmed: (row: Conversation) => boolean | undefined;
 export declare function reviewAt(row: Conversation): number;
 /**
  * Merges the server's summary into a stored row.
- * @param {Conversation} known
- * @param {Conversation | undefined} told the server's answer, if it gave one
- * @param {number} asked_ms when it was asked, in the server's time
+ * @param {Conversation} local
+ * @param {Conversation | undefined} summary the server's answer, if it gave one
+ * @param {number} requested_ms when it was asked, in the server's time
  */
-export declare function reviewed(known: Conversation, told: Conversation | undefined, asked_ms: number): import("./types.js").Conversation;
+export declare function reviewed(local: Conversation, summary: Conversation | undefined, requested_ms: number): import("./types.js").Conversation;
 /**
  * Corrects the server's unread counts and last message for the messages that only this device still has.
  * @param {Conversation} row just reviewed

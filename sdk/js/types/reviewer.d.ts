@@ -2,11 +2,11 @@ export type Connection = import('./connection.js').Connection;
 export type Changes = import('./types.js').Changes;
 export type Conversation = import('./types.js').Conversation;
 export type Message = import('./types.js').Message;
-export type Answers = {
+export type Responses = {
     /**
      * its summary
      */
-    told?: Conversation;
+    remote?: Conversation;
     /**
      * the oldest unread messages
      */

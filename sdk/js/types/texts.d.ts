@@ -25,8 +25,8 @@ export type Text = {
 };
 export declare class Texts {
     #private;
-    /** @param {import('./device.js').Device} device @param {(conversation: string) => void} grew */
-    constructor(device: import('./device.js').Device, grew: (conversation: string) => void);
+    /** @param {import('./device.js').Device} device @param {(conversation: string) => void} onGrowth */
+    constructor(device: import('./device.js').Device, onGrowth: (conversation: string) => void);
     /**
      * Returns a message with its partial text, and starts tracking that text.
      * @param {Message} message @returns {Message}

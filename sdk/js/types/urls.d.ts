@@ -1,5 +1,5 @@
 export type Wanted = ReturnType<typeof import('./attachments.js').readable>;
-export type Asked = {
+export type Pending = {
     file: Wanted;
     resolve: (path: string) => void;
     reject: (error: unknown) => void;

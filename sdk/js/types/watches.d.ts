@@ -6,9 +6,9 @@ export type Notice = {
 /**
  * Asks for profiles in batches that a node accepts.
  * @param {string[]} users
- * @param {(batch: string[]) => Promise<unknown>} ask
+ * @param {(batch: string[]) => Promise<unknown>} request
  */
-export declare function inBatches(users: string[], ask: (batch: string[]) => Promise<unknown>): Promise<void>;
+export declare function inBatches(users: string[], request: (batch: string[]) => Promise<unknown>): Promise<void>;
 export declare class Watches {
     #private;
     connection: import("./connection.js").Connection;

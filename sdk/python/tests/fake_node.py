@@ -19,8 +19,8 @@ Script = Callable[[str, Json], Json | None]
 
 def message(seq: int, text: str, **more: Any) -> Json:
     """An item with a message from Ben."""
-    said = {"seq": seq, "sender": "ben", "at_ms": 1, "body": text, "client_id": text, **more}
-    return {"seq": seq, "kind": "message", "conversation": "d-1", "message": said}
+    fields = {"seq": seq, "sender": "ben", "at_ms": 1, "body": text, "client_id": text, **more}
+    return {"seq": seq, "kind": "message", "conversation": "d-1", "message": fields}
 
 
 class FakeNode:
@@ -65,7 +65,7 @@ class FakeNode:
         finally:
             self._connections.discard(connection)
 
-    async def until_alone(self) -> None:
+    async def wait_for_disconnect(self) -> None:
         """Waits until nobody is connected."""
 
         def check() -> None:
@@ -73,7 +73,7 @@ class FakeNode:
 
         await eventually(check)
 
-    async def until_asked(self, operation: str, times: int = 1) -> Json:
+    async def wait_for_request(self, operation: str, times: int = 1) -> Json:
         """Waits until an operation was requested often enough, and returns its fields."""
 
         def found() -> list[Json]:

@@ -147,7 +147,7 @@ def test_a_file_outlasts_its_delivered_message(cluster: Cluster, ann: Client, be
     assert content(ben, file) == b"voice"
 
 
-def test_who_left_loses_the_files_and_their_urls(ann: Client, ben: Client) -> None:
+def test_a_former_member_loses_access_to_files_and_urls(ann: Client, ben: Client) -> None:
     room = ann.create_conversation([ben.user()])
     ann.send(conversation=room, files=[ann.upload(b"minutes")])
     (file,) = received(ben).files

@@ -35,9 +35,7 @@ from roost_im import (
 Named = Callable[[str], str]
 
 
-def test_calls_go_on_while_nodes_die_and_each_is_carried_out_once(
-    cluster: Cluster, named: Named
-) -> None:
+def test_calls_apply_exactly_once_while_nodes_are_killed(cluster: Cluster, named: Named) -> None:
     ann, ben = named("ann"), named("ben")
     backend = cluster.backend
     room = backend.create_conversation([ann, ben])
@@ -71,7 +69,7 @@ def test_a_frozen_node_does_not_hold_up_a_call(cluster: Cluster, named: Named) -
         assert sent.seq == 1
 
 
-def test_what_a_back_end_makes_it_finds_again(cluster: Cluster, named: Named) -> None:
+def test_a_backend_reads_back_what_it_creates(cluster: Cluster, named: Named) -> None:
     ann, ben, cleo = named("ann"), named("ben"), named("cleo")
     backend = cluster.backend
     room = backend.create_conversation([ann, ben], name="Lunch", ttl_ms=60_000, client_id=ann)
@@ -106,9 +104,7 @@ def test_what_a_back_end_makes_it_finds_again(cluster: Cluster, named: Named) ->
         backend.conversation(room)
 
 
-def test_a_back_end_does_in_a_users_name_what_the_user_could(
-    cluster: Cluster, named: Named
-) -> None:
+def test_a_backend_acts_with_a_users_permissions(cluster: Cluster, named: Named) -> None:
     ann, ben = named("ann"), named("ben")
     backend = cluster.backend
     room = backend.send("lunch?", sender=ann, to=ben).conversation
@@ -126,7 +122,7 @@ def test_a_back_end_does_in_a_users_name_what_the_user_could(
         backend.act(ben, "edit", conversation=room, seq=1, body="No lunch")
 
 
-def test_a_back_end_names_a_group_and_keeps_users_from_it(cluster: Cluster, named: Named) -> None:
+def test_a_backend_renames_and_moderates_a_group(cluster: Cluster, named: Named) -> None:
     ann, ben, cleo = named("ann"), named("ben"), named("cleo")
     backend = cluster.backend
     room = backend.create_conversation([ann, ben, cleo])
@@ -154,7 +150,7 @@ def test_a_back_end_names_a_group_and_keeps_users_from_it(cluster: Cluster, name
     assert backend.act(ben, "relations")["relations"] == [{"user": ann, "contact": "asks"}]
 
 
-def test_a_user_is_exported_deleted_and_made_anew(cluster: Cluster, named: Named) -> None:
+def test_a_user_is_exported_deleted_and_recreated(cluster: Cluster, named: Named) -> None:
     ann, ben = named("ann"), named("ben")
     backend = cluster.backend
     room = backend.create_conversation([ann, ben])
@@ -181,7 +177,7 @@ def test_a_user_is_exported_deleted_and_made_anew(cluster: Cluster, named: Named
         backend.send("hi", sender=ben, to=ann)
 
 
-def test_an_administrator_says_what_users_may_do(cluster: Cluster, named: Named) -> None:
+def test_an_administrator_sets_policies(cluster: Cluster, named: Named) -> None:
     ann, ben = named("ann"), named("ben")
     with Backend(cluster.addresses, token=cluster.token("p", "--admin")) as calls:
         assert calls.policies() == Policies()
@@ -198,16 +194,14 @@ def test_an_administrator_says_what_users_may_do(cluster: Cluster, named: Named)
             calls.set_policies(Policies())
 
 
-def test_a_back_end_hears_of_what_happens_as_soon_as_it_does(
-    cluster: Cluster, named: Named
-) -> None:
+def test_a_backend_long_polls_the_event_feed(cluster: Cluster, named: Named) -> None:
     ann, ben = named("ann"), named("ben")
     room = cluster.backend.create_conversation([ann, ben])
 
-    async def hear(place: str) -> list[Event]:
+    async def hear(cursor: str) -> list[Event]:
         async with AsyncBackend(cluster.addresses, token=cluster.token("e", "--backend")) as calls:
             # The long poll outlasts the normal response timeout.
-            heard = asyncio.create_task(calls.events(place, wait_s=60, conversation=room))
+            heard = asyncio.create_task(calls.events(cursor, wait_s=60, conversation=room))
             await asyncio.sleep(6)
             await calls.send("hi", sender=ann, conversation=room)
             return (await heard).events
@@ -218,7 +212,7 @@ def test_a_back_end_hears_of_what_happens_as_soon_as_it_does(
     assert event.message.text == "hi"
 
 
-def test_a_webhook_is_made_called_again_and_removed(cluster: Cluster, named: Named) -> None:
+def test_a_webhook_is_created_replayed_and_removed(cluster: Cluster, named: Named) -> None:
     ann, hook = named("ann"), named("hook")
     told: queue.Queue[str] = queue.Queue()
 
@@ -316,7 +310,7 @@ def test_refusals_are_typed(cluster: Cluster, named: Named) -> None:
         assert not refusal.value.retry
 
 
-def test_no_node_at_all_is_told_in_time() -> None:
+def test_an_unreachable_cluster_times_out() -> None:
     with (
         Backend(f"127.0.0.1:{free_port()}", token="t", timeout=0.5) as backend,
         pytest.raises(Unreachable),

@@ -53,7 +53,7 @@ def test_each_message_is_answered_once_though_bot_and_nodes_are_killed(
         # Replies are ordered, so any duplicate arrives before the reply to one last question.
         for person in people:
             cluster.backend.send(str(questions), sender=person, to=echo)
-        wanted = Counter({str(number): 2 for number in range(questions + 1)})
+        expected = Counter({str(number): 2 for number in range(questions + 1)})
         until(
             "all is answered",
             lambda: all(answers(person).count(str(questions)) == 2 for person in people),
@@ -62,7 +62,7 @@ def test_each_message_is_answered_once_though_bot_and_nodes_are_killed(
         bot.wait()
         for person in people:
             found = answers(person)
-            assert Counter(found) == wanted, "each question has its two answers"
+            assert Counter(found) == expected, "each question has its two answers"
             assert found == sorted(found, key=int), "in the order of the questions"
         log.seek(0)
         assert "Traceback" not in log.read()
@@ -73,10 +73,10 @@ def test_bots_stop_answering_each_other_and_still_answer_people(
 ) -> None:
     ann, bots = named("ann"), [named("ping"), named("pong")]
     group = cluster.backend.create_conversation([ann, *bots])
-    heard: list[str] = []
+    received: list[str] = []
 
     def echo(message: Message) -> str:
-        heard.append(message.text)
+        received.append(message.text)
         return message.text
 
     def ask(text: str) -> None:
@@ -100,5 +100,5 @@ def test_bots_stop_answering_each_other_and_still_answer_people(
 
     asyncio.run(run())
     # Each took the person's message, and three answers of the other bot.
-    assert heard.count("second") >= 2
-    assert len(heard) <= 16
+    assert received.count("second") >= 2
+    assert len(received) <= 16

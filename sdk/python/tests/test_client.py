@@ -95,7 +95,9 @@ def test_nothing_is_lost_doubled_or_out_of_order_while_each_node_is_killed(
     asyncio.run(run())
 
 
-def test_the_blocking_face_keeps_the_same_promise(cluster: Cluster, named: Named) -> None:
+def test_the_blocking_client_has_the_same_delivery_guarantees(
+    cluster: Cluster, named: Named
+) -> None:
     ann, ben = named("ann"), named("ben")
     sent = [f"message {number}" for number in range(60)]
     with (
@@ -117,7 +119,7 @@ def test_the_blocking_face_keeps_the_same_promise(cluster: Cluster, named: Named
     assert seen == sent
 
 
-def test_a_frozen_node_is_left_when_it_owes_an_answer(
+def test_a_pending_request_fails_over_from_a_frozen_node(
     cluster: Cluster, named: Named, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert connection.QUIET_S + connection.PROBE_S < 2
@@ -148,7 +150,7 @@ with Client(sys.argv[1].split(","), token=sys.argv[2], store=sys.argv[3]) as cli
 """
 
 
-def test_what_a_killed_program_had_written_is_sent_once_by_the_next(
+def test_the_outbox_is_sent_once_after_a_crash(
     cluster: Cluster, named: Named, tmp_path: Path
 ) -> None:
     ann, ben = named("ann"), named("ben")
@@ -179,7 +181,7 @@ def test_what_a_killed_program_had_written_is_sent_once_by_the_next(
     assert notes in (list(range(next_number)), list(range(next_number + 1)))
 
 
-def test_a_store_goes_on_where_it_was_and_serves_one_user_only(
+def test_a_store_resumes_its_position_and_rejects_other_users(
     cluster: Cluster, named: Named, tmp_path: Path
 ) -> None:
     ann, ben = named("ann"), named("ben")
@@ -200,7 +202,7 @@ def test_a_store_goes_on_where_it_was_and_serves_one_user_only(
         client.next(10)
 
 
-def test_a_new_device_may_begin_with_what_is_new(cluster: Cluster, named: Named) -> None:
+def test_a_new_device_can_skip_the_backlog(cluster: Cluster, named: Named) -> None:
     ann, ben = named("ann"), named("ben")
     for number in range(10):
         cluster.backend.send(f"old {number}", sender=ben, to=ann)
@@ -256,7 +258,7 @@ def test_messages_answer_mention_and_are_reacted_to(cluster: Cluster, named: Nam
         assert first.next(10) == ReactionItem(5, room, 1, ben, "+1", on=False, total=0)
 
 
-def test_who_runs_a_group_names_it_mutes_and_bans(cluster: Cluster, named: Named) -> None:
+def test_a_group_owner_renames_mutes_and_bans(cluster: Cluster, named: Named) -> None:
     ann, ben = named("ann"), named("ben")
     with (
         Client(cluster.addresses, token=cluster.token_of(ann)) as first,
@@ -310,7 +312,7 @@ def test_people_have_names_and_contacts_and_block_each_other(
             first.send("hi", to=ben)
 
 
-def test_the_second_program_with_a_devices_name_takes_the_place_of_the_first(
+def test_a_second_client_with_the_same_device_id_replaces_the_first(
     cluster: Cluster, named: Named
 ) -> None:
     token = cluster.token_of(named("ann"))

@@ -1,4 +1,4 @@
-"""The package as others get it: installed away from the checkout, where it does its main job."""
+"""Installs the package outside the checkout, and runs a smoke test."""
 
 from __future__ import annotations
 

@@ -31,18 +31,18 @@ def test_the_webhook_bot_answers_a_streamed_question_once_it_has_ended(
     example = (DOCS / "events.md").read_text().split("```python\n")[-1].split("```")[0]
     exec(example, bot)  # noqa: S102 - the project's own manual
     backend, ann = cluster.backend, named("ann")
-    place = backend.events().next
+    cursor = backend.events().next
 
     def replies() -> list[str]:
-        nonlocal place
+        nonlocal cursor
         # A follower's feed may lag behind a write that the same node has answered.
-        page = backend.request("GET", f"/v1/events?after={place}&conversation={chat}&wait=20s")
+        page = backend.request("GET", f"/v1/events?after={cursor}&conversation={chat}&wait=20s")
         assert page["events"]
-        place = page["next"]
+        cursor = page["next"]
         return [reply["body"] for reply in bot["respond"](page["events"])["replies"]]
 
     chat = backend.act(ann, "send", to=named("bot"), streaming=True)["conversation"]
     assert replies() == []
-    for body, due in [("why?", ["You said: why?"]), ("edited", [])]:
+    for body, expected in [("why?", ["You said: why?"]), ("edited", [])]:
         backend.act(ann, "edit", conversation=chat, seq=1, body=body)
-        assert replies() == due
+        assert replies() == expected

@@ -24,7 +24,7 @@ from roost_im import (
     Terms,
 )
 
-ROW: Json = {
+SUMMARY: Json = {
     "id": "g",
     "kind": "group",
     "name": "Dinner",
@@ -35,7 +35,7 @@ ROW: Json = {
     "last": None,
     "member_count": 3,
 }
-SHOWN: Json = {
+DETAILS: Json = {
     "picture": "https://shop.example/dinner.png",
     "data": {"color": "red"},
     "version": 4,
@@ -47,9 +47,9 @@ SHOWN: Json = {
     "marked_unread": True,
     "cleared_to": 5,
 }
-ANSWERS: dict[str, Json] = {
+RESPONSES: dict[str, Json] = {
     "change_conversation": {"version": 4, "done": False},
-    "conversation": {"conversation": {**ROW, **SHOWN}, "banned": ["mallory"]},
+    "conversation": {"conversation": {**SUMMARY, **DETAILS}, "banned": ["mallory"]},
     "unread": {"unread": 12},
     "reactions": {"reactions": [{"user": "ben", "texts": ["+1"]}], "more": True, "next": "ben"},
     "profiles": {"ben": {"name": "Ben"}},
@@ -58,17 +58,17 @@ ANSWERS: dict[str, Json] = {
 TERMS = Terms(write="admins", history="joined")
 
 
-def test_each_call_asks_what_the_protocol_has_and_gives_what_it_answers() -> None:
+def test_each_call_sends_its_request_and_parses_the_response() -> None:
     people = [f"user-{number}" for number in range(101)]
 
     def calls(client: AsyncClient) -> list[tuple[Awaitable[Any], Any, str, Json]]:
         """Each call, with its expected result and request."""
         bens = {"conversation": "g", "user": "ben"}
-        place = {"conversation": "g", "seq": 7}
+        message_ref = {"conversation": "g", "seq": 7}
         shown = Conversation(
-            **{name: ROW[name] for name in ROW if name != "last"},
+            **{name: SUMMARY[name] for name in SUMMARY if name != "last"},
             last=None,
-            **{**SHOWN, "terms": TERMS, "pins": (7,)},
+            **{**DETAILS, "terms": TERMS, "pins": (7,)},
             banned=("mallory",),
         )
         return [
@@ -76,7 +76,7 @@ def test_each_call_asks_what_the_protocol_has_and_gives_what_it_answers() -> Non
                 client.change_conversation("g", version=3, name="", terms=TERMS),
                 Changed(4, done=False),
                 "change_conversation",
-                {"conversation": "g", "version": 3, "name": "", "terms": SHOWN["terms"]},
+                {"conversation": "g", "version": 3, "name": "", "terms": DETAILS["terms"]},
             ),
             (client.conversation("g"), shown, "conversation", {"conversation": "g"}),
             (client.unread(), 12, "unread", {}),
@@ -94,12 +94,12 @@ def test_each_call_asks_what_the_protocol_has_and_gives_what_it_answers() -> Non
                 {**bens, "until_ms": 5, "on": True},
             ),
             (client.ban("g", "ben", on=False), None, "ban", {**bens, "on": False}),
-            (client.pin("g", 7), None, "pin", {**place, "on": True}),
+            (client.pin("g", 7), None, "pin", {**message_ref, "on": True}),
             (
                 client.reactions("g", 7, limit=1),
                 Page([Reacting("ben", ("+1",))], more=True, next="ben"),
                 "reactions",
-                {**place, "limit": 1},
+                {**message_ref, "limit": 1},
             ),
             (client.set_profile(name="Ann"), None, "set_profile", {"name": "Ann"}),
             (
@@ -124,7 +124,7 @@ def test_each_call_asks_what_the_protocol_has_and_gives_what_it_answers() -> Non
 
     async def run() -> None:
         async with (
-            FakeNode(lambda operation, _: ANSWERS.get(operation)) as node,
+            FakeNode(lambda operation, _: RESPONSES.get(operation)) as node,
             AsyncClient(node.address, token="t") as client,
         ):
             for call, answer, operation, fields in calls(client):
@@ -157,7 +157,7 @@ def test_changed_conversations_and_relations_are_items() -> None:
     asyncio.run(run())
 
 
-def test_who_is_too_fast_waits_as_the_node_asks_and_stays_there() -> None:
+def test_a_rate_limited_client_backs_off_without_failing_over() -> None:
     slower: Json = {"code": "rate_limited", "message": "", "retry": True, "retry_after_ms": 100}
     refusals = [slower] * 5
     script: dict[str, Callable[[], Json | None]] = {

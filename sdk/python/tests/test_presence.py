@@ -27,7 +27,7 @@ class RacingLink:
             self.notices.pushed({"presence": {**phone, "online": self.pushed}})
         return {"ben": [phone] if self.answered else []}
 
-    async def told(self) -> list[bool]:
+    async def reported(self) -> list[bool]:
         self.notices.waiting.stop()
         return [it.online async for it in self.notices.waiting.read() if isinstance(it, Presence)]
 
@@ -40,7 +40,7 @@ def test_the_response_after_a_reconnect_does_not_undo_a_push(online: bool) -> No
         await link.notices.watch(["ben"])
         link.pushed = online
         await link.notices.watch_again()
-        assert await link.told() == [online]
+        assert await link.reported() == [online]
 
     asyncio.run(run())
 
@@ -52,6 +52,6 @@ def test_the_first_response_does_not_hide_a_return_between_connections() -> None
         await link.notices.watch(["ben"])
         link.pushed = None
         await link.notices.watch_again()
-        assert await link.told() == [False, True]
+        assert await link.reported() == [False, True]
 
     asyncio.run(run())

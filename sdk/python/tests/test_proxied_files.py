@@ -1,4 +1,4 @@
-"""Transfers through a proxy before a real node, which refuses, drops and changes requests."""
+"""Transfers through a proxy in front of a real node, which refuses, drops and changes requests."""
 
 from __future__ import annotations
 

@@ -38,7 +38,7 @@ def test_an_item_may_stand_for_many_sequences() -> None:
             FakeNode(lambda *_: None) as node,
             AsyncClient(node.address, token="t") as client,
         ):
-            assert (await node.until_asked("connect"))["count"] is True
+            assert (await node.wait_for_request("connect"))["count"] is True
             summed = {"seq": 50, "kind": "expired", "count": 49}
             new = {"seq": 150, "kind": "message", "count": 100, "conversation": "c-1"}
             items = [message(1, "one"), summed, new, message(151, "last")]
@@ -51,13 +51,13 @@ def test_an_item_may_stand_for_many_sequences() -> None:
             # A gap, however, ends the connection. The next one resumes after the last item.
             skipped = [message(153, "after a hole")]
             await node.push(items={"items": skipped, "tail": 153, "applied": 6, "mark": "m3"})
-            again = await node.until_asked("connect", 2)
+            again = await node.wait_for_request("connect", 2)
             assert (again["after"], again["mark"], again["applied"]) == (151, "m2", 6)
 
     asyncio.run(run())
 
 
-def test_after_a_restore_all_comes_anew_and_old_sequences_are_forgotten() -> None:
+def test_a_restore_redelivers_the_queue_and_resets_the_position() -> None:
     def script(operation: str, _: Json) -> Json | None:
         if operation == "connect":
             return connected(resumed=False, restored=True, head=3, tail=3, mark="new", applied=2)
@@ -70,14 +70,14 @@ def test_after_a_restore_all_comes_anew_and_old_sequences_are_forgotten() -> Non
             FakeNode(script) as node,
             AsyncClient(node.address, token="t", store=store) as client,
         ):
-            first = await node.until_asked("connect")
+            first = await node.wait_for_request("connect")
             assert (first["after"], first["mark"], first["applied"]) == (900, "old", 70)
             assert await client.next() == Skipped(3, restored=True)
             items = [message(3, "from the backup")]
             await node.push(items={"items": items, "tail": 3, "applied": 3, "mark": "new"})
             assert isinstance(await client.next(), MessageItem)
             await node.push(closing={"code": "too_slow", "message": "", "reconnect": True})
-            again = await node.until_asked("connect", 2)
+            again = await node.wait_for_request("connect", 2)
             assert (again["after"], again["mark"], again["applied"]) == (3, "new", 3)
             assert await client.next() == Skipped(3, restored=True)
         assert store.position() == Position(2, "new", 2)
@@ -85,7 +85,7 @@ def test_after_a_restore_all_comes_anew_and_old_sequences_are_forgotten() -> Non
     asyncio.run(run())
 
 
-def test_after_a_restore_nothing_that_waited_hits_the_message_with_its_seq() -> None:
+def test_after_a_restore_no_pending_request_targets_a_reused_seq() -> None:
     def script(operation: str, _: Json) -> Json | None:
         if operation == "connect":
             return connected(resumed=False, restored=True, mark="new")
@@ -153,7 +153,7 @@ def test_past_the_dedup_window_a_message_is_looked_for_before_it_is_sent_again()
     asyncio.run(run())
 
 
-def test_what_is_put_off_is_repeated_in_order_and_what_is_refused_is_told() -> None:
+def test_transient_errors_are_retried_in_order_and_permanent_ones_raised() -> None:
     answers = itertools.chain(
         [{"code": "overloaded", "message": "", "retry": True, "retry_after_ms": 200}],
         [{"code": "deadline_exceeded", "message": "", "retry": True}],
@@ -202,7 +202,7 @@ def test_a_request_right_after_the_cut_of_its_connection_goes_to_the_next_one() 
             connection._socket.transport.abort()
             await asyncio.sleep(0)
             await client.typing("d-1")
-            await node.until_asked("connect", 2)
+            await node.wait_for_request("connect", 2)
 
     before = signal.signal(signal.SIGALRM, hangs)
     signal.alarm(20)
@@ -233,7 +233,7 @@ def test_a_program_ends_though_its_client_waits_for_a_token() -> None:
     subprocess.run([sys.executable, "-c", END_WHILE_ASKING], timeout=30, check=True)
 
 
-def test_a_token_that_ended_is_renewed_and_one_that_cannot_be_ends_the_client() -> None:
+def test_an_expired_token_is_renewed_or_closes_the_client() -> None:
     ends = {"code": "unauthorized", "message": "the token has ended", "reconnect": False}
     tokens = iter(["", "first", "second"])
 
@@ -246,7 +246,7 @@ def test_a_token_that_ended_is_renewed_and_one_that_cannot_be_ends_the_client() 
             async with AsyncClient(node.address, token=fresh) as client:
                 await client.user()
                 await node.push(closing=ends)
-                assert (await node.until_asked("connect", 2))["token"] == "second"
+                assert (await node.wait_for_request("connect", 2))["token"] == "second"
             async with AsyncClient(node.address, token="fixed") as client:
                 await client.user()
                 await node.push(closing=ends)
@@ -264,7 +264,7 @@ def test_closing_at_any_moment_of_connecting_leaves_no_connection() -> None:
                     for _ in range(turns):
                         await asyncio.sleep(0)
                     was_connected = client._link.up
-                await node.until_alone()
+                await node.wait_for_disconnect()
                 if was_connected:
                     return
 

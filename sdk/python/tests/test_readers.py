@@ -19,13 +19,13 @@ def test_readers_are_counted_and_paged(cluster: Cluster, named: Callable[[str], 
         room = client.create_conversation([ann, cleo, dan])
         backend.send("lunch?", sender=ann, conversation=room)
         client.read(room, 1)
-        askers: list[Client | Backend] = [client, backend]
-        for asker in askers:
-            assert asker.readers(room, 1) == ReadersPage(1, 2, [ben], more=False, next=None)
-            first = asker.readers(room, 1, unread=True, limit=1)
+        callers: list[Client | Backend] = [client, backend]
+        for caller in callers:
+            assert caller.readers(room, 1) == ReadersPage(1, 2, [ben], more=False, next=None)
+            first = caller.readers(room, 1, unread=True, limit=1)
             assert first == ReadersPage(1, 2, [cleo], more=True, next=cleo)
-            assert asker.readers(room, 1, unread=True, after=first.next).users == [dan]
+            assert caller.readers(room, 1, unread=True, after=first.next).users == [dan]
             with pytest.raises(NotFound):
-                asker.readers(room, 2)
+                caller.readers(room, 2)
         with pytest.raises(NotAMember):
             backend.readers(room, 1, user=named("eve"))

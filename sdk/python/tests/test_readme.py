@@ -38,30 +38,30 @@ def test_the_examples_of_the_readme_work_as_they_stand(cluster: Cluster, tmp_pat
             "ROOST_BACKEND_TOKEN": cluster.token("shop", "--backend"),
         }
 
-    answering = subprocess.Popen([sys.executable, "-c", bot], env=environment("echo"))
+    bot_process = subprocess.Popen([sys.executable, "-c", bot], env=environment("echo"))
     try:
-        said = run(client, "alice")
-        assert said == "alice Are you there?\necho You said: Are you there?\n"
+        output = run(client, "alice")
+        assert output == "alice Are you there?\necho You said: Are you there?\n"
         assert run(client_of_asyncio, "bob") == "You said: And now?\n"
         assert "Member(user='alice', role='owner'" in run(backend, "alice")
         assert run(search, "erin") == "erin ['北京', 'Deploying']\n"
     finally:
-        answering.terminate()
-        answering.wait()
+        bot_process.terminate()
+        bot_process.wait()
 
-    answering = subprocess.Popen([sys.executable, "-c", streaming_bot], env=environment("loud"))
+    bot_process = subprocess.Popen([sys.executable, "-c", streaming_bot], env=environment("loud"))
     try:
         chat = cluster.backend.send("one two", sender="dora", to="loud").conversation
         until("the reply", lambda: cluster.backend.history(chat).items[-1].text == "ONE TWO ")
     finally:
-        answering.terminate()
-        answering.wait()
+        bot_process.terminate()
+        bot_process.wait()
 
     (tmp_path / "plan.txt").write_text("the plan")
-    answering = subprocess.Popen([sys.executable, "-c", bot_with_files], env=environment("shout"))
+    bot_process = subprocess.Popen([sys.executable, "-c", bot_with_files], env=environment("shout"))
     try:
         assert run(files, "carol") == "0 of 8\n8 of 8\n"
         assert (tmp_path / "reply.txt").read_text() == "THE PLAN"
     finally:
-        answering.terminate()
-        answering.wait()
+        bot_process.terminate()
+        bot_process.wait()

@@ -76,23 +76,23 @@ def serving(cluster: Cluster, user: str, handler: Handler, first: int = 0) -> It
 def stored(cluster: Cluster, chat: str, count: int) -> list[Message]:
     """A conversation's messages, once it has so many and none is streaming."""
 
-    def look() -> list[Message] | None:
+    def poll() -> list[Message] | None:
         found = cluster.backend.history(chat).items
         return found if len(found) >= count and not any(one.streaming for one in found) else None
 
-    return until(f"{count} messages are stored", look)
+    return until(f"{count} messages are stored", poll)
 
 
 def shown(cluster: Cluster, user: str, chat: str, seq: int, text: str) -> None:
     """Waits until a message is streaming with this text."""
 
-    def look() -> bool:
+    def poll() -> bool:
         with suppress(NotFound):
             found = cluster.backend.act(user, "partial", conversation=chat, seq=seq)
             return bool(found["streaming"] and found["body"] == text)
         return False
 
-    until(f"{text!r} is shown", look)
+    until(f"{text!r} is shown", poll)
 
 
 def test_members_see_a_reply_grow_and_other_conversations_do_not_wait(

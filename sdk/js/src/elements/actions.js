@@ -24,7 +24,7 @@ import { openReport } from './report.js'
 
 const REACTIONS = '👍 ❤️ 😂 🎉 😮 😢 🙏 👏 🔥 👀 ✅ 🤔 💯 👎'.split(' ')
 /** How many characters of a message the recall confirmation quotes. */
-const QUOTED = 120
+const MAX_QUOTE_LENGTH = 120
 
 /** @param {Context} context @param {Pane} pane @param {Shown} shown @returns {import('./menu.js').Toggle[]} */
 export function reactionsFor({ client, host, say }, pane, { message, facts }) {
@@ -53,7 +53,7 @@ export function actionsFor(context, pane, shown) {
   }
   const recall = () => {
     const letters = [...textOf(context, shown.message)]
-    const body = letters.slice(0, QUOTED).join('') + (letters.length > QUOTED ? '…' : '')
+    const body = letters.slice(0, MAX_QUOTE_LENGTH).join('') + (letters.length > MAX_QUOTE_LENGTH ? '…' : '')
     confirm(
       context,
       { title: say('recallTitle'), text: say('recallText', { body }), action: say('recall') },

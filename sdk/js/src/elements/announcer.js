@@ -7,13 +7,13 @@ import { textOf } from './facts.js'
 /** In a burst, such as after being offline, only this many of the newest announcements are kept. */
 const MAX_ANNOUNCEMENTS = 3
 /** How long an announcement stays in the page, in milliseconds. */
-const KEPT = 10_000
+const CLEAR_AFTER_MS = 10_000
 
 /**
  * @param {import('./context.js').Context} context
- * @param {(conversation: string) => boolean} isWanted whether this element announces that conversation's events
+ * @param {(conversation: string) => boolean} shouldAnnounce whether this element announces that conversation's events
  */
-export function announcer(context, isWanted) {
+export function announcer(context, shouldAnnounce) {
   const { client, say, nameOf } = context
   const element = el('div', { class: 'hidden-text', 'aria-live': 'polite' })
   /** Messages that are announced when their text is complete. @type {Set<string>} */
@@ -23,13 +23,13 @@ export function announcer(context, isWanted) {
 
   /** @param {string} conversation @param {() => string} text */
   const announce = (conversation, text) => {
-    if (context.host.attribute('quiet') !== null || !isWanted(conversation)) return
+    if (context.host.attribute('quiet') !== null || !shouldAnnounce(conversation)) return
     element.append(el('p', {}, text()))
     if (element.childElementCount > MAX_ANNOUNCEMENTS) element.firstChild?.remove()
     clearTimeout(timer)
-    timer = setTimeout(() => element.replaceChildren(), KEPT)
+    timer = setTimeout(() => element.replaceChildren(), CLEAR_AFTER_MS)
   }
-  const said = (/** @type {import('../types.js').Message} */ message) =>
+  const announceMessage = (/** @type {import('../types.js').Message} */ message) =>
     announce(message.conversation, () =>
       say('said', { name: nameOf(message.sender), body: textOf(context, message) }),
     )
@@ -40,10 +40,11 @@ export function announcer(context, isWanted) {
     () => clearTimeout(timer),
     on('message', (message) => {
       if (message.streaming) streaming.add(`${message.conversation} ${message.seq}`)
-      else if (!message.silent) said(message)
+      else if (!message.silent) announceMessage(message)
     }),
     on('edit', (message) => {
-      if (!message.streaming && streaming.delete(`${message.conversation} ${message.seq}`)) said(message)
+      if (!message.streaming && streaming.delete(`${message.conversation} ${message.seq}`))
+        announceMessage(message)
     }),
     on('reaction', ({ conversation, user, text, on }) => {
       if (on && user !== client.user)

@@ -20,18 +20,18 @@ import { claims, userOf } from '../token.js'
 /** The timeout for fetching a token from the token URL. */
 const TOKEN_TIMEOUT_MS = 15_000
 
-/** @type {Set<Shared>} */
+/** @type {Set<SharedClient>} */
 const open = new Set()
 
-class Shared {
+class SharedClient {
   /** The static tokens currently set on the elements that share this client. @type {Set<string>} */
   offered = new Set()
   /** @type {Set<string>} */
   #refused = new Set()
-  #given = ''
+  #currentToken = ''
   /** The user of the first token. @type {string | undefined} */
   #user
-  #replaced
+  #onReplaced
   /** @type {Problem | undefined} */
   problem
   /** Whether the token URL now refuses a user that it served before. An outage leaves this unchanged. */
@@ -42,24 +42,24 @@ class Shared {
    * @param {() => void} replaced its elements need another client
    */
   constructor(key, nodes, { cluster, token, url }, user, replaced) {
-    this.#replaced = replaced
+    this.#onReplaced = replaced
     this.key = key
     this.source = typeof token === 'function' ? token : undefined
-    const ask = this.source ?? (() => fetchToken(url ?? '', () => this.#answered(true)))
-    const next = user ? () => this.#fixed() : () => this.#ask(ask)
+    const getToken = this.source ?? (() => fetchToken(url ?? '', () => this.#setSignedOut(true)))
+    const next = user ? () => this.#pickStaticToken() : () => this.#requestToken(getToken)
     this.client = openSuccessor(
       { nodes, name: cluster ?? undefined, user, token: next },
       token ? '' : (url ?? ''),
     )
     /** Notices a sign-in as somebody else, without waiting until the token expires. */
-    this.recheck = async () => user || this.#checkUser(await ask())
+    this.recheck = async () => user || this.#checkUser(await getToken())
   }
 
   /** @param {boolean} isRefused */
-  #answered = (isRefused) => {
+  #setSignedOut = (isRefused) => {
     if (!this.#user || isRefused === this.isSignedOut) return
     this.isSignedOut = isRefused
-    this.#replaced()
+    this.#onReplaced()
   }
 
   /**
@@ -71,15 +71,15 @@ class Shared {
     return (
       !token ||
       this.client.status.value.state !== 'closed' ||
-      token === this.#given ||
+      token === this.#currentToken ||
       this.#refused.has(token)
     )
   }
 
   /** The longest-lived token that no node has refused. Without one, the client stops trying. */
-  #fixed() {
+  #pickStaticToken() {
     const { error } = this.client.status.value
-    if (error?.code === 'unauthorized') this.#refused.add(this.#given)
+    if (error?.code === 'unauthorized') this.#refused.add(this.#currentToken)
     const usable = [...this.offered].filter((token) => !this.#refused.has(token))
     const [token] = usable.sort((one, other) => claims(other, web).exp - claims(one, web).exp)
     if (!token) {
@@ -87,7 +87,7 @@ class Shared {
       this.client.close()
       throw new Error('no token is left')
     }
-    this.#given = token
+    this.#currentToken = token
     return token
   }
 
@@ -96,18 +96,18 @@ class Shared {
    * @param {string} token
    */
   #checkUser(token) {
-    const now = userOf(token)
-    this.#user ??= now
-    if (now === this.#user) this.#answered(false)
-    if (!now || now === this.#user || !open.delete(this)) return
+    const tokenUser = userOf(token)
+    this.#user ??= tokenUser
+    if (tokenUser === this.#user) this.#setSignedOut(false)
+    if (!tokenUser || tokenUser === this.#user || !open.delete(this)) return
     handOver(this.client)
-    this.#replaced()
+    this.#onReplaced()
   }
 
-  /** @param {() => string | Promise<string>} ask */
-  async #ask(ask) {
+  /** @param {() => string | Promise<string>} getToken */
+  async #requestToken(getToken) {
     try {
-      const token = await ask()
+      const token = await getToken()
       if (!userOf(token)) throw new Error('the answer is not a JWT')
       this.#checkUser(token)
       this.problem = undefined
@@ -151,7 +151,7 @@ function sourceFor(settings, replaced) {
   const source = typeof token === 'function' ? token : undefined
   const shared =
     [...open].find((one) => one.key === key && one.source === source && one.takes(fixed)) ??
-    new Shared(key, nodes, settings, user, replaced)
+    new SharedClient(key, nodes, settings, user, replaced)
   open.add(shared)
   if (fixed) shared.offered.add(fixed)
   return shared

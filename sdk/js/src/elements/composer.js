@@ -37,7 +37,7 @@ export class Composer {
   #tray
   #mentions
   /** @type {Place | undefined} */
-  #place
+  #destination
   /**
    * The voice recording in progress. `attached` resolves with whether it produced a file for the attachment tray.
    * @type {{ recording: Recording, attached: Promise<boolean> } | undefined}
@@ -52,14 +52,14 @@ export class Composer {
     this.#actions = actions
     this.#tray = new Tray(context, () => this.input.focus())
     this.#mentions = new Mentions(context, this.input, (user, name) => {
-      this.#set({ mentions: [...(this.#written.mentions ?? []), [user, name]], body: this.input.value })
+      this.#set({ mentions: [...(this.#draftValue.mentions ?? []), [user, name]], body: this.input.value })
     })
     this.element.onsubmit = (event) => {
       event.preventDefault()
       this.#submit()
     }
-    this.input.oninput = () => this.#typed()
-    this.input.onkeydown = (event) => this.#pressed(event)
+    this.input.oninput = () => this.#onInput()
+    this.input.onkeydown = (event) => this.#onKeyDown(event)
     for (const [target, type] of /** @type {const} */ ([
       [document, 'visibilitychange'],
       [window, 'focus'],
@@ -69,29 +69,29 @@ export class Composer {
     }
   }
 
-  get #written() {
-    return this.#place?.draft.value ?? {}
+  get #draftValue() {
+    return this.#destination?.draft.value ?? {}
   }
 
   get isEditing() {
-    return Boolean(this.#written.edit)
+    return Boolean(this.#draftValue.edit)
   }
 
   /**
    * Switches to another draft, or none. A running recording stops, and is attached to the previous draft.
-   * @param {Place} [place]
+   * @param {Place} [destination]
    */
-  open(place) {
-    const old = this.#place
-    this.#place = place
-    if (place?.draft === old?.draft) return
+  open(destination) {
+    const old = this.#destination
+    this.#destination = destination
+    if (destination?.draft === old?.draft) return
     if (old?.draft.value.edit && old.draft.value.edit.body === undefined) old.draft.set({ edit: undefined })
     this.stopRecording()
     this.#mentions.close()
-    place?.draft.loaded.then(this.#context.changed).then(this.#refresh)
+    destination?.draft.loaded.then(this.#context.changed).then(this.#refresh)
   }
 
-  #refresh = () => this.#place?.draft.refresh().then(this.#context.changed)
+  #refresh = () => this.#destination?.draft.refresh().then(this.#context.changed)
 
   close() {
     this.#voice?.recording.discard()
@@ -101,16 +101,16 @@ export class Composer {
 
   /** @param {string} placeholder @param {string} name of the field, for screen readers */
   draw(placeholder, name) {
-    if (!this.#place) return
+    if (!this.#destination) return
     const context = this.#context
     const { say } = context
     const { input } = this
-    const { draft } = this.#place
+    const { draft } = this.#destination
     this.#fill()
-    const [about, recording, { edit }] = [this.#about(draft), this.#voice?.recording, draft.value]
+    const [statusText, recording, { edit }] = [this.#statusText(draft), this.#voice?.recording, draft.value]
     if (input.placeholder !== placeholder) input.placeholder = placeholder
     if (input.ariaLabel !== name) input.ariaLabel = name
-    input.ariaDescription = about || null
+    input.ariaDescription = statusText || null
     input.enterKeyHint = isTouch() ? 'enter' : 'send'
     input.readOnly = draft.isBusy && Boolean(edit)
     input.hidden = Boolean(recording)
@@ -127,11 +127,11 @@ export class Composer {
     render(this.element, [
       this.#mentions.draw(),
       h('p', { class: 'failure', role: 'alert' }, draft.failure),
-      about &&
+      statusText &&
         h(
           'div',
           { class: 'about' },
-          h('span', {}, about),
+          h('span', {}, statusText),
           button(say('cancel'), () => void this.#cancel(), { class: 'button quiet' }),
         ),
       this.#tray.draw(draft),
@@ -185,14 +185,14 @@ export class Composer {
 
   /** Adds a refused message to the draft. Resolves with whether it did. @param {Message} message */
   async restore(message) {
-    const draft = this.#place?.draft
+    const draft = this.#destination?.draft
     await draft?.loaded
     const local = localFiles(message)
     const contents = await Promise.all(local.map((file) => this.#context.client.files.blob(file)))
-    if (!draft || draft !== this.#place?.draft || !this.#isFree()) return false
+    if (!draft || draft !== this.#destination?.draft || !this.#isFree()) return false
     for (const [at, { name, content_type: type, duration_ms }] of local.entries())
       this.#tray.upload(draft, new File([contents[at]], name, { type }), duration_ms)
-    const both = joined(this.#written, {
+    const both = joined(this.#draftValue, {
       body: message.body,
       answered: message.reply_to,
       files: message.files?.filter((file) => !isLocal(file)),
@@ -204,8 +204,8 @@ export class Composer {
 
   /** Adds files to the next message. @param {File[]} files */
   attach(files) {
-    if (!this.#place || this.element.hidden || !this.#isFree()) return
-    this.#tray.add(this.#place.draft, files)
+    if (!this.#destination || this.element.hidden || !this.#isFree()) return
+    this.#tray.add(this.#destination.draft, files)
     // An edit cannot add files.
     this.#begin({ edit: undefined })
   }
@@ -225,7 +225,7 @@ export class Composer {
   }
 
   /** @param {import('./draft.js').Written} change */
-  #set(change, draft = this.#place?.draft) {
+  #set(change, draft = this.#destination?.draft) {
     if (!draft) return
     draft.failure = ''
     draft.set(change)
@@ -242,7 +242,7 @@ export class Composer {
 
   /** Whether another action may start without losing an unsaved edit. An unsaved edit causes a warning. */
   #isFree() {
-    const draft = this.#place?.draft
+    const draft = this.#destination?.draft
     if (!draft || draft.isBusy) return false
     if (draft.value.edit?.body === undefined) return true
     draft.failure = this.#context.say('finishEdit')
@@ -252,7 +252,7 @@ export class Composer {
 
   /** Copies the draft's text into the field, unless the text came from the field. */
   #fill() {
-    const { edit, body = '' } = this.#written
+    const { edit, body = '' } = this.#draftValue
     const edited = edit && this.#actions.find(edit.seq)
     if (edited === null && edit?.body === undefined) this.#set({ edit: undefined })
     const text = edit ? (edit.body ?? edited?.body ?? '') : body
@@ -262,7 +262,7 @@ export class Composer {
   }
 
   /** @param {Draft} draft */
-  #about({ value, isBusy }) {
+  #statusText({ value, isBusy }) {
     const context = this.#context
     const { say, nameOf } = context
     if (value.edit) return say(isBusy ? 'saving' : 'editing')
@@ -272,8 +272,8 @@ export class Composer {
     return say('answering', { name: nameOf(answered.sender), body: textOf(context, answered) })
   }
 
-  #typed() {
-    const [body, row, { edit, mentions }] = [this.input.value, this.#actions.row(), this.#written]
+  #onInput() {
+    const [body, row, { edit, mentions }] = [this.input.value, this.#actions.row(), this.#draftValue]
     this.#text = body
     this.#set(
       edit
@@ -287,7 +287,7 @@ export class Composer {
   }
 
   /** @param {KeyboardEvent} event */
-  #pressed(event) {
+  #onKeyDown(event) {
     if (isComposing(event)) return
     if (!this.#mentions.pressed(event)) {
       const sends = event.ctrlKey || event.metaKey || (!event.shiftKey && !isTouch())
@@ -301,9 +301,9 @@ export class Composer {
 
   /** Cancels an edit or a reply, or else leaves a thread. Returns whether there was one. */
   #cancel() {
-    const { edit, answered } = this.#written
+    const { edit, answered } = this.#draftValue
     if (!edit && !answered) return this.#actions.leave()
-    if (edit && this.#place) this.#place.draft.isBusy = false
+    if (edit && this.#destination) this.#destination.draft.isBusy = false
     this.#begin(edit ? { edit: undefined } : { answered: undefined })
     return true
   }
@@ -339,9 +339,9 @@ export class Composer {
   }
 
   async #submit() {
-    const place = this.#place
-    if (!place || !this.#canSubmit(place.draft)) return
-    const { draft } = place
+    const destination = this.#destination
+    if (!destination || !this.#canSubmit(destination.draft)) return
+    const { draft } = destination
     const { edit } = draft.value
     // An edit that was cancelled meanwhile no longer owns the field.
     const isCurrent = () => draft.value.edit === edit
@@ -351,7 +351,7 @@ export class Composer {
     draft.failure = ''
     draft.isBusy = true
     try {
-      await (edit ? this.#save(draft, edit) : this.#send(place))
+      await (edit ? this.#save(draft, edit) : this.#send(destination))
     } catch (error) {
       draft.failure = this.#context.why(error)
     }
@@ -399,7 +399,7 @@ export class Composer {
 
     // Restore the target if `beforeSend` dropped it, or the send would fail where the user cannot see it.
     const addressed = chosen.to || chosen.conversation ? chosen : Object.assign({}, chosen, address)
-    const accepted = this.#actions.send(addressed, draft === this.#place?.draft)
+    const accepted = this.#actions.send(addressed, draft === this.#destination?.draft)
     // Unfinished uploads stay in the tray until the outbox has their files. A text leaves the field at once.
     if (files.some(({ id }) => !id)) await accepted
     accepted.catch((error) => {

@@ -13,13 +13,13 @@ import { searchable } from './searchable.js'
 /** @typedef {import('../types.js').Conversation} Conversation */
 
 /** The names that the page's `findPeople` gave, which all elements of a client share. @type {WeakMap<object, Map<string, string>>} */
-const found = new WeakMap()
+const namesByClient = new WeakMap()
 
 /** Matches the placeholder ID of a deleted user. */
 const DELETED = /^deleted-[\da-f]+$/
 
 /** How long the UI waits for a queued write to be refused, when online and when offline. */
-const [ANSWER_MS, OFFLINE_MS] = [2_000, 200]
+const [ONLINE_MS, OFFLINE_MS] = [2_000, 200]
 
 export class Context {
   /** @type {(() => void)[]} */
@@ -33,7 +33,7 @@ export class Context {
    * Extra elements, such as dialogs, that are redrawn with the view while they are in the document.
    * @type {Map<Element, () => void>}
    */
-  #followers = new Map()
+  #extraViews = new Map()
   #avatars
   #isStale = false
   isClosed = false
@@ -47,8 +47,8 @@ export class Context {
     this.#avatars = new Avatars(client, this.changed)
     this.outlets = new Outlets(host)
     /** @type {Map<string, string>} */
-    this.foundNames = found.get(client) ?? new Map()
-    found.set(client, this.foundNames)
+    this.foundNames = namesByClient.get(client) ?? new Map()
+    namesByClient.set(client, this.foundNames)
     this.searchable = searchable(client)
     this.own(this.searchable.subscribe(this.changed))
   }
@@ -61,7 +61,7 @@ export class Context {
     const ended = () => true
     if (
       await within(
-        this.client.status.value.state === 'online' ? ANSWER_MS : OFFLINE_MS,
+        this.client.status.value.state === 'online' ? ONLINE_MS : OFFLINE_MS,
         write.then(ended, ended),
       )
     )
@@ -94,9 +94,9 @@ export class Context {
       this.#isStale = false
       if (this.isClosed) return
       this.host.view?.draw()
-      for (const [element, draw] of this.#followers) {
+      for (const [element, draw] of this.#extraViews) {
         if (element.isConnected) draw()
-        else this.#followers.delete(element)
+        else this.#extraViews.delete(element)
       }
       this.outlets.sweep()
     })
@@ -107,7 +107,7 @@ export class Context {
    * @param {Element} element @param {() => void} draw
    */
   follow(element, draw) {
-    this.#followers.set(element, draw)
+    this.#extraViews.set(element, draw)
     draw()
   }
 

@@ -52,7 +52,7 @@ export function ask(context, { title, action, fields, isDestructive }, act, done
 }
 
 /**
- * Asks before something that cannot be undone.
+ * A confirmation dialog for an irreversible action.
  * @param {Context} context @param {{ title: string, text: string, action: string }} question
  * @param {() => Promise<unknown>} act @param {() => void} [done]
  */

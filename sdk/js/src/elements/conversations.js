@@ -66,13 +66,13 @@ class ListView {
     },
   })
   /** The last selected conversation, for a list that has no chat. @type {Target | undefined} */
-  #chosen
+  #selected
 
   /** @param {import('./context.js').Context} context @param {() => string[]} people */
   constructor(context, people) {
     this.context = context
     const { client } = context
-    const speaks = (/** @type {string} */ conversation) => {
+    const shouldAnnounce = (/** @type {string} */ conversation) => {
       const chat = /** @type {import('./chat.js').ChatView | undefined} */ (context.host.partner?.view)
       return conversation !== chat?.talk.row?.id || !isShown(chat.element)
     }
@@ -83,7 +83,7 @@ class ListView {
       el('div', { class: 'header', part: 'list-header' }, this.#title, ...actions),
       this.#list,
       this.#empty,
-      announcer(context, speaks),
+      announcer(context, shouldAnnounce),
     )
     const started = (/** @type {Target} */ target) => this.#select(target, true)
     this.#search.onclick = () => this.#chat?.search()
@@ -131,7 +131,7 @@ class ListView {
   #select(target, isNew = false) {
     const { host, changed } = this.context
     if (!host.emit('roost-select', target, true)) return
-    this.#chosen = target
+    this.#selected = target
     this.#chat?.open(target)
     flush()
     changed()
@@ -143,7 +143,7 @@ class ListView {
     const { context } = this
     const { client, say, nameOf } = context
     const { last, typing, pinned } = row
-    const target = this.#chat ? this.#chat.target : this.#chosen
+    const target = this.#chat ? this.#chat.target : this.#selected
     const isOpen = row.id === target?.conversation || (row.with !== undefined && row.with === target?.to)
     const subject = context.subjectOf(row)
     const isBare = last?.sender === client.user || last?.system || row.with

@@ -47,10 +47,10 @@ export function openDetails(context, { id, kind, with: other }, chat) {
   }
   const blocking = other && other !== client.user ? blockSwitch(context, other) : undefined
   const draw = (/** @type {Attempt} */ attempt) => {
-    const row = context.rowOf(id)
-    if (!row) return undefined
-    const subject = context.subjectOf(row)
-    const isSilent = row.notifications === false
+    const conversation = context.rowOf(id)
+    if (!conversation) return undefined
+    const subject = context.subjectOf(conversation)
+    const isSilent = conversation.notifications === false
     const leave = () => {
       const question = {
         title: say('leaveTitle', { title: subject.title }),
@@ -65,7 +65,9 @@ export function openDetails(context, { id, kind, with: other }, chat) {
         { class: 'identity' },
         portrait(context, 'details', subject),
         h('p', { class: 'who' }, subject.title),
-        members && may(row, 'change') && iconButton('edit', say('rename'), rename, { part: 'rename' }),
+        members &&
+          may(conversation, 'change') &&
+          iconButton('edit', say('rename'), rename, { part: 'rename' }),
       ),
       h(
         'div',
@@ -75,21 +77,21 @@ export function openDetails(context, { id, kind, with: other }, chat) {
           role: 'switch',
           'aria-checked': String(isSilent),
         }),
-        row.last && entry('unread', say('markUnread'), markUnread, { part: 'mark-unread' }),
+        conversation.last && entry('unread', say('markUnread'), markUnread, { part: 'mark-unread' }),
         // Pinning and hiding only have an effect on a list.
         ...(context.host.partner
           ? [
-              entry('pin', say('pin'), () => attempt(client.arrange(id, { pinned: !row.pinned })), {
+              entry('pin', say('pin'), () => attempt(client.arrange(id, { pinned: !conversation.pinned })), {
                 part: 'pin',
                 role: 'switch',
-                'aria-checked': String(row.pinned ?? false),
+                'aria-checked': String(conversation.pinned ?? false),
               }),
               entry('hide', say('hide'), hide, { part: 'hide' }),
             ]
           : []),
         blocking?.(attempt),
         members &&
-          may(row, 'add') &&
+          may(conversation, 'add') &&
           entry('plus', say('addMembers'), () => openAddMembers(context, id, members.refresh), {
             part: 'add-members',
           }),
@@ -99,7 +101,7 @@ export function openDetails(context, { id, kind, with: other }, chat) {
             part: 'leave',
           }),
       ),
-      ...(members?.draw(row, attempt) ?? []),
+      ...(members?.draw(conversation, attempt) ?? []),
     ]
   }
   const stops = /** @type {const} */ (['member', 'conversation']).map((event) =>
@@ -150,11 +152,11 @@ class Members {
     this.refresh = this.#list.refresh
   }
 
-  /** @param {Conversation} row @param {Attempt} attempt */
-  draw(row, attempt) {
+  /** @param {Conversation} conversation @param {Attempt} attempt */
+  draw(conversation, attempt) {
     const context = this.#context
     const { client, say, nameOf } = context
-    const { banned, member_count: n = row.member_count ?? 1 } = this.#about
+    const { banned, member_count: n = conversation.member_count ?? 1 } = this.#about
     /** @type {Attempt} */
     const change = (action) => attempt(action.then(this.refresh))
     const drawMember = (/** @type {Member} */ member) => {
@@ -164,7 +166,10 @@ class Members {
         role !== 'member' && say(role),
         isMuted(member) && say('muted'),
       ]
-      const [title, actions] = [say('manage', { name: nameOf(user) }), this.#actions(row, member, change)]
+      const [title, actions] = [
+        say('manage', { name: nameOf(user) }),
+        this.#actions(conversation, member, change),
+      ]
       const manage = (/** @type {Event} */ event) =>
         openMenu(context, /** @type {Element} */ (event.currentTarget), { title, actions })
       return h(
@@ -179,7 +184,9 @@ class Members {
         'li',
         { key: user },
         ...person(context, 'banned', user),
-        button(say('unban'), () => change(client.ban(row.id, user, false)), { class: 'text-button' }),
+        button(say('unban'), () => change(client.ban(conversation.id, user, false)), {
+          class: 'text-button',
+        }),
       )
     return [
       h(
@@ -198,13 +205,13 @@ class Members {
     ]
   }
 
-  /** @param {Conversation} row @param {Member} member @param {Attempt} change @returns {Action[]} */
-  #actions(row, member, change) {
+  /** @param {Conversation} conversation @param {Member} member @param {Attempt} change @returns {Action[]} */
+  #actions(conversation, member, change) {
     const context = this.#context
     const { client, say } = context
     const { user, role } = member
-    if (!moderates(row) || user === client.user || role === 'owner') return []
-    const [isOwner, isPlain, on] = [row.role === 'owner', role === 'member', !isMuted(member)]
+    if (!moderates(conversation) || user === client.user || role === 'owner') return []
+    const [isOwner, isPlain, on] = [conversation.role === 'owner', role === 'member', !isMuted(member)]
     /** @param {'remove' | 'ban'} key @param {() => Promise<void>} act @returns {Action} */
     const destructive = (key, act) => {
       const question = {
@@ -226,16 +233,16 @@ class Members {
         label: say(isPlain ? 'makeAdmin' : 'dismissAdmin'),
         icon: 'group',
         part: 'set-role',
-        run: () => change(client.setRole(row.id, user, isPlain ? 'admin' : 'member')),
+        run: () => change(client.setRole(conversation.id, user, isPlain ? 'admin' : 'member')),
       },
       isPlain && {
         label: say(on ? 'mute' : 'unmute'),
         icon: 'silent',
         part: 'mute-member',
-        run: () => change(client.mute(row.id, user, { on })),
+        run: () => change(client.mute(conversation.id, user, { on })),
       },
-      (isPlain || isOwner) && destructive('remove', () => client.removeMembers(row.id, [user])),
-      isPlain && destructive('ban', () => client.ban(row.id, user)),
+      (isPlain || isOwner) && destructive('remove', () => client.removeMembers(conversation.id, [user])),
+      isPlain && destructive('ban', () => client.ban(conversation.id, user)),
     ]
     return actions.filter((action) => action !== false)
   }

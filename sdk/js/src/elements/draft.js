@@ -31,7 +31,7 @@ export class Draft {
   failure = ''
   #isLoaded = false
   /** What the store had after this tab last wrote or read it, as JSON. @type {Promise<string | undefined> | undefined} */
-  #known
+  #lastStored
   #client
   #key
 
@@ -56,16 +56,16 @@ export class Draft {
   set(change) {
     this.value = { ...this.value, ...change }
     // If saving fails, the draft still lives in memory as long as the client.
-    if (this.#isLoaded) this.#known = this.#save().then(this.#read, this.#read)
+    if (this.#isLoaded) this.#lastStored = this.#save().then(this.#read, this.#read)
   }
 
   /** Reloads the draft if another tab has changed or sent it. */
   async refresh() {
     const { value } = this
-    const [known, stored] = [await this.#known, await this.#read()]
-    if (!known || !stored || known === stored || value !== this.value || this.isBusy) return
+    const [lastStored, stored] = [await this.#lastStored, await this.#read()]
+    if (!lastStored || !stored || lastStored === stored || value !== this.value || this.isBusy) return
     this.value = JSON.parse(stored)
-    this.#known = Promise.resolve(stored)
+    this.#lastStored = Promise.resolve(stored)
   }
 
   // A page may give the elements a client of an older release.
@@ -76,12 +76,12 @@ export class Draft {
     )
 
   async #load() {
-    this.#known = this.#read()
-    const stored = await this.#known
-    const early = this.value
+    this.#lastStored = this.#read()
+    const stored = await this.#lastStored
+    const unsaved = this.value
     this.value = JSON.parse(stored ?? '{}')
     this.#isLoaded = true
-    if (Object.keys(early).length) this.set(early)
+    if (Object.keys(unsaved).length) this.set(unsaved)
   }
 
   async #save() {

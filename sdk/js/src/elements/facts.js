@@ -15,9 +15,9 @@ import { dayOf, sameDay } from './time.js'
  */
 
 /** The maximum length of a quote. More would never be visible. */
-const QUOTED = 200
+const MAX_QUOTE_LENGTH = 200
 /** After this long, a message begins a new group of bubbles. */
-const PAUSE = 5 * 60_000
+const GROUP_GAP_MS = 5 * 60_000
 
 /**
  * Everything besides the message that determines how its row looks.
@@ -77,12 +77,12 @@ export function factsOf(context, messages, index, view) {
   const first = !before && !more && !isThread && row?.kind === 'direct'
   const gone = first ? Math.max(0, message.seq - 1 - (row.cleared_to ?? 0)) : gap(before, message)
   const labelOf = (/** @type {Message | undefined} */ one) => (one && annotate(one)?.label) ?? ''
-  const apart = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ other) =>
+  const startsNewGroup = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ other) =>
     !one ||
     !other ||
     one.sender !== other.sender ||
     Boolean(one.system || other.system) ||
-    other.at_ms - one.at_ms > PAUSE ||
+    other.at_ms - one.at_ms > GROUP_GAP_MS ||
     gap(one, other) > 0 ||
     !sameDay(one, other) ||
     labelOf(one) !== labelOf(other)
@@ -109,8 +109,8 @@ export function factsOf(context, messages, index, view) {
     firstUnread: stored && message.seq === view.firstUnread,
     stored,
     quote: message.reply_to ? quoteOf(context, find(message.reply_to)) : undefined,
-    first: apart(before, message),
-    last: apart(message, after),
+    first: startsNewGroup(before, message),
+    last: startsNewGroup(message, after),
     day,
     gone,
     goneAfter: after ? 0 : gap(message, undefined),
@@ -133,7 +133,7 @@ function quoteOf(context, message) {
   if (message)
     return {
       name: context.nameOf(message.sender),
-      text: textOf(context, message).slice(0, QUOTED),
+      text: textOf(context, message).slice(0, MAX_QUOTE_LENGTH),
       there: true,
     }
   return { name: '', text: say(message === null ? 'absent' : 'earlier'), there: message !== null }

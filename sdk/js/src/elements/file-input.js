@@ -2,24 +2,24 @@
 
 import { el } from './dom.js'
 
-/** @typedef {(files: File[]) => void} Take */
+/** @typedef {(files: File[]) => void} OnFiles */
 
 /** @param {DragEvent} event */
 const hasFiles = (event) => event.dataTransfer?.types.includes('Files') ?? false
 
-/** A file input. Clicking it opens the browser's file chooser. @param {Take} take */
-export function fileChooser(take) {
+/** A file input. Clicking it opens the browser's file chooser. @param {OnFiles} onFiles */
+export function fileChooser(onFiles) {
   const chooser = el('input', { type: 'file', multiple: true })
   chooser.onchange = () => {
-    take([...(chooser.files ?? [])])
+    onFiles([...(chooser.files ?? [])])
     // Otherwise choosing the same file again would fire no `change` event.
     chooser.value = ''
   }
   return chooser
 }
 
-/** The element has the class `dropping` while files are dragged over it. @param {HTMLElement} element @param {Take} take */
-export function takeDropped(element, take) {
+/** The element has the class `dropping` while files are dragged over it. @param {HTMLElement} element @param {OnFiles} onFiles */
+export function takeDropped(element, onFiles) {
   element.ondragenter = element.ondragover = (event) => {
     if (!hasFiles(event)) return
     event.preventDefault()
@@ -35,17 +35,17 @@ export function takeDropped(element, take) {
     const items = [...(event.dataTransfer?.items ?? [])].filter(
       (item) => !item.webkitGetAsEntry()?.isDirectory,
     )
-    take(items.flatMap((item) => item.getAsFile() ?? []))
+    onFiles(items.flatMap((item) => item.getAsFile() ?? []))
   }
 }
 
-/** @param {HTMLElement} element @param {Take} take */
-export function takePasted(element, take) {
+/** @param {HTMLElement} element @param {OnFiles} onFiles */
+export function takePasted(element, onFiles) {
   element.onpaste = (event) => {
     const { files, types } = event.clipboardData ?? new DataTransfer()
     // Paste rich text as text, although office programs add an image of it.
     if (!files.length || (types.includes('text/plain') && types.includes('text/html'))) return
     event.preventDefault()
-    take([...files])
+    onFiles([...files])
   }
 }

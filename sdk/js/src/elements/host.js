@@ -18,11 +18,11 @@ import { languageOf, localeFor, translate } from './words.js'
  * @property {() => void} draw
  * @property {() => void} close
  * @property {() => void} focus
- * @property {() => void} [moved] the element was put in another place
+ * @property {() => void} [moved] called after the element moves in the DOM
  */
 
-/** A connection or a token may be missing this long before that is shown, in milliseconds. */
-const GRACE = 1_500
+/** The grace period before a missing connection or token is reported. */
+const GRACE_MS = 1_500
 
 export class Host {
   /** The paired element's host: a chat's conversation list, or a list's chat. @type {Host | undefined} */
@@ -45,7 +45,7 @@ export class Host {
    * @type {ReturnType<typeof setTimeout> | undefined}
    */
   #grace
-  #isLate = false
+  #isGraceOver = false
   /** The code of the last `roost-error`. */
   #reported = ''
   /** Calls that wait for a view. @type {(() => void)[]} */
@@ -189,7 +189,7 @@ export class Host {
   #resetGrace() {
     clearTimeout(this.#grace)
     this.#grace = undefined
-    this.#isLate = false
+    this.#isGraceOver = false
   }
 
   #closeView() {
@@ -203,7 +203,7 @@ export class Host {
   /** @returns {Problem | undefined} */
   #problem() {
     const { client, problem } = this.source ?? {}
-    if (problem?.code === 'missing_token') return this.#isLate ? problem : undefined
+    if (problem?.code === 'missing_token') return this.#isGraceOver ? problem : undefined
     if (!client) return problem
     if (this.source?.isSignedOut) return { code: 'logged_out' }
     const { state, error } = client.status.value
@@ -214,7 +214,7 @@ export class Host {
     if (error?.code === 'logged_out') return { code: 'logged_out' }
     if (state === 'closed') return { code: 'closed', detail }
     if (error && !client.user) return { code: 'no_token', detail }
-    return this.#isLate && client.user ? { code: 'no_connection', detail } : undefined
+    return this.#isGraceOver && client.user ? { code: 'no_connection', detail } : undefined
   }
 
   #draw() {
@@ -223,9 +223,9 @@ export class Host {
     if (state === 'online') this.#resetGrace()
     else if (this.source)
       this.#grace ??= setTimeout(() => {
-        this.#isLate = true
+        this.#isGraceOver = true
         this.#draw()
-      }, GRACE)
+      }, GRACE_MS)
 
     if (!client?.user || state === 'closed' || this.source?.isSignedOut) this.#closeView()
     else if (!this.view) {

@@ -66,7 +66,7 @@ export function link(address, children) {
   }
   // The query of a mail address can name more recipients.
   if (url.protocol === 'mailto:') url.search = ''
-  const place = url.host || url.pathname
+  const destination = url.host || url.pathname
   const isPlain =
     children.length === 1 &&
     typeof text === 'string' &&
@@ -74,7 +74,7 @@ export function link(address, children) {
     text
       .replace(/^https?:\/\//i, '')
       .split(/[/?#]/)[0]
-      .toLowerCase() === place
+      .toLowerCase() === destination
   const rel = 'noopener noreferrer nofollow'
   return h(
     'a',
@@ -89,7 +89,7 @@ export function link(address, children) {
     },
     h('span', {}, ...children),
     !isPlain && ' ',
-    !isPlain && h('span', { class: 'destination', dir: 'ltr' }, `(${place})`),
+    !isPlain && h('span', { class: 'destination', dir: 'ltr' }, `(${destination})`),
   )
 }
 
@@ -116,14 +116,14 @@ const withMentions = (text, mentions) =>
 /** @param {string} text @param {Mention[]} mentions @returns {Content[]} */
 export function linked(text, mentions) {
   /** @type {Content[]} */
-  const pieces = []
+  const parts = []
   let done = 0
   const addresses = new RegExp(ADDRESS)
   for (let match = addresses.exec(text); match; match = addresses.exec(text)) {
     const shown = trimmed(match[0].replace(SENTENCE, '$1'))
-    pieces.push(...withMentions(text.slice(done, match.index), mentions))
-    pieces.push(link(shown.replace(/^(?=www\.)/i, 'https://'), [shown]))
+    parts.push(...withMentions(text.slice(done, match.index), mentions))
+    parts.push(link(shown.replace(/^(?=www\.)/i, 'https://'), [shown]))
     done = addresses.lastIndex = match.index + shown.length
   }
-  return [...pieces, ...withMentions(text.slice(done), mentions)]
+  return [...parts, ...withMentions(text.slice(done), mentions)]
 }

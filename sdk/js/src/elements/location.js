@@ -13,7 +13,7 @@ export async function withoutLocation(file) {
     new DataView(await file.slice(at, at + length).arrayBuffer())
   if (file.size < 2 || (await read(0, 2)).getUint16(0) !== START) return file
   /** @type {BlobPart[]} */
-  const pieces = []
+  const parts = []
   let copied = 0
   for (let at = 2; at + 4 <= file.size; ) {
     const head = await read(at, 4)
@@ -22,12 +22,12 @@ export async function withoutLocation(file) {
     // A marker may have fill bytes before it.
     const length = marker === 0xffff ? 1 : 2 + head.getUint16(2)
     if (marker === APP1) {
-      pieces.push(file.slice(copied, at), cleaned(await read(at, length)))
+      parts.push(file.slice(copied, at), cleaned(await read(at, length)))
       copied = at + length
     }
     at += length
   }
-  return new File([...pieces, file.slice(copied)], file.name, file)
+  return new File([...parts, file.slice(copied)], file.name, file)
 }
 
 /** XMP with a location, and Exif that cannot be read, become an empty comment. @param {DataView<ArrayBuffer>} segment */

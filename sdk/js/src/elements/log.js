@@ -10,7 +10,7 @@ const OVERSCAN_PX = 900
 /** A row's assumed height until it is measured. */
 const ESTIMATED_HEIGHT = 52
 /** Within this many pixels of the end, the list scrolls to follow new messages. */
-const NEAR = 48
+const FOLLOW_THRESHOLD_PX = 48
 /** The focusable elements in a row. */
 const CONTROLS = 'a, audio, button, video'
 
@@ -30,7 +30,7 @@ export class Log {
   /** Oldest first. @type {Item[]} */
   #items = []
   /** `#sums[n]` is the height of the newest n rows. */
-  #sums = new Float64Array(1)
+  #heightSums = new Float64Array(1)
   /** @type {Map<string, number>} */
   #heights = new Map()
   /** @type {Map<string, Drawn<Item>>} */
@@ -42,23 +42,23 @@ export class Log {
     if (!this.element.clientHeight) this.#wasHidden = true
     this.#isMeasuring = true
     this.#measured(entries.map(({ target, borderBoxSize }) => [target, borderBoxSize[0].blockSize]))
-    if (this.#awaited) this.lead(this.#awaited.item, { toTop: this.#awaited.toTop })
+    if (this.#pendingScroll) this.lead(this.#pendingScroll.item, { toTop: this.#pendingScroll.toTop })
     this.#isMeasuring = false
   })
   /** True during the observer's callback, in which observing a new row would raise an error on the window. */
   #isMeasuring = false
   /** The rows whose custom content the user has typed in. @type {WeakSet<EventTarget>} */
-  #filled = new WeakSet()
+  #editedRows = new WeakSet()
   /** The key of the row that is the list's tab stop. */
-  #current = ''
-  /** Whether the last item is the newest there is. */
+  #tabStop = ''
+  /** False while newer items remain to be loaded. */
   #isComplete = true
   /** The scroll distance from the end at the last render. */
   #position = 0
   /** A `lead` call that is deferred until the list is visible. @type {{ item: Item, toTop: boolean } | undefined} */
-  #awaited
+  #pendingScroll
   /** The row that `lead` scrolled to. It is the scroll anchor until the user scrolls. */
-  #led = ''
+  #anchorKey = ''
   /** A hidden element cannot be scrolled, so `#position` is restored when it is shown again. */
   #wasHidden = false
 
@@ -73,29 +73,29 @@ export class Log {
    * @param {() => void} options.top the oldest row is near
    * @param {() => void} options.bottom the last row is near
    * @param {() => void} options.end the End key was pressed
-   * @param {(end: boolean) => void} options.moved whether the newest row is in sight
+   * @param {(end: boolean) => void} options.moved whether the newest row is visible
    */
   constructor(element, options) {
     this.element = element
     this.options = options
     element.append(this.#canvas)
     element.addEventListener('scroll', () => this.#draw(), { passive: true })
-    element.addEventListener('keydown', (event) => this.#key(event))
+    element.addEventListener('keydown', (event) => this.#onKeyDown(event))
     element.addEventListener('focusin', (event) => {
       const row = [...this.#drawn].find(([, { node }]) => event.composedPath().includes(node))
-      if (!row || row[0] === this.#current) return
-      this.#current = row[0]
+      if (!row || row[0] === this.#tabStop) return
+      this.#tabStop = row[0]
       this.#draw()
     })
     element.addEventListener('input', (event) => {
-      for (const node of event.composedPath()) this.#filled.add(node)
+      for (const node of event.composedPath()) this.#editedRows.add(node)
     })
     this.#observer.observe(element)
   }
 
-  /** Whether the newest message is in sight. */
+  /** Whether the newest message is visible. */
   get atEnd() {
-    return this.#isComplete && this.#distance < NEAR
+    return this.#isComplete && this.#distance < FOLLOW_THRESHOLD_PX
   }
 
   /** The items that have a row now. */
@@ -103,7 +103,7 @@ export class Log {
     return [...this.#drawn.values()].map(({ item }) => item)
   }
 
-  /** The first and the last item whose lower edge is in sight. @returns {(Item | undefined)[]} */
+  /** The first and the last item whose lower edge is visible. @returns {(Item | undefined)[]} */
   get inSight() {
     const places = [this.#find(this.#position + this.element.clientHeight), this.#find(this.#position) + 1]
     return places.map((place) => this.#items[this.#items.length - 1 - place])
@@ -132,14 +132,14 @@ export class Log {
   /** Resets the list for another conversation, scrolled to the end. */
   clear() {
     this.#heights.clear()
-    this.#current = ''
+    this.#tabStop = ''
     this.end()
     this.show([])
   }
 
   end() {
-    this.#awaited = undefined
-    this.#led = ''
+    this.#pendingScroll = undefined
+    this.#anchorKey = ''
     this.#distance = 0
   }
 
@@ -168,22 +168,22 @@ export class Log {
    */
   lead(item, { takesFocus, toTop = false }) {
     const { element } = this
-    this.#awaited = element.clientHeight ? undefined : { item, toTop }
-    if (this.#awaited || !this.#items.length) return
+    this.#pendingScroll = element.clientHeight ? undefined : { item, toTop }
+    if (this.#pendingScroll || !this.#items.length) return
     const place = Math.max(0, this.#place(item, 0))
     // Each round replaces guessed heights, which moves the row.
     for (let round = 0; round < 3; round++) {
       this.#measured(
         [...this.#drawn.values()].map(({ node }) => [node, Number.parseFloat(getComputedStyle(node).height)]),
       )
-      const [bottom, top] = [this.#sums[place], this.#sums[place + 1]]
+      const [bottom, top] = [this.#heightSums[place], this.#heightSums[place + 1]]
       this.#distance = Math.max(
         toTop ? 0 : (bottom + top - element.clientHeight) / 2,
         top - element.clientHeight,
       )
       this.#draw()
     }
-    this.#led = this.#id(place)
+    this.#anchorKey = this.#id(place)
     if (takesFocus) this.focus(item)
   }
 
@@ -193,21 +193,21 @@ export class Log {
    */
   #withScrollAnchor(change) {
     const distance = this.#distance
-    if (Math.abs(distance - this.#position) > 1) this.#led = ''
+    if (Math.abs(distance - this.#position) > 1) this.#anchorKey = ''
     const [items, middle] = [
       this.#items,
-      this.#drawn.get(this.#led)?.place ?? this.#find(distance + this.element.clientHeight / 2),
+      this.#drawn.get(this.#anchorKey)?.place ?? this.#find(distance + this.element.clientHeight / 2),
     ]
     // The adjacent rows are fallback anchors, in case the middle one is removed.
-    const anchors = (this.#isComplete && distance < NEAR ? [] : [middle, middle + 1, middle - 1]).map(
-      (place) => ({ place, item: items[items.length - 1 - place], top: this.#sums[place + 1] }),
-    )
+    const anchors = (
+      this.#isComplete && distance < FOLLOW_THRESHOLD_PX ? [] : [middle, middle + 1, middle - 1]
+    ).map((place) => ({ place, item: items[items.length - 1 - place], top: this.#heightSums[place + 1] }))
     change()
-    this.#canvas.style.height = `${this.#sums[this.#items.length]}px`
+    this.#canvas.style.height = `${this.#heightSums[this.#items.length]}px`
     for (const { place, item, top } of anchors) {
       const now = item ? this.#place(item, place) : -1
       if (now < 0) continue
-      if (this.#sums[now + 1] !== top) this.#distance = distance + this.#sums[now + 1] - top
+      if (this.#heightSums[now + 1] !== top) this.#distance = distance + this.#heightSums[now + 1] - top
       break
     }
     this.#draw()
@@ -241,7 +241,7 @@ export class Log {
    */
   #replace(items) {
     const { key } = this.options
-    const [old, oldSums] = [this.#items, this.#sums]
+    const [old, oldSums] = [this.#items, this.#heightSums]
     const sums = new Float64Array(items.length + 1)
     const height = (/** @type {number} */ index) =>
       oldSums[old.length - index] - oldSums[old.length - 1 - index]
@@ -264,7 +264,7 @@ export class Log {
       sums[place + 1] = sums[place] + size
     }
     this.#items = items
-    this.#sums = sums
+    this.#heightSums = sums
   }
 
   /** The row at this distance from the end, counted from the newest. @param {number} distance */
@@ -272,7 +272,7 @@ export class Log {
     let [low, high] = [0, this.#items.length - 1]
     while (low < high) {
       const middle = (low + high) >> 1
-      if (this.#sums[middle + 1] > distance) high = middle
+      if (this.#heightSums[middle + 1] > distance) high = middle
       else low = middle + 1
     }
     return Math.max(0, low)
@@ -281,7 +281,7 @@ export class Log {
   #draw() {
     const { length } = this.#items
     const distance = this.#distance
-    if (Math.abs(distance - this.#position) > 1) this.#led = ''
+    if (Math.abs(distance - this.#position) > 1) this.#anchorKey = ''
     this.#position = distance
     const lowest = this.#find(distance - OVERSCAN_PX)
     const highest = length ? this.#find(distance + this.element.clientHeight + OVERSCAN_PX) : -1
@@ -299,16 +299,16 @@ export class Log {
       this.options.drop(node)
       this.#drawn.delete(id)
     }
-    if (length && (!within || !wanted.has(this.#current))) this.#current = this.#id(this.#find(distance))
+    if (length && (!within || !wanted.has(this.#tabStop))) this.#tabStop = this.#id(this.#find(distance))
     /** @type {HTMLElement | null} */
     let below = null
     for (const [index, place] of places.entries()) below = this.#drawRow(ids[index], place, below)
     // The focused row may be gone, such as after a recall.
-    if (within && !hasFocus(this.#canvas)) this.#drawn.get(this.#current)?.node.focus({ preventScroll: true })
+    if (within && !hasFocus(this.#canvas)) this.#drawn.get(this.#tabStop)?.node.focus({ preventScroll: true })
     if (length - 1 - highest < 60) this.options.top()
     if (lowest < 60) this.options.bottom()
     // Reuse `distance`, since reading the scroll position again would force a layout.
-    this.options.moved(this.#isComplete && distance < NEAR)
+    this.options.moved(this.#isComplete && distance < FOLLOW_THRESHOLD_PX)
   }
 
   /**
@@ -329,7 +329,7 @@ export class Log {
           hasFocus(node) ||
           selected?.intersectsNode(node) ||
           isPlaying(node) ||
-          this.#filled.has(node) ||
+          this.#editedRows.has(node) ||
           this.options.isInUse(node),
       )
       .map(([, { item, place }]) => this.#place(item, place))
@@ -343,10 +343,10 @@ export class Log {
 
   /** The place of the row with the focus; -1 for none. */
   #focused() {
-    const row = this.#drawn.get(this.#current)
+    const row = this.#drawn.get(this.#tabStop)
     if (!row || !hasFocus(row.node)) return -1
-    if (row.place < this.#items.length && this.#id(row.place) === this.#current) return row.place
-    const index = this.#indexOf(this.#current)
+    if (row.place < this.#items.length && this.#id(row.place) === this.#tabStop) return row.place
+    const index = this.#indexOf(this.#tabStop)
     return index < 0 ? -1 : this.#items.length - 1 - index
   }
 
@@ -362,8 +362,8 @@ export class Log {
     row.state = look
     row.item = item
     row.place = place
-    row.node.style.transform = `translateY(${-this.#sums[place]}px)`
-    const tab = id === this.#current ? 0 : -1
+    row.node.style.transform = `translateY(${-this.#heightSums[place]}px)`
+    const tab = id === this.#tabStop ? 0 : -1
     if (stale || row.node.tabIndex !== tab) {
       row.node.tabIndex = tab
       // Only the current row's controls are in the tab order.
@@ -401,18 +401,18 @@ export class Log {
         // A row that is hidden has no height.
         if (place === undefined || !height) continue
         this.#heights.set(id, height)
-        grown.set(place, height - (this.#sums[place + 1] - this.#sums[place]))
+        grown.set(place, height - (this.#heightSums[place + 1] - this.#heightSums[place]))
       }
       let more = 0
       for (let place = Math.min(...grown.keys()); place < this.#items.length; place++) {
         more += grown.get(place) ?? 0
-        this.#sums[place + 1] += more
+        this.#heightSums[place + 1] += more
       }
     })
   }
 
   /** Arrow keys go from message to message. @param {KeyboardEvent} event */
-  #key(event) {
+  #onKeyDown(event) {
     // Leave the keys to media players, where they set the volume, and to custom content, which may have fields.
     if (/** @type {Element} */ (event.target).closest('audio, video, [slot]')) return
     const move = { ArrowUp: 1, ArrowDown: -1 }[event.key]
@@ -423,9 +423,9 @@ export class Log {
     }
     if (!move || place < 0 || !this.#items[this.#items.length - 1 - place - move]) return
     event.preventDefault()
-    this.#current = this.#id(place + move)
+    this.#tabStop = this.#id(place + move)
     this.#draw()
-    const node = this.#drawn.get(this.#current)?.node
+    const node = this.#drawn.get(this.#tabStop)?.node
     node?.focus({ preventScroll: true })
     node?.scrollIntoView({ block: 'nearest' })
   }

@@ -79,16 +79,16 @@ export function formatOf(context, { content_type, body }) {
 
 /**
  * Closes or hides unfinished syntax at the end of a streaming text, so that no raw markup flashes.
- * @param {string} text @param {boolean} [goesOn]
+ * @param {string} text @param {boolean} [isStreaming]
  */
-function completed(text, goesOn) {
+function closeOpenSyntax(text, isStreaming) {
   const isOdd = (/** @type {string} */ within, /** @type {RegExp} */ mark) =>
     within.split(mark).length % 2 === 0
   if (isOdd(text, /^ *(?:```|~~~)/m)) return text.replace(/\n *`{1,2}$/, '')
   const lines = text.trimEnd().split('\n')
   let rows = 0
   while (lines.at(-1 - rows)?.startsWith('|')) rows++
-  if (goesOn && rows && rows < 3) return lines.slice(0, -rows).join('\n')
+  if (isStreaming && rows && rows < 3) return lines.slice(0, -rows).join('\n')
   let last = (lines.pop() ?? '')
     .replace(/^ *[-=]+$/, '')
     .replace(/[*`~]{1,3}$/, '')
@@ -111,7 +111,7 @@ function tokensOf(context, message) {
   if (!parsed.has(message)) {
     const { body = '', streaming, interrupted } = message
     const tokens = parser
-      .parse(streaming || interrupted ? completed(body, streaming) : body, {})
+      .parse(streaming || interrupted ? closeOpenSyntax(body, streaming) : body, {})
       .flatMap((token) => (token.type === 'inline' ? (token.children ?? []) : token))
     let depth = 0
     const isShallow = (/** @type {Token} */ { nesting }) => {

@@ -7,10 +7,10 @@ import { h } from './render.js'
 import { lookbehind } from './support.js'
 
 /** How many members are loaded for local matching. In a larger group, the page's `findPeople` finds the others. */
-const SEARCHED = 200
-const SUGGESTED = 6
+const MAX_LOADED_MEMBERS = 200
+const MAX_SUGGESTIONS = 6
 /** An `@` that is not part of an address, and the text from there to the caret. */
-const TYPED = lookbehind('(?<![\\w./])[@＠]((?:[^\\s@＠][^\\n@＠]{0,39})?)$')
+const MENTION_PREFIX = lookbehind('(?<![\\w./])[@＠]((?:[^\\s@＠][^\\n@＠]{0,39})?)$')
 
 let count = 0
 
@@ -30,7 +30,7 @@ export class Mentions {
   #finder
   #context
   #input
-  #chosen
+  #onChoose
 
   /**
    * @param {import('./context.js').Context} context @param {HTMLTextAreaElement} input
@@ -39,22 +39,22 @@ export class Mentions {
   constructor(context, input, chosen) {
     this.#context = context
     this.#input = input
-    this.#chosen = chosen
+    this.#onChoose = chosen
     this.#finder = new Finder(context)
     input.ariaAutoComplete = 'list'
     for (const type of ['blur', 'pointerdown']) input.addEventListener(type, () => this.close())
   }
 
-  /** Call it after each input. @param {import('../types.js').Conversation | undefined} row */
-  typed(row) {
+  /** Call it after each input. @param {import('../types.js').Conversation | undefined} conversation */
+  typed(conversation) {
     const text = this.#beforeCaret()
-    if (!row || text === undefined) return this.close()
+    if (!conversation || text === undefined) return this.close()
     const isNew = this.#text === undefined
     this.#text = text
     this.#active = ''
-    if (isNew) this.#loadMembers(row.id)
+    if (isNew) this.#loadMembers(conversation.id)
     this.#finder.users = []
-    this.#finder.find(text.trim(), row.id)
+    this.#finder.find(text.trim(), conversation.id)
   }
 
   close() {
@@ -124,7 +124,7 @@ export class Mentions {
 
   #beforeCaret() {
     const { value, selectionEnd } = this.#input
-    return TYPED.exec(value.slice(Math.max(0, selectionEnd - 64), selectionEnd))?.[1]
+    return MENTION_PREFIX.exec(value.slice(Math.max(0, selectionEnd - 64), selectionEnd))?.[1]
   }
 
   #matching() {
@@ -138,7 +138,7 @@ export class Mentions {
     const found = text.endsWith(' ') ? [] : this.#finder.users.filter((user) => more || users.includes(user))
     return [...new Set([...users.filter(matches), ...found])]
       .filter((user) => user !== client.user)
-      .slice(0, SUGGESTED)
+      .slice(0, MAX_SUGGESTIONS)
   }
 
   /** @param {string} conversation */
@@ -147,7 +147,9 @@ export class Mentions {
     if (this.#members?.conversation !== conversation) this.#members = { conversation, users: [], more: false }
     const members = this.#members
     /** @type {{ members: import('../types.js').Member[], more: boolean } | undefined} */
-    const page = await client.request('members', { conversation, limit: SEARCHED }).catch(() => undefined)
+    const page = await client
+      .request('members', { conversation, limit: MAX_LOADED_MEMBERS })
+      .catch(() => undefined)
     if (page) Object.assign(members, { users: page.members.map(({ user }) => user), more: page.more })
     changed()
   }
@@ -158,6 +160,6 @@ export class Mentions {
     this.close()
     if (text === undefined) return
     this.#input.setRangeText(`@${name} `, end - text.length - 1, end, 'end')
-    this.#chosen(user, name)
+    this.#onChoose(user, name)
   }
 }

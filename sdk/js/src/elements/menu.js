@@ -15,7 +15,7 @@ import { h, render } from './render.js'
 
 const LONG_PRESS_MS = 450
 /** How far a finger may move during a long press, and a menu's distance from the window's edge, in pixels. */
-const [SLACK, MARGIN] = [10, 8]
+const [TOUCH_SLOP, MARGIN] = [10, 8]
 
 /**
  * @param {import('./context.js').Context} context
@@ -58,10 +58,10 @@ export function openMenu(context, anchor, { title, caption = title, actions, tog
   dialog.showModal()
   if (isTouch()) return dialog
   const { offsetWidth: width, offsetHeight: height } = dialog
-  const within = (/** @type {number} */ wanted, /** @type {number} */ most) =>
-    `${Math.max(MARGIN, Math.min(wanted, most - MARGIN))}px`
-  dialog.style.left = within(left + right < innerWidth ? left : right - width, innerWidth - width)
-  dialog.style.top = within(bottom + height < innerHeight ? bottom : top - height, innerHeight - height)
+  const clamp = (/** @type {number} */ value, /** @type {number} */ max) =>
+    `${Math.max(MARGIN, Math.min(value, max - MARGIN))}px`
+  dialog.style.left = clamp(left + right < innerWidth ? left : right - width, innerWidth - width)
+  dialog.style.top = clamp(bottom + height < innerHeight ? bottom : top - height, innerHeight - height)
   return dialog
 }
 
@@ -106,7 +106,7 @@ export function watchTouch(element, pressed) {
     clearTimeout(press?.timer)
     press = undefined
   }
-  const note = (/** @type {PointerEvent} */ { pointerType }) =>
+  const trackPointerType = (/** @type {PointerEvent} */ { pointerType }) =>
     element.classList.toggle('touch', pointerType !== 'mouse')
   element.classList.toggle('touch', isTouch())
   element.addEventListener('keyup', () => element.classList.remove('touch'))
@@ -114,7 +114,7 @@ export function watchTouch(element, pressed) {
     cancel()
     // Links, players and fields have the browser's own menu.
     const isNative = /** @type {Element} */ (event.target).closest('a, audio, video, input, textarea')
-    if (!note(event) || !event.isPrimary || isNative) return
+    if (!trackPointerType(event) || !event.isPrimary || isNative) return
     const path = event.composedPath()
     const fire = () => {
       cancel()
@@ -123,8 +123,8 @@ export function watchTouch(element, pressed) {
     press = { x: event.x, y: event.y, fire, timer: setTimeout(fire, LONG_PRESS_MS) }
   })
   element.addEventListener('pointermove', (event) => {
-    note(event)
-    if (press && Math.hypot(event.x - press.x, event.y - press.y) > SLACK) cancel()
+    trackPointerType(event)
+    if (press && Math.hypot(event.x - press.x, event.y - press.y) > TOUCH_SLOP) cancel()
   })
   for (const type of ['pointerup', 'pointercancel']) element.addEventListener(type, cancel)
   // The system may recognize a long press before our timer does.

@@ -34,7 +34,15 @@ const [OWN_ACTIONS, OTHER_ACTIONS] = [
 ]
 const QUICK_REACTIONS = 5
 /** The error codes that have their own text. @type {import('./words.js').Key[]} */
-const REFUSALS = ['blocked', 'forbidden', 'too_large', 'not_a_member', 'not_found', 'bad_request', 'restored']
+const KNOWN_ERRORS = [
+  'blocked',
+  'forbidden',
+  'too_large',
+  'not_a_member',
+  'not_found',
+  'bad_request',
+  'restored',
+]
 
 /** Keeps a click from focusing a button, which would leave the action bar visible. @param {Event} event */
 const keepFocus = (event) => event.preventDefault()
@@ -43,10 +51,10 @@ const keepFocus = (event) => event.preventDefault()
  * The texts that explain a refused send. The content filter may give a reason with any error code.
  * @param {Say} say @param {Message} message
  */
-function whyNot(say, { error: code, error_message: why }) {
+function sendErrorTexts(say, { error: code, error_message: why }) {
   if (!code) return []
   if (code === 'forbidden' && why) return [say('notSent', { why })]
-  return [say(REFUSALS.find((known) => known === code) ?? 'refused', { code }), why]
+  return [say(KNOWN_ERRORS.find((known) => known === code) ?? 'refused', { code }), why]
 }
 
 /** The label of the link to a message's thread; empty if it has none. @param {Say} say @param {Message} message */
@@ -80,12 +88,12 @@ export class MessageRow {
     this.#files = new Attached(context)
     this.message = message
     this.facts = facts
-    const equip = () => {
+    const addActionBar = () => {
       if (this.#hasActionBar) return
       this.#hasActionBar = true
       this.draw(this.message, this.facts)
     }
-    for (const type of ['pointerenter', 'focusin']) node.addEventListener(type, equip)
+    for (const type of ['pointerenter', 'focusin']) node.addEventListener(type, addActionBar)
   }
 
   /** Whether its menu or one of its pictures is open. */
@@ -179,7 +187,7 @@ export class MessageRow {
             say('stop'),
           ),
       ),
-      message.error && this.#refusal(),
+      message.error && this.#sendError(),
       gone(facts.goneAfter),
     ])
     if (hadFocus && !hasFocus(node)) node.focus({ preventScroll: true })
@@ -201,7 +209,7 @@ export class MessageRow {
       message.interrupted && say('interrupted'),
       facts.pinned && say('pinned'),
       facts.edited && say('edited'),
-      whyNot(say, message)[0] || (facts.tick && say(facts.tick)),
+      sendErrorTexts(say, message)[0] || (facts.tick && say(facts.tick)),
       facts.quote?.name && say('answers', { name: facts.quote.name }),
       thread,
       ...(message.reactions ?? []).map(({ text, count }) => `${text} ${count}`),
@@ -327,9 +335,9 @@ export class MessageRow {
     )
   }
 
-  #refusal() {
+  #sendError() {
     const [{ client, say }, pane, { message, facts }] = [this.#context, this.#pane, this]
-    const [summary, cause] = whyNot(say, message)
+    const [summary, cause] = sendErrorTexts(say, message)
     const action = (/** @type {string} */ part) => ({ class: 'text-button', part })
     return h(
       'div',

@@ -10,7 +10,7 @@ import { peoplePicker } from './people.js'
  */
 
 /** The maximum number of people offered as checkboxes. */
-const OFFERED = 50
+const MAX_CHECKBOXES = 50
 
 /** @param {Record<string, unknown>} properties */
 const field = (properties) => el('input', { class: 'field', autocomplete: 'off', dir: 'auto', ...properties })
@@ -69,7 +69,7 @@ function membersField(context, people) {
     return { fields: [peoplePicker(context, chosen)], chosen: () => [...chosen] }
   }
   const boxes = others([...people, ...client.conversations.value.flatMap((row) => row.with ?? [])])
-    .slice(0, OFFERED)
+    .slice(0, MAX_CHECKBOXES)
     .map((user) => el('input', { type: 'checkbox', value: user, checked: people.includes(user) }))
   const typed = field(IDS)
   const labels = boxes.map((box) => el('label', {}, box, nameOf(box.value)))

@@ -36,25 +36,25 @@ export class Outlets {
   }
 
   /**
-   * Returns the slot with the renderer's content for the key `place`, or `undefined` if there is no such content.
+   * Returns the slot with the renderer's content for the key `slotKey`, or `undefined` if there is no such content.
    * @template Subject
-   * @param {unknown} place
+   * @param {unknown} slotKey
    * @param {import('./extensions.js').Renderer<Subject> | undefined} renderer
    * @param {Subject} subject
    * @param {unknown} [facts] the renderer is called again when these change
    */
-  draw(place, renderer, subject, facts = subject) {
+  draw(slotKey, renderer, subject, facts = subject) {
     this.sweep()
     if (!renderer) return undefined
     const state = JSON.stringify(facts)
-    let outlet = this.#outlets.get(place)
+    let outlet = this.#outlets.get(slotKey)
     if (outlet?.renderer === renderer && outlet.state === state) return outlet.slot
     const aborter = outlet?.aborter ?? new AbortController()
     const previous = outlet?.holders.at(-1)?.firstChild ?? undefined
     const content = guarded(() => renderer(subject, { previous, signal: aborter.signal }))
     if (!content) return undefined
     outlet ??= this.#create(aborter)
-    this.#outlets.set(place, Object.assign(outlet, { renderer, state }))
+    this.#outlets.set(slotKey, Object.assign(outlet, { renderer, state }))
     if (content !== previous) outlet.holders.at(-1)?.replaceChildren(content)
     return outlet.slot
   }
@@ -65,9 +65,9 @@ export class Outlets {
     this.#isSweeping = true
     queueMicrotask(() => {
       this.#isSweeping = false
-      for (const [place, { slot, holders, aborter }] of this.#outlets) {
+      for (const [slotKey, { slot, holders, aborter }] of this.#outlets) {
         if (this.#host.frame.contains(slot)) continue
-        this.#outlets.delete(place)
+        this.#outlets.delete(slotKey)
         for (const holder of holders) holder.remove()
         aborter.abort()
       }

@@ -40,17 +40,17 @@ function update() {
     host.partner = undefined
     if (!host.element.isConnected) hosts.delete(host)
   }
-  const present = [...hosts].sort((one, other) =>
+  const connected = [...hosts].sort((one, other) =>
     one.element.compareDocumentPosition(other.element) & Node.DOCUMENT_POSITION_FOLLOWING ? -1 : 1,
   )
-  pair(present)
-  const owners = present.map((host) => (host.hasCredentials ? host : (host.partner ?? host)))
+  pair(connected)
+  const owners = connected.map((host) => (host.hasCredentials ? host : (host.partner ?? host)))
   const sources = sourcesFor(
     owners.map((owner) => (owner.given ? undefined : owner.settings)),
     schedule,
   )
   for (const host of all) {
-    const at = present.indexOf(host)
+    const at = connected.indexOf(host)
     host.update(at < 0 ? undefined : (sources[at] ?? owners[at].given))
   }
   closeOthers(sources)
@@ -60,14 +60,14 @@ function update() {
   else languages.disconnect()
 }
 
-/** Gives each list the chat that contains it, the one that it names, or the nearest one that is free. @param {Host[]} present */
-function pair(present) {
-  const free = (/** @type {string} */ name) =>
-    present.filter(({ element, partner }) => element.localName === name && !partner)
+/** Gives each list the chat that contains it, the one that it names, or the nearest one that is free. @param {Host[]} connected */
+function pair(connected) {
+  const unpaired = (/** @type {string} */ name) =>
+    connected.filter(({ element, partner }) => element.localName === name && !partner)
   /** @param {(list: Host, chats: Host[]) => Host | undefined} choose */
   const round = (choose) => {
-    for (const list of free('roost-conversations')) {
-      list.partner = choose(list, free('roost-chat'))
+    for (const list of unpaired('roost-conversations')) {
+      list.partner = choose(list, unpaired('roost-chat'))
       if (list.partner) list.partner.partner = list
     }
   }
@@ -89,11 +89,11 @@ function pair(present) {
  */
 function nearest(list, chats) {
   const mine = list.identity
-  const fitting = chats.filter(
+  const candidates = chats.filter(
     ({ identity }) => !mine || mine.kind !== identity?.kind || mine.id === identity.id,
   )
   for (let node = list.element.parentNode; node; node = node.parentNode) {
-    const inside = fitting.filter(({ element }) => node.contains(element))
+    const inside = candidates.filter(({ element }) => node.contains(element))
     if (inside.length)
       return inside.find(({ element }) => !element.matches('[to], [conversation]')) ?? inside[0]
   }

@@ -14,7 +14,7 @@ export class Paged {
   /** @type {string | undefined} */
   #next
   #failure = ''
-  /** Counts the requests: only the newest one's answer is taken. */
+  /** Counts the requests, so that stale responses are ignored. */
   #requests = 0
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
@@ -54,18 +54,18 @@ export class Paged {
     )
   }
 
-  /** @param {Item[]} kept @param {string | undefined} after @param {number} wanted the least number of items in all */
-  async #load(kept, after, wanted) {
+  /** @param {Item[]} loaded @param {string | undefined} after @param {number} minCount the least number of items in all */
+  async #load(loaded, after, minCount) {
     const request = ++this.#requests
     try {
-      const items = [...kept]
+      const items = [...loaded]
       let next = after
       do {
         const page = await this.#read({ after: next, limit: PAGE })
         if (request !== this.#requests) return
         items.push(...page.items)
         next = page.next ?? undefined
-      } while (next && items.length < wanted)
+      } while (next && items.length < minCount)
       this.#items = items
       this.#next = next
       this.#failure = ''

@@ -7,9 +7,9 @@ import { h, render } from './render.js'
 /** @typedef {import('./context.js').Context} Context */
 
 /** The debounce delay before calling `findPeople`, in milliseconds. */
-const PAUSE = 150
+const DEBOUNCE_MS = 150
 /** The maximum number of people listed. */
-const LISTED = 50
+const MAX_RESULTS = 50
 
 /** Calls `findPeople` as the user types, and ignores outdated results. */
 export class Finder {
@@ -33,10 +33,10 @@ export class Finder {
     if (!findPeople) return
     const { signal } = this.#aborter
     this.isBusy = true
-    await new Promise((resolve) => setTimeout(resolve, text ? PAUSE : 0))
+    await new Promise((resolve) => setTimeout(resolve, text ? DEBOUNCE_MS : 0))
     if (signal.aborted) return
     try {
-      const found = (await findPeople(text, { conversation, signal })).slice(0, LISTED)
+      const found = (await findPeople(text, { conversation, signal })).slice(0, MAX_RESULTS)
       if (signal.aborted) return
       for (const { user, name } of found) if (name) context.foundNames.set(user, name)
       this.users = [...new Set(found.map(({ user }) => user))].filter(

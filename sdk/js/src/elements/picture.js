@@ -10,9 +10,9 @@ import { fileName } from './file-words.js'
  */
 
 /** The longest and the shortest side of a picture in a message, in pixels. */
-const [LONGEST, SHORTEST] = [280, 48]
+const [MAX_SIDE, MIN_SIDE] = [280, 48]
 /** Retry delays for a failed image, in milliseconds. A load may fail because nodes limit each user's transfers. */
-const PAUSES = [300, 1_500]
+const RETRY_DELAYS_MS = [300, 1_500]
 /** A larger GIF is animated only in the viewer. */
 const ANIMATED_BYTES = 5 * 2 ** 20
 
@@ -21,9 +21,9 @@ const ANIMATED_BYTES = 5 * 2 ** 20
  * @param {HTMLElement} node @param {Attachment} file
  */
 export function reserve(node, { width = 0, height = 0 }) {
-  const sides = width && height ? [width, height] : [LONGEST, (LONGEST * 3) / 4]
-  const scale = Math.min(1, LONGEST / Math.max(...sides))
-  const [across, down] = sides.map((side) => Math.max(SHORTEST, Math.round(side * scale)))
+  const sides = width && height ? [width, height] : [MAX_SIDE, (MAX_SIDE * 3) / 4]
+  const scale = Math.min(1, MAX_SIDE / Math.max(...sides))
+  const [across, down] = sides.map((side) => Math.max(MIN_SIDE, Math.round(side * scale)))
   node.style.width = `${across}px`
   node.style.aspectRatio = `${across} / ${down}`
 }
@@ -37,7 +37,7 @@ export function reserve(node, { width = 0, height = 0 }) {
 export function picture(context, { file, small: image, watch, link, local }, isTile, open) {
   const name = fileName(context.say, file)
   const isGif = /^image\/gif/i.test(file.content_type)
-  const moves = isGif && file.size <= ANIMATED_BYTES && !matchMedia('(prefers-reduced-motion)').matches
+  const isAnimated = isGif && file.size <= ANIMATED_BYTES && !matchMedia('(prefers-reduced-motion)').matches
   const button = el(
     'button',
     {
@@ -52,13 +52,13 @@ export function picture(context, { file, small: image, watch, link, local }, isT
   const element = el('div', {}, button)
   if (!isTile) reserve(button, file)
   /** @type {HTMLElement | undefined} */
-  let substitute
+  let fallback
   load(
     image,
-    (show) => watch(show, file.thumbnail && !moves),
+    (show) => watch(show, file.thumbnail && !isAnimated),
     (isLoaded) => {
-      if (!isLoaded) substitute ??= link(watch)
-      const shown = isLoaded || !substitute ? button : substitute
+      if (!isLoaded) fallback ??= link(watch)
+      const shown = isLoaded || !fallback ? button : fallback
       if (shown.parentNode) return
       shown.tabIndex = /** @type {HTMLElement} */ (element.firstChild).tabIndex
       element.replaceChildren(shown)
@@ -73,7 +73,7 @@ export function localPicture(content) {
   const canvas = el('canvas', { class: 'local', width: 0, height: 0 })
   const draw = async () => {
     const bitmap = await createImageBitmap(await content)
-    const scale = Math.min(1, (2 * LONGEST) / Math.max(bitmap.width, bitmap.height))
+    const scale = Math.min(1, (2 * MAX_SIDE) / Math.max(bitmap.width, bitmap.height))
     const [width, height] = [bitmap.width, bitmap.height].map((side) => Math.ceil(side * scale))
     Object.assign(canvas, { width, height }).getContext('2d')?.drawImage(bitmap, 0, 0, width, height)
     bitmap.close()
@@ -101,8 +101,8 @@ export function load(image, watch, settled) {
     settled(true)
   }
   image.onerror = () => {
-    const again = () => image.isConnected && image.setAttribute('src', image.src)
-    if (tries < PAUSES.length) timer = setTimeout(again, PAUSES[tries++])
+    const retry = () => image.isConnected && image.setAttribute('src', image.src)
+    if (tries < RETRY_DELAYS_MS.length) timer = setTimeout(retry, RETRY_DELAYS_MS[tries++])
     else settled(false)
   }
 }

@@ -4,10 +4,10 @@ import { el } from './dom.js'
 import { fileName } from './file-words.js'
 import { reserve } from './picture.js'
 
-/** After so many failures with one URL, the format is taken to be one that the browser cannot play. */
-const TRIES = 3
+/** After this many failures with one URL, the format is assumed to be unsupported. */
+const MAX_ATTEMPTS = 3
 /** The pause after a failure, in milliseconds. */
-const PAUSE = 1_000
+const RETRY_DELAY_MS = 1_000
 
 /**
  * @param {import('./context.js').Context} context @param {'audio' | 'video'} kind
@@ -25,13 +25,13 @@ export function player({ say }, kind, file, watch, playing) {
           ariaLabel: fileName(say, file),
         })
   if (kind === 'video') reserve(node, file)
-  let [newest, failures, position, isPlaying] = [node.src, 0, 0, !node.paused]
+  let [latestUrl, failures, position, isPlaying] = [node.src, 0, 0, !node.paused]
 
   const load = () => {
     // While reloading, the player reports position 0, so keep the saved one.
     if (node.readyState) position = node.currentTime
     node.defaultPlaybackRate = node.playbackRate
-    node.src = newest
+    node.src = latestUrl
     if (position) node.currentTime = position
     if (isPlaying) node.play().catch(() => {})
   }
@@ -41,15 +41,15 @@ export function player({ say }, kind, file, watch, playing) {
   node.onpause = () => {
     if (node.error) return
     isPlaying = false
-    if (node.src !== newest) load()
+    if (node.src !== latestUrl) load()
   }
   node.onerror = () => {
-    if (++failures < TRIES)
-      setTimeout(() => node.error && node.isConnected && load(), node.src === newest ? PAUSE : 0)
+    if (++failures < MAX_ATTEMPTS)
+      setTimeout(() => node.error && node.isConnected && load(), node.src === latestUrl ? RETRY_DELAY_MS : 0)
   }
   watch((url) => {
     if (!url) return
-    newest = url
+    latestUrl = url
     failures = 0
     // Do not interrupt playback while the old URL still works.
     if (!isPlaying || node.error) load()

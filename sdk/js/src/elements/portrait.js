@@ -8,12 +8,12 @@ const hide = (/** @type {Event} */ { target }) =>
   void (/** @type {Element} */ (target).setAttribute('hidden', ''))
 
 /**
- * @param {Context} context @param {unknown} place a key that is unique among the avatars on the screen
+ * @param {Context} context @param {unknown} slotKey a key that is unique among the avatars on the screen
  * @param {import('./extensions.js').AvatarSubject} subject @param {string} [part]
  */
-export function portrait(context, place, subject, part = 'avatar') {
+export function portrait(context, slotKey, subject, part = 'avatar') {
   const { id, title, url } = subject
-  const own = context.outlets.draw(place, context.host.extension('renderAvatar'), subject)
+  const own = context.outlets.draw(slotKey, context.host.extension('renderAvatar'), subject)
   if (own) return h('span', { class: 'portrait custom', part }, own)
   const hue = [...id].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0) * 47) % 360, 0)
   return h(

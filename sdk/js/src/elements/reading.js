@@ -44,7 +44,7 @@ export class Reading {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
   /** The sequence that `#timer` waits to mark. @type {number | undefined} */
-  #glanced
+  #pendingSeq
   #client
   #end
   #view
@@ -58,22 +58,22 @@ export class Reading {
     this.#client = context.client
     this.#end = end
     this.#view = view
-    const sight = new IntersectionObserver((entries) => {
+    const observer = new IntersectionObserver((entries) => {
       this.#isInView = entries[entries.length - 1].isIntersecting
       this.glance()
     })
-    sight.observe(end)
+    observer.observe(end)
     document.addEventListener('visibilitychange', this.glance)
     context.own(() => {
       document.removeEventListener('visibilitychange', this.glance)
-      sight.disconnect()
+      observer.disconnect()
       clearTimeout(this.#timer)
     })
   }
 
-  /** A conversation is opened. */
+  /** Resets the state when a conversation is opened. */
   reset() {
-    this.divider = this.#tail = this.#glanced = undefined
+    this.divider = this.#tail = this.#pendingSeq = undefined
     this.isHeld = false
     clearTimeout(this.#timer)
   }
@@ -101,12 +101,12 @@ export class Reading {
     this.#presentSince = isPresent ? Math.min(this.#presentSince, Date.now()) : Infinity
     const next = this.#next()
     // Keep the timer running while the candidate is unchanged, such as while a later message streams.
-    if (next?.seq === this.#glanced) return
+    if (next?.seq === this.#pendingSeq) return
     clearTimeout(this.#timer)
-    this.#glanced = next?.seq
+    this.#pendingSeq = next?.seq
     if (!next) return
     this.#timer = setTimeout(() => {
-      this.#glanced = undefined
+      this.#pendingSeq = undefined
       // No event tells when a style stops hiding the element.
       if (!isShown(this.#end.parentElement ?? this.#end) || !this.#next()) return this.glance()
       this.#wasMarked = false

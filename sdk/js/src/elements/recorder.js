@@ -2,8 +2,8 @@
 
 /** AAC plays everywhere, but not every browser can write it. */
 const TYPES = ['audio/mp4;codecs=mp4a.40.2', 'audio/webm;codecs=opus', 'audio/ogg;codecs=opus']
-/** A recording stops by itself after so long, in milliseconds. */
-const LONGEST = 15 * 60_000
+/** A recording stops automatically at this length. */
+const MAX_DURATION_MS = 15 * 60_000
 
 /** Browsers offer a microphone only to pages on HTTPS or localhost. */
 export const canRecord = () => Boolean(navigator.mediaDevices && globalThis.MediaRecorder)
@@ -24,7 +24,7 @@ export class Recording {
   /** @type {MediaRecorder | undefined} */
   #recorder
   #began = 0
-  #isWanted = true
+  #shouldKeep = true
 
   /** @param {string} name the file name, without an extension @param {() => void} tick called while it runs */
   constructor(name, tick) {
@@ -38,21 +38,21 @@ export class Recording {
 
   stop() {
     // The browser may still be asking for permission.
-    if (!this.#recorder) this.#isWanted = false
+    if (!this.#recorder) this.#shouldKeep = false
     else if (this.#recorder.state !== 'inactive') this.#recorder.stop()
   }
 
   discard() {
-    this.#isWanted = false
+    this.#shouldKeep = false
     this.stop()
   }
 
   /** @param {string} name @param {() => void} tick */
   async #record(name, tick) {
     const stream = await navigator.mediaDevices.getUserMedia({ audio: true })
-    const timer = setInterval(() => (this.elapsed < LONGEST ? tick() : this.stop()), 250)
+    const timer = setInterval(() => (this.elapsed < MAX_DURATION_MS ? tick() : this.stop()), 250)
     try {
-      if (!this.#isWanted) return undefined
+      if (!this.#shouldKeep) return undefined
       const mimeType = TYPES.find((type) => MediaRecorder.isTypeSupported(type))
       const recorder = new MediaRecorder(stream, { mimeType })
       this.#recorder = recorder
@@ -60,12 +60,12 @@ export class Recording {
       recorder.start()
       /** @type {BlobEvent} */
       const { data } = await new Promise((resolve) => (recorder.ondataavailable = resolve))
-      if (!this.#isWanted || !data.size) return undefined
+      if (!this.#shouldKeep || !data.size) return undefined
       const [type] = data.type.split(';')
-      const ending = type === 'audio/mp4' ? 'm4a' : type.split('/')[1]
+      const extension = type === 'audio/mp4' ? 'm4a' : type.split('/')[1]
       const duration_ms = Math.round(this.elapsed)
       return {
-        file: new File([await withDuration(data, duration_ms)], `${name}.${ending}`, { type }),
+        file: new File([await withDuration(data, duration_ms)], `${name}.${extension}`, { type }),
         duration_ms,
       }
     } finally {

@@ -8,19 +8,19 @@
 import { balance } from './direction.js'
 
 /**
- * @typedef {{ tag: string, attributes: Record<string, any>, children: Content[] }} Description
- * @typedef {Description | Node | string | false | 0 | null | undefined} Content
+ * @typedef {{ tag: string, attributes: Record<string, any>, children: Content[] }} VirtualNode
+ * @typedef {VirtualNode | Node | string | false | 0 | null | undefined} Content
  * @typedef {{ content: Content, node: Node }} Rendered
  */
 
 /** @type {WeakMap<Element, Map<unknown, Rendered>>} */
 const rendered = new WeakMap()
 
-/** @param {string} tag @param {Record<string, any>} [attributes] @param {Content[]} children @returns {Description} */
+/** @param {string} tag @param {Record<string, any>} [attributes] @param {Content[]} children @returns {VirtualNode} */
 export const h = (tag, attributes = {}, ...children) => ({ tag, attributes, children })
 
 /** @param {Content} content */
-const described = (content) =>
+const asVirtualNode = (content) =>
   content && typeof content === 'object' && 'tag' in content ? content : undefined
 
 /** @param {Element} parent has no other children @param {Content[]} children */
@@ -29,7 +29,7 @@ export function render(parent, children) {
   /** @type {Map<unknown, Rendered>} */
   const now = new Map()
   for (const [index, content] of children.entries()) {
-    const key = described(content)?.attributes.key ?? index
+    const key = asVirtualNode(content)?.attributes.key ?? index
     if (content) now.set(key, { content, node: update(content, before?.get(key)) })
   }
   for (const [key, { node }] of before ?? [])
@@ -42,7 +42,7 @@ export function render(parent, children) {
   rendered.set(parent, now)
 }
 
-/** @param {Description | Node | string} content @param {Rendered} [old] @returns {Node} */
+/** @param {VirtualNode | Node | string} content @param {Rendered} [old] @returns {Node} */
 function update(content, old) {
   if (content === old?.content) return old.node
   if (typeof content === 'string') {
@@ -52,7 +52,7 @@ function update(content, old) {
   // An icon that is replaced between a press and its release would swallow the click.
   if (content instanceof Node)
     return content instanceof SVGElement && old?.node.isEqualNode(content) ? old.node : content
-  const previous = described(old?.content)
+  const previous = asVirtualNode(old?.content)
   const isSame = previous?.tag === content.tag
   const node = isSame ? /** @type {HTMLElement} */ (old?.node) : document.createElement(content.tag)
   const had = isSame ? previous.attributes : {}

@@ -3,12 +3,17 @@
 import { el } from './dom.js'
 
 /** This many characters always fit in the 1,024-byte limit of a reason. */
-const LONGEST = 340
+const MAX_REASON_LENGTH = 340
 
 /** @param {import('./context.js').Context} context @param {(reason: string) => Promise<void>} report */
 export function openReport(context, report) {
   const { say } = context
-  const reason = el('input', { class: 'field', maxLength: LONGEST, autocomplete: 'off', dir: 'auto' })
+  const reason = el('input', {
+    class: 'field',
+    maxLength: MAX_REASON_LENGTH,
+    autocomplete: 'off',
+    dir: 'auto',
+  })
   const outcome = el('p', { role: 'status' })
   const submit = el('button', { class: 'button primary' }, say('report'))
   const form = el(

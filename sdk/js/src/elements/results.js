@@ -37,7 +37,7 @@ export class Results {
   /** Whether to search again after that request. */
   #isStale = false
   /** @type {ReturnType<typeof setTimeout> | undefined} */
-  #settling
+  #refreshTimer
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #expiry
   #client
@@ -50,7 +50,7 @@ export class Results {
     this.#client = client
     this.#changed = changed
     let wasOnline = false
-    const doubt = (/** @type {{ conversation: string }} */ { conversation }) => {
+    const invalidate = (/** @type {{ conversation: string }} */ { conversation }) => {
       if (this.hits.some((hit) => hit.conversation === conversation)) this.#refreshSoon()
     }
     /** @type {typeof client.on} */
@@ -59,8 +59,8 @@ export class Results {
       on('edit', (message) => this.#replace(keyOf(message), message)),
       on('recall', (message) => this.#replace(keyOf(message), null)),
       // A retention change or a user's deletion removes messages without an event for each.
-      on('conversation', doubt),
-      on('member', (event) => event.change === 'joined' || doubt(event)),
+      on('conversation', invalidate),
+      on('member', (event) => event.change === 'joined' || invalidate(event)),
       client.status.subscribe(({ state }) => {
         // Refresh on reconnecting, since a device that was offline for long skips events.
         if (state === 'online' && !wasOnline) this.refresh()
@@ -85,54 +85,54 @@ export class Results {
 
   /** Repeats the search for as many hits as are listed. The old hits stay until it finishes. */
   refresh() {
-    clearTimeout(this.#settling)
-    this.#settling = undefined
+    clearTimeout(this.#refreshTimer)
+    this.#refreshTimer = undefined
     this.#isStale = this.isLoading
     if (!this.#isStale) this.#load([], undefined, Math.max(1, this.hits.length))
   }
 
   close() {
     for (const stop of this.#stops) stop()
-    clearTimeout(this.#settling)
+    clearTimeout(this.#refreshTimer)
     clearTimeout(this.#expiry)
     this.#loading = undefined
   }
 
   #refreshSoon() {
-    this.#settling ??= setTimeout(() => this.refresh(), REFRESH_DELAY_MS)
+    this.#refreshTimer ??= setTimeout(() => this.refresh(), REFRESH_DELAY_MS)
   }
 
-  /** @param {Hit[]} kept @param {string | undefined} after @param {number} wanted the least number of hits in all */
-  async #load(kept, after, wanted) {
+  /** @param {Hit[]} loaded @param {string | undefined} after @param {number} minCount the least number of hits in all */
+  async #load(loaded, after, minCount) {
     const { text, ...filters } = this.query
     /** @type {Map<string, Message | null>} */
-    const meanwhile = new Map()
-    this.#loading = meanwhile
+    const concurrentChanges = new Map()
+    this.#loading = concurrentChanges
     this.#changed()
     try {
-      const hits = [...kept]
+      const hits = [...loaded]
       let [next, isComplete, emptyPages] = [after, !after || this.isComplete, 0]
       do {
-        const limit = Math.min(LARGE_PAGE, Math.max(PAGE, wanted - hits.length))
+        const limit = Math.min(LARGE_PAGE, Math.max(PAGE, minCount - hits.length))
         const page = await this.#client.search(text, { ...filters, after: next, limit })
-        if (this.#loading !== meanwhile) return
+        if (this.#loading !== concurrentChanges) return
         hits.push(...page.hits)
         next = page.more ? page.next : undefined
         isComplete &&= page.complete
         if (!page.hits.length) emptyPages += 1
-      } while (next && hits.length < wanted && emptyPages < EMPTY_PAGES)
+      } while (next && hits.length < minCount && emptyPages < EMPTY_PAGES)
       this.hits = hits
       this.#next = next
       this.isComplete = isComplete
       this.isKnown = true
       this.error = undefined
     } catch (error) {
-      if (this.#loading !== meanwhile) return
+      if (this.#loading !== concurrentChanges) return
       this.error = /** @type {import('../errors.js').RoostError} */ (error)
       if (!this.error.retry) [this.hits, this.#next] = [[], undefined]
     }
     this.#loading = undefined
-    for (const [key, message] of meanwhile) this.#replace(key, message)
+    for (const [key, message] of concurrentChanges) this.#replace(key, message)
     this.#expire()
     if (this.#isStale) this.refresh()
   }

@@ -9,16 +9,18 @@
 /** @param {{ muted_until_ms?: number } | undefined} member */
 export const isMuted = (member) => (member?.muted_until_ms ?? 0) > Date.now()
 
-/** Whether the user is the owner or an admin of a group or channel. @param {Conversation | undefined} row */
-export const moderates = (row) => row !== undefined && row.kind !== 'direct' && row.role !== 'member'
+/** Whether the user is the owner or an admin of a group or channel. @param {Conversation | undefined} conversation */
+export const moderates = (conversation) =>
+  conversation !== undefined && conversation.kind !== 'direct' && conversation.role !== 'member'
 
 /**
  * Whether the conversation's permissions (`terms`) allow the user this action.
- * @param {Conversation} row @param {'write' | 'add' | 'change'} term
+ * @param {Conversation} conversation @param {'write' | 'add' | 'change'} term
  */
-export const may = (row, term) =>
-  moderates(row) ||
-  (!isMuted(row) && (row.terms?.[term] ?? (row.kind === 'channel' ? 'admins' : 'members')) === 'members')
+export const may = (conversation, term) =>
+  moderates(conversation) ||
+  (!isMuted(conversation) &&
+    (conversation.terms?.[term] ?? (conversation.kind === 'channel' ? 'admins' : 'members')) === 'members')
 
 /** Whether a message is confirmed and has left the outbox. @param {Message} message */
 export const isStored = ({ seq, place }) => seq > 0 && !place
@@ -49,11 +51,11 @@ export function mayStop(messages, index, user, { row, find }) {
   return Boolean(thread && find(thread)?.sender === user)
 }
 
-/** Why the user cannot write; empty if the user can. @param {import('./context.js').Context} context @param {Conversation | undefined} row */
-export function whyReadOnly({ say, tag }, row) {
-  if (!row || may(row, 'write')) return ''
-  if (!isMuted(row)) return say('readOnly')
-  const until = new Date(row.muted_until_ms ?? 0)
+/** Why the user cannot write; empty if the user can. @param {import('./context.js').Context} context @param {Conversation | undefined} conversation */
+export function whyReadOnly({ say, tag }, conversation) {
+  if (!conversation || may(conversation, 'write')) return ''
+  if (!isMuted(conversation)) return say('readOnly')
+  const until = new Date(conversation.muted_until_ms ?? 0)
   // An indefinite mute has an end time beyond any real date.
   if (!(until.getFullYear() < 9_999)) return say('youAreMuted')
   return say('youAreMutedUntil', {

@@ -20,7 +20,7 @@ export class Rows {
   #drawn = new Map()
   #canvas = el('div', { role: 'presentation' })
   /** The key of the row that is the list's tab stop. */
-  #current = ''
+  #tabStop = ''
 
   /**
    * @param {HTMLElement} element
@@ -37,10 +37,10 @@ export class Rows {
     this.#canvas.style.position = 'relative'
     element.append(this.#canvas)
     element.addEventListener('scroll', () => this.#draw(), { passive: true })
-    element.addEventListener('keydown', (event) => this.#key(event))
+    element.addEventListener('keydown', (event) => this.#onKeyDown(event))
     // A screen reader can focus a row directly.
     element.addEventListener('focusin', ({ target }) => {
-      for (const [id, { node }] of this.#drawn) if (node === target) this.#current = id
+      for (const [id, { node }] of this.#drawn) if (node === target) this.#tabStop = id
     })
     new ResizeObserver(() => this.#draw()).observe(element)
   }
@@ -48,7 +48,7 @@ export class Rows {
   /** @param {Item[]} items in their order */
   show(items) {
     this.#items = items
-    if (this.#index(this.#current) < 0) this.#current = items[0] ? this.options.key(items[0]) : ''
+    if (this.#index(this.#tabStop) < 0) this.#tabStop = items[0] ? this.options.key(items[0]) : ''
     this.#canvas.style.height = `${items.length * this.options.height}px`
     this.#draw()
   }
@@ -60,7 +60,7 @@ export class Rows {
   }
 
   /** Focuses a row, by default the tab stop. Returns whether a row has the focus. @param {number} [index] */
-  focus(index = Math.max(0, this.#index(this.#current))) {
+  focus(index = Math.max(0, this.#index(this.#tabStop))) {
     this.#focus(index)
     return hasFocus(this.element)
   }
@@ -82,8 +82,8 @@ export class Rows {
       }
     }
     // The tab stop must be a rendered row. A hidden list keeps its tab stop.
-    if (clientHeight && visible.size && !visible.has(this.#current))
-      this.#current = key(this.#items[Math.min(last - 1, Math.ceil(scrollTop / height))])
+    if (clientHeight && visible.size && !visible.has(this.#tabStop))
+      this.#tabStop = key(this.#items[Math.min(last - 1, Math.ceil(scrollTop / height))])
     for (const [id, index] of visible) {
       const item = this.#items[index]
       let row = this.#drawn.get(id)
@@ -100,7 +100,7 @@ export class Rows {
       if (row.index !== index) node.style.transform = `translateY(${index * height}px)`
       if (row.item !== item) draw(item, node)
       if (press) node.onclick = () => this.#press(index)
-      node.tabIndex = id === this.#current ? 0 : -1
+      node.tabIndex = id === this.#tabStop ? 0 : -1
       node.ariaPosInSet = String(index + 1)
       node.ariaSetSize = String(this.#items.length)
       row.item = item
@@ -139,23 +139,23 @@ export class Rows {
     const { height, key } = this.options
     const item = this.#items[index]
     if (!item) return
-    this.#current = key(item)
+    this.#tabStop = key(item)
     const { scrollTop, clientHeight } = this.element
     if (index * height < scrollTop) this.element.scrollTop = index * height
     else if ((index + 1) * height > scrollTop + clientHeight)
       this.element.scrollTop = (index + 1) * height - clientHeight
     this.#draw()
-    this.#drawn.get(this.#current)?.node.focus({ preventScroll: true })
+    this.#drawn.get(this.#tabStop)?.node.focus({ preventScroll: true })
   }
 
   /** @param {KeyboardEvent} event */
-  #key(event) {
-    const now = this.#index(this.#current)
+  #onKeyDown(event) {
+    const now = this.#index(this.#tabStop)
     const page = Math.max(1, Math.floor(this.element.clientHeight / this.options.height) - 1)
     /** @type {Record<string, number>} */
     const moves = { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, Home: -now, End: Infinity }
     if (event.key === 'Enter' || event.key === ' ') {
-      if (!this.options.press || event.target !== this.#drawn.get(this.#current)?.node) return
+      if (!this.options.press || event.target !== this.#drawn.get(this.#tabStop)?.node) return
       this.options.press(this.#items[now])
     } else if (event.key in moves) {
       this.#focus(Math.max(0, Math.min(this.#items.length - 1, now + moves[event.key])))

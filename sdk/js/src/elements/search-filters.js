@@ -3,7 +3,7 @@
 import { el } from './dom.js'
 
 /** The maximum number of direct conversations, and of a group's members, used to suggest senders. */
-const SUGGESTED = 200
+const MAX_SUGGESTIONS = 200
 
 /** Local midnight of a date, plus `days` days. @param {string} date as a date field gives it @param {number} [days] */
 function startOf(date, days = 0) {
@@ -17,7 +17,7 @@ const dateField = () => el('input', { class: 'field', type: 'date', max: '9999-1
  * Sets a field's options only if they changed, since replacing them closes an open dropdown.
  * @param {HTMLElement} field @param {string[][]} options values and texts
  */
-function offer(field, options) {
+function setOptions(field, options) {
   const key = JSON.stringify(options)
   if (field.dataset.options === key) return
   field.dataset.options = key
@@ -60,7 +60,7 @@ export class SearchFilters {
   /** The senders of hits, and the members of searched groups. @type {Set<string>} */
   #seen = new Set()
   /** The group whose members were asked for last. */
-  #asked = ''
+  #membersLoadedFor = ''
   #context
 
   /** @param {import('./context.js').Context} context @param {() => void} changed */
@@ -89,7 +89,7 @@ export class SearchFilters {
     for (const [, , field] of this.#labels) field.value = ''
     this.#details.open = false
     this.#seen.clear()
-    this.#asked = ''
+    this.#membersLoadedFor = ''
   }
 
   /** @param {string | undefined} open the conversation that the chat shows @param {string[]} senders of the listed hits */
@@ -98,7 +98,7 @@ export class SearchFilters {
     const { say, host } = context
     const scopes = [...new Set([this.conversation, open ?? ''])].filter(Boolean)
     const titleOf = (/** @type {string} */ id) => context.subjectOf(context.rowOf(id)).title || id
-    offer(this.#scope, [['', say('allChats')], ...scopes.map((id) => [id, titleOf(id)])])
+    setOptions(this.#scope, [['', say('allChats')], ...scopes.map((id) => [id, titleOf(id)])])
     if (this.#scope.value !== this.conversation) this.#scope.value = this.conversation
     this.#scope.ariaLabel = say('searchIn')
     // A chat without a list stays in its conversation.
@@ -109,8 +109,8 @@ export class SearchFilters {
     this.#sender.placeholder = say('nameOrId')
     for (const sender of senders) this.#seen.add(sender)
     if (!this.#details.open) return
-    this.#askForMembers()
-    offer(
+    this.#loadMembers()
+    setOptions(
       this.#suggestions,
       [...this.#people().values()].map((name) => [name, '']),
     )
@@ -120,7 +120,7 @@ export class SearchFilters {
   #people() {
     const { client, nameOf } = this.#context
     const rows = client.conversations.value.filter(({ id }) => !this.conversation || id === this.conversation)
-    const others = rows.flatMap((row) => row.with ?? []).slice(0, SUGGESTED)
+    const others = rows.flatMap((row) => row.with ?? []).slice(0, MAX_SUGGESTIONS)
     const users = [...new Set([client.user, ...this.#seen, ...others])]
     const names = users.map(nameOf)
     const isAmbiguous = (/** @type {string} */ name) =>
@@ -144,11 +144,17 @@ export class SearchFilters {
     return (named.find(([, name]) => name === text) ?? named[0])?.[0] ?? text
   }
 
-  #askForMembers() {
+  #loadMembers() {
     const { client, changed } = this.#context
     const row = this.conversation ? this.#context.rowOf(this.conversation) : undefined
-    if (!row || row.with || row.id === this.#asked || (row.member_count ?? Infinity) > SUGGESTED) return
-    this.#asked = row.id
+    if (
+      !row ||
+      row.with ||
+      row.id === this.#membersLoadedFor ||
+      (row.member_count ?? Infinity) > MAX_SUGGESTIONS
+    )
+      return
+    this.#membersLoadedFor = row.id
     client.members(row.id).then(
       (members) => {
         for (const { user } of members) this.#seen.add(user)

@@ -16,12 +16,12 @@ import { whenOf } from './time.js'
  */
 
 /** The debounce delay before searching, in milliseconds. */
-const PAUSE = 300
+const DEBOUNCE_MS = 300
 /** The context before a match in a two-line and a one-line excerpt, in widths of a Latin letter. */
-const [LEAD, SHORT_LEAD] = [32, 12]
+const [CONTEXT_WIDTH, SHORT_CONTEXT_WIDTH] = [32, 12]
 
 /** @type {Record<string, import('./words.js').Key>} */
-const REFUSALS = {
+const ERROR_LABELS = {
   forbidden: 'searchOff',
   unknown_operation: 'searchOff',
   too_large: 'searchTooLong',
@@ -31,8 +31,9 @@ const REFUSALS = {
 }
 
 /** @param {Say} say @param {import('../errors.js').RoostError} error */
-function whyRefused(say, { code, message }) {
-  if (code !== 'bad_request') return code in REFUSALS ? say(REFUSALS[code]) : say('failed', { why: message })
+function errorText(say, { code, message }) {
+  if (code !== 'bad_request')
+    return code in ERROR_LABELS ? say(ERROR_LABELS[code]) : say('failed', { why: message })
   // These errors share one code, so the message tells them apart.
   if (message.includes('prefix')) return say('searchPrefix')
   if (message.includes('`text`')) return say('searchNoWord')
@@ -44,7 +45,7 @@ function whyRefused(say, { code, message }) {
  * Sets a text only if it changed, since screen readers repeat a live region on every write.
  * @param {HTMLElement} node @param {string} text
  */
-function write(node, text) {
+function setText(node, text) {
   if (node.textContent !== text) node.textContent = text
 }
 
@@ -64,7 +65,7 @@ export class SearchPanel {
   #incomplete = el('p', { class: 'incomplete' })
   #failure = el('p', { class: 'failure', role: 'alert' })
   #hint = el('p', { class: 'hint' })
-  #again = el('button', { class: 'button', type: 'button' })
+  #retryButton = el('button', { class: 'button', type: 'button' })
   #more = el('button', { class: 'button', type: 'button' })
   #list = el('div', { class: 'hits', role: 'listbox' })
   #rows = new Rows(this.#list, {
@@ -103,7 +104,7 @@ export class SearchPanel {
       this.#failure,
       this.#hint,
       this.#list,
-      el('div', { class: 'further' }, this.#again, this.#more),
+      el('div', { class: 'further' }, this.#retryButton, this.#more),
     )
     this.#listen()
   }
@@ -159,13 +160,13 @@ export class SearchPanel {
     this.#rows.refresh()
 
     const isIncomplete = results?.isComplete === false && !results.error
-    write(this.#count, this.#status())
-    write(this.#incomplete, isIncomplete ? say('searchIncomplete') : '')
-    write(this.#failure, results?.error ? whyRefused(say, results.error) : '')
+    setText(this.#count, this.#status())
+    setText(this.#incomplete, isIncomplete ? say('searchIncomplete') : '')
+    setText(this.#failure, results?.error ? errorText(say, results.error) : '')
     this.#hint.textContent = say('searchHint')
     this.#hint.hidden = Boolean(results && (!results.isKnown || results.error || this.#hits.length))
-    this.#again.textContent = say('searchAgain')
-    this.#again.hidden = !isIncomplete && !results?.error?.retry
+    this.#retryButton.textContent = say('searchAgain')
+    this.#retryButton.hidden = !isIncomplete && !results?.error?.retry
     this.#more.textContent = say('moreResults')
     this.#more.hidden = !results?.more
     // What had the focus may be gone, such as a recalled hit.
@@ -187,7 +188,7 @@ export class SearchPanel {
     const searchSoon = () => {
       clearTimeout(this.#timer)
       // Do not search for an unfinished IME composition.
-      if (!this.#isComposing) this.#timer = setTimeout(() => this.#search(), PAUSE)
+      if (!this.#isComposing) this.#timer = setTimeout(() => this.#search(), DEBOUNCE_MS)
     }
     input.oninput = searchSoon
     for (const type of ['compositionstart', 'compositionend'])
@@ -205,7 +206,7 @@ export class SearchPanel {
       event.stopPropagation()
     }
     this.#close.onclick = this.#chat.leave
-    this.#again.onclick = () => this.#results?.refresh()
+    this.#retryButton.onclick = () => this.#results?.refresh()
     this.#more.onclick = async () => {
       const [results, first] = [this.#results, this.#hits.length]
       await results?.older()
@@ -253,9 +254,9 @@ export class SearchPanel {
     const isPlaceKnown = this.#filters.conversation || title === name
     const place = [!isPlaceKnown && title, message.thread && say('inThread')].filter(Boolean)
     const file = files[0] && message.files?.[files[0].index]
-    const lead = file && message.body ? SHORT_LEAD : LEAD
+    const lead = file && message.body ? SHORT_CONTEXT_WIDTH : CONTEXT_WIDTH
     const line = (/** @type {import('./dom.js').Child[]} */ ...pieces) =>
-      el('span', { class: lead === LEAD ? 'excerpt' : 'excerpt short', dir: 'auto' }, ...pieces)
+      el('span', { class: lead === CONTEXT_WIDTH ? 'excerpt' : 'excerpt short', dir: 'auto' }, ...pieces)
     const isChosen = keyOf(message) === this.#chosen
     node.className = 'hit'
     node.part.value = isChosen ? 'result selected' : 'result'

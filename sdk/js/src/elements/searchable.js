@@ -3,12 +3,12 @@
 import { Live } from '../live.js'
 
 /** @type {WeakMap<object, Live<boolean>>} */
-const known = new WeakMap()
+const cache = new WeakMap()
 
 /** @param {import('../roost.js').Roost} client */
 export function searchable(client) {
-  const live = known.get(client) ?? new Live(false)
-  if (!known.has(client))
+  const live = cache.get(client) ?? new Live(false)
+  if (!cache.has(client))
     client.status.subscribe(async ({ state }) => {
       if (state !== 'online' || live.value) return
       // A node checks the setting before the conversation, so this reads no index.
@@ -17,6 +17,6 @@ export function searchable(client) {
         .catch((error) => error)
       live.set(code !== 'forbidden' && code !== 'unknown_operation')
     })
-  known.set(client, live)
+  cache.set(client, live)
   return live
 }

@@ -13,7 +13,7 @@ import { showUnread, unreadBadge, unreadOf } from './unread.js'
 
 export class TalkHeader {
   title = el('p', { class: 'heading', role: 'heading', part: 'title', dir: 'auto', tabIndex: -1 })
-  #elsewhere = unreadBadge()
+  #otherUnread = unreadBadge()
   /** The user whose presence was last requested. */
   #watched = ''
   #context
@@ -26,14 +26,14 @@ export class TalkHeader {
   }
 
   /**
-   * @param {Conversation | undefined} row
+   * @param {Conversation | undefined} conversation
    * @param {string | undefined} other the other user of a direct conversation
    * @param {{ isThread: boolean, isSearching: boolean }} view
    */
-  draw(row, other, { isThread, isSearching }) {
+  draw(conversation, other, { isThread, isSearching }) {
     const [context, actions] = [this.#context, this.#actions]
     const { client, host, say } = context
-    const subject = context.subjectOf(row, other)
+    const subject = context.subjectOf(conversation, other)
     const { title } = subject
     render(this.title, [isThread ? say('thread') : title])
     this.title.ariaLevel = String(context.headingLevel)
@@ -47,21 +47,31 @@ export class TalkHeader {
         iconButton('close', say('closeThread'), actions.closeThread, { part: 'close-thread' }),
       )
 
-    const facts = [title, other, row?.id, row?.version, row?.data, row?.member_count, row?.role]
-    const own =
+    const dependencies = [
+      title,
+      other,
+      conversation?.id,
+      conversation?.version,
+      conversation?.data,
+      conversation?.member_count,
+      conversation?.role,
+    ]
+    const custom =
       title &&
       context.outlets.draw(
         this,
         host.extension('renderHeader'),
-        { title, conversation: row, user: other },
-        facts,
+        { title, conversation, user: other },
+        dependencies,
       )
-    this.title.classList.toggle('hidden-text', Boolean(own))
+    this.title.classList.toggle('hidden-text', Boolean(custom))
     const others =
-      host.partner && !isSearching ? client.conversations.value.filter(({ id }) => id !== row?.id) : []
+      host.partner && !isSearching
+        ? client.conversations.value.filter(({ id }) => id !== conversation?.id)
+        : []
     showUnread(
       say,
-      this.#elsewhere,
+      this.#otherUnread,
       others.reduce((sum, one) => sum + unreadOf(one), 0),
     )
     return h(
@@ -72,22 +82,23 @@ export class TalkHeader {
         { class: 'back', part: 'back', type: 'button', onclick: actions.back },
         icon('back'),
         h('span', { class: 'hidden-text' }, say(isSearching ? 'results' : 'backToChats')),
-        this.#elsewhere,
+        this.#otherUnread,
       ),
-      title && !own && portrait(context, this.title, subject),
-      h('div', { class: 'subject' }, this.title, own || this.#detail(row, other)),
+      title && !custom && portrait(context, this.title, subject),
+      h('div', { class: 'subject' }, this.title, custom || this.#detail(conversation, other)),
       h('slot', { name: 'actions' }),
-      row &&
+      conversation &&
         context.searchable.value &&
         iconButton('search', say('searchHere'), actions.search, { part: 'search-button' }),
-      row && iconButton('info', say('details'), () => actions.details(row), { part: 'details' }),
+      conversation &&
+        iconButton('info', say('details'), () => actions.details(conversation), { part: 'details' }),
     )
   }
 
-  /** @param {Conversation | undefined} row @param {string | undefined} other */
-  #detail(row, other) {
+  /** @param {Conversation | undefined} conversation @param {string | undefined} other */
+  #detail(conversation, other) {
     const { client, say } = this.#context
-    const n = row?.member_count
+    const n = conversation?.member_count
     if (!other) return h('p', { class: 'detail' }, n ? say(n > 1 ? 'members' : 'oneMember', { n }) : '')
     if (other !== this.#watched) client.watch([other]).catch(() => {})
     this.#watched = other

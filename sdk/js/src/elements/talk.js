@@ -49,9 +49,9 @@ export class Talk {
   #isReadingOn = false
   #sawFirstUnread = false
   /** Jumps that wait for the conversation to be known. @type {(() => void)[]} */
-  #waiting = []
+  #pendingJumps = []
   /** Runs until the user's mute ends. @type {ReturnType<typeof setTimeout> | undefined} */
-  #mute
+  #muteTimer
   /** Refused messages that are being sent again or edited: a second click does nothing. @type {WeakSet<Message>} */
   #retried = new WeakSet()
 
@@ -60,14 +60,14 @@ export class Talk {
   #typing = el('p', { class: 'typing nobody', part: 'typing' }, dots(), this.#typist)
   #end = el('div', { class: 'end' }, this.#typing)
   #failure = el('p', { class: 'failure', role: 'alert' })
-  #below = unreadBadge()
+  #unreadBelow = unreadBadge()
   #toNewest = el('span', { class: 'hidden-text' })
   #newest = el(
     'button',
     { class: 'newest', part: 'newest', type: 'button', hidden: true },
     icon('down'),
     this.#toNewest,
-    this.#below,
+    this.#unreadBelow,
   )
   #context
   #chat
@@ -254,7 +254,7 @@ export class Talk {
     this.#composer.close()
     this.open(undefined)
     this.#transcript.log.close()
-    clearTimeout(this.#mute)
+    clearTimeout(this.#muteTimer)
   }
 
   showNewest() {
@@ -271,7 +271,8 @@ export class Talk {
     this.#isReadingOn = this.#sawFirstUnread = false
     const isUnknown = () =>
       !this.row && (target.to ? client.status.value.state !== 'online' : this.#access !== 'refused')
-    while (isWanted() && isUnknown()) await new Promise((resolve) => this.#waiting.push(() => resolve(0)))
+    while (isWanted() && isUnknown())
+      await new Promise((resolve) => this.#pendingJumps.push(() => resolve(0)))
     if (!isWanted()) return false
     const isShown = Boolean(this.row) && (await this.#transcript.jumpTo(seq, takesFocus, isWanted))
     if (!isWanted()) return false
@@ -314,9 +315,9 @@ export class Talk {
     this.#drawMessages(target, names)
     this.element.ariaLabel = say(thread ? 'threadOf' : 'chatWith', names)
     this.element.dataset.drop = readOnly || say('dropHere')
-    clearTimeout(this.#mute)
+    clearTimeout(this.#muteTimer)
     const muted = (row?.muted_until_ms ?? 0) - Date.now()
-    if (muted >= 0) this.#mute = setTimeout(context.changed, Math.min(muted + 1, LONGEST_TIMEOUT))
+    if (muted >= 0) this.#muteTimer = setTimeout(context.changed, Math.min(muted + 1, LONGEST_TIMEOUT))
     if (hasLostFocus()) this.focus({ preventScroll: true })
     this.#resume()
   }
@@ -358,7 +359,7 @@ export class Talk {
     log.role = messages.length ? 'feed' : 'group'
     log.ariaLabel = say(thread ? 'threadMessages' : 'messages', names)
     this.#toNewest.textContent = say('newest')
-    showUnread(say, this.#below, thread ? 0 : (row?.unread ?? 0))
+    showUnread(say, this.#unreadBelow, thread ? 0 : (row?.unread ?? 0))
   }
 
   /**
@@ -409,7 +410,7 @@ export class Talk {
   }
 
   #resume() {
-    for (const resume of this.#waiting.splice(0)) resume()
+    for (const resume of this.#pendingJumps.splice(0)) resume()
   }
 
   /**

@@ -25,13 +25,13 @@ export function dayOf({ say, tag }, { at_ms }) {
  * Formatters cached by locale, since creating one costs more than rendering the rest of a row.
  * @type {Map<string, Intl.DateTimeFormat>}
  */
-const clocks = new Map()
+const formatters = new Map()
 
 /** @param {Context} context @param {Dated} message */
 export function timeOf({ tag }, { at_ms }) {
-  const clock = clocks.get(tag) ?? new Intl.DateTimeFormat(tag, { timeStyle: 'short' })
-  clocks.set(tag, clock)
-  return clock.format(at_ms)
+  const formatter = formatters.get(tag) ?? new Intl.DateTimeFormat(tag, { timeStyle: 'short' })
+  formatters.set(tag, formatter)
+  return formatter.format(at_ms)
 }
 
 /** The time if a message is of today, or else its date. @param {Context} context @param {Dated} message */

@@ -32,7 +32,7 @@ export class Transcript {
   /** @type {number | undefined} */
   #thread
   /** @type {Followed | undefined} */
-  #followed
+  #subscription
   /** Counts navigations, so that a slow jump is dropped when a newer one starts. */
   #navigations = 0
   /**
@@ -95,20 +95,20 @@ export class Transcript {
   }
 
   get list() {
-    return this.#followed?.list
+    return this.#subscription?.list
   }
 
   /** @param {Target | undefined} target @param {number} [thread] */
   open(target, thread) {
-    const left = this.#target && this.#context.client.history(this.#target)
+    const previous = this.#target && this.#context.client.history(this.#target)
     this.#target = target
     this.#thread = thread
     this.navigate()
     this.#quoted.clear()
     this.#sentHere.clear()
-    this.#show(target && this.#follow(target, { thread }))
+    this.#show(target && this.#subscribe(target, { thread }))
     // The client of an older release has no `trim`.
-    if (!left?.isObserved) left?.trim?.(PAGE)
+    if (!previous?.isObserved) previous?.trim?.(PAGE)
   }
 
   /**
@@ -123,7 +123,7 @@ export class Transcript {
 
   showNewest() {
     this.navigate()
-    if (this.#target && this.list?.moreNewer) this.#show(this.#follow(this.#target))
+    if (this.#target && this.list?.moreNewer) this.#show(this.#subscribe(this.#target))
     this.log.end()
     this.#context.changed()
   }
@@ -208,14 +208,14 @@ export class Transcript {
   /** @param {number} seq @param {(list: List) => boolean} isUseful */
   async #showAround(seq, isUseful) {
     if (!this.#target) return
-    const around = this.#follow(this.#target, { around: seq })
+    const around = this.#subscribe(this.#target, { around: seq })
     if (!around.list.value.length) await around.list.older().catch(() => {})
     if (isUseful(around.list)) this.#show(around)
     else around.stop()
   }
 
   /** @param {Target} target @param {import('../excerpt.js').Part} [part] @returns {Followed} */
-  #follow(target, part = {}) {
+  #subscribe(target, part = {}) {
     const list = this.#context.client.history(target, part)
     const unsubscribe = list.subscribe(this.#context.changed)
     const stop = () => {
@@ -226,10 +226,10 @@ export class Transcript {
     return { list, stop }
   }
 
-  /** @param {Followed | undefined} followed */
-  #show(followed) {
-    this.#followed?.stop()
-    this.#followed = followed
+  /** @param {Followed | undefined} subscription */
+  #show(subscription) {
+    this.#subscription?.stop()
+    this.#subscription = subscription
     this.messages = []
     this.log.clear()
     this.#context.changed()

@@ -36,17 +36,17 @@ export class Tray {
   /** Uploads by draft. They continue while another draft is shown. @type {Map<Draft, Pending>} */
   #pending = new Map()
   /** Files keep the order in which they were chosen. @type {WeakMap<Attachment, number>} */
-  #turns = new WeakMap()
-  #turn = 0
+  #positions = new WeakMap()
+  #lastPosition = 0
   /** Thumbnails and players. @type {Map<Attachment | Upload, { node: HTMLElement, stop: () => void }>} */
   #previews = new Map()
   #context
-  #leave
+  #moveFocus
 
-  /** @param {import('./context.js').Context} context @param {() => void} leave moves the focus away from a row that is being removed */
-  constructor(context, leave) {
+  /** @param {import('./context.js').Context} context @param {() => void} moveFocus moves the focus away from a row that is being removed */
+  constructor(context, moveFocus) {
     this.#context = context
-    this.#leave = leave
+    this.#moveFocus = moveFocus
   }
 
   /** @param {Draft} draft */
@@ -82,7 +82,7 @@ export class Tray {
     // A page may give the elements a client of an older release, whose outbox takes no files.
     if (!this.#context.client.outbox) await Promise.all([...uploads].map(({ done }) => done))
     const all = [
-      ...(draft.value.files ?? []).map((file) => ({ turn: this.#turnOf(file), file })),
+      ...(draft.value.files ?? []).map((file) => ({ turn: this.#positionOf(file), file })),
       ...(await Promise.all(
         [...uploads].map(async ({ turn, file: { name, size, type }, content, options }) => ({
           turn,
@@ -107,7 +107,7 @@ export class Tray {
         : withoutLocation(file)
     const options = { client_id: randomId(), ...(duration_ms && { duration_ms }) }
     /** @type {Upload} */
-    const upload = { file, content, options, turn: ++this.#turn, aborter: new AbortController() }
+    const upload = { file, content, options, turn: ++this.#lastPosition, aborter: new AbortController() }
     upload.done = this.#run(draft, upload)
   }
 
@@ -127,10 +127,10 @@ export class Tray {
       pending.uploads.delete(upload)
       latest.set(uploaded.id, file)
       for (const id of [...latest.keys()].slice(0, -MAX_FILES)) latest.delete(id)
-      this.#turns.set(uploaded, upload.turn)
+      this.#positions.set(uploaded, upload.turn)
       draft.set({
         files: [...(draft.value.files ?? []), uploaded].sort(
-          (one, other) => this.#turnOf(one) - this.#turnOf(other),
+          (one, other) => this.#positionOf(one) - this.#positionOf(other),
         ),
       })
     } catch (error) {
@@ -150,7 +150,7 @@ export class Tray {
     const [{ uploads, problems }, { files = [] }] = [this.#of(draft), draft.value]
     this.#keepPreviews([...files, ...uploads])
     const rows = [
-      ...files.map((file) => ({ turn: this.#turnOf(file), row: this.#drawFile(draft, file) })),
+      ...files.map((file) => ({ turn: this.#positionOf(file), row: this.#drawFile(draft, file) })),
       ...[...uploads].map((upload) => ({ turn: upload.turn, row: this.#drawUpload(draft, upload) })),
     ].sort((one, other) => one.turn - other.turn)
     return h(
@@ -171,7 +171,7 @@ export class Tray {
       draft.set({ files: draft.value.files?.filter((other) => other !== file) })
     }
     return line(
-      this.#turnOf(file) || file.id,
+      this.#positionOf(file) || file.id,
       kindOf(file) === 'picture' && this.#thumbnail(file),
       name,
       sizeOf(say, file.size),
@@ -205,7 +205,7 @@ export class Tray {
 
   /** @param {Draft} draft @param {() => void} remove */
   #remove(draft, remove) {
-    this.#leave()
+    this.#moveFocus()
     remove()
     this.#of(draft).problems = []
     this.#context.changed()
@@ -254,8 +254,8 @@ export class Tray {
   }
 
   /** @param {Attachment} file */
-  #turnOf(file) {
-    return this.#turns.get(file) ?? 0
+  #positionOf(file) {
+    return this.#positions.get(file) ?? 0
   }
 
   /** @param {Draft} draft */

@@ -26,7 +26,7 @@ export function openViewer(context, pictures, first) {
     for (const stop of stops.splice(0)) stop()
   }
   let at = first
-  const turn = (/** @type {number} */ step) => {
+  const advance = (/** @type {number} */ step) => {
     release()
     at = (at + step + pictures.length) % pictures.length
     const { file, small, watch, link } = pictures[at]
@@ -51,14 +51,14 @@ export function openViewer(context, pictures, first) {
         h(
           'div',
           { class: 'pager' },
-          iconButton('back', say('previousPicture'), () => turn(-1)),
+          iconButton('back', say('previousPicture'), () => advance(-1)),
           h('span', { role: 'status' }, say('pictureOf', { n: at + 1, total: pictures.length })),
-          iconButton('next', say('nextPicture'), () => turn(1)),
+          iconButton('next', say('nextPicture'), () => advance(1)),
         ),
       link(whileShown),
     ])
   }
-  turn(0)
+  advance(0)
   dialog.addEventListener('close', release)
   if (pictures.length < 2) return dialog
 
@@ -67,11 +67,11 @@ export function openViewer(context, pictures, first) {
   dialog.onkeydown = ({ key, target }) => {
     const step = { ArrowLeft: -right, ArrowRight: right }[key]
     // Ignore the keys on the link, which would be replaced and lose the focus.
-    if (step && !(target instanceof HTMLAnchorElement)) turn(step)
+    if (step && !(target instanceof HTMLAnchorElement)) advance(step)
   }
   content.onpointerdown = ({ x }) => (start = x)
   content.onpointerup = ({ x, pointerType }) => {
-    if (pointerType !== 'mouse' && Math.abs(start - x) > SWIPE) turn(Math.sign(start - x) * right)
+    if (pointerType !== 'mouse' && Math.abs(start - x) > SWIPE) advance(Math.sign(start - x) * right)
   }
   return dialog
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { until } from '../cluster.js'
-import { bob, cluster, complaints } from '../embedding.js'
+import { bob, cluster, pageErrors } from '../embedding.js'
 import { testFeatures } from '../features.js'
 import { scenery } from '../scenery.js'
 import { MARKDOWN, Visitor } from '../visitor.js'
@@ -25,8 +25,8 @@ for (const device of /** @type {const} */ (['desktop', 'phone']))
       const files = await Promise.all([0, 1, 2].map((n) => scenery(page, bob, n)))
       const root = await bob.send({ conversation, body: caption, mentions: [user], files })
       await Promise.all([bob.pin(root), bob.react(conversation, 1, '❤️')])
-      await ann.gets(answer, { thread: 1 }, user)
-      await ann.gets(
+      await ann.receives(answer, { thread: 1 }, user)
+      await ann.receives(
         `## ${heading}\n- **${item}** \`2 L\`\n- [Map](https://maps.test/a)\n\n| ${item} | km |\n|-|-|\n| A | 12 |`,
         MARKDOWN,
         'cy',
@@ -76,7 +76,7 @@ test('a GIF moves, a cleared chat has no gap, and a recording outlasts a reload'
     files: [await bob.files.upload(pixel, { content_type: 'image/gif', thumbnail })],
   })
   await ann.page.evaluate('chat.to = "bob"')
-  await ann.holds('chat.shadowRoot.querySelector("[data-badge=GIF] img")?.naturalWidth === 1')
+  await ann.waitUntil('chat.shadowRoot.querySelector("[data-badge=GIF] img")?.naturalWidth === 1')
   assert.equal(await ann.page.getByText('no longer available').count(), 0)
   await ann.press('Record a voice message')
   await ann.sees(/Recording (?!0:00)/)
@@ -93,11 +93,11 @@ test('a GIF moves, a cleared chat has no gap, and a recording outlasts a reload'
 test('Markdown is text while its parser cannot be loaded', async () => {
   const ann = await Visitor.create('desktop')
   await ann.page.route('**/vendor/*', (route) => route.abort())
-  await ann.gets('**bold**', MARKDOWN)
+  await ann.receives('**bold**', MARKDOWN)
   await ann.open()
   await ann.page.locator('.text:not(.pending)').getByText('**bold**').waitFor()
   await ann.page.unrouteAll()
-  complaints.splice(0, Infinity, ...complaints.filter((text) => !text.includes('ERR_FAILED')))
+  pageErrors.splice(0, Infinity, ...pageErrors.filter((text) => !text.includes('ERR_FAILED')))
   await until('it is loaded after all', async () => {
     await ann.field.press('a', { delay: 200 })
     return ann.page.locator('strong').count()
@@ -112,10 +112,10 @@ test('scrolling through 10,000 messages with pictures and Markdown keeps a bound
     files: [await scenery(ann.page, bob, 0)],
   })
   const forwarded = files.map(({ id, conversation, seq }) => ({ id, conversation, seq }))
-  await ann.getsMany(9_998, (n) =>
+  await ann.receivesMany(9_998, (n) =>
     n % 25 ? { ...MARKDOWN, body: n % 5 ? `**${n}**` : `- ${n}\n- \`code\`` } : { files: forwarded },
   )
-  await ann.gets('The end')
+  await ann.receives('The end')
   await ann.open()
   await ann.page.evaluate('void (chat.renderAvatar = ({ title }) => title[0])')
   await ann.hasInView(ann.page.getByText('New messages'))

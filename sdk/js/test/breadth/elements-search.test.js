@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { until } from '../cluster.js'
-import { as, bob, cluster, complaints, hasFocus, message, open, page } from '../embedding.js'
+import { as, bob, cluster, hasFocus, message, open, page, pageErrors } from '../embedding.js'
 
 const panel = page.getByRole('search')
 /** @param {string} text */
@@ -63,5 +63,5 @@ test('it says when searches are too many, and searches once there is a connectio
     if (await again.isVisible()) await panel.getByRole('searchbox').press('Enter')
     return panel.getByRole('option', { name: /patience/ }).isVisible()
   })
-  complaints.splice(0, Infinity, ...complaints.filter((text) => !/^WebSocket connection/.test(text)))
+  pageErrors.splice(0, Infinity, ...pageErrors.filter((text) => !/^WebSocket connection/.test(text)))
 })

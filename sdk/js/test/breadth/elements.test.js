@@ -8,7 +8,6 @@ import {
   audit,
   bob,
   cluster,
-  complaints,
   field,
   files,
   hasFocus,
@@ -17,6 +16,7 @@ import {
   NODE,
   open,
   page,
+  pageErrors,
   sockets,
 } from '../embedding.js'
 
@@ -80,7 +80,7 @@ test('it says what is wrong, and recovers', async () => {
   await says(/\/later answered with status 404/)
   files['/later'] = token
   await page.getByText('Nothing here yet').waitFor()
-  complaints.splice(0, Infinity, ...complaints.filter((text) => !/status of 404/.test(text)))
+  pageErrors.splice(0, Infinity, ...pageErrors.filter((text) => !/status of 404/.test(text)))
   assert.deepEqual(await page.evaluate('codes.slice(-4)'), [
     'bad_token',
     'unauthorized',
@@ -146,5 +146,5 @@ test('without a node it says so, and sends what was written once there is one', 
   cluster.run(1)
   await message(/later.*stored$/).waitFor()
   assert.equal(await banner.count(), 0)
-  complaints.splice(0, Infinity, ...complaints.filter((text) => !/^WebSocket connection/.test(text)))
+  pageErrors.splice(0, Infinity, ...pageErrors.filter((text) => !/^WebSocket connection/.test(text)))
 })

@@ -27,7 +27,7 @@ async function visitor() {
 
 test('it opens at the unread messages, and sends, edits, recalls and keeps a draft', async () => {
   const ann = await visitor()
-  await ann.getsMany(100)
+  await ann.receivesMany(100)
   await ann.open()
   await ann.hasInView(page.locator('[part~=unread-divider]'))
   await ann.scroll(900)
@@ -41,7 +41,7 @@ test('it opens at the unread messages, and sends, edits, recalls and keeps a dra
   await ann.dialog.waitFor({ state: 'detached' })
   await until('the recall', async () => (await ann.summary()).last.seq === 100)
   await ann.field.fill('a draft')
-  await ann.holds(`chat.client.draft('${JSON.stringify({ conversation: ann.conversation })}')`)
+  await ann.waitUntil(`chat.client.draft('${JSON.stringify({ conversation: ann.conversation })}')`)
   await ann.open()
   await until('the draft', async () => (await ann.field.inputValue()) === 'a draft')
 })

@@ -19,7 +19,7 @@ let count = 0
  * A user who is a group's only member.
  * @param {import('node:test').TestContext} test @param {string} retention @param {boolean} [isReused] whether the name had an earlier owner
  */
-async function begin(test, retention, isReused) {
+async function setUp(test, retention, isReused) {
   const user = `ann-${++count}`
   const reuse = async () => {
     await cluster.call('DELETE', `/v1/users/${user}`)
@@ -66,7 +66,7 @@ async function forgetOwner(store) {
 describe('only copies', { concurrency: true }, () => {
   for (const maxBacklog of [1, 1_000])
     test(`stay if the retention was set and unset while the device was away, with a backlog of ${maxBacklog}`, async (test) => {
-      const { open, act, released, conversation } = await begin(test, 'forever')
+      const { open, act, released, conversation } = await setUp(test, 'forever')
       const before = await open()
       await before.send({ conversation, body: 'released' })
       await before.sync()
@@ -80,7 +80,7 @@ describe('only copies', { concurrency: true }, () => {
 
   for (const isRecorded of [true, false])
     test(`outlast their device but not their user, ${isRecorded ? 'with' : 'without'} a recorded owner`, async (test) => {
-      const { user, open, act, released, reuse, store, conversation } = await begin(
+      const { user, open, act, released, reuse, store, conversation } = await setUp(
         test,
         'until_delivered',
         true,
@@ -130,7 +130,7 @@ describe('only copies', { concurrency: true }, () => {
   })
 
   test('stay in a full storage, and further messages wait on the server until the user clears some', async (test) => {
-    const { open, act, released, conversation } = await begin(test, 'until_delivered')
+    const { open, act, released, conversation } = await setUp(test, 'until_delivered')
     const disk = new Disk()
     const events = { gone() {}, damaged() {} }
     const store = new KeyValueStore(disk, 'ann', { newDevice: async () => 'phone', events, limit: 20_000 })

@@ -17,7 +17,7 @@ export const PLATFORMS = ['wechat', 'react-native']
 const SDK = fileURLToPath(new URL('../..', import.meta.url))
 
 /** Removes what older phones' engines lack. */
-const OLDER = new Script(`
+const REMOVE_NEW_BUILTINS = new Script(`
   for (const name of ['BigInt', 'Intl', 'Proxy', 'WeakRef', 'WebAssembly']) delete this[name]
   for (const name of ['at', 'findLast', 'findLastIndex', 'toReversed', 'toSorted', 'toSpliced', 'with']) delete Array.prototype[name]
   for (const name of ['at', 'isWellFormed', 'replaceAll', 'toWellFormed']) delete String.prototype[name]
@@ -50,7 +50,7 @@ export class Runtime extends Native {
     /** What an application imports from React Native and other packages. */
     this.modules = modules
     this.context = createContext({ ...this.timers(), ...globals }, { codeGeneration: { strings: false } })
-    OLDER.runInContext(this.context)
+    REMOVE_NEW_BUILTINS.runInContext(this.context)
     const script = scripts.get(name) ?? new Script(`(module) => {${SOURCES[name]()}\n}`, { filename: name })
     scripts.set(name, script)
     const module = { exports: {} }

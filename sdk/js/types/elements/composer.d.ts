@@ -47,9 +47,9 @@ export declare class Composer {
     get isEditing(): boolean;
     /**
      * Switches to another draft, or none. A running recording stops, and is attached to the previous draft.
-     * @param {Place} [place]
+     * @param {Place} [destination]
      */
-    open(place?: Place): void;
+    open(destination?: Place): void;
     close(): void;
     /** @param {string} placeholder @param {string} name of the field, for screen readers */
     draw(placeholder: string, name: string): void;

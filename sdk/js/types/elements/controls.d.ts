@@ -2,9 +2,9 @@ import { icon } from './dom.js';
 export type Context = import('./context.js').Context;
 /** @typedef {import('./context.js').Context} Context */
 /** @param {string} text @param {(event: MouseEvent) => void} onclick @param {object} [attributes] */
-export declare const button: (text: string, onclick: (event: MouseEvent) => void, attributes?: object) => import("./render.js").Description;
+export declare const button: (text: string, onclick: (event: MouseEvent) => void, attributes?: object) => import("./render.js").VirtualNode;
 /** @param {Parameters<typeof icon>[0]} name @param {string} text @param {(event: MouseEvent) => void} onclick @param {object} [attributes] */
-export declare const iconButton: (name: Parameters<typeof icon>[0], text: string, onclick: (event: MouseEvent) => void, attributes?: object) => import("./render.js").Description;
+export declare const iconButton: (name: Parameters<typeof icon>[0], text: string, onclick: (event: MouseEvent) => void, attributes?: object) => import("./render.js").VirtualNode;
 /**
  * A dialog that stays open until `act` has succeeded.
  * @template T
@@ -20,7 +20,7 @@ export declare function ask<T>(context: Context, { title, action, fields, isDest
     isDestructive?: boolean;
 }, act: () => Promise<T>, done?: (result: T) => void): void;
 /**
- * Asks before something that cannot be undone.
+ * A confirmation dialog for an irreversible action.
  * @param {Context} context @param {{ title: string, text: string, action: string }} question
  * @param {() => Promise<unknown>} act @param {() => void} [done]
  */

@@ -9,7 +9,7 @@ export type View = {
     close: () => void;
     focus: () => void;
     /**
-     * the element was put in another place
+     * called after the element moves in the DOM
      */
     moved?: () => void;
 };

@@ -8,7 +8,7 @@ export type Mention = {
  * text.
  * @param {string} address @param {Content[]} children
  */
-export declare function link(address: string, children: Content[]): import("./render.js").Description;
+export declare function link(address: string, children: Content[]): import("./render.js").VirtualNode;
 /** Splits a text so that every odd piece is one of these names after an `@`. @param {string} text @param {string[]} names */
 export declare function splitMentions(text: string, names: string[]): string[];
 /** @param {string} text @param {Mention[]} mentions @returns {Content[]} */

@@ -34,7 +34,7 @@ export declare class Log<Item> {
      * @param {() => void} options.top the oldest row is near
      * @param {() => void} options.bottom the last row is near
      * @param {() => void} options.end the End key was pressed
-     * @param {(end: boolean) => void} options.moved whether the newest row is in sight
+     * @param {(end: boolean) => void} options.moved whether the newest row is visible
      */
     constructor(element: HTMLElement, options: {
         key: (item: Item) => string;
@@ -47,11 +47,11 @@ export declare class Log<Item> {
         end: () => void;
         moved: (end: boolean) => void;
     });
-    /** Whether the newest message is in sight. */
+    /** Whether the newest message is visible. */
     get atEnd(): boolean;
     /** The items that have a row now. */
     get drawn(): Item[];
-    /** The first and the last item whose lower edge is in sight. @returns {(Item | undefined)[]} */
+    /** The first and the last item whose lower edge is visible. @returns {(Item | undefined)[]} */
     get inSight(): (Item | undefined)[];
     /** @param {Item[]} items @param {boolean} [isComplete] false if newer ones are still to be loaded: those are not followed */
     show(items: Item[], isComplete?: boolean): void;

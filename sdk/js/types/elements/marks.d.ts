@@ -3,14 +3,14 @@ export type Range = import('../search.js').SearchRange;
  * The part of a text around its first match, with ellipses where it is cut.
  * @param {string} text
  * @param {Range[]} ranges
- * @param {number} lead the amount of context before the first match, in widths of a Latin letter
+ * @param {number} contextWidth the amount of context before the first match, in widths of a Latin letter
  * @returns {(string | HTMLElement)[]} children for `el`
  */
-export declare function marked(text: string, ranges: Range[], lead: number): (string | HTMLElement)[];
+export declare function marked(text: string, ranges: Range[], contextWidth: number): (string | HTMLElement)[];
 /**
  * Like `marked`, for a file name. Invisible characters are replaced, so that they cannot disguise the extension.
- * @param {{ name: string }} file @param {Range[]} ranges @param {number} lead
+ * @param {{ name: string }} file @param {Range[]} ranges @param {number} contextWidth
  */
 export declare const markedName: ({ name }: {
     name: string;
-}, ranges: Range[], lead: number) => (string | HTMLElement)[];
+}, ranges: Range[], contextWidth: number) => (string | HTMLElement)[];

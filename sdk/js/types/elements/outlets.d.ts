@@ -15,14 +15,14 @@ export declare class Outlets {
     /** @param {import('./host.js').Host} host */
     constructor(host: import('./host.js').Host);
     /**
-     * Returns the slot with the renderer's content for the key `place`, or `undefined` if there is no such content.
+     * Returns the slot with the renderer's content for the key `slotKey`, or `undefined` if there is no such content.
      * @template Subject
-     * @param {unknown} place
+     * @param {unknown} slotKey
      * @param {import('./extensions.js').Renderer<Subject> | undefined} renderer
      * @param {Subject} subject
      * @param {unknown} [facts] the renderer is called again when these change
      */
-    draw<Subject>(place: unknown, renderer: import('./extensions.js').Renderer<Subject> | undefined, subject: Subject, facts?: unknown): HTMLSlotElement | undefined;
+    draw<Subject>(slotKey: unknown, renderer: import('./extensions.js').Renderer<Subject> | undefined, subject: Subject, facts?: unknown): HTMLSlotElement | undefined;
     /** Schedules the removal of content whose slot is no longer rendered. */
     sweep(): void;
 }

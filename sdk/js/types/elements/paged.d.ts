@@ -15,5 +15,5 @@ export declare class Paged<Item> {
     /** Schedules a reload of the listed items. */
     refresh: () => void;
     /** @param {string} name of the list @param {(item: Item) => import('./render.js').Content} row */
-    draw(name: string, row: (item: Item) => import('./render.js').Content): import("./render.js").Description;
+    draw(name: string, row: (item: Item) => import('./render.js').Content): import("./render.js").VirtualNode;
 }

@@ -23,7 +23,7 @@ export declare class Reading {
         messages: Message[];
         thread?: number;
     } | undefined);
-    /** A conversation is opened. */
+    /** Resets the state when a conversation is opened. */
     reset(): void;
     /**
      * Call this before rendering new messages. It positions the divider, and returns whether to scroll there: following

@@ -8,13 +8,13 @@ export type Message = import('../types.js').Message;
 export declare const isMuted: (member: {
     muted_until_ms?: number;
 } | undefined) => boolean;
-/** Whether the user is the owner or an admin of a group or channel. @param {Conversation | undefined} row */
-export declare const moderates: (row: Conversation | undefined) => boolean;
+/** Whether the user is the owner or an admin of a group or channel. @param {Conversation | undefined} conversation */
+export declare const moderates: (conversation: Conversation | undefined) => boolean;
 /**
  * Whether the conversation's permissions (`terms`) allow the user this action.
- * @param {Conversation} row @param {'write' | 'add' | 'change'} term
+ * @param {Conversation} conversation @param {'write' | 'add' | 'change'} term
  */
-export declare const may: (row: Conversation, term: 'write' | 'add' | 'change') => boolean;
+export declare const may: (conversation: Conversation, term: 'write' | 'add' | 'change') => boolean;
 /** Whether a message is confirmed and has left the outbox. @param {Message} message */
 export declare const isStored: ({ seq, place }: Message) => boolean;
 /** Whether a user may edit and recall a message. @param {Message} message @param {string} user */
@@ -28,5 +28,5 @@ export declare function mayStop(messages: Message[], index: number, user: string
     row?: Conversation;
     find: (seq: number) => Message | null | undefined;
 }): boolean;
-/** Why the user cannot write; empty if the user can. @param {import('./context.js').Context} context @param {Conversation | undefined} row */
-export declare function whyReadOnly({ say, tag }: import('./context.js').Context, row: Conversation | undefined): string;
+/** Why the user cannot write; empty if the user can. @param {import('./context.js').Context} context @param {Conversation | undefined} conversation */
+export declare function whyReadOnly({ say, tag }: import('./context.js').Context, conversation: Conversation | undefined): string;

@@ -10,12 +10,12 @@ export declare class TalkHeader {
     /** @param {import('./context.js').Context} context @param {Actions} actions */
     constructor(context: import('./context.js').Context, actions: Actions);
     /**
-     * @param {Conversation | undefined} row
+     * @param {Conversation | undefined} conversation
      * @param {string | undefined} other the other user of a direct conversation
      * @param {{ isThread: boolean, isSearching: boolean }} view
      */
-    draw(row: Conversation | undefined, other: string | undefined, { isThread, isSearching }: {
+    draw(conversation: Conversation | undefined, other: string | undefined, { isThread, isSearching }: {
         isThread: boolean;
         isSearching: boolean;
-    }): import("./render.js").Description;
+    }): import("./render.js").VirtualNode;
 }

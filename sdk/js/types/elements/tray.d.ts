@@ -23,8 +23,8 @@ export type Pending = {
 };
 export declare class Tray {
     #private;
-    /** @param {import('./context.js').Context} context @param {() => void} leave moves the focus away from a row that is being removed */
-    constructor(context: import('./context.js').Context, leave: () => void);
+    /** @param {import('./context.js').Context} context @param {() => void} moveFocus moves the focus away from a row that is being removed */
+    constructor(context: import('./context.js').Context, moveFocus: () => void);
     /** @param {Draft} draft */
     count(draft: Draft): number;
     /** Cancels the uploads of all conversations. */
@@ -40,5 +40,5 @@ export declare class Tray {
     /** @param {Draft} draft @param {File} file @param {number} [duration_ms] of a voice message */
     upload(draft: Draft, file: File, duration_ms?: number): void;
     /** @param {Draft} draft */
-    draw(draft: Draft): import("./render.js").Description;
+    draw(draft: Draft): import("./render.js").VirtualNode;
 }

@@ -119,29 +119,29 @@ class AsyncFiles:
     async def stream(
         self, file: File, *, start: int = 0, thumbnail: bool = False, user: str | None = None
     ) -> AsyncGenerator[bytes, None]:
-        """A file's bytes in pieces, from the offset `start`. Close it to stop before the end."""
+        """A file's bytes in chunks, from the offset `start`. Close it to stop before the end."""
         transfers, abandoned = self._transfers().of_call()
-        pieces = FilesOf(transfers).stream(file, start=start, thumbnail=thumbnail, user=user)
+        chunks = FilesOf(transfers).stream(file, start=start, thumbnail=thumbnail, user=user)
         # A dedicated thread: the shared ones may all be waiting for this stream's slot on a
         # node.
         thread = ThreadPoolExecutor(1, thread_name_prefix="roost-stream")
         try:
-            while piece := await asyncio.wrap_future(thread.submit(next, pieces, b"")):
-                yield piece
+            while chunk := await asyncio.wrap_future(thread.submit(next, chunks, b"")):
+                yield chunk
         finally:
             abandoned.set()
             # Executors reject new work during interpreter shutdown.
             with suppress(RuntimeError):
-                thread.submit(pieces.close)
+                thread.submit(chunks.close)
             thread.shutdown(wait=False)
 
     async def file_urls(
         self, files: Iterable[File], *, thumbnail: bool = False, user: str | None = None
     ) -> list[FileUrl | None]:
         """A URL that needs no token for each file, in order; None for one that is not visible."""
-        wanted = list(files)
+        requested = list(files)
         return await self._transfer(
-            lambda calls: calls.file_urls(wanted, thumbnail=thumbnail, user=user)
+            lambda calls: calls.file_urls(requested, thumbnail=thumbnail, user=user)
         )
 
     async def _transfer(self, call: Callable[[Files], R]) -> R:

@@ -117,8 +117,8 @@ class Backend(Files):
     ) -> Token:
         """A token for a user, valid for an hour or `ttl_s`; bound to a device if one is named."""
         params = given(user=user, device=device, ttl_s=ttl_s)
-        made = self._http.request("POST", path("tokens"), params)
-        return Token.parse(made)
+        created = self._http.request("POST", path("tokens"), params)
+        return Token.parse(created)
 
     def create_conversation(
         self,
@@ -195,18 +195,18 @@ class Backend(Files):
 
     def presence(self, users: Iterable[str]) -> dict[str, UserPresence]:
         """Whether each of these users is online, and when it was last seen."""
-        wanted = list(dict.fromkeys(users))
+        requested = list(dict.fromkeys(users))
         # Commas separate the IDs of one request.
         found = {
             user: self._http.request("GET", path("users", user, "presence"))
-            for user in wanted
+            for user in requested
             if "," in user
         }
-        others = [user for user in wanted if user not in found]
+        others = [user for user in requested if user not in found]
         for start in range(0, len(others), PAGE):
             query = {"users": ",".join(others[start : start + PAGE])}
             found |= self._http.request("GET", path("presence"), query=query)["users"]
-        return {user: UserPresence.parse(found[user]) for user in wanted}
+        return {user: UserPresence.parse(found[user]) for user in requested}
 
     def conversations(
         self,
@@ -266,34 +266,34 @@ class Backend(Files):
 
     def set_retention(self, conversation: str, retention: Retention) -> None:
         """Sets a conversation's retention, which also applies to existing messages."""
-        place = path("conversations", conversation, "retention")
-        self._http.request("PUT", place, {"retention": as_written(retention)})
+        route = path("conversations", conversation, "retention")
+        self._http.request("PUT", route, {"retention": as_written(retention)})
 
     def dry_run_retention(self, conversation: str, retention: Retention) -> int:
         """Counts the messages that `set_retention` would delete now, and changes nothing."""
-        place = path("conversations", conversation, "retention", "dry-run")
-        counted = self._http.request("POST", place, {"retention": as_written(retention)})
+        route = path("conversations", conversation, "retention", "dry-run")
+        counted = self._http.request("POST", route, {"retention": as_written(retention)})
         return int(counted["messages"])
 
     def set_role(self, conversation: str, user: str, role: Role) -> None:
         """Sets a member's role. A new owner replaces the previous one."""
-        place = path("conversations", conversation, "members", user, "role")
-        self._http.request("PUT", place, {"role": role})
+        route = path("conversations", conversation, "members", user, "role")
+        self._http.request("PUT", route, {"role": role})
 
     def mute(
         self, conversation: str, user: str, *, until_ms: int | None = None, on: bool = True
     ) -> None:
         """Stops a member from sending, until a given time or until unmuted."""
-        place = path("conversations", conversation, "members", user, "mute")
+        route = path("conversations", conversation, "members", user, "mute")
         if on:
-            self._http.request("PUT", place, given(until_ms=until_ms))
+            self._http.request("PUT", route, given(until_ms=until_ms))
         else:
-            self._http.request("DELETE", place)
+            self._http.request("DELETE", route)
 
     def ban(self, conversation: str, user: str, *, on: bool = True) -> None:
         """Removes and bans a user, or lifts the ban."""
-        place = path("conversations", conversation, "banned", user)
-        self._http.request("PUT" if on else "DELETE", place)
+        route = path("conversations", conversation, "banned", user)
+        self._http.request("PUT" if on else "DELETE", route)
 
     def send(
         self,
@@ -338,17 +338,17 @@ class Backend(Files):
         )
         if to is None:
             return self._send(str(conversation), params)
-        known = self._direct.get((sender, to))
-        if known is not None:
+        cached = self._direct.get((sender, to))
+        if cached is not None:
             try:
-                return self._send(known, params)
+                return self._send(cached, params)
             except NotFound:
                 pass  # it was deleted: make another one
-        made = self.create_conversation([to], kind="direct", owner=sender)
+        created = self.create_conversation([to], kind="direct", owner=sender)
         if len(self._direct) >= DIRECT:
             self._direct.clear()
-        self._direct[sender, to] = made
-        return self._send(made, params)
+        self._direct[sender, to] = created
+        return self._send(created, params)
 
     def send_system(
         self,
@@ -605,13 +605,13 @@ class Backend(Files):
 
     def follower(self, account: str, openid: str) -> Follower:
         """One follower. Raises `NotFound` for one who has neither written nor been bound."""
-        place = path("wechat", account, "followers", openid)
-        return Follower.parse(self._http.request("GET", place))
+        route = path("wechat", account, "followers", openid)
+        return Follower.parse(self._http.request("GET", route))
 
     def bind_follower(self, account: str, openid: str, user: str) -> Follower:
         """From now on the follower writes as `user`, and is sent what that user receives."""
-        place = path("wechat", account, "followers", openid)
-        return Follower.parse(self._http.request("PUT", place, {"user": user}))
+        route = path("wechat", account, "followers", openid)
+        return Follower.parse(self._http.request("PUT", route, {"user": user}))
 
     def unbind_follower(self, account: str, openid: str) -> None:
         """Makes a follower its own user again."""

@@ -37,14 +37,14 @@ P = ParamSpec("P")
 R = TypeVar("R")
 
 
-def waiting(
+def as_blocking(
     call: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, R]],
 ) -> Callable[Concatenate[Client, P], R]:
     """Wraps an async method as a blocking one, keeping its signature and docstring."""
 
     @functools.wraps(call)
     def method(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return self._call(call(self._core, *args, **kwargs))
+        return self._call(call(self._async_client, *args, **kwargs))
 
     return method
 
@@ -80,7 +80,7 @@ class Client(Files):
         `Unreachable` or `Busy` after that long without progress.
         """
         addresses = [nodes] if isinstance(nodes, str) else list(nodes)
-        self._core = AsyncClient(
+        self._async_client = AsyncClient(
             addresses,
             token=token,
             store=store,
@@ -104,7 +104,7 @@ class Client(Files):
 
     def __exit__(self, *error: Any) -> None:
         try:
-            self._wait(self._core.__aexit__(*error), None)
+            self._wait(self._async_client.__aexit__(*error), None)
         finally:
             self._stop()
 
@@ -114,7 +114,7 @@ class Client(Files):
         self._thread = threading.Thread(target=self._loop.run_forever, name="roost", daemon=True)
         self._thread.start()
         try:
-            self._wait(self._core.start(), None)
+            self._wait(self._async_client.start(), None)
         except BaseException:
             self._stop()
             raise
@@ -124,7 +124,7 @@ class Client(Files):
         if self._loop is None:
             return
         try:
-            self._wait(self._core.close(), None)
+            self._wait(self._async_client.close(), None)
         finally:
             self._stop()
 
@@ -153,7 +153,7 @@ class Client(Files):
             call.close()
             raise not_running()
         if extend and timeout is not None:
-            timed = self._core._link.traffic.within(call, timeout)
+            timed = self._async_client._link.traffic.within(call, timeout)
         else:
             timed = asyncio.wait_for(call, timeout)
         # The timeout runs in the event loop, where it cannot race with the result.
@@ -169,14 +169,14 @@ class Client(Files):
     @property
     def device(self) -> str | None:
         """The id of this device; known once the client has started."""
-        return self._core.device
+        return self._async_client.device
 
     def __iter__(self) -> Iterator[Delivery]:
         return self
 
     def __next__(self) -> Delivery:
         try:
-            return self._wait(self._core.next(), None)
+            return self._wait(self._async_client.next(), None)
         except Closed as end:
             if end.code == "closed":
                 raise StopIteration from None
@@ -184,32 +184,32 @@ class Client(Files):
 
     def next(self, timeout: float | None = None) -> Delivery:
         """Returns the next item and marks the previous one consumed. May raise `TimeoutError`."""
-        return self._wait(self._core.next(), timeout)
+        return self._wait(self._async_client.next(), timeout)
 
     def notices(self) -> Iterator[Notice]:
         """Typing indicators, and presence changes of watched users' devices."""
-        yield from self._each(self._core.notices)
+        yield from self._iterate(self._async_client.notices)
 
     def signals(self) -> Iterator[Signal]:
         """The signals that members send while this device is connected."""
-        return self._each(self._core.signals)
+        return self._iterate(self._async_client.signals)
 
     def profile_changes(self) -> Iterator[ProfileChange]:
         """The changes of watched profiles, including those made between two connections."""
-        return self._each(self._core.profile_changes)
+        return self._iterate(self._async_client.profile_changes)
 
     def pieces(self) -> Iterator[Piece]:
         """The pieces of all streaming messages. Some may be lost: `follow` makes up for that."""
-        return self._each(self._core.pieces)
+        return self._iterate(self._async_client.pieces)
 
     def follow(self, conversation: str, seq: int) -> Iterator[str]:
         """A streaming message's whole text so far, each time it changes, until it is stored.
 
         Raises `NotFound` if the message is recalled.
         """
-        return self._each(lambda: self._core.follow(conversation, seq))
+        return self._iterate(lambda: self._async_client.follow(conversation, seq))
 
-    def _each(self, begin: Callable[[], AsyncIterator[R]]) -> Iterator[R]:
+    def _iterate(self, begin: Callable[[], AsyncIterator[R]]) -> Iterator[R]:
         if self._loop is None:
             raise not_running()
         elements = begin()
@@ -237,10 +237,12 @@ class Client(Files):
         keep_unread: bool = True,
     ) -> Sent | None:
         """Like that of `AsyncClient`. `pieces` is read in this thread, without a timeout."""
-        more = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(thread, keep_unread)
-        more |= extra_fields(reply_to, mentions, data, silent)
-        start = outgoing(START, to, conversation, client_id, more)
-        stream = self._wait(self._core._stream_of(start), None)
+        options = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(
+            thread, keep_unread
+        )
+        options |= extra_fields(reply_to, mentions, data, silent)
+        start = outgoing(START, to, conversation, client_id, options)
+        stream = self._wait(self._async_client._stream_of(start), None)
         try:
             for piece in pieces:
                 self._call(stream.write(piece))
@@ -251,50 +253,50 @@ class Client(Files):
             if isinstance(pieces, Generator):
                 pieces.close()
 
-    user = waiting(AsyncClient.user)
-    send = waiting(AsyncClient.send)
-    post = waiting(AsyncClient.post)
-    flush = waiting(AsyncClient.flush)
-    edit = waiting(AsyncClient.edit)
-    stop = waiting(AsyncClient.stop)
-    recall = waiting(AsyncClient.recall)
-    react = waiting(AsyncClient.react)
-    reactions = waiting(AsyncClient.reactions)
-    readers = waiting(AsyncClient.readers)
-    pin = waiting(AsyncClient.pin)
-    read = waiting(AsyncClient.read)
-    history = waiting(AsyncClient.history)
-    message = waiting(AsyncClient.message)
-    search = waiting(AsyncClient.search)
-    partial = waiting(AsyncClient.partial)
-    conversations = waiting(AsyncClient.conversations)
-    conversation = waiting(AsyncClient.conversation)
-    unread = waiting(AsyncClient.unread)
-    arrange = waiting(AsyncClient.arrange)
-    members = waiting(AsyncClient.members)
-    create_conversation = waiting(AsyncClient.create_conversation)
-    change_conversation = waiting(AsyncClient.change_conversation)
-    set_retention = waiting(AsyncClient.set_retention)
-    set_role = waiting(AsyncClient.set_role)
-    mute = waiting(AsyncClient.mute)
-    ban = waiting(AsyncClient.ban)
-    add_members = waiting(AsyncClient.add_members)
-    remove_members = waiting(AsyncClient.remove_members)
-    join = waiting(AsyncClient.join)
-    leave = waiting(AsyncClient.leave)
-    set_profile = waiting(AsyncClient.set_profile)
-    profiles = waiting(AsyncClient.profiles)
-    set_relation = waiting(AsyncClient.set_relation)
-    relations = waiting(AsyncClient.relations)
-    typing = waiting(AsyncClient.typing)
-    signal = waiting(AsyncClient.signal)
-    report = waiting(AsyncClient.report)
-    set_push = waiting(AsyncClient.set_push)
-    set_notifications = waiting(AsyncClient.set_notifications)
-    watch = waiting(AsyncClient.watch)
-    unwatch = waiting(AsyncClient.unwatch)
-    watch_profiles = waiting(AsyncClient.watch_profiles)
-    unwatch_profiles = waiting(AsyncClient.unwatch_profiles)
+    user = as_blocking(AsyncClient.user)
+    send = as_blocking(AsyncClient.send)
+    post = as_blocking(AsyncClient.post)
+    flush = as_blocking(AsyncClient.flush)
+    edit = as_blocking(AsyncClient.edit)
+    stop = as_blocking(AsyncClient.stop)
+    recall = as_blocking(AsyncClient.recall)
+    react = as_blocking(AsyncClient.react)
+    reactions = as_blocking(AsyncClient.reactions)
+    readers = as_blocking(AsyncClient.readers)
+    pin = as_blocking(AsyncClient.pin)
+    read = as_blocking(AsyncClient.read)
+    history = as_blocking(AsyncClient.history)
+    message = as_blocking(AsyncClient.message)
+    search = as_blocking(AsyncClient.search)
+    partial = as_blocking(AsyncClient.partial)
+    conversations = as_blocking(AsyncClient.conversations)
+    conversation = as_blocking(AsyncClient.conversation)
+    unread = as_blocking(AsyncClient.unread)
+    arrange = as_blocking(AsyncClient.arrange)
+    members = as_blocking(AsyncClient.members)
+    create_conversation = as_blocking(AsyncClient.create_conversation)
+    change_conversation = as_blocking(AsyncClient.change_conversation)
+    set_retention = as_blocking(AsyncClient.set_retention)
+    set_role = as_blocking(AsyncClient.set_role)
+    mute = as_blocking(AsyncClient.mute)
+    ban = as_blocking(AsyncClient.ban)
+    add_members = as_blocking(AsyncClient.add_members)
+    remove_members = as_blocking(AsyncClient.remove_members)
+    join = as_blocking(AsyncClient.join)
+    leave = as_blocking(AsyncClient.leave)
+    set_profile = as_blocking(AsyncClient.set_profile)
+    profiles = as_blocking(AsyncClient.profiles)
+    set_relation = as_blocking(AsyncClient.set_relation)
+    relations = as_blocking(AsyncClient.relations)
+    typing = as_blocking(AsyncClient.typing)
+    signal = as_blocking(AsyncClient.signal)
+    report = as_blocking(AsyncClient.report)
+    set_push = as_blocking(AsyncClient.set_push)
+    set_notifications = as_blocking(AsyncClient.set_notifications)
+    watch = as_blocking(AsyncClient.watch)
+    unwatch = as_blocking(AsyncClient.unwatch)
+    watch_profiles = as_blocking(AsyncClient.watch_profiles)
+    unwatch_profiles = as_blocking(AsyncClient.unwatch_profiles)
 
 
 async def end_tasks() -> None:
@@ -303,3 +305,7 @@ async def end_tasks() -> None:
     for task in tasks:
         task.cancel()
     await asyncio.gather(*tasks, return_exceptions=True)
+
+
+# The former name, kept for compatibility.
+waiting = as_blocking

@@ -69,7 +69,7 @@ WEEK_S = 7 * 86_400.0
 # ahead of a slow reply. This is the maximum that nodes allow.
 WINDOW = 4096
 # Matches the client IDs of replies from a `Bot` or a webhook.
-OF_A_BOT = re.compile(r"re-\d+-\d+$|bot/")
+BOT_CLIENT_ID = re.compile(r"re-\d+-\d+$|bot/")
 
 
 class Bot(Files):
@@ -105,7 +105,7 @@ class Bot(Files):
         self._max_chain = max_chain
         self._chains: Counter[str] = Counter()
         self._handlers: list[Handler] = []
-        self._places = asyncio.Semaphore(parallel)
+        self._concurrency = asyncio.Semaphore(parallel)
         self._lanes: dict[str, deque[tuple[MessageItem, Ticket]]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 
@@ -132,8 +132,8 @@ class Bot(Files):
             try:
                 while True:
                     item, ticket = await client.take()
-                    if isinstance(item, MessageItem) and self._concerns(item.message, user):
-                        self._put(item, ticket)
+                    if isinstance(item, MessageItem) and self._should_handle(item.message, user):
+                        self._enqueue(item, ticket)
                     else:
                         await client.finish(ticket)
             finally:
@@ -148,12 +148,12 @@ class Bot(Files):
             return self.client._transfers()
         raise RuntimeError("this call would block the event loop: await that of `bot.client`")
 
-    def _concerns(self, message: Message, user: str) -> bool:
-        young = self.client.now_ms() - message.at_ms <= self._max_age_ms
-        return young and message.sender != user and not self._ends_chain(message)
+    def _should_handle(self, message: Message, user: str) -> bool:
+        is_recent = self.client.now_ms() - message.at_ms <= self._max_age_ms
+        return is_recent and message.sender != user and not self._ends_chain(message)
 
     def _ends_chain(self, message: Message) -> bool:
-        if not OF_A_BOT.match(message.client_id):
+        if not BOT_CLIENT_ID.match(message.client_id):
             del self._chains[message.conversation]
             return False
         self._chains[message.conversation] += 1
@@ -162,28 +162,28 @@ class Bot(Files):
             log.warning("bots keep answering each other in %s: skipping them", message.conversation)
         return excess > 0
 
-    def _put(self, item: MessageItem, ticket: Ticket) -> None:
+    def _enqueue(self, item: MessageItem, ticket: Ticket) -> None:
         conversation = item.message.conversation
         if conversation in self._lanes:
             self._lanes[conversation].append((item, ticket))
             return
         self._lanes[conversation] = deque([(item, ticket)])
-        task = asyncio.create_task(self._converse(conversation))
+        task = asyncio.create_task(self._drain_lane(conversation))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _converse(self, conversation: str) -> None:
+    async def _drain_lane(self, conversation: str) -> None:
         lane = self._lanes[conversation]
         while lane:
             item, ticket = lane[0]
-            if (message := await self._whole(item.message)) is not None:
-                async with self._places:
+            if (message := await self._wait_until_complete(item.message)) is not None:
+                async with self._concurrency:
                     await self._answer(replace(item, message=message))
             await self.client.finish(ticket)
             lane.popleft()
         del self._lanes[conversation]
 
-    async def _whole(self, message: Message) -> Message | None:
+    async def _wait_until_complete(self, message: Message) -> Message | None:
         """Waits until a message has stopped streaming. Returns None if it is gone by then."""
         if not message.streaming:
             return message
@@ -201,31 +201,33 @@ class Bot(Files):
             raise error
 
     async def _answer(self, item: MessageItem) -> None:
-        places = itertools.count()
+        reply_indexes = itertools.count()
         for handler in self._handlers:
             try:
-                answers = await ask(handler, item.message)
+                answers = await call_handler(handler, item.message)
             except Exception:
                 # A message that fails its handler must not block the others.
                 log.exception("a handler failed at message %d of %s", *where(item))
                 continue
             if isinstance(answers, list):
                 for answer in answers:
-                    await self._reply(item, next(places), answer)
+                    await self._reply(item, next(reply_indexes), answer)
             else:
-                await self._stream(item, places, answers)
+                await self._stream(item, reply_indexes, answers)
 
-    async def _reply(self, item: MessageItem, place: int, reply: Reply) -> None:
+    async def _reply(self, item: MessageItem, reply_index: int, reply: Reply) -> None:
         try:
-            await self.client.answer(item, place, reply.body, reply.files)
+            await self.client.answer(item, reply_index, reply.body, reply.files)
         except (Refused, Restored) as error:
-            self._refused(item, error)
+            self._log_rejection(item, error)
 
-    async def _stream(self, item: MessageItem, places: Iterator[int], parts: Parts) -> None:
+    async def _stream(self, item: MessageItem, reply_indexes: Iterator[int], parts: Parts) -> None:
         # In a group, quote the question: that permits its sender to stop the reply.
         is_direct = item.message.conversation.startswith("d-")
         start = START if is_direct else {**START, "reply_to": item.message.seq}
-        stream = Stream(self.client._link, lambda: self.client._answer(item, next(places), start))
+        stream = Stream(
+            self.client._link, lambda: self.client._answer(item, next(reply_indexes), start)
+        )
 
         async def write(part: Part) -> None:
             if isinstance(part, str):
@@ -233,17 +235,17 @@ class Bot(Files):
             else:
                 reply = as_reply(part)
                 await stream.finish()
-                await self._reply(item, next(places), reply)
+                await self._reply(item, next(reply_indexes), reply)
 
         try:
             await stream.write_all(parts, write)
         except (Refused, Restored) as error:
-            self._refused(item, error)
+            self._log_rejection(item, error)
         except Exception as error:
             self._check_running(error)
             log.exception("a handler failed at message %d of %s", *where(item))
 
-    def _refused(self, item: MessageItem, error: Refused | Restored) -> None:
+    def _log_rejection(self, item: MessageItem, error: Refused | Restored) -> None:
         self._check_running(error)
         if isinstance(error, ClientIdReused):
             log.info("message %d of %s was answered before, in other words", *where(item))
@@ -256,7 +258,7 @@ def where(item: MessageItem) -> tuple[int, str]:
     return item.message.seq, item.message.conversation
 
 
-async def ask(handler: Handler, message: Message) -> list[Reply] | Parts:
+async def call_handler(handler: Handler, message: Message) -> list[Reply] | Parts:
     """Calls a handler, and returns a list of replies or a generator to stream."""
     lazy = (inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction)
     if any(is_lazy(handler) for is_lazy in lazy):
@@ -278,3 +280,8 @@ def as_reply(answer: Part) -> Reply:
     if not isinstance(answer, str | bytes | Reply):
         raise TypeError(f"an answer is a text, bytes or a `Reply`, not {answer!r}")
     return answer if isinstance(answer, Reply) else Reply(answer)
+
+
+# Former names, kept for compatibility.
+ask = call_handler
+OF_A_BOT = BOT_CLIENT_ID

@@ -42,14 +42,14 @@ from roost_im.model import (
 from roost_im.nodes import Addresses, Nodes
 from roost_im.notices import Devices, Notices
 from roost_im.operations import Operations
-from roost_im.outbox import Outbox, noticed
-from roost_im.store import Keeper, MemoryStore, Outgoing, SqliteStore, Store
+from roost_im.outbox import Outbox, log_rejection
+from roost_im.store import AsyncStore, MemoryStore, Outgoing, SqliteStore, Store
 from roost_im.streaming import START, Stream
 from roost_im.tokens import AsyncTokens, TokenSource, for_threads
 
 # The delay for batching acknowledgements, and the timeout of the final one on close.
-GATHER_S = 0.25
-LAST_S = 2.0
+ACK_DELAY_S = 0.25
+CLOSE_TIMEOUT_S = 2.0
 # Maximum concurrent uploads and downloads: a node's per-user limit.
 TRANSFERS = 8
 
@@ -92,7 +92,7 @@ class AsyncClient(Operations, AsyncFiles):
         self._tasks: set[asyncio.Task[None]] = set()
         self._started = self._closed = False
         self._owner: str | None = None
-        self._last: Ticket | None = None
+        self._last_ticket: Ticket | None = None
         self._files: Transfers | None = None
 
     async def __aenter__(self) -> AsyncClient:
@@ -101,7 +101,7 @@ class AsyncClient(Operations, AsyncFiles):
 
     async def __aexit__(self, error: type[BaseException] | None, *_: object) -> None:
         if error is None:
-            await self._done()
+            await self._finish_previous()
         await self.close()
 
     async def start(self) -> None:
@@ -114,17 +114,17 @@ class AsyncClient(Operations, AsyncFiles):
         http = Http([node.http for node in self._nodes], token, math.inf, self._tls)
         self._files = Transfers(http, closed)
         self._transfer_threads = ThreadPoolExecutor(TRANSFERS, thread_name_prefix="roost-files")
-        self._keeper = Keeper(self._store)
-        self._owner = await self._keeper.run(self._store.owner)
-        self._device = self._device or await self._keeper.run(self._store.device)
-        self._inbox = Inbox(self._keeper, self._window)
-        position = await self._keeper.run(self._store.position)
+        self._async_store = AsyncStore(self._store)
+        self._owner = await self._async_store.run(self._store.owner)
+        self._device = self._device or await self._async_store.run(self._store.device)
+        self._inbox = Inbox(self._async_store, self._window)
+        position = await self._async_store.run(self._store.position)
         self._inbox.begin(position)
         self._link = Link(self._nodes, AsyncTokens(self._token), self, self._tls)
         self._link.applied = position.applied if position else 0
         self._notices = Notices(self._link)
         self._live = Live(self._link)
-        self._outbox = Outbox(self._link, self._keeper)
+        self._outbox = Outbox(self._link, self._async_store)
         await self._outbox.load()
         self._spawn(self._acknowledge())
 
@@ -141,16 +141,16 @@ class AsyncClient(Operations, AsyncFiles):
         self._transfer_threads.shutdown(wait=False)
         if self._link.up:
             with suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(self._outbox.flush(), LAST_S)
+                await asyncio.wait_for(self._outbox.flush(), CLOSE_TIMEOUT_S)
             with suppress(asyncio.TimeoutError, RoostError):
-                await asyncio.wait_for(self._acknowledge_now(), LAST_S)
+                await asyncio.wait_for(self._acknowledge_now(), CLOSE_TIMEOUT_S)
         tasks, self._tasks = self._tasks, set()
         for task in tasks:
             task.cancel()
         await self._outbox.close()
         await self._link.close()
         await asyncio.gather(*tasks, return_exceptions=True)
-        await self._keeper.close()
+        await self._async_store.close()
 
     def _transfers(self) -> Transfers:
         if self._files is None or self._closed:
@@ -174,7 +174,7 @@ class AsyncClient(Operations, AsyncFiles):
         user = answer["user"]
         if self._owner is None:
             self._owner = user
-            self._spawn(self._keeper.run(self._store.claim, user))
+            self._spawn(self._async_store.run(self._store.claim, user))
         elif self._owner != user:
             raise StoreMismatch(f"the store belongs to {self._owner!r}, the token to {user!r}")
         self._outbox.user = user
@@ -182,7 +182,7 @@ class AsyncClient(Operations, AsyncFiles):
         if answer.get("restored"):
             # Do this before saving the new position: the next process would not see the restore.
             for client_id in self._outbox.restored():
-                self._spawn(self._keeper.run(self._store.remove, client_id))
+                self._spawn(self._async_store.run(self._store.remove, client_id))
         if not self._replay and self._inbox.is_new(answer):
             # The node is already pushing from the start. The next connection resumes from here.
             self._inbox.skip(answer)
@@ -221,7 +221,7 @@ class AsyncClient(Operations, AsyncFiles):
         while not self._closed:
             await self._inbox.moved.wait()
             with suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(self._inbox.hurry.wait(), GATHER_S)
+                await asyncio.wait_for(self._inbox.hurry.wait(), ACK_DELAY_S)
             with suppress(Refused):
                 await self._acknowledge_now()
 
@@ -250,10 +250,10 @@ class AsyncClient(Operations, AsyncFiles):
         """
         return await self._answer(item, place, content_fields(body, files))
 
-    async def _answer(self, item: MessageItem, place: int, content: Json) -> Sent:
+    async def _answer(self, item: MessageItem, reply_index: int, content: Json) -> Sent:
         fields = {"conversation": item.message.conversation, **content}
         # A previous process may have sent it, though not before the incoming message.
-        client_id, tried_ms = f"re-{item.seq}-{place}", item.message.at_ms
+        client_id, tried_ms = f"re-{item.seq}-{reply_index}", item.message.at_ms
         if item.message.thread is not None:
             # If the whole thread is deleted or hidden, reply outside it.
             with suppress(NotFound, ClientIdReused):
@@ -289,12 +289,12 @@ class AsyncClient(Operations, AsyncFiles):
 
     async def next(self) -> Delivery:
         """Returns the next item and marks the previous one consumed."""
-        await self._done()
-        delivery, self._last = await self._inbox.take()
+        await self._finish_previous()
+        delivery, self._last_ticket = await self._inbox.take()
         return delivery
 
-    async def _done(self) -> None:
-        last, self._last = self._last, None
+    async def _finish_previous(self) -> None:
+        last, self._last_ticket = self._last_ticket, None
         if last is not None:
             await self._inbox.finish(last)
 
@@ -348,9 +348,11 @@ class AsyncClient(Operations, AsyncFiles):
 
         Cancelling the call does not cancel the send.
         """
-        more = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(thread, keep_unread)
-        more |= extra_fields(reply_to, mentions, data, silent)
-        message = outgoing(content_fields(body, files), to, conversation, client_id, more)
+        options = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(
+            thread, keep_unread
+        )
+        options |= extra_fields(reply_to, mentions, data, silent)
+        message = outgoing(content_fields(body, files), to, conversation, client_id, options)
         return await self._send(message)
 
     async def send_stream(
@@ -376,9 +378,11 @@ class AsyncClient(Operations, AsyncFiles):
         `client_id` again completes that message. A recall stops `pieces`, and raises `NotFound`.
         So does a `stop`, with `Forbidden`.
         """
-        more = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(thread, keep_unread)
-        more |= extra_fields(reply_to, mentions, data, silent)
-        stream = await self._stream_of(outgoing(START, to, conversation, client_id, more))
+        options = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(
+            thread, keep_unread
+        )
+        options |= extra_fields(reply_to, mentions, data, silent)
+        stream = await self._stream_of(outgoing(START, to, conversation, client_id, options))
         return await stream.write_all(pieces, stream.write)
 
     async def _stream_of(self, start: Outgoing) -> Stream:
@@ -402,10 +406,12 @@ class AsyncClient(Operations, AsyncFiles):
         keep_unread: bool = True,
     ) -> str:
         """Like `send`, but returns the `client_id` once the store has the message."""
-        more = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(thread, keep_unread)
-        more |= extra_fields(reply_to, mentions, data, silent)
-        message = outgoing(content_fields(body, files), to, conversation, client_id, more)
-        (await self._outbox.add(message)).add_done_callback(noticed)
+        options = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(
+            thread, keep_unread
+        )
+        options |= extra_fields(reply_to, mentions, data, silent)
+        message = outgoing(content_fields(body, files), to, conversation, client_id, options)
+        (await self._outbox.add(message)).add_done_callback(log_rejection)
         return message.client_id
 
     async def flush(self) -> None:
@@ -441,3 +447,8 @@ def outgoing(
         raise TypeError("name either `to` or `conversation`")
     target = given(to=to, conversation=conversation)
     return Outgoing(client_id or uuid.uuid4().hex, {**target, **more, **content})
+
+
+# Former names, kept for compatibility.
+GATHER_S = ACK_DELAY_S
+LAST_S = CLOSE_TIMEOUT_S

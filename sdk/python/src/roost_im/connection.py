@@ -30,7 +30,7 @@ IDLE_PROBE_S = 5.0
 # too.
 KEEP_ALIVE_S = 25.0
 # Consecutive retryable errors before switching to another node.
-TROUBLE_LIMIT = 4
+MAX_RETRYABLE_ERRORS = 4
 # Longer than any envelope of a node.
 MAX_FRAME_BYTES = 4 << 20
 
@@ -59,7 +59,7 @@ class Lost(Exception):
     """The connection ended before the answer came: its outcome is unknown."""
 
 
-class Asked(NamedTuple):
+class PendingRequest(NamedTuple):
     """A request without a response."""
 
     answer: asyncio.Future[Json]
@@ -83,7 +83,7 @@ class Events(Protocol):
 
 
 class Connection:
-    """A connection whose `connect` was answered with `connected`."""
+    """A connection that has completed the `connect` handshake."""
 
     def __init__(
         self,
@@ -93,11 +93,11 @@ class Connection:
         self._socket = socket
         self._events = events
         self._loop = asyncio.get_running_loop()
-        self._numbers = itertools.count(1)
-        self._answers: dict[int, Asked] = {}
-        self._asked = asyncio.Event()
+        self._request_ids = itertools.count(1)
+        self._pending: dict[int, PendingRequest] = {}
+        self._request_sent = asyncio.Event()
         self._traffic = socket.traffic = events.traffic
-        self._trouble = 0
+        self._retryable_errors = 0
         self._connected = False
         self._max_frame_bytes = MAX_FRAME_BYTES
         # Resolves with the reason when the connection ends.
@@ -131,7 +131,7 @@ class Connection:
                 create_connection=MeteredSocket,
             )
         except InvalidStatus as error:
-            raise no_place(error) from error
+            raise upgrade_error(error) from error
         except WebSocketException as error:
             raise OSError(f"{node.address} is no node: {error}") from error
         self = cls(cast("MeteredSocket", socket), events)
@@ -148,38 +148,38 @@ class Connection:
             raise
         if not self.end.done():
             # Start probing only now: a node answers no ping while it handles `connect`.
-            self._tasks += map(asyncio.create_task, [self._watch(), self._keep_alive()])
+            self._tasks += map(asyncio.create_task, [self._monitor_liveness(), self._keep_alive()])
         return self
 
     async def request(self, operation: str, fields: Json) -> Json:
-        """The answer's `ok`. Raises `Refused`, or `Lost` if the connection ends before."""
+        """Returns the response's `ok`. Raises `Refused`, or `Lost` on a disconnect."""
         if self.end.done():
             raise Lost(self.end.result().message)
-        number = next(self._numbers)
-        text = json.dumps({"id": number, operation: fields})
+        request_id = next(self._request_ids)
+        text = json.dumps({"id": request_id, operation: fields})
         if len(text) > self._max_frame_bytes:
             # A node would close the connection, and do so again on every retry.
             raise TooLarge("too_large", f"a request has up to {self._max_frame_bytes} bytes")
-        answer: asyncio.Future[Json] = self._loop.create_future()
-        self._answers[number] = Asked(answer, time.monotonic(), len(text))
-        self._asked.set()
+        response: asyncio.Future[Json] = self._loop.create_future()
+        self._pending[request_id] = PendingRequest(response, time.monotonic(), len(text))
+        self._request_sent.set()
         try:
             await self._socket.send(text)
-            return await answer
+            return await response
         except ConnectionClosed as error:
             # Wait for `_read` to report the close. Otherwise a retry would pick this connection
             # again, in a busy loop.
             await asyncio.shield(self.end)
             raise Lost(str(error)) from error
         finally:
-            self._answers.pop(number, None)
-            if not answer.cancel() and not answer.cancelled():
-                answer.exception()  # where sending failed, nobody has asked for it
+            self._pending.pop(request_id, None)
+            if not response.cancel() and not response.cancelled():
+                response.exception()  # mark it as retrieved if the send failed
 
     def put_off(self) -> None:
         """Records a retryable error, and disconnects after several in a row."""
-        self._trouble += 1
-        if self._trouble >= TROUBLE_LIMIT:
+        self._retryable_errors += 1
+        if self._retryable_errors >= MAX_RETRYABLE_ERRORS:
             self.finish(End("not_available", "the node cannot serve now"))
 
     def finish(self, end: End) -> None:
@@ -191,9 +191,9 @@ class Connection:
         self._traffic.end_frame()
         # Do this first, so that retries use the next connection.
         self._events.ended(self)
-        for answer, _, _ in self._answers.values():
-            if not answer.done():
-                answer.set_exception(Lost(end.message))
+        for response, _, _ in self._pending.values():
+            if not response.done():
+                response.set_exception(Lost(end.message))
         self._closing = asyncio.create_task(self._close())
         # Abort the socket even if the event loop ends first and cancels the close.
         self._closing.add_done_callback(lambda _: self._socket.transport.abort())
@@ -213,18 +213,18 @@ class Connection:
         end = End("cut", "the connection was cut")
         try:
             async for text in self._socket:
-                self._take(json.loads(text))
-                if all(asked.answer.done() for asked in self._answers.values()):
+                self._dispatch(json.loads(text))
+                if all(pending.answer.done() for pending in self._pending.values()):
                     self._traffic.relax()
         except ConnectionClosed as closed:
             if closed.rcvd is not None and closed.rcvd.code in CLOSE_CODES:
                 code = CLOSE_CODES[closed.rcvd.code]
                 end = End(code, closed.rcvd.reason or code, code not in FINAL)
-        except Exception as error:  # noqa: BLE001 - whatever it was, the next connection may do
+        except Exception as error:  # noqa: BLE001 - reconnect after any error
             end = End("cut", f"the node sent what cannot be: {error!r}")
         self.finish(end)
 
-    def _take(self, envelope: dict[str, Any]) -> None:
+    def _dispatch(self, envelope: dict[str, Any]) -> None:
         if not self._connected:
             self._traffic.hold(HOLD_NEW_S)
         if "id" not in envelope:
@@ -237,11 +237,11 @@ class Connection:
                 self.useful = True
                 self._events.pushed(envelope)
             return
-        answer, _, _ = self._answers.get(envelope["id"], (None, 0.0, 0))
-        if answer is None or answer.done():
+        response, _, _ = self._pending.get(envelope["id"], (None, 0.0, 0))
+        if response is None or response.done():
             return  # nobody waits for it any more
         if error := envelope.get("error"):
-            answer.set_exception(refused(error))
+            response.set_exception(refused(error))
             return
         ok = envelope.get("ok") or {}
         try:
@@ -250,24 +250,24 @@ class Connection:
             if not self._connected:
                 self._max_frame_bytes = ok["limits"]["max_frame_bytes"]
         except RoostError as error:
-            answer.set_exception(error)
+            response.set_exception(error)
             return
-        self.useful, self._trouble, self._connected = self._connected, 0, True
-        answer.set_result(ok)
+        self.useful, self._retryable_errors, self._connected = self._connected, 0, True
+        response.set_result(ok)
 
-    async def _watch(self) -> None:
+    async def _monitor_liveness(self) -> None:
         """Probes a silent node. Any traffic counts as proof of liveness."""
         while True:
-            oldest = next((asked.since for asked in self._answers.values()), None)
+            oldest = next((pending.since for pending in self._pending.values()), None)
             quiet, probe = (IDLE_S, IDLE_PROBE_S) if oldest is None else (QUIET_S, PROBE_S)
-            left = max(self._traffic.heard, oldest or 0.0) + quiet - time.monotonic()
-            if left > 0:
+            remaining = max(self._traffic.heard, oldest or 0.0) + quiet - time.monotonic()
+            if remaining > 0:
                 if oldest is None:
-                    self._asked.clear()
+                    self._request_sent.clear()
                     with suppress(asyncio.TimeoutError):
-                        await asyncio.wait_for(self._asked.wait(), left)
+                        await asyncio.wait_for(self._request_sent.wait(), remaining)
                 else:
-                    await asyncio.sleep(left)
+                    await asyncio.sleep(remaining)
                 continue
             if not await self._probe(probe):
                 self._traffic.gave_up()
@@ -277,14 +277,14 @@ class Connection:
     async def _probe(self, seconds: float) -> bool:
         """Sends a ping; returns whether anything arrives in time."""
         # The ping waits behind earlier requests, and the node responds only to a whole one.
-        longest = max((asked.size for asked in self._answers.values()), default=0)
+        longest = max((pending.size for pending in self._pending.values()), default=0)
         before, extra_s = self._traffic.heard, self._traffic.extra_s + longest / MIN_BYTES_PER_S
         with suppress(asyncio.TimeoutError, Refused, Lost):
             await asyncio.wait_for(self.request("ping", {}), seconds)
-        ends = time.monotonic() + extra_s
-        while self._traffic.heard == before and (left := ends - time.monotonic()) > 0:
+        deadline = time.monotonic() + extra_s
+        while self._traffic.heard == before and (remaining := deadline - time.monotonic()) > 0:
             self._traffic.hold(HOLD_NEEDED_S)
-            await asyncio.sleep(min(left, PROBE_S))
+            await asyncio.sleep(min(remaining, PROBE_S))
         return self._traffic.heard != before
 
     async def _keep_alive(self) -> None:
@@ -294,7 +294,7 @@ class Connection:
                 await self._socket.ping()
 
 
-def no_place(error: InvalidStatus) -> Refused:
+def upgrade_error(error: InvalidStatus) -> Refused:
     """The error for a WebSocket upgrade rejected by a node or proxy."""
     status = error.response.status_code
     wait = error.response.headers.get("Retry-After", "")
@@ -304,3 +304,9 @@ def no_place(error: InvalidStatus) -> Refused:
         retry=status >= 500 or status == 429,
         retry_after=float(wait) if wait.isdigit() else None,
     )
+
+
+# Former names, kept for compatibility.
+Asked = PendingRequest
+TROUBLE_LIMIT = MAX_RETRYABLE_ERRORS
+no_place = upgrade_error

@@ -1,4 +1,4 @@
-"""One download. After a failure it continues at the next node, with `Range`."""
+"""Resumable downloads, which fail over to the next node with a `Range` request."""
 
 from __future__ import annotations
 
@@ -13,64 +13,72 @@ import urllib3
 
 from roost_im.http import CONNECT_S, NETWORK_ERRORS, Http, read
 from roost_im.nodes import Node
-from roost_im.transfer import PIECE_BYTES, STALL_S, Progress, Stop, number, refusal, unexpected
+from roost_im.transfer import (
+    CHUNK_BYTES,
+    STALL_S,
+    Progress,
+    Stop,
+    parse_byte_count,
+    response_error,
+    unexpected,
+)
 
 CONTENT_RANGE = re.compile(r"bytes (\d+)-\d+/(\d+)")
 
 
 class Download:
-    """A file's bytes in order, for one thread at a time. A file never changes under its ID."""
+    """Reads a file sequentially. Not thread-safe. Files are immutable, so resuming is safe."""
 
     def __init__(self, http: Http, place: str, start: int, stop: Stop) -> None:
         if start < 0:
             raise ValueError("`start` must not be negative")
         self._http = http
-        self._place = place
+        self._path = place
         self._stop = stop
-        self._open: tuple[Node, urllib3.BaseHTTPResponse] | None = None
+        self._current: tuple[Node, urllib3.BaseHTTPResponse] | None = None
         self.offset = start
         # Known after the first `read`.
         self.size = -1
 
     def read(self) -> bytes:
-        """The next piece; empty at the end of the file."""
+        """The next chunk; empty at the end of the file."""
         self._stop.check()
         if self.offset == self.size:
             return b""
-        if self._open is not None:
-            node, response = self._open
+        if self._current is not None:
+            node, response = self._current
             try:
-                return self._take(response)
+                return self._next_chunk(response)
             except NETWORK_ERRORS:
-                self._http.leave(node)
-        self._trouble = self._http.trouble()
-        return self._http.repeat(self._resume, self._trouble, self._stop.sleep)
+                self._http.fail_over(node)
+        self._retry_state = self._http.retry_state()
+        return self._http.retry(self._resume, self._retry_state, self._stop.sleep)
 
     def close(self) -> None:
         """Closes the current response, which frees its slot on the node."""
-        if self._open is not None:
-            (_, response), self._open = self._open, None
+        if self._current is not None:
+            (_, response), self._current = self._current, None
             response.close()
             response.release_conn()
 
     def _resume(self, node: Node, token: str) -> bytes:
-        """Requests the rest of the file, and reads its first piece."""
+        """Requests the rest of the file, and reads its first chunk."""
         self.close()
         headers = {"Range": f"bytes={self.offset}-"} if self.offset else {}
-        timeout = self._trouble.timeout(CONNECT_S, STALL_S)
-        response = self._http.open(node, token, "GET", self._place, headers, None, timeout)
-        self._open = node, response
+        timeout = self._retry_state.timeout(CONNECT_S, STALL_S)
+        response = self._http.open(node, token, "GET", self._path, headers, None, timeout)
+        self._current = node, response
         content_range = response.headers.get("Content-Range", "")
         if response.status == 416 and content_range == f"bytes */{self.offset}":
             read(response)
             self.size = self.offset
             return b""
         if response.status >= 300:
-            raise refusal(node, response)
-        if response.status == 206 and (found := CONTENT_RANGE.fullmatch(content_range)):
-            first, size = int(found[1]), int(found[2])
+            raise response_error(node, response)
+        if response.status == 206 and (match := CONTENT_RANGE.fullmatch(content_range)):
+            first, size = int(match[1]), int(match[2])
         elif response.status == 200:
-            first, size = 0, number(node, response.headers.get("Content-Length"))
+            first, size = 0, parse_byte_count(node, response.headers.get("Content-Length"))
         else:
             raise unexpected(node)
         if not first <= self.offset <= size or self.size not in {-1, size}:
@@ -79,20 +87,20 @@ class Download:
         # A proxy may ignore `Range`.
         while first < self.offset:
             self._stop.check()
-            first += len(piece_of(response, self.offset - first))
-        return self._take(response) if self.offset < size else read(response)
+            first += len(read_chunk(response, self.offset - first))
+        return self._next_chunk(response) if self.offset < size else read(response)
 
-    def _take(self, response: urllib3.BaseHTTPResponse) -> bytes:
-        piece = piece_of(response, self.size - self.offset)
-        self.offset += len(piece)
-        return piece
+    def _next_chunk(self, response: urllib3.BaseHTTPResponse) -> bytes:
+        chunk = read_chunk(response, self.size - self.offset)
+        self.offset += len(chunk)
+        return chunk
 
 
-def piece_of(response: urllib3.BaseHTTPResponse, left: int) -> bytes:
-    """The next bytes of a response that must have `left` more."""
-    if not (piece := response.read(min(PIECE_BYTES, left))):
+def read_chunk(response: urllib3.BaseHTTPResponse, left: int) -> bytes:
+    """Reads a chunk from a response with `left` bytes remaining. Raises if it ends early."""
+    if not (chunk := response.read(min(CHUNK_BYTES, left))):
         raise ConnectionError("the response ended early")
-    return piece
+    return chunk
 
 
 def save(download: Download, path: str | os.PathLike[str], progress: Progress | None) -> int:
@@ -117,3 +125,7 @@ def save(download: Download, path: str | os.PathLike[str], progress: Progress | 
     finally:
         partial.unlink(missing_ok=True)
     return download.size
+
+
+# The former name, kept for compatibility.
+piece_of = read_chunk

@@ -109,7 +109,7 @@ class Files:
     def delete_upload(self, file: File) -> None:
         """Deletes a file that was never sent; `Forbidden` if a message or picture has it."""
         transfers = self._transfers()
-        delete(transfers.http, file.id, transfers.http.trouble(), stop=transfers.stop())
+        delete(transfers.http, file.id, transfers.http.retry_state(), stop=transfers.stop())
 
     def list_files(
         self,
@@ -121,21 +121,21 @@ class Files:
     ) -> FilesPage:
         """A page of the user's files. A backend lists a `user`'s, a `conversation`'s, or all."""
         query = given(user=user, conversation=conversation, after=after, limit=limit)
-        page = self._about_files("GET", path("files"), query)
+        page = self._file_request("GET", path("files"), query)
         files = [StoredFile.parse(found, conversation) for found in page["files"]]
         return FilesPage(files, page["more"], page["next"])
 
     def file_usage(self, *, user: str | None = None) -> FileUsage:
         """The user's file usage and quota. A backend without `user` gets the total."""
-        return FileUsage.parse(self._about_files("GET", path("file-usage"), given(user=user)))
+        return FileUsage.parse(self._file_request("GET", path("file-usage"), given(user=user)))
 
     def remove_file(self, file: File) -> None:
         """Deletes a file everywhere, including forwarded copies. A user removes only its own."""
-        self._about_files("DELETE", path("files", file.id))
+        self._file_request("DELETE", path("files", file.id))
 
-    def _about_files(self, method: str, place: str, query: Json | None = None) -> Json:
+    def _file_request(self, method: str, route: str, query: Json | None = None) -> Json:
         transfers = self._transfers()
-        return transfers.http.request(method, place, query=query, sleep=transfers.stop().sleep)
+        return transfers.http.request(method, route, query=query, sleep=transfers.stop().sleep)
 
     def download(
         self,
@@ -153,18 +153,18 @@ class Files:
         its sender chose. A backend reads any file, or only what `user` sees.
         """
         transfers = self._transfers()
-        place = file_path(file, thumbnail, user)
-        return save(Download(transfers.http, place, 0, transfers.stop(cancel)), path, progress)
+        route = file_path(file, thumbnail, user)
+        return save(Download(transfers.http, route, 0, transfers.stop(cancel)), path, progress)
 
     def stream(
         self, file: File, *, start: int = 0, thumbnail: bool = False, user: str | None = None
     ) -> Generator[bytes, None, None]:
-        """A file's bytes in pieces, from the offset `start`. Close it to stop before the end."""
+        """A file's bytes in chunks, from the offset `start`. Close it to stop before the end."""
         transfers = self._transfers()
-        place = file_path(file, thumbnail, user)
-        with closing(Download(transfers.http, place, start, transfers.stop())) as download:
-            while piece := download.read():
-                yield piece
+        route = file_path(file, thumbnail, user)
+        with closing(Download(transfers.http, route, start, transfers.stop())) as download:
+            while chunk := download.read():
+                yield chunk
 
     def file_urls(
         self, files: Iterable[File], *, thumbnail: bool = False, user: str | None = None
@@ -172,11 +172,11 @@ class Files:
         """A URL that needs no token for each file, in order; None for one that is not visible."""
         transfers = self._transfers()
         http, sleep = transfers.http, transfers.stop().sleep
-        reading = given(thumbnail=thumbnail or None, user=user)
-        wanted = [{**file, **reading} for file in file_fields(files)]
+        options = given(thumbnail=thumbnail or None, user=user)
+        requested = [{**file, **options} for file in file_fields(files)]
         urls: list[FileUrl | None] = []
-        for start in range(0, len(wanted), URLS):
-            params = {"files": wanted[start : start + URLS]}
+        for start in range(0, len(requested), URLS):
+            params = {"files": requested[start : start + URLS]}
             signed = http.request("POST", path("file-urls"), params, sleep=sleep)
             origin, valid_ms = http.origin, signed["valid_ms"]
             urls += [
@@ -189,10 +189,10 @@ class FilesOf(Files):
     """File operations without a client."""
 
     def __init__(self, transfers: Transfers) -> None:
-        self._given = transfers
+        self._context = transfers
 
     def _transfers(self) -> Transfers:
-        return self._given
+        return self._context
 
 
 def file_path(file: File, thumbnail: bool, user: str | None) -> str:

@@ -36,7 +36,7 @@ from roost_im.tokens import Tokens
 CONNECT_S = 1.0
 ANSWER_S = 5.0
 # Connection pool size per node.
-KEPT = 32
+POOL_SIZE = 32
 # The longest response that is read, except an export.
 MAX_RESPONSE_BYTES = 16 << 20
 NETWORK_ERRORS = (urllib3.exceptions.HTTPError, OSError)
@@ -68,11 +68,11 @@ class Http:
         self._timeout = timeout
         self._tls = tls
         self._pool = self._new_pool()
-        self._process = os.getpid()
+        self._pid = os.getpid()
 
     def _new_pool(self) -> urllib3.PoolManager:
         return urllib3.PoolManager(
-            num_pools=len(self._nodes), maxsize=KEPT, retries=False, ssl_context=self._tls
+            num_pools=len(self._nodes), maxsize=POOL_SIZE, retries=False, ssl_context=self._tls
         )
 
     def close(self) -> None:
@@ -94,31 +94,31 @@ class Http:
         `wait_s` is the long-poll duration. `sleep` waits between attempts, and may raise to
         abort.
         """
-        given = {name: value for name, value in (query or {}).items() if value is not None}
-        waited = time.monotonic() + wait_s
-        trouble = self.trouble(self._timeout + wait_s)
+        params = {name: value for name, value in (query or {}).items() if value is not None}
+        poll_deadline = time.monotonic() + wait_s
+        retry_state = self.retry_state(self._timeout + wait_s)
 
         def attempt(node: Node, token: str) -> Json:
             # The next node waits only for the rest of the time.
-            left_s = max(0, math.ceil(waited - time.monotonic()))
-            fields = {**given, "wait": f"{left_s}s"} if left_s else given
+            left_s = max(0, math.ceil(poll_deadline - time.monotonic()))
+            fields = {**params, "wait": f"{left_s}s"} if left_s else params
             target = f"{path}?{urlencode(fields)}" if fields else path
-            timeout = trouble.timeout(CONNECT_S, ANSWER_S + left_s)
+            timeout = retry_state.timeout(CONNECT_S, ANSWER_S + left_s)
             try:
                 return self._attempt(node, method, target, body, token, timeout)
             except NotFound:
-                if method == "DELETE" and trouble.outcome_unknown:
+                if method == "DELETE" and retry_state.outcome_unknown:
                     return {}  # an earlier attempt deleted it
                 raise
 
-        return self.repeat(attempt, trouble, sleep)
+        return self.retry(attempt, retry_state, sleep)
 
-    def trouble(self, seconds: float | None = None) -> Trouble:
+    def retry_state(self, seconds: float | None = None) -> RetryState:
         """Creates a request's retry state, with the given timeout or the default."""
-        return Trouble(len(self._nodes), self._timeout if seconds is None else seconds)
+        return RetryState(len(self._nodes), self._timeout if seconds is None else seconds)
 
-    def repeat(
-        self, attempt: Callable[[Node, str], R], trouble: Trouble, sleep: Sleep | None = None
+    def retry(
+        self, attempt: Callable[[Node, str], R], trouble: RetryState, sleep: Sleep | None = None
     ) -> R:
         """Calls `attempt` with a node and a token until it succeeds, or `trouble` gives up."""
         token = self._tokens.get()
@@ -134,14 +134,14 @@ class Http:
                 renewed = True
             except (Refused, urllib3.exceptions.HTTPError, OSError) as error:
                 wait = trouble.wait(error)
-                self._nodes.leave(node)
+                self._nodes.fail_over(node)
                 (sleep or time.sleep)(wait)
                 # A long outage may outlast the new token too.
                 renewed = False
 
-    def leave(self, node: Node) -> None:
+    def fail_over(self, node: Node) -> None:
         """Sends further requests to the next node."""
-        self._nodes.leave(node)
+        self._nodes.fail_over(node)
 
     @property
     def origin(self) -> str:
@@ -159,9 +159,9 @@ class Http:
         timeout: urllib3.Timeout,
     ) -> urllib3.BaseHTTPResponse:
         """Sends one request to one node. The caller reads or closes the response."""
-        if self._process != os.getpid():
+        if self._pid != os.getpid():
             # A child of this process must not write into its parent's connections.
-            self._pool, self._process = self._new_pool(), os.getpid()
+            self._pool, self._pid = self._new_pool(), os.getpid()
         return self._pool.request(
             method,
             node.http + path,
@@ -174,7 +174,7 @@ class Http:
 
     def lines(self, path: str) -> list[Json]:
         """Reads a JSON Lines response from the first node that delivers it completely."""
-        trouble = Trouble(len(self._nodes), self._timeout)
+        retry_state = RetryState(len(self._nodes), self._timeout)
         while True:
             node = self._nodes.current
             try:
@@ -187,8 +187,8 @@ class Http:
                     return [json.loads(line) for line in answer.data.splitlines()]
                 raise refused_by(node, answer.status, parsed(answer.data))
             except (Refused, urllib3.exceptions.HTTPError, OSError) as error:
-                wait = trouble.wait(error)
-                self._nodes.leave(node)
+                wait = retry_state.wait(error)
+                self._nodes.fail_over(node)
                 time.sleep(wait)
 
     def each(self, path: str) -> Iterator[Json]:
@@ -219,13 +219,18 @@ class Http:
             return answer
         raise refused_by(node, response.status, answer)
 
+    # Former names, kept for compatibility.
+    leave = fail_over
+    repeat = retry
+    trouble = retry_state
+
 
 def read(response: urllib3.BaseHTTPResponse) -> bytes:
     """A response's body. Raises `TooLarge` as soon as it is past the limit."""
     body = bytearray()
     try:
-        for piece in response.stream():
-            body += piece
+        for chunk in response.stream():
+            body += chunk
             if len(body) > MAX_RESPONSE_BYTES:
                 response.close()
                 raise TooLarge("too_large", f"the response has over {MAX_RESPONSE_BYTES} bytes")
@@ -243,20 +248,20 @@ def refused_by(node: Node, status: int, answer: Json) -> Refused:
     return Refused(f"http_{status}", f"{node.http} gave no API answer", retry=busy)
 
 
-class Trouble:
+class RetryState:
     """The retry state of one request: its failures, backoff and deadline."""
 
     def __init__(self, nodes: int, timeout: float) -> None:
         self._nodes = nodes
         self._seconds = timeout
-        self._ends = time.monotonic() + timeout
-        self._waits = Backoff()
+        self._deadline = time.monotonic() + timeout
+        self._backoff = Backoff()
         self._failures = 0
         self.outcome_unknown = False
 
     def left(self) -> float:
         """The remaining time in seconds, with a small minimum for a last attempt."""
-        return max(0.01, self._ends - time.monotonic())
+        return max(0.01, self._deadline - time.monotonic())
 
     def timeout(self, connect_s: float, read_s: float) -> urllib3.Timeout:
         """The timeouts of one attempt, capped by the request's deadline."""
@@ -264,12 +269,12 @@ class Trouble:
 
     def extend(self) -> None:
         """Resets the deadline after a transfer has made progress."""
-        self._ends = time.monotonic() + self._seconds
+        self._deadline = time.monotonic() + self._seconds
 
     def reset(self) -> None:
         """Resets the deadline and the backoff after a transfer has stored more bytes."""
         self.extend()
-        self._waits.reset()
+        self._backoff.reset()
         self._failures = 0
 
     def wait(self, error: Exception) -> float:
@@ -279,12 +284,12 @@ class Trouble:
             if not error.retry:
                 raise error
             self.outcome_unknown = self.outcome_unknown or error.outcome_unknown
-            wait = self._waits.next(error.retry_after)
+            wait = self._backoff.next(error.retry_after)
         else:
             self.outcome_unknown = True
             # Do not wait while untried nodes remain.
-            wait = 0.0 if self._failures % self._nodes else self._waits.next()
-        if time.monotonic() + wait < self._ends:
+            wait = 0.0 if self._failures % self._nodes else self._backoff.next()
+        if time.monotonic() + wait < self._deadline:
             return wait
         if isinstance(error, Refused):
             raise error
@@ -292,9 +297,14 @@ class Trouble:
 
 
 def parsed(data: bytes) -> dict[str, Any]:
-    """An answer's JSON object; empty for anything else."""
+    """Parses a body as a JSON object. Returns an empty one for anything else."""
     try:
         answer = json.loads(data)
     except ValueError:
         return {}
     return answer if isinstance(answer, dict) else {}
+
+
+# Former names, kept for compatibility.
+Trouble = RetryState
+KEPT = POOL_SIZE

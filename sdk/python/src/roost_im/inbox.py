@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from roost_im.errors import RoostError
 from roost_im.items import Delivery, Skipped, parse_item
 from roost_im.model import Json
-from roost_im.store import Keeper, Position
+from roost_im.store import AsyncStore, Position
 
 
 @dataclass(slots=True, eq=False)
@@ -27,11 +27,11 @@ class Ticket:
 class Inbox:
     """Buffers items from one connection at a time. The consumer may hold several at once."""
 
-    def __init__(self, keeper: Keeper, window: int) -> None:
-        self._keeper = keeper
+    def __init__(self, keeper: AsyncStore, window: int) -> None:
+        self._async_store = keeper
         self._window = window
-        self._waiting: deque[tuple[Delivery, Position]] = deque()
-        self._news = asyncio.Event()
+        self._buffer: deque[tuple[Delivery, Position]] = deque()
+        self._wakeup = asyncio.Event()
         self._error: RoostError | None = None
         # The newest item received.
         self._received: Position | None = None
@@ -50,9 +50,9 @@ class Inbox:
 
     def resume(self) -> Json:
         """The fields of `connect` that say what to push next."""
-        if len(self._waiting) >= self._window:
+        if len(self._buffer) >= self._window:
             # Without a consumer, each new connection would buffer another window of items.
-            self._waiting.clear()
+            self._buffer.clear()
             self._received = self._taken[-1].position if self._taken else self.done
         if self._received is None:
             return {}
@@ -77,7 +77,7 @@ class Inbox:
             return
         restored = bool(ok.get("restored"))
         if restored:
-            self._waiting.clear()
+            self._buffer.clear()
             self._taken.clear()
             self.done = None
         self._received = Position(ok["head"] - 1, mark, applied)
@@ -96,22 +96,22 @@ class Inbox:
         return True
 
     def _put(self, delivery: Delivery, position: Position) -> None:
-        self._waiting.append((delivery, position))
-        self._news.set()
+        self._buffer.append((delivery, position))
+        self._wakeup.set()
 
     def stop(self, error: RoostError) -> None:
         """Ends the stream of items."""
         self._error = error
-        self._news.set()
+        self._wakeup.set()
 
     async def take(self) -> tuple[Delivery, Ticket]:
         """Returns the next delivery and its ticket for `finish`. Raises once stopped."""
-        while not self._waiting:
+        while not self._buffer:
             if self._error is not None:
                 raise self._error
-            self._news.clear()
-            await self._news.wait()
-        delivery, position = self._waiting.popleft()
+            self._wakeup.clear()
+            await self._wakeup.wait()
+        delivery, position = self._buffer.popleft()
         ticket = Ticket(position)
         self._taken.append(ticket)
         return delivery, ticket
@@ -128,7 +128,7 @@ class Inbox:
             await asyncio.shield(asyncio.ensure_future(self._save(position)))
 
     async def _save(self, position: Position) -> None:
-        await self._keeper.run(self._keeper.store.save, position)
+        await self._async_store.run(self._async_store.store.save, position)
         self.done = position
         self.moved.set()
         if position.after - self._acknowledged >= self._window // 2:

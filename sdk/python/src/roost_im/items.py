@@ -191,8 +191,8 @@ def parse_notice(push: Json) -> Notice | None:
     """Parses a push other than items. Returns None for an unknown kind."""
     if typing := push.get("typing"):
         return Typing(typing["conversation"], typing["user"])
-    if seen := push.get("presence"):
-        return Presence(seen["user"], seen["device"], seen["kind"], seen["online"])
+    if presence := push.get("presence"):
+        return Presence(presence["user"], presence["device"], presence["kind"], presence["online"])
     return None
 
 
@@ -206,9 +206,15 @@ def _read(seq: int, count: int, item: Json) -> Item:
 
 
 def _reaction(seq: int, count: int, item: Json) -> Item:
-    told = item["reaction"]
-    named = (told["seq"], told["user"], told["text"], told["on"], told["count"])
-    return ReactionItem(seq, item["conversation"], *named, count)
+    reaction = item["reaction"]
+    fields = (
+        reaction["seq"],
+        reaction["user"],
+        reaction["text"],
+        reaction["on"],
+        reaction["count"],
+    )
+    return ReactionItem(seq, item["conversation"], *fields, count)
 
 
 _PARSERS: dict[str, Any] = {

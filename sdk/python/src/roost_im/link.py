@@ -30,13 +30,13 @@ from roost_im.traffic import Traffic
 log = logging.getLogger("roost_im")
 
 # Connect timeouts for the first, second and later rounds through the nodes.
-FIRST_LOOK_S = 1.0
-LOOK_S = 5.0
-LONGEST_LOOK_S = 10.0
+FIRST_CONNECT_TIMEOUT_S = 1.0
+CONNECT_TIMEOUT_S = 5.0
+MAX_CONNECT_TIMEOUT_S = 10.0
 # Reconnection jitter for clients that lost the same node.
-SPREAD_S = 0.02
+JITTER_S = 0.02
 # The limit on consecutive token rejections. The second attempt uses a fresh token.
-TOKENS = 2
+MAX_TOKEN_REJECTIONS = 2
 CLOSED = End("closed", "the client was closed", reconnect=False)
 
 
@@ -66,28 +66,28 @@ class Link:
         self._tokens = tokens
         self._session = session
         self._tls = tls
-        self._live: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
-        self._ahead_ms = 0.0
+        self._connection: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
+        self._clock_offset_ms = 0.0
         self.traffic = Traffic()
         self.applied = 0
-        # The number of cluster restores seen since the link started.
+        # The epoch: the number of cluster restores seen since the link started.
         self.life = 0
         self.ended_by: RoostError | None = None
         self._task = asyncio.create_task(self._run())
-        self._task.add_done_callback(self._ran)
+        self._task.add_done_callback(self._on_task_done)
 
     @property
     def up(self) -> bool:
         """Whether there is a connection now."""
-        return self._live.done() and self.ended_by is None
+        return self._connection.done() and self.ended_by is None
 
     def now_ms(self) -> int:
         """The cluster's time. Valid only after the first connection."""
-        return int(time.monotonic() * 1000 + self._ahead_ms)
+        return int(time.monotonic() * 1000 + self._clock_offset_ms)
 
     async def connection(self) -> Connection:
         """Waits for a connection. Raises if the link has ended."""
-        return await asyncio.shield(self._live)
+        return await asyncio.shield(self._connection)
 
     async def attempt(
         self, operation: str, fields: Json, waits: Backoff, life: int | None = None
@@ -111,8 +111,8 @@ class Link:
 
     async def call(self, operation: str, fields: Json, *, sequences: bool = False) -> Json:
         """Retries until there is a response. `sequences`: a restore invalidates the fields."""
-        life, waits = (self.life if sequences else None), Backoff()
-        while (answer := await self.attempt(operation, fields, waits, life)) is None:
+        epoch, backoff = (self.life if sequences else None), Backoff()
+        while (answer := await self.attempt(operation, fields, backoff, epoch)) is None:
             pass
         return answer
 
@@ -130,7 +130,7 @@ class Link:
 
     async def close(self) -> None:
         """Closes the link. Callers waiting for a connection get `Closed`."""
-        live = self._live.result() if self.up else None
+        live = self._connection.result() if self.up else None
         self._stop(Closed(CLOSED.code, CLOSED.message))
         if live is not None:
             live.finish(CLOSED)
@@ -142,7 +142,7 @@ class Link:
     def answered(self, ok: Json, *, connected: bool) -> None:
         """See `connection.Events`."""
         if connected:
-            self._ahead_ms = ok["server_time_ms"] - time.monotonic() * 1000
+            self._clock_offset_ms = ok["server_time_ms"] - time.monotonic() * 1000
             if ok.get("restored"):
                 self.life += 1
                 self.applied = 0
@@ -156,32 +156,38 @@ class Link:
 
     def ended(self, connection: Connection) -> None:
         """See `connection.Events`."""
-        if self.up and self._live.result() is connection:
-            self._live = asyncio.get_running_loop().create_future()
+        if self.up and self._connection.result() is connection:
+            self._connection = asyncio.get_running_loop().create_future()
 
     def _stop(self, error: RoostError) -> None:
         if self.ended_by is not None:
             return
-        if self._live.done():
-            self._live = asyncio.get_running_loop().create_future()
+        if self._connection.done():
+            self._connection = asyncio.get_running_loop().create_future()
         self.ended_by = error
-        self._live.set_exception(error)
-        self._live.exception()  # mark the exception as retrieved
+        self._connection.set_exception(error)
+        self._connection.exception()  # mark the exception as retrieved
         self._session.stopped(error)
 
-    def _ran(self, task: asyncio.Task[None]) -> None:
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
         """Stops the link if its task crashed, so that callers do not wait forever."""
         if not task.cancelled() and (error := task.exception()) is not None:
             log.error("the client stopped at a bug of its own", exc_info=error)
             self._stop(Closed("failed", repr(error)))
 
     async def _run(self) -> None:
-        waits, failures, refusals = Backoff(), 0, 0
+        backoff, failures, rejections = Backoff(), 0, 0
         refused: str | None = None
         while self.ended_by is None:
             node = self._nodes.current
             rounds = (failures + 1) // len(self._nodes)
-            timeout = LONGEST_LOOK_S if rounds > 2 else LOOK_S if rounds else FIRST_LOOK_S
+            timeout = (
+                MAX_CONNECT_TIMEOUT_S
+                if rounds > 2
+                else CONNECT_TIMEOUT_S
+                if rounds
+                else FIRST_CONNECT_TIMEOUT_S
+            )
             token = await self._token(refused)
             try:
                 end, useful = await self._serve(node, token, timeout)
@@ -189,33 +195,33 @@ class Link:
                 self._stop(error)
                 return
             if useful:
-                failures, refusals = 0, 0
-                waits.reset()
+                failures, rejections = 0, 0
+                backoff.reset()
             log.info("left %s: %s (%s)", node.address, end.message, end.code)
             if end.code == "unauthorized":
-                refusals += 1
+                rejections += 1
                 refused = token
-                if not self._tokens.renewable or refusals >= TOKENS:
+                if not self._tokens.renewable or rejections >= MAX_TOKEN_REJECTIONS:
                     self._stop(Unauthorized(end.code, end.message))
             elif not end.reconnect:
                 self._stop(final(end))
             else:
-                self._nodes.leave(node)
+                self._nodes.fail_over(node)
                 failures += 1
                 # Do not wait while untried nodes remain.
                 tried_all = failures % len(self._nodes) == 0
-                wait = waits.next(end.retry_after) if tried_all else random.uniform(0, SPREAD_S)  # noqa: S311
+                wait = backoff.next(end.retry_after) if tried_all else random.uniform(0, JITTER_S)  # noqa: S311
                 await asyncio.sleep(wait)
 
     async def _token(self, refused: str | None) -> str:
         """Fetches a token with retries, since the application's server may be down too."""
-        waits = Backoff()
+        backoff = Backoff()
         while True:
             try:
                 return await self._tokens.get(refused)
             except Exception as error:  # noqa: BLE001 - whatever the application raises
                 log.warning("there is no token: %r", error)
-                await asyncio.sleep(waits.next())
+                await asyncio.sleep(backoff.next())
 
     async def _serve(self, node: Node, token: str, timeout: float) -> tuple[End, bool]:
         """Runs one connection until it ends, and reports whether it did any work."""
@@ -233,7 +239,7 @@ class Link:
             connection.finish(CLOSED)
         elif not connection.end.done():
             log.info("connected to %s", node.address)
-            self._live.set_result(connection)
+            self._connection.set_result(connection)
         return await asyncio.shield(connection.end), connection.useful
 
 
@@ -244,3 +250,11 @@ def final(end: End) -> RoostError:
     if end.code in BY_CODE:
         return BY_CODE[end.code](end.code, end.message)
     return Closed(end.code, end.message)
+
+
+# Former names, kept for compatibility.
+FIRST_LOOK_S = FIRST_CONNECT_TIMEOUT_S
+LOOK_S = CONNECT_TIMEOUT_S
+LONGEST_LOOK_S = MAX_CONNECT_TIMEOUT_S
+SPREAD_S = JITTER_S
+TOKENS = MAX_TOKEN_REJECTIONS

@@ -40,16 +40,16 @@ class Live:
         elif found := push.get("piece"):
             piece = Piece.parse(found)
             self.pieces.put(piece)
-            self._tell((piece.conversation, piece.seq), piece)
+            self._notify_followers((piece.conversation, piece.seq), piece)
         elif changed := push.get("profile"):
             change = ProfileChange.parse(changed)
             if change.user in self._profiles:
                 self._profile_pushes[change.user] += 1
-                self._note(change)
+                self._update_profile(change)
         elif self._followers and (items := push.get("items")):
             for item in items["items"]:
                 if item["kind"] in {"edit", "recall"} and "message" in item:
-                    self._tell((item["conversation"], item["message"]["seq"]), None)
+                    self._notify_followers((item["conversation"], item["message"]["seq"]), None)
 
     def stop(self) -> None:
         """Ends all streams of pushes."""
@@ -60,16 +60,16 @@ class Live:
 
     async def watch(self, users: Iterable[str]) -> dict[str, Profile]:
         """The profiles that are not empty; from now on, changes are reported."""
-        wanted = list(users)
-        new = [user for user in wanted if user not in self._profiles]
+        requested = list(users)
+        new = [user for user in requested if user not in self._profiles]
         self._profiles |= dict.fromkeys(new)
         try:
-            await self._read(wanted)
+            await self._read(requested)
         except BaseException:
             for user in new:
                 self._profiles.pop(user, None)
             raise
-        known = ((user, self._profiles.get(user)) for user in wanted)
+        known = ((user, self._profiles.get(user)) for user in requested)
         return {user: one for user, one in known if one is not None and one != Profile()}
 
     async def watch_again(self) -> None:
@@ -88,22 +88,22 @@ class Live:
         for user, before in zip(users, pushes, strict=True):
             # A push that came meanwhile may be newer than the response.
             if user in self._profiles and self._profile_pushes[user] == before:
-                self._note(ProfileChange(user, found.get(user, Profile())))
+                self._update_profile(ProfileChange(user, found.get(user, Profile())))
 
-    def _note(self, change: ProfileChange) -> None:
+    def _update_profile(self, change: ProfileChange) -> None:
         if self._profiles[change.user] not in (None, change.profile):
             self.profile_changes.put(change)
         self._profiles[change.user] = change.profile
 
-    def _tell(self, message: tuple[str, int], piece: Piece | None) -> None:
+    def _notify_followers(self, message: tuple[str, int], piece: Piece | None) -> None:
         for follower, followed in self._followers.items():
             if followed == message:
                 follower.put_nowait(piece)
 
     async def follow(self, conversation: str, seq: int) -> AsyncGenerator[str, None]:
         """Yields a streaming message's whole text each time it grows, and then the final text."""
-        news: asyncio.Queue[Piece | None] = asyncio.Queue()
-        self._followers[news] = (conversation, seq)
+        updates: asyncio.Queue[Piece | None] = asyncio.Queue()
+        self._followers[updates] = (conversation, seq)
         text, piece, streaming = b"", None, True
         try:
             while True:
@@ -111,8 +111,8 @@ class Live:
                 if piece is not None and piece.offset <= len(text):
                     text += piece.text.encode()[len(text) - piece.offset :]
                 else:
-                    place = {"conversation": conversation, "seq": seq}
-                    ok = await self._link.call("partial", place, sequences=True)
+                    message_ref = {"conversation": conversation, "seq": seq}
+                    ok = await self._link.call("partial", message_ref, sequences=True)
                     found, streaming = ok["body"].encode(), ok["streaming"]
                     # Keep the longer text, since a node may have less of it after a failover.
                     text = max(text, found, key=len) if streaming else found
@@ -120,10 +120,10 @@ class Live:
                     yield text.decode(errors="replace")
                 if not streaming:
                     return
-                timer = asyncio.get_running_loop().call_later(POLL_S, news.put_nowait, None)
+                timer = asyncio.get_running_loop().call_later(POLL_S, updates.put_nowait, None)
                 try:
-                    piece = await news.get()
+                    piece = await updates.get()
                 finally:
                     timer.cancel()
         finally:
-            del self._followers[news]
+            del self._followers[updates]

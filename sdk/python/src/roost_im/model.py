@@ -87,8 +87,8 @@ def extra_fields(
 ) -> dict[str, Any]:
     """The optional request fields of a message, copied from the arguments."""
     fields = {"mentions": list(mentions), "data": dict(data or {}), "silent": silent}
-    said = {name: value for name, value in fields.items() if value}
-    return said if reply_to is None else {"reply_to": reply_to, **said}
+    present = {name: value for name, value in fields.items() if value}
+    return present if reply_to is None else {"reply_to": reply_to, **present}
 
 
 def change_fields(

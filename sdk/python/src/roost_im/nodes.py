@@ -45,7 +45,7 @@ class Nodes:
         self._nodes = [Node.parse(text) for text in given]
         if not self._nodes:
             raise ValueError("name at least one node")
-        self._turn = 0
+        self._index = 0
 
     def __len__(self) -> int:
         return len(self._nodes)
@@ -56,9 +56,12 @@ class Nodes:
     @property
     def current(self) -> Node:
         """The current node."""
-        return self._nodes[self._turn % len(self._nodes)]
+        return self._nodes[self._index % len(self._nodes)]
 
-    def leave(self, node: Node) -> None:
+    def fail_over(self, node: Node) -> None:
         """Advances to the next node, unless another thread already has."""
         if node == self.current:
-            self._turn += 1
+            self._index += 1
+
+    # The former name, kept for compatibility.
+    leave = fail_over

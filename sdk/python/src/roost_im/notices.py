@@ -30,10 +30,10 @@ class Notices:
 
     async def watch(self, users: Iterable[str]) -> Devices:
         """Returns these users' presence, and subscribes to changes."""
-        wanted = list(users)
-        found, pushed = await self._ask(wanted)
-        self._watched = list(dict.fromkeys([*self._watched, *wanted]))
-        online = {(user, one.device) for user, some in found.items() for one in some}
+        requested = list(users)
+        found, pushed = await self._fetch_presence(requested)
+        self._watched = list(dict.fromkeys([*self._watched, *requested]))
+        online = {(user, one.device) for user, devices in found.items() for one in devices}
         self._online |= online - pushed
         return found
 
@@ -43,7 +43,7 @@ class Notices:
         self._online.clear()
         await self._link.call("presence", {"users": []})
 
-    async def _ask(self, users: list[str]) -> tuple[Devices, set[tuple[str, str]]]:
+    async def _fetch_presence(self, users: list[str]) -> tuple[Devices, set[tuple[str, str]]]:
         """Fetches presence. Also returns the devices for which a push arrived meanwhile."""
         found: Devices = {}
         request = object()
@@ -63,8 +63,8 @@ class Notices:
             earlier.clear()
         if not self._watched:
             return
-        found, pushed = await self._ask(self._watched)
-        now = {(user, one.device): one.kind for user, some in found.items() for one in some}
+        found, pushed = await self._fetch_presence(self._watched)
+        now = {(user, one.device): one.kind for user, devices in found.items() for one in devices}
         for user, device in self._online - now.keys() - pushed:
             self._put(Presence(user, device, "app", online=False))
         for (user, device), kind in now.items():

@@ -17,7 +17,7 @@ from roost_im.errors import Refused, Restored, RoostError
 from roost_im.link import Link
 from roost_im.model import Json, Sent
 from roost_im.own import OwnMessages
-from roost_im.store import Keeper, Outgoing
+from roost_im.store import AsyncStore, Outgoing
 
 log = logging.getLogger("roost_im")
 
@@ -28,12 +28,12 @@ TRUSTED = 0.9
 class Outbox:
     """Retries each message until a node responds."""
 
-    def __init__(self, link: Link, keeper: Keeper) -> None:
+    def __init__(self, link: Link, keeper: AsyncStore) -> None:
         self._link = link
-        self._keeper = keeper
+        self._async_store = keeper
         self._own = OwnMessages(link)
         self._lanes: dict[str, deque[Outgoing]] = {}
-        self._answers: dict[str, asyncio.Future[Sent]] = {}
+        self._results: dict[str, asyncio.Future[Sent]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         # Direct conversations that were addressed by user ID, so that both addresses share a
         # lane.
@@ -44,28 +44,28 @@ class Outbox:
         self.dedup_ms = 0
 
     def __len__(self) -> int:
-        return len(self._answers)
+        return len(self._results)
 
     async def add(self, message: Outgoing) -> asyncio.Future[Sent]:
         """Stores and enqueues a message. A repeated `client_id` refers to the same message."""
-        if (known := self._answers.get(message.client_id)) is not None:
-            return known
-        answer = self._answers[message.client_id] = asyncio.get_running_loop().create_future()
+        if (pending := self._results.get(message.client_id)) is not None:
+            return pending
+        future = self._results[message.client_id] = asyncio.get_running_loop().create_future()
         if message.tried_ms is None and self._link.up:
-            message = self._tried(message)
-        life = self._link.life
-        await self._keeper.run(self._keeper.store.put, message)
-        if life != self._link.life and is_reply(message):
+            message = self._mark_attempted(message)
+        epoch = self._link.life
+        await self._async_store.run(self._async_store.store.put, message)
+        if epoch != self._link.life and is_reply(message):
             self._stale.add(message.client_id)
         self._enqueue(message)
-        return answer
+        return future
 
     async def load(self) -> None:
         """Resumes sending the stored messages."""
-        for message in await self._keeper.run(self._keeper.store.outbox):
-            answer = asyncio.get_running_loop().create_future()
-            answer.add_done_callback(noticed)
-            self._answers[message.client_id] = answer
+        for message in await self._async_store.run(self._async_store.store.outbox):
+            future = asyncio.get_running_loop().create_future()
+            future.add_done_callback(log_rejection)
+            self._results[message.client_id] = future
             self._enqueue(message)
 
     def _enqueue(self, message: Outgoing) -> None:
@@ -102,8 +102,8 @@ class Outbox:
             task.cancel()
         if self._tasks:
             await asyncio.wait(self._tasks)
-        for answer in self._answers.values():
-            answer.cancel()
+        for future in self._results.values():
+            future.cancel()
 
     async def _run(self, name: str) -> None:
         lane = self._lanes[name]
@@ -116,30 +116,30 @@ class Outbox:
             except RoostError as error:
                 # The client has ended; the message stays for the next one.
                 for message in lane:
-                    self._answer(message.client_id, error)
+                    self._resolve(message.client_id, error)
                 del self._lanes[name]
                 return
             if isinstance(sent, Sent) and name.startswith("to "):
                 self._direct[sent.conversation] = name
-            await self._keeper.run(self._keeper.store.remove, message.client_id)
+            await self._async_store.run(self._async_store.store.remove, message.client_id)
             lane.popleft()
             self._stale.discard(message.client_id)
-            self._answer(message.client_id, sent)
+            self._resolve(message.client_id, sent)
         del self._lanes[name]
 
     async def _send(self, lane: deque[Outgoing]) -> Sent:
         """Retries a lane's first message until there is a response."""
-        waits = Backoff()
+        backoff = Backoff()
         while True:
             await self._link.connection()
             message = lane[0]
             if message.client_id in self._stale:
                 name = "reply_to" if "reply_to" in message.fields else "thread"
                 raise Restored(f"the cluster was restored from a backup: `{name}` is out of date")
-            life = self._link.life if is_reply(message) else None
+            epoch = self._link.life if is_reply(message) else None
             if message.tried_ms is None:
-                message = lane[0] = self._tried(message)
-                await self._keeper.run(self._keeper.store.put, message)
+                message = lane[0] = self._mark_attempted(message)
+                await self._async_store.run(self._async_store.store.put, message)
             elif self._link.now_ms() - message.tried_ms > self.dedup_ms * TRUSTED:
                 sent = await self._own.find(
                     self.user, message.client_id, message.fields, message.tried_ms
@@ -147,20 +147,20 @@ class Outbox:
                 if sent is not None:
                     return sent
             fields = {**message.fields, "client_id": message.client_id}
-            if (ok := await self._link.attempt("send", fields, waits, life)) is not None:
+            if (ok := await self._link.attempt("send", fields, backoff, epoch)) is not None:
                 return Sent.parse(ok)
 
-    def _tried(self, message: Outgoing) -> Outgoing:
+    def _mark_attempted(self, message: Outgoing) -> Outgoing:
         return replace(message, tried_ms=self._link.now_ms())
 
-    def _answer(self, client_id: str, result: Sent | RoostError) -> None:
-        answer = self._answers.pop(client_id, None)
-        if answer is None or answer.done():
+    def _resolve(self, client_id: str, result: Sent | RoostError) -> None:
+        future = self._results.pop(client_id, None)
+        if future is None or future.done():
             return
         if isinstance(result, Sent):
-            answer.set_result(result)
+            future.set_result(result)
         else:
-            answer.set_exception(result)
+            future.set_exception(result)
 
 
 def is_reply(message: Outgoing) -> bool:
@@ -168,7 +168,11 @@ def is_reply(message: Outgoing) -> bool:
     return "reply_to" in message.fields or "thread" in message.fields
 
 
-def noticed(answer: asyncio.Future[Sent]) -> None:
+def log_rejection(answer: asyncio.Future[Sent]) -> None:
     """Reports a rejection when no caller awaits the response."""
     if not answer.cancelled() and (error := answer.exception()) is not None:
         log.warning("a message was not sent: %s", error)
+
+
+# The former name, kept for compatibility.
+noticed = log_rejection

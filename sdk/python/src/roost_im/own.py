@@ -25,7 +25,7 @@ class OwnMessages:
         self._link = link
         # The cache is valid for one connection. Nodes deduplicate newer attempts by `client_id`.
         self._connection: Connection | None = None
-        self._read: dict[str, tuple[int, dict[str, Sent]]] = {}
+        self._cache: dict[str, tuple[int, dict[str, Sent]]] = {}
         self._lock = asyncio.Lock()
 
     async def find(self, user: str, client_id: str, fields: Json, since_ms: int) -> Sent | None:
@@ -34,20 +34,20 @@ class OwnMessages:
             connection = await self._link.connection()
             if connection is not self._connection:
                 self._connection = connection
-                self._read.clear()
+                self._cache.clear()
             since_ms -= SKEW_MS
             target = str(fields.get("to") or fields["conversation"])
-            if target not in self._read or since_ms < self._read[target][0]:
+            if target not in self._cache or since_ms < self._cache[target][0]:
                 try:
-                    found = await self._read_back(user, fields, since_ms)
+                    found = await self._scan_history(user, fields, since_ms)
                 except Refused:
                     return None  # the send will report the error
-                self._read[target] = (since_ms, found)
-            return self._read[target][1].get(client_id)
+                self._cache[target] = (since_ms, found)
+            return self._cache[target][1].get(client_id)
 
-    async def _read_back(self, user: str, fields: Json, since_ms: int) -> dict[str, Sent]:
+    async def _scan_history(self, user: str, fields: Json, since_ms: int) -> dict[str, Sent]:
         found: dict[str, Sent] = {}
-        conversation = fields.get("conversation") or await self._direct(fields["to"])
+        conversation = fields.get("conversation") or await self._find_direct(fields["to"])
         if conversation is None:
             return found
         before, more = None, True
@@ -63,7 +63,7 @@ class OwnMessages:
             before = oldest and oldest["seq"]
         return found
 
-    async def _direct(self, other: str) -> str | None:
+    async def _find_direct(self, other: str) -> str | None:
         """The direct conversation with a user, if there is one."""
         after, more = None, True
         while more:

@@ -69,9 +69,9 @@ def of_file(file: Seekable) -> Content:
 
     def read(offset: int, length: int) -> bytes:
         file.seek(offset, os.SEEK_SET)
-        if not (piece := file.read(length)):
+        if not (chunk := file.read(length)):
             raise OSError(f"the file had {size} bytes, and has become shorter during its upload")
-        return piece
+        return chunk
 
     path = getattr(file, "name", None)
     name = PurePath(path).name if isinstance(path, str | PurePath) else ""

@@ -33,7 +33,7 @@ class Position:
 
 @dataclass(frozen=True, slots=True)
 class Outgoing:
-    """A message without an answer: the fields of its `send`, and when it was first tried.
+    """An unconfirmed message: the fields of its `send`, and when it was first tried.
 
     `tried_ms` is the cluster's time, None if it never was.
     """
@@ -138,37 +138,37 @@ class SqliteStore:
         self._db.execute("PRAGMA synchronous = NORMAL")
         self._db.executescript(SCHEMA)
 
-    def _fact(self, name: str) -> str | None:
+    def _get_value(self, name: str) -> str | None:
         row = self._db.execute("SELECT value FROM facts WHERE name = ?", (name,)).fetchone()
         return None if row is None else str(row[0])
 
-    def _note(self, name: str, value: str) -> None:
+    def _set_value(self, name: str, value: str) -> None:
         self._db.execute("INSERT OR REPLACE INTO facts VALUES (?, ?)", (name, value))
 
     def owner(self) -> str | None:
         """See `Store`."""
-        return self._fact("user")
+        return self._get_value("user")
 
     def claim(self, user: str) -> None:
         """See `Store`."""
-        self._note("user", user)
+        self._set_value("user", user)
 
     def device(self) -> str:
         """See `Store`."""
-        device = self._fact("device")
+        device = self._get_value("device")
         if device is None:
             device = f"python-{secrets.token_hex(8)}"
-            self._note("device", device)
+            self._set_value("device", device)
         return device
 
     def position(self) -> Position | None:
         """See `Store`."""
-        kept = self._fact("position")
-        return None if kept is None else Position(*json.loads(kept))
+        saved = self._get_value("position")
+        return None if saved is None else Position(*json.loads(saved))
 
     def save(self, position: Position) -> None:
         """See `Store`."""
-        self._note("position", json.dumps([position.after, position.mark, position.applied]))
+        self._set_value("position", json.dumps([position.after, position.mark, position.applied]))
 
     def outbox(self) -> list[Outgoing]:
         """See `Store`."""
@@ -196,13 +196,15 @@ class SqliteStore:
         self._db.close()
 
 
-class Keeper:
+class AsyncStore:
     """Adapts a store to asyncio by running its calls in order on one worker thread."""
 
     def __init__(self, store: Store) -> None:
         self.store = store
-        at_once = isinstance(store, MemoryStore)
-        self._thread = None if at_once else ThreadPoolExecutor(1, thread_name_prefix="roost-store")
+        in_memory = isinstance(store, MemoryStore)
+        self._thread = (
+            None if in_memory else ThreadPoolExecutor(1, thread_name_prefix="roost-store")
+        )
 
     async def run(self, work: Callable[P, R], *args: P.args, **kwargs: P.kwargs) -> R:
         """Calls one of the store's methods."""
@@ -217,3 +219,7 @@ class Keeper:
         await self.run(self.store.close)
         if self._thread is not None:
             self._thread.shutdown(wait=False)
+
+
+# The former name, kept for compatibility.
+Keeper = AsyncStore

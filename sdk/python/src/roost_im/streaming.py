@@ -54,13 +54,13 @@ class Stream:
         self._draft: Draft | None = None
         self._failed = asyncio.Event()
         # Joins a surrogate pair that two pieces split. A lone surrogate becomes U+FFFD.
-        self._characters = codecs.getincrementaldecoder("utf-16-le")("replace")
+        self._decoder = codecs.getincrementaldecoder("utf-16-le")("replace")
 
     async def write(self, text: str) -> None:
         """Appends text. Raises if the message accepts no more."""
         if not isinstance(text, str):
             raise TypeError(f"a piece of a streamed message is a string, not {text!r}")
-        await self._add(self._characters.decode(text.encode("utf-16-le", "surrogatepass")))
+        await self._add(self._decoder.decode(text.encode("utf-16-le", "surrogatepass")))
 
     async def _add(self, text: str) -> None:
         if piece := text.encode():
@@ -73,7 +73,7 @@ class Stream:
 
     async def finish(self) -> Sent | None:
         """Stores the whole text; None if there was none."""
-        await self._add(self._characters.decode(b"", final=True))
+        await self._add(self._decoder.decode(b"", final=True))
         if self._draft is None:
             return None
         await self._draft.finish()
@@ -118,11 +118,11 @@ class Draft:
     def __init__(self, link: Link, sent: Sent, failed: asyncio.Event) -> None:
         self.sent = sent
         self._link = link
-        self._life = link.life
-        self._place = {"conversation": sent.conversation, "seq": sent.seq}
+        self._epoch = link.life
+        self._message_ref = {"conversation": sent.conversation, "seq": sent.seq}
         self._text = bytearray()
         # The node's copy of the text. After a restart, another process may have written it.
-        self._shown = b""
+        self._node_text = b""
         # Whether an earlier program finished the message, which then stays as it is.
         self._complete = False
         self._due = asyncio.Event()
@@ -146,10 +146,10 @@ class Draft:
     def add(self, piece: bytes) -> None:
         """Adds as much of a piece as fits."""
         self.check()
-        room = MAX_BODY_BYTES - len(self._text)
-        self._text += piece[:room].decode(errors="ignore").encode()
+        capacity = MAX_BODY_BYTES - len(self._text)
+        self._text += piece[:capacity].decode(errors="ignore").encode()
         self._due.set()
-        if len(piece) > room:
+        if len(piece) > capacity:
             raise TooLarge("too_large", f"a streamed message has at most {MAX_BODY_BYTES} bytes")
 
     async def finish(self) -> None:
@@ -165,16 +165,18 @@ class Draft:
     async def interrupt(self) -> None:
         """Stores the text so far as incomplete, without any that a node has refused."""
         await self._stop_appending()
-        has_more = self._error is None and self._text.startswith(self._shown)
-        text = self._text if has_more else self._shown
+        has_more = self._error is None and self._text.startswith(self._node_text)
+        text = self._text if has_more else self._node_text
         with suppress(RoostError, asyncio.TimeoutError):
             edit = self._edit({"body": text.decode(), "interrupted": True})
             await asyncio.wait_for(edit, INTERRUPT_S)
 
     async def _edit(self, change: Json) -> None:
-        fields, waits = {**self._place, "client_id": uuid.uuid4().hex, **change}, Backoff()
+        fields, backoff = {**self._message_ref, "client_id": uuid.uuid4().hex, **change}, Backoff()
         while not self._complete:
-            self._complete = await self._link.attempt("edit", fields, waits, self._life) is not None
+            self._complete = (
+                await self._link.attempt("edit", fields, backoff, self._epoch) is not None
+            )
 
     async def _stop_appending(self) -> None:
         if self._appending is not None:
@@ -184,7 +186,7 @@ class Draft:
     async def _run(self) -> None:
         try:
             if self.sent.duplicate:
-                await self._read_shown()
+                await self._read_node_text()
             with suppress(BadRequest):
                 await self._append_all()
             await self._wait_for_stop()
@@ -206,20 +208,23 @@ class Draft:
                 await self._append(b"")
 
     async def _append_all(self) -> None:
-        waits, pauses = Backoff(most=KEEP_ALIVE_S / 2), Backoff(FIRST_KEEP_ALIVE_S, KEEP_ALIVE_S)
+        backoff, keep_alive = (
+            Backoff(most=KEEP_ALIVE_S / 2),
+            Backoff(FIRST_KEEP_ALIVE_S, KEEP_ALIVE_S),
+        )
         while True:
-            timer = asyncio.get_running_loop().call_later(pauses.next(), self._due.set)
+            timer = asyncio.get_running_loop().call_later(keep_alive.next(), self._due.set)
             try:
                 await self._due.wait()
             finally:
                 timer.cancel()
             self._due.clear()
-            continues = self._text.startswith(self._shown)
-            if await self._append(bytes(self._text[len(self._shown) :]) if continues else b""):
-                waits.reset()
+            continues = self._text.startswith(self._node_text)
+            if await self._append(bytes(self._text[len(self._node_text) :]) if continues else b""):
+                backoff.reset()
                 await asyncio.sleep(GATHER_S)
             else:
-                await asyncio.sleep(waits.next())
+                await asyncio.sleep(backoff.next())
                 # A node without capacity for the piece still accepts an empty one as a
                 # keep-alive.
                 await self._append(b"")
@@ -228,11 +233,11 @@ class Draft:
     async def _append(self, piece: bytes) -> bool:
         """Makes one attempt and records the node's text. Returns False if it should be retried."""
         await self._link.connection()
-        if self._life != self._link.life:
+        if self._epoch != self._link.life:
             raise Restored("the cluster was restored from a backup during a streamed message")
-        offset = len(self._shown)
+        offset = len(self._node_text)
         try:
-            fields = {**self._place, "offset": offset, "body": piece.decode()}
+            fields = {**self._message_ref, "offset": offset, "body": piece.decode()}
             length = (await self._link.once("append", fields))["offset"]
         except Unreachable:
             return False
@@ -241,17 +246,17 @@ class Draft:
                 raise
             return False
         if length > offset + len(piece):
-            await self._read_shown()
+            await self._read_node_text()
         else:
             # A piece that a filter held back goes again with the next one.
-            self._shown = (self._shown + piece)[:length]
+            self._node_text = (self._node_text + piece)[:length]
         if length < offset:
             # This node lacks earlier pieces.
             self._due.set()
         return True
 
-    async def _read_shown(self) -> None:
-        self._shown = (await self._link.call("partial", self._place))["body"].encode()
+    async def _read_node_text(self) -> None:
+        self._node_text = (await self._link.call("partial", self._message_ref))["body"].encode()
 
 
 async def elements(source: Iterable[T] | AsyncIterable[T]) -> AsyncGenerator[T, None]:

@@ -21,7 +21,7 @@ MARGIN_S = 30.0
 POLL_S = 0.05
 
 
-def ends_at(token: str) -> float:
+def expires_at(token: str) -> float:
     """A token's expiry in Unix seconds; 0 if it cannot be parsed, so that it is not cached."""
     try:
         payload = token.split(".")[1]
@@ -44,7 +44,7 @@ class Tokens:
         if self._fetch is None:
             return self._token
         with self._lock:
-            if not lasts(self._token, refused):
+            if not is_usable(self._token, refused):
                 self._token = self._fetch().strip()
             return self._token
 
@@ -63,15 +63,15 @@ class AsyncTokens:
 
     async def get(self, refused: str | None = None) -> str:
         """Returns a token, other than `refused` if possible."""
-        if self._fetch is not None and not lasts(self._token, refused):
+        if self._fetch is not None and not is_usable(self._token, refused):
             if inspect.iscoroutinefunction(self._fetch):
-                found = await self._fetch()
+                fetched = await self._fetch()
             else:
-                found = await asyncio.to_thread(self._fetch)
+                fetched = await asyncio.to_thread(self._fetch)
                 # Await here: a worker thread would block on an event loop that may be about to end.
-                if inspect.isawaitable(found):
-                    found = await found
-            self._token = found.strip()
+                if inspect.isawaitable(fetched):
+                    fetched = await fetched
+            self._token = fetched.strip()
         return self._token
 
 
@@ -86,10 +86,10 @@ def for_threads(
         return await token
 
     def fetch() -> str:
-        found = source()
-        if isinstance(found, str):
-            return found
-        work = asyncio.run_coroutine_threadsafe(awaited(found), loop)
+        fetched = source()
+        if isinstance(fetched, str):
+            return fetched
+        work = asyncio.run_coroutine_threadsafe(awaited(fetched), loop)
         while not concurrent.futures.wait([work], POLL_S).done:
             if closed.is_set() or work.cancelled():
                 work.cancel()
@@ -99,6 +99,11 @@ def for_threads(
     return fetch
 
 
-def lasts(token: str, refused: str | None) -> bool:
+def is_usable(token: str, refused: str | None) -> bool:
     """Whether a token is valid long enough for another request."""
-    return token != refused and ends_at(token) - MARGIN_S >= time.time()
+    return token != refused and expires_at(token) - MARGIN_S >= time.time()
+
+
+# Former names, kept for compatibility.
+lasts = is_usable
+ends_at = expires_at

@@ -30,7 +30,7 @@ class Traffic:
         self._held_until = 0.0
         self._in_frame = False
         # The time that the latest bytes took, unless they began a frame.
-        self._pace_s = 0.0
+        self._last_gap_s = 0.0
         # The total time that frames took to arrive.
         self._receiving_s = 0.0
 
@@ -40,8 +40,8 @@ class Traffic:
         gap = now - self.heard
         # The wait for a frame's first bytes counts as transfer time only up to the previous frame's
         # pace. The rest is idle time.
-        self._receiving_s += gap if self._in_frame else min(gap, self._pace_s)
-        self._pace_s = gap if self._in_frame else 0.0
+        self._receiving_s += gap if self._in_frame else min(gap, self._last_gap_s)
+        self._last_gap_s = gap if self._in_frame else 0.0
         self.heard, self._in_frame = now, True
 
     def end_frame(self) -> None:
@@ -63,11 +63,14 @@ class Traffic:
 
     async def within(self, call: Coroutine[Any, Any, R], seconds: float) -> R:
         """Like `asyncio.wait_for`, but the time that frames take to arrive does not count."""
-        ends = time.monotonic() + seconds - self._receiving_s
+        deadline = time.monotonic() + seconds - self._receiving_s
         task = asyncio.create_task(call)
         try:
-            while not task.done() and (left := ends + self._receiving_s - time.monotonic()) > 0:
-                await asyncio.wait([task], timeout=left)
+            while (
+                not task.done()
+                and (remaining := deadline + self._receiving_s - time.monotonic()) > 0
+            ):
+                await asyncio.wait([task], timeout=remaining)
             return await asyncio.wait_for(task, 0)
         finally:
             task.cancel()

@@ -16,7 +16,7 @@ from roost_im.nodes import Node
 Progress = Callable[[int, int], object]
 
 # The chunk size for reads, writes and progress reports.
-PIECE_BYTES = 64 << 10
+CHUNK_BYTES = 64 << 10
 # A transfer that stalls for this long fails over to another node.
 STALL_S = 10.0
 # How often a waiting transfer checks whether it was stopped.
@@ -39,15 +39,15 @@ class Stop:
 
     def sleep(self, seconds: float) -> None:
         """Waits, but raises as soon as the transfer must end."""
-        ends = time.monotonic() + seconds
+        deadline = time.monotonic() + seconds
         self.check()
-        while (left := ends - time.monotonic()) > 0:
-            time.sleep(min(left, POLL_S))
+        while (remaining := deadline - time.monotonic()) > 0:
+            time.sleep(min(remaining, POLL_S))
             self.check()
 
 
-def refusal(node: Node, response: urllib3.BaseHTTPResponse) -> Refused:
-    """Reads a response that is an error, from a node or from a proxy."""
+def response_error(node: Node, response: urllib3.BaseHTTPResponse) -> Refused:
+    """Converts a node's or proxy's error response to an exception."""
     error = refused_by(node, response.status, parsed(read(response)))
     if error.code not in {"http_429", "http_503"}:
         return error
@@ -56,8 +56,8 @@ def refusal(node: Node, response: urllib3.BaseHTTPResponse) -> Refused:
     return Busy(error.code, error.message, retry=True, retry_after=retry_after)
 
 
-def number(node: Node, text: str | None) -> int:
-    """A count of bytes in a header."""
+def parse_byte_count(node: Node, text: str | None) -> int:
+    """Parses a header's byte count."""
     if text is None or not text.isdecimal():
         raise unexpected(node)
     return int(text)
@@ -66,3 +66,9 @@ def number(node: Node, text: str | None) -> int:
 def unexpected(node: Node) -> Refused:
     """The error for a successful response that no node would give."""
     return Refused("bad_response", f"{node.http} gave no API answer")
+
+
+# Former names, kept for compatibility.
+refusal = response_error
+PIECE_BYTES = CHUNK_BYTES
+number = parse_byte_count

@@ -1,4 +1,4 @@
-"""One upload by tus 1.0. After a failure it continues at the next node, at the committed offset."""
+"""Resumable uploads (tus 1.0), which fail over to the next node at the committed offset."""
 
 from __future__ import annotations
 
@@ -8,11 +8,19 @@ import uuid
 from collections.abc import Iterable, Iterator, Mapping
 
 from roost_im.errors import Busy, Cancelled, Forbidden, NotFound, RoostError, Unreachable
-from roost_im.http import ANSWER_S, CONNECT_S, Http, Trouble, path, read
+from roost_im.http import ANSWER_S, CONNECT_S, Http, RetryState, path, read
 from roost_im.model import Json
 from roost_im.nodes import Node
 from roost_im.source import Content
-from roost_im.transfer import PIECE_BYTES, STALL_S, Progress, Stop, number, refusal, unexpected
+from roost_im.transfer import (
+    CHUNK_BYTES,
+    STALL_S,
+    Progress,
+    Stop,
+    parse_byte_count,
+    response_error,
+    unexpected,
+)
 
 log = logging.getLogger("roost_im")
 
@@ -43,7 +51,7 @@ class Upload:
         self._metadata = {"client_id": uuid.uuid4().hex, **metadata}
         self._progress = progress
         self._stop = stop
-        self._trouble = http.trouble()
+        self._retry_state = http.retry_state()
         self._id = ""
         # The bytes that are committed, and whether a request may have added to them since.
         self._offset = 0
@@ -70,12 +78,12 @@ class Upload:
 
     def _complete(self) -> None:
         self._stop.check()
-        self._http.repeat(self._create, self._trouble, self._stop.sleep)
+        self._http.retry(self._create, self._retry_state, self._stop.sleep)
         self._report(self._offset)
         while self._offset < self._content.size:
-            self._trouble.reset()
+            self._retry_state.reset()
             try:
-                self._http.repeat(self._advance, self._trouble, self._stop.sleep)
+                self._http.retry(self._advance, self._retry_state, self._stop.sleep)
             except LocalError as local:
                 raise local.error from local.error.__cause__
             self._report(self._offset)
@@ -86,18 +94,18 @@ class Upload:
         """Begins the upload, or finds the one with its client ID."""
         pairs = (f"{name} {encoded(value)}" for name, value in self._metadata.items())
         headers = {"Upload-Length": str(self._content.size), "Upload-Metadata": ",".join(pairs)}
-        answer = self._exchange(node, token, "POST", headers)
-        self._id = answer.get("Location", "").rpartition("/")[2]
+        response_headers = self._exchange(node, token, "POST", headers)
+        self._id = response_headers.get("Location", "").rpartition("/")[2]
         if not self._id:
             raise unexpected(node)
-        self._committed(node, answer)
+        self._update_offset(node, response_headers)
 
     def _advance(self, node: Node, token: str) -> None:
         """Sends the next request's worth of bytes."""
         if self._stale:
             # Tunnel HEAD through POST, since a real HEAD response has no body to explain an error.
             override = {"X-HTTP-Method-Override": "HEAD"}
-            self._committed(node, self._exchange(node, token, "POST", override))
+            self._update_offset(node, self._exchange(node, token, "POST", override))
         start, end = self._offset, min(self._offset + REQUEST_BYTES, self._content.size)
         if start == end:
             return
@@ -107,8 +115,8 @@ class Upload:
             "Upload-Offset": str(start),
         }
         self._stale = True
-        answer = self._exchange(node, token, "PATCH", headers, self._pieces(start, end))
-        self._committed(node, answer)
+        response_headers = self._exchange(node, token, "PATCH", headers, self._chunks(start, end))
+        self._update_offset(node, response_headers)
         if self._offset <= start:
             raise unexpected(node)
 
@@ -122,14 +130,14 @@ class Upload:
     ) -> Mapping[str, str]:
         """The headers of a successful response."""
         if body is None:
-            timeout = self._trouble.timeout(CONNECT_S, ANSWER_S)
+            timeout = self._retry_state.timeout(CONNECT_S, ANSWER_S)
         else:
             # urllib3 also applies the connect timeout to each write of the body.
-            timeout = self._trouble.timeout(STALL_S, STALL_S)
-        place = path("uploads", self._id) if self._id else path("uploads")
-        response = self._http.open(node, token, method, place, {**TUS, **headers}, body, timeout)
+            timeout = self._retry_state.timeout(STALL_S, STALL_S)
+        route = path("uploads", self._id) if self._id else path("uploads")
+        response = self._http.open(node, token, method, route, {**TUS, **headers}, body, timeout)
         if response.status >= 300:
-            error = refusal(node, response)
+            error = response_error(node, response)
             if response.status == 409 and body is not None:
                 # An earlier request has committed its bytes in the meantime.
                 raise Busy(error.code, error.message, retry=True)
@@ -137,28 +145,28 @@ class Upload:
         read(response)
         return response.headers
 
-    def _committed(self, node: Node, answer: Mapping[str, str]) -> None:
-        offset = number(node, answer.get("Upload-Offset"))
+    def _update_offset(self, node: Node, response_headers: Mapping[str, str]) -> None:
+        offset = parse_byte_count(node, response_headers.get("Upload-Offset"))
         if offset > self._content.size:
             raise unexpected(node)
         if offset > self._offset:
-            self._trouble.reset()
+            self._retry_state.reset()
             self._sent = offset
         self._offset, self._stale = offset, False
 
-    def _pieces(self, offset: int, end: int) -> Iterator[bytes]:
+    def _chunks(self, offset: int, end: int) -> Iterator[bytes]:
         try:
             while offset < end:
                 self._stop.check()
-                piece = self._content.read(offset, min(PIECE_BYTES, end - offset))
-                yield piece
-                offset += len(piece)
+                chunk = self._content.read(offset, min(CHUNK_BYTES, end - offset))
+                yield chunk
+                offset += len(chunk)
                 # The whole size is reported only once it is stored.
                 if offset < self._content.size:
                     self._report(offset)
                 if offset > self._sent:
                     self._sent = offset
-                    self._trouble.extend()
+                    self._retry_state.extend()
         except Exception as error:
             raise LocalError(error) from error
 
@@ -171,7 +179,7 @@ class Upload:
         if not self._id:
             return
         try:
-            delete(self._http, self._id, self._http.trouble(DISCARD_S), DISCARD_ANSWER_S)
+            delete(self._http, self._id, self._http.retry_state(DISCARD_S), DISCARD_ANSWER_S)
         except (NotFound, Forbidden):
             pass  # it is gone, or a message has it
         except RoostError as error:
@@ -179,7 +187,7 @@ class Upload:
 
 
 def delete(
-    http: Http, file: str, trouble: Trouble, answer_s: float = ANSWER_S, stop: Stop | None = None
+    http: Http, file: str, trouble: RetryState, answer_s: float = ANSWER_S, stop: Stop | None = None
 ) -> None:
     """Deletes an upload, or a file that was never sent."""
 
@@ -188,10 +196,10 @@ def delete(
         response = http.open(node, token, "DELETE", path("uploads", file), TUS, None, timeout)
         # After an unknown outcome, 404 means that an earlier attempt deleted it.
         if response.status >= 300 and not (response.status == 404 and trouble.outcome_unknown):
-            raise refusal(node, response)
+            raise response_error(node, response)
         read(response)
 
-    http.repeat(attempt, trouble, None if stop is None else stop.sleep)
+    http.retry(attempt, trouble, None if stop is None else stop.sleep)
 
 
 def encoded(value: object) -> str:
