@@ -26,7 +26,7 @@ Future<void> main() async {
   await Future.wait(clients.values.map((client) => client.roost.close()));
 }
 
-void tell(Json line) => print(jsonEncode(line));
+void emit(Json line) => print(jsonEncode(line));
 
 Future<Roost> open(Json fields) async {
   final roost = await Roost.open(
@@ -38,38 +38,38 @@ Future<Roost> open(Json fields) async {
     cacheBytes: fields.integer('cache_bytes', 8 << 20),
     token: () {
       if (fields['token'] case final String token) return token;
-      tell({'token': true});
+      emit({'token': true});
       return (tokens..add(Completer())).last.future;
     },
   );
   clients[fields['client']] = Client(roost);
-  if (fields.flag('listen')) follow(roost);
+  if (fields.flag('listen')) forwardEvents(roost);
   return roost;
 }
 
-void follow(Roost roost) {
-  void seen(String kind, String id, Json fields) => tell({
+void forwardEvents(Roost roost) {
+  void emitEvent(String kind, String id, Json fields) => emit({
     'seen': {'kind': kind, 'conversation': id, ...fields},
   });
   roost.events.listen(
     (event) => switch (event) {
-      MessageReceived() => seen('message', event.conversation, shown(event.message)),
-      MessageEdited() => seen('edit', event.conversation, shown(event.message)),
-      MessageRecalled() => seen('recall', event.conversation, {'seq': event.seq}),
-      MessageRead() => seen('read', event.conversation, {'seq': event.marker.seq, 'user': event.marker.user}),
+      MessageReceived() => emitEvent('message', event.conversation, messageJson(event.message)),
+      MessageEdited() => emitEvent('edit', event.conversation, messageJson(event.message)),
+      MessageRecalled() => emitEvent('recall', event.conversation, {'seq': event.seq}),
+      MessageRead() => emitEvent('read', event.conversation, {'seq': event.marker.seq, 'user': event.marker.user}),
       _ => null,
     },
   );
-  roost.status.where((status) => status.phase == Phase.online).take(1).listen((_) => tell({'online': true}));
+  roost.status.where((status) => status.phase == Phase.online).take(1).listen((_) => emit({'online': true}));
 }
 
 Future<void> respond(Object? id, String operation, Json fields) async {
   try {
     final result = await (operation == 'open' ? open(fields) : clients[fields['client']]!.perform(operation, fields));
-    tell({'id': id, 'ok': result is Json ? result : Json()});
+    emit({'id': id, 'ok': result is Json ? result : Json()});
   } catch (error) {
     if (error is! RoostException && error is! ArgumentError) rethrow;
-    tell({'id': id, 'error': '$error'});
+    emit({'id': id, 'error': '$error'});
   }
 }
 
@@ -96,11 +96,11 @@ final class Client {
       'remove_members' => roost.removeMembers(id, fields.list('members')),
       'leave' => roost.leave(id),
       'members' => roost.members(id).then((page) => {'users': page.members.map((one) => one.user).toList()}),
-      'thread' => roost.thread(id, seq).then((page) => {'messages': page.messages.map(shown).toList()}),
+      'thread' => roost.thread(id, seq).then((page) => {'messages': page.messages.map(messageJson).toList()}),
       'search' =>
         roost
             .search(fields.string('text'))
-            .then((page) => {'messages': page.hits.map((hit) => shown(hit.message)).toList()}),
+            .then((page) => {'messages': page.hits.map((hit) => messageJson(hit.message)).toList()}),
       'history' =>
         roost.call('history', {'conversation': id}).then((ok) => {'count': HistoryPage.fromJson(ok).messages.length}),
       'call' => roost.call(fields.string('name'), fields.object('fields')),
@@ -148,7 +148,7 @@ final class Client {
     final file = await roost.upload(
       File(fields.string('path')),
       clientId: fields.string('client_id'),
-      onProgress: (sent, _) => tell({
+      onProgress: (sent, _) => emit({
         'seen': {'kind': 'progress', 'sent': sent},
       }),
     );
@@ -164,7 +164,7 @@ final class Client {
     );
     if (fields['older'] case final int count) await history.older(count);
     if (fields['newer'] case final int count) await history.newer(count);
-    return window(history.timeline.value);
+    return timelineJson(history.timeline.value);
   }
 
   Future<Json> view(int older, {required bool timelines}) async {
@@ -174,7 +174,9 @@ final class Client {
     }
     Json lists(Map<String, Set<String>> sets) => sets.map((key, values) => MapEntry(key, values.toList()));
     return {
-      'conversations': [for (final one in roost.conversations.value) row(one, histories[one.id]?.timeline.value)],
+      'conversations': [
+        for (final one in roost.conversations.value) conversationJson(one, histories[one.id]?.timeline.value),
+      ],
       'outbox': [
         for (final one in [...roost.outbox.value, ...roost.pendingChanges.value])
           {
@@ -196,7 +198,7 @@ final class Client {
   }
 }
 
-Json row(Conversation one, Timeline? timeline) => {
+Json conversationJson(Conversation one, Timeline? timeline) => {
   'id': one.id,
   'name': one.name,
   'role': one.role.name,
@@ -210,19 +212,19 @@ Json row(Conversation one, Timeline? timeline) => {
   'pinned': one.pinned,
   'pins': one.pins,
   'marked_unread': one.markedUnread,
-  'last': one.last == null ? null : shown(one.last!),
-  ...window(timeline),
+  'last': one.last == null ? null : messageJson(one.last!),
+  ...timelineJson(timeline),
 };
 
-Json window(Timeline? timeline) => {
+Json timelineJson(Timeline? timeline) => {
   'has_older': timeline?.hasOlder,
   'has_newer': timeline?.hasNewer,
   'reads': timeline?.reads,
-  'messages': [...?timeline?.messages.map(shown)],
+  'messages': [...?timeline?.messages.map(messageJson)],
   'pending': [...?timeline?.pending.map((one) => one.body)],
 };
 
-Json shown(Message one) => {
+Json messageJson(Message one) => {
   'seq': one.seq,
   'sender': one.sender,
   'body': one.body,

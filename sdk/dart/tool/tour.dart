@@ -46,9 +46,9 @@ Future<void> untrusted() async {
 
 Future<void> chat() async {
   final texts = ['😀' * 16384, '', 'a\u2028"\\/\n', for (var n = 0; n < 60; n++) '$n'];
-  bool isWhole(Timeline shown) => shown.messages.map((one) => one.body).join('|') == texts.join('|');
+  bool hasAllTexts(Timeline snapshot) => snapshot.messages.map((one) => one.body).join('|') == texts.join('|');
   var dai = await open('戴', offline: true);
-  await refused('too_large', dai.send(to: 'dot', body: '${texts[0]}!'));
+  await expectError('too_large', dai.send(to: 'dot', body: '${texts[0]}!'));
   await Future.wait(texts.map((text) => dai.send(to: 'dot', body: text)));
   await dai.close();
   dai = await open('戴');
@@ -58,14 +58,14 @@ Future<void> chat() async {
   await dot.sync();
   var chat = dot.history(to: '戴');
   await chat.older(100);
-  await chat.timeline.firstWhere(isWhole);
+  await chat.timeline.firstWhere(hasAllTexts);
 
   final photo = File('photo, 1.bin')..writeAsStringSync(List.generate(200000, (n) => n).join());
   final file = await dai.upload(photo);
-  await refused('too_large', dai.send(to: 'dot', files: List.filled(11, file)));
+  await expectError('too_large', dai.send(to: 'dot', files: List.filled(11, file)));
   final sent = await (await dai.send(to: 'dot', files: [file])).sent;
   await dot.download(file.id, File('copy'), conversation: sent.conversation, seq: sent.seq);
-  same(File('copy').readAsStringSync(), photo.readAsStringSync());
+  expectEqual(File('copy').readAsStringSync(), photo.readAsStringSync());
 
   await dot.setPush('t' * 2048, service: 'fcm');
   dot.background();
@@ -76,18 +76,18 @@ Future<void> chat() async {
   await dot.sync();
   await dot.conversations.firstWhere((list) => list.single.last?.body == '59' && list.single.unread == 63);
   await dot.call('set_relation', {'user': '戴', 'blocked': true});
-  await refused('blocked', (await dai.send(to: 'dot', body: 'hello?')).sent);
-  same((await dai.logout(), File('戴.roost').existsSync()), (true, false));
+  await expectError('blocked', (await dai.send(to: 'dot', body: 'hello?')).sent);
+  expectEqual((await dai.logout(), File('戴.roost').existsSync()), (true, false));
   await dot.close();
 
   dot = await open('dot', offline: true);
   await (chat = dot.history(to: '戴')).older();
-  same(isWhole(chat.timeline.value), true);
+  expectEqual(hasAllTexts(chat.timeline.value), true);
   await dot.close();
-  await refused('store_wrong_user', open('Dot', store: FileStore('dot.roost')));
+  await expectError('store_wrong_user', open('Dot', store: FileStore('dot.roost')));
   File('dot.roost').writeAsBytesSync(File('dot.roost').readAsBytesSync().reversed.toList());
   await (dot = await open('dot')).sync();
-  same((dot.storeLoss?.path, dot.conversations.value.single.unread), ('dot.roost.corrupt', 63));
+  expectEqual((dot.storeLoss?.path, dot.conversations.value.single.unread), ('dot.roost.corrupt', 63));
   await dot.close();
 }
 
@@ -96,71 +96,74 @@ Future<void> operations() async {
   final id = await dee.createConversation([], terms: const NewTerms(join: Joining.anyone));
   await dob.join(id);
   final seq = (await (await dee.send(conversation: id, body: 'a', streaming: true)).sent).seq;
-  same(await dee.append(id, seq, 1, 'b'), 2);
+  expectEqual(await dee.append(id, seq, 1, 'b'), 2);
   await dee.edit(id, seq, body: 'ab');
-  same((await dee.changeConversation(id, name: 'Lunch')).done, true);
+  expectEqual((await dee.changeConversation(id, name: 'Lunch')).done, true);
   await dee.setRetention(id, const Retention.limited(Duration(days: 1)));
   await dee.pin(id, seq);
   await dee.setProfile(name: 'Dee');
   await dob.arrange(id, pinned: true);
   await dob.setNotifications(id, on: false, mentions: true);
-  final row = (await dob.fetchConversations()).conversations.single;
-  same(
-    (row.name, row.pins.single, row.pinned, row.mentionsOnly, row.retention.ttl?.inDays),
+  final summary = (await dob.fetchConversations()).conversations.single;
+  expectEqual(
+    (summary.name, summary.pins.single, summary.pinned, summary.mentionsOnly, summary.retention.ttl?.inDays),
     ('Lunch', seq, true, true, 1),
   );
-  same((await dob.unreadCount(), (await dob.fetchProfiles(['dee', 'dob'])).values.single.name), (1, 'Dee'));
+  expectEqual((await dob.unreadCount(), (await dob.fetchProfiles(['dee', 'dob'])).values.single.name), (1, 'Dee'));
   await dob.react(id, seq, '+');
-  same((await dob.reactions(id, seq)).reactions.single.user, (await dob.readers(id, seq, unread: true)).users.single);
+  expectEqual(
+    (await dob.reactions(id, seq)).reactions.single.user,
+    (await dob.readers(id, seq, unread: true)).users.single,
+  );
   await Future.wait([dob.events.firstWhere((event) => event is SignalReceived), dee.signal(id, 'offer', to: 'dob')]);
-  await refused('bad_request', dee.send(conversation: id, localFiles: [LocalFile(File('copy'), width: 7)]));
+  await expectError('bad_request', dee.send(conversation: id, localFiles: [LocalFile(File('copy'), width: 7)]));
   final sent = await (await dee.send(
     conversation: id,
     localFiles: [LocalFile(File('copy'), width: 7, height: 5)],
   )).sent;
   final file = (await dob.conversations.firstWhere((list) => list.single.tail == sent.seq)).single.last!.files.single;
-  same(dob.conversations.value.single.activeAtMs, sent.atMs);
-  same(file.width, 7);
+  expectEqual(dob.conversations.value.single.activeAtMs, sent.atMs);
+  expectEqual(file.width, 7);
   await (await dob.send(to: 'dob', forwarded: [(id: file.id, conversation: id, seq: sent.seq)])).sent;
   await dob.reportMessage(id, seq, reason: 'spam', sender: 'dee', text: 'ab');
   await dob.reportUser('dee');
   await dob.setRelation('dee', remark: 'boss');
   await dob.block('dee');
-  same((await dob.relations()).relations.map((one) => (one.blocked, one.remark)).single, (true, 'boss'));
+  expectEqual((await dob.relations()).relations.map((one) => (one.blocked, one.remark)).single, (true, 'boss'));
   await dee.setRole(id, 'dob', Role.admin);
   await dob.ban(id, 'eve');
-  same((await dob.bannedUsers(id)).single, 'eve');
+  expectEqual((await dob.bannedUsers(id)).single, 'eve');
   await dee.setRole(id, 'dob', Role.member);
   await dee.mute(id, 'dob');
-  await refused('forbidden', dob.react(id, seq, '-'));
+  await expectError('forbidden', dob.react(id, seq, '-'));
   await Future.wait([dee.close(), dob.close()]);
   final untrusting = await Roost.open(nodes: nodes, user: 'dob', store: FileStore('dob.roost'), token: () => 'unused');
-  same((await untrusting.logout(), await Roost.finishLogouts(Directory.current)), (false, false));
-  same(await Roost.finishLogouts(Directory.current, httpClient: https), true);
+  expectEqual((await untrusting.logout(), await Roost.finishLogouts(Directory.current)), (false, false));
+  expectEqual(await Roost.finishLogouts(Directory.current, httpClient: https), true);
 }
 
-/// The refusal must leave the first client's store open, also for its next compaction.
+/// The failed second open must leave the first client's store open, also for its next compaction.
 Future<void> openedTwice() async {
   final store = FileStore('dan.roost');
   var roost = await open('dan', store: store, offline: true);
   await roost.send(to: 'dot', body: 'kept');
-  await refused('store_locked', open('dan', store: store));
+  await expectError('store_locked', open('dan', store: store));
   for (var n = 0; n < 20; n++) {
     await roost.discard((await roost.send(to: 'dot', body: 'x' * 60000)).clientId);
   }
   await roost.close();
   roost = await open('dan', store: store, offline: true);
-  same(roost.outbox.value.map((one) => one.body).join(), 'kept');
+  expectEqual(roost.outbox.value.map((one) => one.body).join(), 'kept');
   await roost.logout();
   await (await open('next', store: store, offline: true)).close();
   roost = await open('next', store: store, offline: true);
-  same((roost.storeLoss, roost.outbox.value.length), (null, 0));
+  expectEqual((roost.storeLoss, roost.outbox.value.length), (null, 0));
   await roost.close();
 }
 
-void same(Object? found, Object? expected) {
+void expectEqual(Object? found, Object? expected) {
   if (found != expected) throw StateError('"$found" instead of "$expected"');
 }
 
-Future<void> refused(String code, Future<Object?> action) async =>
-    same(await action.then((_) => 'success').onError<RoostException>((error, _) => error.code), code);
+Future<void> expectError(String code, Future<Object?> action) async =>
+    expectEqual(await action.then((_) => 'success').onError<RoostException>((error, _) => error.code), code);

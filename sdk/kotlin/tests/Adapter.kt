@@ -25,7 +25,7 @@ fun main() = runBlocking {
         val id = line.remove("id")
         when (val operation = line.keys().next()) {
             "token" -> tokens.send(line.getString("token"))
-            "start" -> follow(open(line.getJSONObject("start")))
+            "start" -> forwardEvents(open(line.getJSONObject("start")))
             else -> launch { respond(id, operation, line.getJSONObject(operation)) }
         }
     }
@@ -33,7 +33,7 @@ fun main() = runBlocking {
     for (client in clients.values) client.roost.close()
 }
 
-private fun tell(vararg fields: Pair<String, Any?>) {
+private fun emit(vararg fields: Pair<String, Any?>) {
     System.out.write("${JSONObject(fields.toMap())}\n".toByteArray())
     System.out.flush()
 }
@@ -42,38 +42,38 @@ private suspend fun open(fields: JSONObject): Roost = with(fields) {
     val store = string("store")?.let { SqlStore(File(it)) } ?: MemoryStore()
     val limit = number("cache_bytes") ?: (8L shl 20)
     val roost = Roost.open(list("nodes"), getString("user"), store, string("device"), optBoolean("background"), cacheBytes = limit) {
-        string("token") ?: tell("token" to true).let { tokens.receive() }
+        string("token") ?: emit("token" to true).let { tokens.receive() }
     }
     clients[optString("client")] = Client(roost)
     roost
 }
 
-private fun CoroutineScope.follow(roost: Roost) {
+private fun CoroutineScope.forwardEvents(roost: Roost) {
     launch(Dispatchers.Unconfined) {
         roost.events.collect { event ->
-            fun seen(kind: String, id: String, fields: Map<String, Any?>) = tell("seen" to fields + mapOf("kind" to kind, "conversation" to id))
+            fun emitEvent(kind: String, id: String, fields: Map<String, Any?>) = emit("seen" to fields + mapOf("kind" to kind, "conversation" to id))
             when (event) {
-                is Event.Received -> seen("message", event.conversation, shown(event.message))
-                is Event.Edited -> seen("edit", event.conversation, shown(event.message))
-                is Event.Recalled -> seen("recall", event.conversation, mapOf("seq" to event.seq))
-                is Event.Read -> seen("read", event.conversation, mapOf("seq" to event.marker.seq, "user" to event.marker.user))
+                is Event.Received -> emitEvent("message", event.conversation, snapshot(event.message))
+                is Event.Edited -> emitEvent("edit", event.conversation, snapshot(event.message))
+                is Event.Recalled -> emitEvent("recall", event.conversation, mapOf("seq" to event.seq))
+                is Event.Read -> emitEvent("read", event.conversation, mapOf("seq" to event.marker.seq, "user" to event.marker.user))
             }
         }
     }
     launch {
         roost.status.first { it is Status.Online }
-        tell("online" to true)
+        emit("online" to true)
     }
 }
 
 private suspend fun CoroutineScope.respond(id: Any, operation: String, fields: JSONObject) = try {
     val result = if (operation == "open") open(fields) else clients.getValue(fields.optString("client")).perform(operation, fields)
-    if (result is Roost && fields.optBoolean("listen")) follow(result)
-    tell("id" to id, "ok" to if (result is Map<*, *> || result is JSONObject) result else JSONObject())
+    if (result is Roost && fields.optBoolean("listen")) forwardEvents(result)
+    emit("id" to id, "ok" to if (result is Map<*, *> || result is JSONObject) result else JSONObject())
 } catch (error: RoostException) {
-    tell("id" to id, "error" to error.message)
+    emit("id" to id, "error" to error.message)
 } catch (error: IllegalArgumentException) {
-    tell("id" to id, "error" to "Invalid argument: ${error.message}")
+    emit("id" to id, "error" to "Invalid argument: ${error.message}")
 }
 
 private class Client(val roost: Roost) {
@@ -97,8 +97,8 @@ private class Client(val roost: Roost) {
             "remove_members" -> roost.removeMembers(id, list("members"))
             "leave" -> roost.leave(id)
             "members" -> mapOf("users" to roost.members(id).members.map { it.user })
-            "thread" -> mapOf("messages" to roost.thread(id, seq).messages.map(::shown))
-            "search" -> mapOf("messages" to roost.search(getString("text")).hits.map { shown(it.message) })
+            "thread" -> mapOf("messages" to roost.thread(id, seq).messages.map(::snapshot))
+            "search" -> mapOf("messages" to roost.search(getString("text")).hits.map { snapshot(it.message) })
             "history" -> mapOf("count" to HistoryPage.fromJson(roost.call("history", mapOf("conversation" to id))).messages.size)
             "call" -> roost.call(getString("name"), map("fields"))
             "set_profile" -> roost.setProfile(getString("name"))
@@ -139,7 +139,7 @@ private class Client(val roost: Roost) {
 
     private suspend fun upload(fields: JSONObject): Any {
         val file = roost.upload(File(fields.getString("path")), clientId = fields.getString("client_id")) { sent, _ ->
-            tell("seen" to mapOf("kind" to "progress", "sent" to sent))
+            emit("seen" to mapOf("kind" to "progress", "sent" to sent))
         }
         return mapOf("id" to file.id, "name" to file.name, "content_type" to file.contentType, "size" to file.size)
     }
@@ -150,7 +150,7 @@ private class Client(val roost: Roost) {
         }
         if (has("older")) history.older(getInt("older"))
         if (has("newer")) history.newer(getInt("newer"))
-        shown(history.timeline.value)
+        snapshot(history.timeline.value)
     }
 
     private suspend fun view(older: Int, timelines: Boolean): Any {
@@ -159,8 +159,8 @@ private class Client(val roost: Roost) {
             if (older > 0) history.older(older)
         }
         return mapOf(
-            "conversations" to roost.conversations.value.map { shown(it, histories[it.id]?.timeline?.value) },
-            "outbox" to (roost.outbox.value + roost.pendingChanges.value).map(::shown),
+            "conversations" to roost.conversations.value.map { snapshot(it, histories[it.id]?.timeline?.value) },
+            "outbox" to (roost.outbox.value + roost.pendingChanges.value).map(::snapshot),
             "catching_up" to roost.isCatchingUp.value,
             "status" to roost.status.value.javaClass.simpleName.lowercase(),
             "error" to (roost.status.value as? Status.Connecting)?.error?.message,
@@ -172,27 +172,27 @@ private class Client(val roost: Roost) {
     }
 }
 
-private fun shown(conversation: Conversation, timeline: Timeline?) = with(conversation) {
+private fun snapshot(conversation: Conversation, timeline: Timeline?) = with(conversation) {
     mapOf(
         "id" to id, "name" to name, "role" to role.name.lowercase(), "with" to peer, "tail" to tail, "read" to read, "unread" to unread,
         "mentions" to mentions, "member_count" to memberCount, "cleared_to" to clearedTo, "pinned" to pinned, "pins" to pins,
-        "marked_unread" to markedUnread, "last" to last?.let(::shown),
-    ) + shown(timeline)
+        "marked_unread" to markedUnread, "last" to last?.let(::snapshot),
+    ) + snapshot(timeline)
 }
 
-private fun shown(timeline: Timeline?): Map<String, Any?> = mapOf(
-    "messages" to timeline?.messages.orEmpty().map(::shown),
+private fun snapshot(timeline: Timeline?): Map<String, Any?> = mapOf(
+    "messages" to timeline?.messages.orEmpty().map(::snapshot),
     "pending" to timeline?.pending.orEmpty().map { it.body },
     "has_older" to timeline?.hasOlder,
     "has_newer" to timeline?.hasNewer,
     "reads" to timeline?.reads,
 )
 
-private fun shown(entry: Outgoing): Map<String, Any?> = with(entry) {
+private fun snapshot(entry: Outgoing): Map<String, Any?> = with(entry) {
     mapOf("client_id" to clientId, "body" to body, "error" to error?.code, "operation" to operation, "paths" to localFiles.map { it.file.path })
 }
 
-private fun shown(message: Message): Map<String, Any?> = with(message) {
+private fun snapshot(message: Message): Map<String, Any?> = with(message) {
     mapOf(
         "seq" to seq, "sender" to sender, "body" to body, "body_base64" to bodyBase64, "client_id" to clientId, "thread" to thread,
         "expires_at_ms" to expiresAtMs, "reply_count" to replyCount, "streaming" to streaming,

@@ -19,16 +19,16 @@ public class BackendCheck {
             assert !backend.send("jo", group, "你好", once).getDuplicate();
             assert backend.send("jo", group, "你好", once).getDuplicate();
             assert backend.history(group).getMessages().get(0).getBody().equals("你好");
-            refused("not_a_member", () -> backend.send("eve", group, "hi"));
-            refused("too_large", () -> backend.send("jo", group, "x".repeat(9 << 20)));
-            refused("too_large", () -> backend.sendTo("jo", "kim", "x".repeat(9 << 20)));
+            expectError("not_a_member", () -> backend.send("eve", group, "hi"));
+            expectError("too_large", () -> backend.send("jo", group, "x".repeat(9 << 20)));
+            expectError("too_large", () -> backend.sendTo("jo", "kim", "x".repeat(9 << 20)));
             backend.deleteConversation(group);
-            refused("not_found", () -> backend.conversation(group));
+            expectError("not_found", () -> backend.conversation(group));
             webhook(backend);
         }
         try (Backend wrong = new Backend(List.of(args[0]), "wrong"); Backend down = new Backend(List.of(args[2]), () -> args[1], 300)) {
-            refused("unauthorized", () -> wrong.createToken("jo"));
-            refused("deadline_exceeded", () -> down.createToken("jo"));
+            expectError("unauthorized", () -> wrong.createToken("jo"));
+            expectError("deadline_exceeded", () -> down.createToken("jo"));
         }
     }
 
@@ -47,18 +47,18 @@ public class BackendCheck {
             byte[] body = request.get().getKey();
             Backend.Headers headers = request.get().getValue();
             assert Backend.verifyWebhook(secret, body, headers).getJSONArray("events").length() > 0;
-            refused("unauthorized", () -> Backend.verifyWebhook("whsec_AAAA", body, headers));
-            refused("unauthorized", () -> Backend.verifyWebhook(secret, new byte[] {'{', '}'}, headers));
-            refused("unauthorized", () -> Backend.verifyWebhook(secret, body, name -> null));
+            expectError("unauthorized", () -> Backend.verifyWebhook("whsec_AAAA", body, headers));
+            expectError("unauthorized", () -> Backend.verifyWebhook(secret, new byte[] {'{', '}'}, headers));
+            expectError("unauthorized", () -> Backend.verifyWebhook(secret, body, name -> null));
             Thread.sleep(2_000);
-            refused("unauthorized", () -> Backend.verifyWebhook(secret, body, headers, 0));
+            expectError("unauthorized", () -> Backend.verifyWebhook(secret, body, headers, 0));
             backend.request("DELETE", "/v1/webhooks/java");
         } finally {
             server.stop(0);
         }
     }
 
-    private static void refused(String code, Runnable action) {
+    private static void expectError(String code, Runnable action) {
         try {
             action.run();
         } catch (RoostException error) {

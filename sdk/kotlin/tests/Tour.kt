@@ -48,7 +48,7 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
     suspend fun chat() {
         val texts = listOf("😀".repeat(16_384), "", "a\u2028\"\\/\n") + List(60) { "$it" }
         with(offline("凯")) {
-            refused("too_large") { send(to = "kit", body = texts[0] + "!") }
+            expectError("too_large") { send(to = "kit", body = texts[0] + "!") }
             for (text in texts) send(to = "kit", body = text)
             close()
         }
@@ -61,7 +61,7 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
 
         val photo = File("photo, 1.bin").apply { writeBytes(Random.nextBytes(1_048_577)) }
         val file = kai.upload(photo)
-        refused("too_large") { kai.send(to = "kit", files = List(11) { file }) }
+        expectError("too_large") { kai.send(to = "kit", files = List(11) { file }) }
         val sent = kai.send(to = "kit", files = listOf(file)).await()
         kit.download(file.id, File("copy"), sent.conversation, sent.seq)
         check(File("copy").readBytes().contentEquals(photo.readBytes()))
@@ -75,7 +75,7 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
         kit.sync()
         kit.conversations.first { it.single().last?.body == "59" && it.single().unread == 63L }
         kit.call("set_relation", mapOf("user" to "凯", "blocked" to true))
-        refused("blocked") { kai.send(to = "kit", body = "hello?").await() }
+        expectError("blocked") { kai.send(to = "kit", body = "hello?").await() }
         check(kai.logout() && !File("凯.db").exists())
         kit.close()
 
@@ -83,7 +83,7 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
             check(history(to = "凯").apply { older() }.timeline.value.messages.map(Message::body) == texts)
             close()
         }
-        refused("store_wrong_user") { open("Kit", SqlStore(File("kit.db"))) }
+        expectError("store_wrong_user") { open("Kit", SqlStore(File("kit.db"))) }
         File("kit.db").run { writeBytes(readBytes().reversedArray()) }
         with(open("kit")) {
             sync()
@@ -116,7 +116,7 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
         val signal = async(start = CoroutineStart.UNDISPATCHED) { kob.events.first { it is Event.Signaled } }
         kim.signal(id, "offer", to = "kob")
         signal.await()
-        refused("bad_request") { kim.send(conversation = id, localFiles = listOf(LocalFile(File("copy"), width = 7))) }
+        expectError("bad_request") { kim.send(conversation = id, localFiles = listOf(LocalFile(File("copy"), width = 7))) }
         val sent = kim.send(conversation = id, localFiles = listOf(LocalFile(File("copy"), width = 7, height = 5))).await()
         val file = kob.conversations.first { it.single().tail == sent.seq }.single().last?.files.orEmpty().single { it.width == 7L }
         check(kob.conversations.value.single().activeAtMs == sent.atMs)
@@ -131,7 +131,7 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
         check(kob.bannedUsers(id) == listOf("eve"))
         kim.setRole(id, "kob", Role.MEMBER)
         kim.mute(id, "kob")
-        refused("forbidden") { kob.react(id, seq, "-") }
+        expectError("forbidden") { kob.react(id, seq, "-") }
         kim.close()
         kob.close()
         check(!offline("kob").logout() && !Roost.finishLogouts(File(".")) && Roost.finishLogouts(File("."), https))
@@ -150,14 +150,14 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
 
     suspend fun blockedToken() {
         val never = CountDownLatch(1)
-        Backend(nodes, { "${never.await()}" }, 300).use { refused("deadline_exceeded") { it.createToken("kay") } }
+        Backend(nodes, { "${never.await()}" }, 300).use { expectError("deadline_exceeded") { it.createToken("kay") } }
     }
 
-    /** The user will repeat a send that failed, so the new store must not have it. */
+    /** The user will retry a send that failed, so the new store must not have it. */
     suspend fun corruptDuringSend() {
-        val roost = Roost.open(nodes, "ken", SqlStore(File("ken.db"), ::Fragile)) { error("no network") }
+        val roost = Roost.open(nodes, "ken", SqlStore(File("ken.db"), ::CorruptingDatabase)) { error("no network") }
         roost.send(to = "kit", body = "before")
-        refused("store_corrupt") { roost.send(to = "kit", body = "break") }
+        expectError("store_corrupt") { roost.send(to = "kit", body = "break") }
         roost.send(to = "kit", body = "after")
         check(roost.outbox.value.map { it.body } == listOf("before", "after")) { roost.outbox.value.map { it.body } }
         roost.close()
@@ -165,7 +165,7 @@ private class Tour(val nodes: List<String>, val https: OkHttpClient, val backend
 }
 
 /** The first database is corrupt once "break" has been written to it. */
-private class Fragile(private val file: File, private val real: Database = JdbcDatabase(file)) : Database by real {
+private class CorruptingDatabase(private val file: File, private val real: Database = JdbcDatabase(file)) : Database by real {
     private var isBroken = false
 
     override fun execute(sql: String, arguments: List<Any>) {
@@ -178,7 +178,7 @@ private class Fragile(private val file: File, private val real: Database = JdbcD
     private fun intact() = real.also { check(!isBroken) { "database disk image is malformed" } }
 }
 
-private inline fun refused(code: String, action: () -> Unit) {
+private inline fun expectError(code: String, action: () -> Unit) {
     val error = runCatching(action).exceptionOrNull()
     check((error as? RoostException)?.code == code) { "$error instead of $code" }
 }

@@ -40,12 +40,12 @@ void checkMessage(Json fields, Limits limits, int localFiles) {
   }
   final data = fields['data'] as Json? ?? {};
   final binary = base64.decode(fields['body_base64'] as String? ?? '');
-  _atMost('bytes of body', _size(fields['body']) + binary.length, limits.maxBodyBytes);
-  _atMost('bytes of content type', _size(fields['content_type']), limits.maxContentTypeBytes);
-  _atMost('bytes of data', _size(data.keys.join() + data.values.join()), _maxDataBytes);
-  _atMost('bytes of reaction', _size(fields['reaction']), _maxReactionBytes);
-  _atMost('mentions', mentions.length, _maxMentions);
-  _atMost('files', fields.list<Object>('files').length + localFiles, _maxFiles);
+  _checkLimit('bytes of body', _size(fields['body']) + binary.length, limits.maxBodyBytes);
+  _checkLimit('bytes of content type', _size(fields['content_type']), limits.maxContentTypeBytes);
+  _checkLimit('bytes of data', _size(data.keys.join() + data.values.join()), _maxDataBytes);
+  _checkLimit('bytes of reaction', _size(fields['reaction']), _maxReactionBytes);
+  _checkLimit('mentions', mentions.length, _maxMentions);
+  _checkLimit('files', fields.list<Object>('files').length + localFiles, _maxFiles);
   checkFrame(fields, limits);
 }
 
@@ -69,17 +69,17 @@ void checkFile(Json file, int maxBytes) {
   if ((file['width'] == null) != (file['height'] == null) || numbers.any((number) => number >> 32 != 0)) {
     throw const RoostException('bad_request', 'width and height go together, and they and the duration have 32 bits');
   }
-  _atMost('bytes of file', file.integer('size'), maxBytes);
-  _atMost('bytes of file name', _size(file['name']), _maxFileNameBytes);
-  _atMost('bytes of content type', _size(file['content_type']), _maxFileTypeBytes);
+  _checkLimit('bytes of file', file.integer('size'), maxBytes);
+  _checkLimit('bytes of file name', _size(file['name']), _maxFileNameBytes);
+  _checkLimit('bytes of content type', _size(file['content_type']), _maxFileTypeBytes);
 }
 
 /// Rejects an oversized request, which would otherwise close every connection that it is retried on.
 void checkFrame(Json fields, Limits limits) =>
-    _atMost('bytes of request', _size(jsonEncode(fields)), limits.maxFrameBytes - _envelopeBytes);
+    _checkLimit('bytes of request', _size(jsonEncode(fields)), limits.maxFrameBytes - _envelopeBytes);
 
 int _size(Object? text) => utf8.encode(text as String? ?? '').length;
 
-void _atMost(String what, int count, int limit) {
+void _checkLimit(String what, int count, int limit) {
   if (count > limit) throw RoostException('too_large', '$count $what exceed the limit of $limit');
 }

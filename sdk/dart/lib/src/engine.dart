@@ -3,20 +3,20 @@ import 'dart:math';
 
 import 'cache.dart';
 import 'checks.dart';
+import 'connection_manager.dart';
+import 'ephemeral_state.dart';
 import 'exception.dart';
 import 'files.dart';
 import 'http.dart';
 import 'json.dart';
-import 'link.dart';
-import 'live.dart';
-import 'logouts.dart';
 import 'model.dart';
 import 'outbox.dart';
+import 'pending_logouts.dart';
 import 'records.dart';
 import 'session.dart';
+import 'store_access.dart';
 import 'store_lock.dart';
 import 'timing.dart';
-import 'turns.dart';
 import 'views.dart';
 import 'wire.dart';
 
@@ -25,31 +25,34 @@ const _durable = {'edit', 'recall', 'react', 'leave'};
 /// The implementation behind `Roost`. It owns the cache, connection, outbox and views, and runs their tasks.
 final class Engine {
   Engine(this.http, this.cache, this.logouts, StoreLock? lock, {required this.isInBackground}) {
-    turns = Turns(this, lock);
-    cache.onDamage = signal;
+    access = StoreAccess(this, lock);
+    cache.onCorruption = signal;
     cache.onChange = (changed) {
       views.publish(changed);
       outbox.reportFailures();
       signal();
     };
     views.publish(null);
-    _running = Future.wait([turns.run(), link.run(), _tick(), attempt(sendLogouts(life))].map(life.supervise));
+    _running = Future.wait(
+      [access.run(), connections.run(), _tick(), succeeds(sendLogouts(scope))].map(scope.supervise),
+    );
   }
 
   final Http http;
   final Cache cache;
-  final Logouts logouts;
-  late final Turns turns;
+  final PendingLogouts logouts;
+  late final StoreAccess access;
   late final fileUrls = FileUrls(http);
-  final life = Lifetime();
+  final scope = CancelScope();
   final events = StreamController<RoostEvent>.broadcast();
 
-  /// Events that wait for their commit. Without `isDue`, the replay of skipped items emits the event later instead.
-  final unannounced = <(RoostEvent, {bool isDue})>[];
+  /// Events that wait for their commit. Without `shouldEmit`, the replay of skipped items emits the event later
+  /// instead.
+  final pendingEvents = <(RoostEvent, {bool shouldEmit})>[];
   late final outbox = Outbox(this);
   late final views = Views(cache);
-  late final live = Live(this);
-  late final link = Link(this);
+  late final ephemeral = EphemeralState(this);
+  late final connections = ConnectionManager(this);
   bool isInBackground;
   var isLoggingOut = false;
 
@@ -57,7 +60,7 @@ final class Engine {
   final _lanes = <Object, Future<void>>{};
   late final Future<void> _running;
   var _change = Completer<void>();
-  var _calls = 0;
+  var _activeCalls = 0;
   Future<void>? _closing;
 
   Limits get limits => Limits.fromJson(cache.meta.limits);
@@ -65,13 +68,13 @@ final class Engine {
   /// Completes on the next [signal], which also fires every second while a connection is needed.
   Future<void> get nextChange => _change.future;
 
-  bool get needsConnection => turns.isHeld && hasWork;
+  bool get needsConnection => access.isHeld && hasWork;
 
   bool get hasWork =>
       !isInBackground ||
-      _calls > 0 ||
+      _activeCalls > 0 ||
       cache.outbox.values.any((entry) => entry.error == null) ||
-      cache.rows.values.any((row) => row.unsentRead > 0);
+      cache.conversations.values.any((conv) => conv.pendingReadSeq > 0);
 
   /// Wakes the tasks that wait in [until], so that they check their conditions again.
   void signal() {
@@ -79,26 +82,26 @@ final class Engine {
     _change = Completer();
   }
 
-  Future<void> until(bool Function() condition, [Lifetime? within]) async {
+  Future<void> until(bool Function() condition, [CancelScope? within]) async {
     while (!condition()) {
-      await (within ?? life).wait(nextChange);
+      await (within ?? scope).wait(nextChange);
     }
   }
 
-  void announce() {
-    for (final (event, :isDue) in unannounced) {
+  void dispatchEvents() {
+    for (final (event, :shouldEmit) in pendingEvents) {
       if (event case MessageReceived(:final conversation, :final message)) {
-        if (message.sender == cache.user) outbox.confirm(message.clientId, sentAs(conversation, message));
-        live.stopTyping(conversation, message.sender);
+        if (message.sender == cache.user) outbox.confirm(message.clientId, sendResponse(conversation, message));
+        ephemeral.stopTyping(conversation, message.sender);
       }
-      if (isDue) events.add(event);
+      if (shouldEmit) events.add(event);
     }
-    unannounced.clear();
+    pendingEvents.clear();
   }
 
   /// Updates the views and the waiting callers after the cache was reloaded from the store.
-  void reloaded() {
-    unannounced.clear();
+  void onReload() {
+    pendingEvents.clear();
     final before = [...views.outbox.value, ...views.pendingChanges.value];
     views.publish(null);
     outbox.reconcile(before);
@@ -106,12 +109,12 @@ final class Engine {
 
   Future<Json> call(String operation, Json fields) {
     checkFrame(fields, limits);
-    final (restores, lane) = (link.restores.length, fields['conversation'] ?? operation);
+    final (restores, lane) = (connections.restores.length, fields['conversation'] ?? operation);
     final result = _durable.contains(operation)
         ? outbox.change(operation, fields, _lanes[lane])
-        : _online(life, after: _lanes[lane], (session) async {
-            if (operation == 'set_push' && fields['token'] != null) await sendLogouts(life);
-            if (link.restores.skip(restores).any((restore) => restore.affects(fields))) throw restoredError;
+        : _online(scope, after: _lanes[lane], (session) async {
+            if (operation == 'set_push' && fields['token'] != null) await sendLogouts(scope);
+            if (connections.restores.skip(restores).any((restore) => restore.affects(fields))) throw restoredError;
             return session.connection.request(operation, fields);
           });
     // A `join` must not overtake a `leave`.
@@ -123,16 +126,16 @@ final class Engine {
   }
 
   Future<void> sync(Duration timeout) async {
-    final job = Lifetime(life);
+    final job = CancelScope(scope);
     final timer = Timer(timeout, () => job.end(const RoostException('timeout', 'sync did not finish in time')));
-    if (isInBackground && _calls == 0 && link.session == null) link.wake();
-    _calls++;
+    if (isInBackground && _activeCalls == 0 && connections.session == null) connections.wake();
+    _activeCalls++;
     try {
-      final earlier = await job.wait(turns.hold(outbox.admitted));
-      until(() => !turns.isHeld && cache.damage == null, job).then((_) => job.end(lockedError)).ignore();
+      final earlier = await job.wait(access.withStore(outbox.queuedIds));
+      until(() => !access.isHeld && cache.corruption == null, job).then((_) => job.end(lockedError)).ignore();
       await job.wait(_online(job, (session) => _catchUp(session, earlier, job)));
     } finally {
-      _calls--;
+      _activeCalls--;
       timer.cancel();
       job.end(closedError);
       signal();
@@ -141,11 +144,12 @@ final class Engine {
 
   bool isOwnLogout(Json logout) => logout['user'] == cache.user && logout['device'] == cache.meta.device;
 
-  Future<void> sendLogouts(Lifetime within) => logouts.send(within, http.preferred, (logout) => !isOwnLogout(logout));
+  Future<void> sendLogouts(CancelScope within) =>
+      logouts.send(within, http.preferred, (logout) => !isOwnLogout(logout));
 
-  Future<bool> logout() => turns.hold(() async {
+  Future<bool> logout() => access.withStore(() async {
     if (_closing != null || isLoggingOut) throw closedError;
-    final name = Logouts.newName();
+    final name = PendingLogouts.newName();
     Future<void> save() async {
       if (cache.meta.logoutKey != null) await logouts.save(name, cache.meta, http.nodes);
     }
@@ -154,14 +158,14 @@ final class Engine {
     isLoggingOut = true;
     await save();
     // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
-    link.reclaim();
+    connections.reclaim();
     final limitMs = cache.meta.logoutKey == null ? logoutMs : logoutMs ~/ 2;
-    final isUnregistered = await attempt(life.wait(call('set_push', {}), timeoutMs: limitMs));
+    final isUnregistered = await succeeds(scope.wait(call('set_push', {}), timeoutMs: limitMs));
     await (_closing ??= _shutDown(erase: true));
     if (cache.meta.logoutKey == null) return isUnregistered;
     // Save again: the logout key may have just arrived, or erasing the store may have freed space on a full disk.
     await save();
-    final job = Lifetime();
+    final job = CancelScope();
     final sent = job.wait(
       job.retry(() => logouts.send(job, http.preferred, isOwnLogout)),
       timeoutMs: max(1000, logoutMs - time.elapsedMilliseconds),
@@ -172,7 +176,7 @@ final class Engine {
 
   /// Waits first, so that writes in progress still reach the store.
   Future<void> close() async {
-    await attempt(until(() => !turns.isInUse));
+    await succeeds(until(() => !access.isInUse));
     await (_closing ??= _shutDown(erase: false));
   }
 
@@ -182,49 +186,51 @@ final class Engine {
     close().ignore();
   }
 
-  Future<void> _catchUp(Session session, Set<String> earlier, Lifetime job) async {
-    Future<void> reach(bool Function() condition) async {
-      await until(() => link.session != session || condition(), job);
-      if (link.session != session) throw lost('the connection ended');
+  Future<void> _catchUp(Session session, Set<String> earlier, CancelScope job) async {
+    Future<void> waitFor(bool Function() condition) async {
+      await until(() => connections.session != session || condition(), job);
+      if (connections.session != session) throw connectionLost('the connection ended');
     }
 
-    await reach(() => !cache.outbox.values.any((entry) => entry.error == null && earlier.contains(entry.clientId)));
+    await waitFor(() => !cache.outbox.values.any((entry) => entry.error == null && earlier.contains(entry.clientId)));
     final tail = await session.connection.tail();
-    await reach(() => session.committed >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null);
-    await reach(() => !cache.meta.isListStale);
+    await waitFor(() => session.committed >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null);
+    await waitFor(() => !cache.meta.isListStale);
     // Wait until each conversation has been current once. On a busy account, they may never all be current together.
-    final waiting = cache.rows.values.toSet();
-    await reach(() => (waiting..retainWhere((row) => cache.rows[row.id] == row && _isBehind(row))).isEmpty);
+    final waiting = cache.conversations.values.toSet();
+    await waitFor(
+      () => (waiting..retainWhere((conv) => cache.conversations[conv.id] == conv && _isBehind(conv))).isEmpty,
+    );
     // Flush, since the last response may not be committed and published yet.
     await cache.write(() {});
   }
 
-  bool _isBehind(Row row) =>
-      row.isStale ||
-      row.unsentRead > 0 ||
-      row.lacksUndelivered ||
-      !row.people.every(cache.profiles.containsKey) ||
-      row.windows.any((window) => window.lacking != null);
+  bool _isBehind(ConversationRecord conv) =>
+      conv.isStale ||
+      conv.pendingReadSeq > 0 ||
+      conv.needsBackfill ||
+      !conv.displayedUsers.every(cache.profiles.containsKey) ||
+      conv.windows.any((window) => window.missingPage != null);
 
   void _clearViews() {
-    cache.rows.clear();
+    cache.conversations.clear();
     cache.outbox.clear();
     views.publish(null);
   }
 
   Future<void> _shutDown({required bool erase}) async {
-    if (!erase) await link.session?.leave();
-    life.end(closedError);
+    if (!erase) await connections.session?.flushAck();
+    scope.end(closedError);
     await _running;
-    await outbox.admitted();
+    await outbox.queuedIds();
     http.close();
     outbox.close();
     if (erase) _clearViews();
-    link.isCatchingUp.close();
+    connections.isCatchingUp.close();
     views.close();
-    live.close();
+    ephemeral.close();
     events.close().ignore();
-    link.status
+    connections.status
       ..value = const Status(Phase.closed)
       ..close();
     await cache.close(erase: erase);
@@ -234,26 +240,26 @@ final class Engine {
     while (true) {
       await until(() => needsConnection);
       views.expire();
-      live.tick();
+      ephemeral.tick();
       signal();
-      await life.sleep(1000);
+      await scope.sleep(1000);
     }
   }
 
   /// Runs [action] with retries, and keeps the client connected meanwhile, even in the background.
-  Future<T> _online<T>(Lifetime life, Future<T> Function(Session) action, {Future<void>? after}) async {
-    _calls++;
+  Future<T> _online<T>(CancelScope scope, Future<T> Function(Session) action, {Future<void>? after}) async {
+    _activeCalls++;
     signal();
     try {
-      await turns.hold(() {});
+      await access.withStore(() {});
       await after;
-      return await life.retry(() async {
-        await until(() => link.session != null || link.isReplaced, life);
-        if (link.isReplaced) throw const RoostException('replaced', 'this device has connected elsewhere');
-        return action(link.session ?? (throw lost('the connection ended')));
+      return await scope.retry(() async {
+        await until(() => connections.session != null || connections.isReplaced, scope);
+        if (connections.isReplaced) throw const RoostException('replaced', 'this device has connected elsewhere');
+        return action(connections.session ?? (throw connectionLost('the connection ended')));
       });
     } finally {
-      _calls--;
+      _activeCalls--;
       signal();
     }
   }

@@ -1,6 +1,6 @@
 import 'json.dart';
 
-/// A refusal or failure.
+/// An error from the server or the client.
 final class RoostException implements Exception {
   const RoostException(this.code, this.message, {this.isRetryable = false, this.retryAfterMs = 0});
 
@@ -36,9 +36,9 @@ const unknownDeviceError = RoostException(
   'the cluster no longer knows this device, so its user may have been deleted',
 );
 
-RoostException lost(Object why) => RoostException('connection_lost', '$why', isRetryable: true);
+RoostException connectionLost(Object cause) => RoostException('connection_lost', '$cause', isRetryable: true);
 
-RoostException asRoost(Object error) => error is RoostException ? error : lost(error);
+RoostException asRoost(Object error) => error is RoostException ? error : connectionLost(error);
 
 /// Reports a disk error as a non-retryable `storage` error, so that it is not mistaken for a network failure.
 Future<T> onDisk<T>(Future<T> Function() action) async {
@@ -52,4 +52,4 @@ Future<T> onDisk<T>(Future<T> Function() action) async {
 }
 
 /// Waits for a step whose failure needs no handling, and returns whether it succeeded.
-Future<bool> attempt(Future<Object?> step) => step.then((_) => true).onError<Exception>((_, _) => false);
+Future<bool> succeeds(Future<Object?> step) => step.then((_) => true).onError<Exception>((_, _) => false);

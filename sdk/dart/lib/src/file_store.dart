@@ -25,14 +25,14 @@ final class FileStore implements Store {
   @override
   Future<void> open() async {
     await File(path).parent.create(recursive: true);
-    await _lock.acquire(ask: true);
+    await _lock.acquire(requestHandover: true);
     await _closeWriter();
     await _remove('$path.new');
-    if (!await File(path).exists()) return _use(null, Node([]), 0);
+    if (!await File(path).exists()) return _reset(null, Node([]), 0);
     final reader = await File(path).open();
     try {
       final (root, length) = readRoot(reader) ?? (await _readVersion1InIsolate(path), 0);
-      _use(reader, root, length);
+      _reset(reader, root, length);
     } catch (_) {
       await reader.close();
       rethrow;
@@ -63,9 +63,9 @@ final class FileStore implements Store {
   Future<String?> setAside() async {
     await _writing;
     await _closeWriter();
-    final aside = await File(path).rename('$path.corrupt');
-    _use(null, Node([]), 0);
-    return aside.path;
+    final moved = await File(path).rename('$path.corrupt');
+    _reset(null, Node([]), 0);
+    return moved.path;
   }
 
   @override
@@ -75,14 +75,14 @@ final class FileStore implements Store {
       await _closeWriter();
       if (erase) await Future.forEach([path, '$path.new', '$path.corrupt'], _remove);
     } finally {
-      _use(null, Node([]), 0);
+      _reset(null, Node([]), 0);
       _lock.release();
     }
   }
 
-  List<Slot> _read(Place place) => readNode(_reader!, place);
+  List<Slot> _read(Extent extent) => readNode(_reader!, extent);
 
-  void _use(RandomAccessFile? reader, Node root, int length) {
+  void _reset(RandomAccessFile? reader, Node root, int length) {
     _reader?.closeSync();
     _reader = reader;
     _tree = Tree(_read)..root = _committed = root;
@@ -92,7 +92,7 @@ final class FileStore implements Store {
   Future<void> _flush(Node root) async {
     if (root == _committed) return;
     if (_length == 0) return _rewrite(root);
-    if (_length > _compactAt && _length > 2 * _committed!.place!.total) {
+    if (_length > _compactAt && _length > 2 * _committed!.extent!.total) {
       try {
         return await _rewrite(root);
       } on FileSystemException {
@@ -106,9 +106,9 @@ final class FileStore implements Store {
   Future<void> _append(Node root) async {
     // Truncating removes the remains of an interrupted commit.
     final file = _writer ?? await (_writer = await File(path).open(mode: FileMode.append)).truncate(_length);
-    final (places, length) = await _write(file, root, _length, all: false);
+    final (extents, length) = await _write(file, root, _length, all: false);
     await file.flush();
-    _adopt(root, places, length);
+    _markCommitted(root, extents, length);
     // Update the header's synced length only after the sync, so that it never overstates. The next commit syncs the
     // header.
     await (await file.setPosition(0)).writeFrom(header(length));
@@ -116,53 +116,53 @@ final class FileStore implements Store {
 
   Future<void> _rewrite(Node root) async {
     final file = await File('$path.new').open(mode: FileMode.write);
-    RandomAccessFile? spare;
+    RandomAccessFile? toClose;
     try {
-      final (places, length) = await _write(file, root, header(0).length, all: true);
+      final (extents, length) = await _write(file, root, header(0).length, all: true);
       await (await file.setPosition(0)).writeFrom(header(length));
       await file.flush();
       await _closeWriter();
-      final reader = spare = await File(file.path).open();
+      final reader = toClose = await File(file.path).open();
       await File(file.path).rename(path);
-      spare = _reader;
+      toClose = _reader;
       _reader = reader;
-      _adopt(root, places, length);
+      _markCommitted(root, extents, length);
       _compactAt = length + _slackBytes;
       // Dart cannot sync a directory. On a journaling file system, this commits the rename.
       await file.flush();
     } finally {
-      await spare?.close();
+      await toClose?.close();
       await file.close();
       await _remove(file.path);
     }
   }
 
   /// Writes the new tree nodes, or [all], and a commit frame. Returns their file locations and the file's length.
-  Future<(Map<Node, Place>, int)> _write(RandomAccessFile file, Node root, int offset, {required bool all}) async {
-    final (places, buffer) = (<Node, Place>{}, BytesBuilder(copy: false));
-    Place placeOf(Node node) => places[node] ?? node.place!;
+  Future<(Map<Node, Extent>, int)> _write(RandomAccessFile file, Node root, int offset, {required bool all}) async {
+    final (extents, buffer) = (<Node, Extent>{}, BytesBuilder(copy: false));
+    Extent extentOf(Node node) => extents[node] ?? node.extent!;
     Future<void> visit(Node node) async {
       final slots = _tree.load(node);
-      var below = 0;
+      var subtreeBytes = 0;
       for (final child in slots.map((slot) => slot.value).whereType<Node>()) {
-        if (all || child.place == null) await visit(child);
-        below += placeOf(child).total;
+        if (all || child.extent == null) await visit(child);
+        subtreeBytes += extentOf(child).total;
       }
-      final bytes = nodeFrame(slots, placeOf);
-      places[node] = (offset: offset, length: bytes.length, total: below + bytes.length);
+      final bytes = nodeFrame(slots, extentOf);
+      extents[node] = (offset: offset, length: bytes.length, total: subtreeBytes + bytes.length);
       offset += bytes.length;
       if ((buffer..add(bytes)).length >= _writeBytes) await file.writeFrom(buffer.takeBytes());
     }
 
     await file.setPosition(offset);
     await visit(root);
-    final commit = commitFrame(placeOf(root));
+    final commit = commitFrame(extentOf(root));
     await file.writeFrom((buffer..add(commit)).takeBytes());
-    return (places, offset + commit.length);
+    return (extents, offset + commit.length);
   }
 
-  void _adopt(Node root, Map<Node, Place> places, int length) {
-    places.forEach((node, place) => _tree.saved(node..place = place));
+  void _markCommitted(Node root, Map<Node, Extent> extents, int length) {
+    extents.forEach((node, extent) => _tree.cacheLeaf(node..extent = extent));
     _committed = root;
     _length = length;
   }

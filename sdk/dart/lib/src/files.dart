@@ -11,17 +11,17 @@ import 'log_format.dart';
 import 'timing.dart';
 import 'wire.dart';
 
-const _smallestChunk = 1 << 14, _firstChunk = 1 << 18, _largestChunk = 1 << 22;
+const _minChunk = 1 << 14, _initialChunk = 1 << 18, _maxChunk = 1 << 22;
 const _tus = {'Tus-Resumable': '1.0.0'};
 
 final class Upload {
-  Upload(this._http, this._life, this._metadata);
+  Upload(this._http, this._scope, this._metadata);
 
   final Http _http;
-  final Lifetime _life;
+  final CancelScope _scope;
   final Json _metadata;
   var _id = '';
-  var _size = 0, _offset = 0, _chunk = _firstChunk, _largest = _largestChunk;
+  var _size = 0, _offset = 0, _chunk = _initialChunk, _maxChunkSize = _maxChunk;
   var _isOffsetKnown = false;
 
   Future<Attachment> run(File file, void Function(int, int)? onProgress) async {
@@ -29,7 +29,7 @@ final class Upload {
     try {
       _size = await onDisk(source.length);
       do {
-        await _http.retry(_life, () async {
+        await _http.retry(_scope, () async {
           final before = _offset;
           if (!_isOffsetKnown) await _create();
           if (_offset <= before && _offset < _size) await _append(source);
@@ -46,27 +46,28 @@ final class Upload {
     final metadata = _metadata.entries.map((one) => '${one.key} ${base64.encode(utf8.encode('${one.value}'))}');
     final headers = {..._tus, 'Upload-Length': _size, 'Upload-Metadata': metadata.join(',')};
     final response = await _request('POST', 'v1/uploads', headers);
-    _reached(response);
-    _id = response.headers.value('Location')?.split('/').last ?? (throw _missing('Location'));
+    _updateOffset(response);
+    _id = response.headers.value('Location')?.split('/').last ?? (throw _missingHeader('Location'));
   }
 
   Future<void> _append(RandomAccessFile source) async {
-    final tried = _chunk;
+    final attemptedSize = _chunk;
     final body = await onDisk(
-      () async => (await source.setPosition(_offset)).read(min(tried - _offset % tried, _size - _offset)),
+      () async =>
+          (await source.setPosition(_offset)).read(min(attemptedSize - _offset % attemptedSize, _size - _offset)),
     );
     if (body.isEmpty) throw RoostException('storage', '${source.path} has become shorter');
     final headers = {..._tus, 'Upload-Offset': _offset, 'Content-Type': 'application/offset+octet-stream'};
-    final expected = {HttpStatus.conflict, if (tried > _smallestChunk) HttpStatus.requestEntityTooLarge};
+    final expected = {HttpStatus.conflict, if (attemptedSize > _minChunk) HttpStatus.requestEntityTooLarge};
     final time = Stopwatch()..start();
     // Assume that the request fails. On success, both values are overwritten below.
     _isOffsetKnown = false;
-    _chunk = max(_smallestChunk, tried ~/ 4);
+    _chunk = max(_minChunk, attemptedSize ~/ 4);
     final response = await _request('PATCH', 'v1/uploads/$_id', headers, body, expected);
     // The nodes accepted the length, so this is a proxy's limit for one request.
-    if (response.statusCode == HttpStatus.requestEntityTooLarge) _largest = tried ~/ 2;
-    _reached(response);
-    _chunk = (time.elapsedMilliseconds < 1000 ? tried * 2 : tried ~/ 2).clamp(_smallestChunk, _largest);
+    if (response.statusCode == HttpStatus.requestEntityTooLarge) _maxChunkSize = attemptedSize ~/ 2;
+    _updateOffset(response);
+    _chunk = (time.elapsedMilliseconds < 1000 ? attemptedSize * 2 : attemptedSize ~/ 2).clamp(_minChunk, _maxChunkSize);
   }
 
   Future<HttpClientResponse> _request(
@@ -77,38 +78,40 @@ final class Upload {
     Set<int> expected = const {},
   ]) async {
     late HttpClientResponse result;
-    await _http.once(_life, method, Uri(path: path), headers: headers, body: body, expected: expected, (response) {
+    await _http.requestOnce(_scope, method, Uri(path: path), headers: headers, body: body, expected: expected, (
+      response,
+    ) {
       result = response;
       return null;
     });
     return result;
   }
 
-  void _reached(HttpClientResponse response) {
-    if (response.statusCode >= 300) throw lost('HTTP ${response.statusCode}');
+  void _updateOffset(HttpClientResponse response) {
+    if (response.statusCode >= 300) throw connectionLost('HTTP ${response.statusCode}');
     _offset = int.tryParse(response.headers.value('Upload-Offset') ?? '') ?? -1;
-    if (_offset < 0 || _offset > _size) throw _missing('Upload-Offset');
+    if (_offset < 0 || _offset > _size) throw _missingHeader('Upload-Offset');
     _isOffsetKnown = true;
   }
 
-  RoostException _missing(String header) =>
+  RoostException _missingHeader(String header) =>
       RoostException('other', 'the response has no valid $header; a proxy may have removed it');
 }
 
 /// The running downloads, by their partial file.
 final _downloads = <String, Future<void>>{};
 
-Future<void> downloadFile(Http http, Lifetime life, Uri path, File target, void Function(int)? onProgress) async {
+Future<void> downloadFile(Http http, CancelScope scope, Uri path, File target, void Function(int)? onProgress) async {
   final name = [
     target.uri.pathSegments.last,
     '${path.path} ${path.queryParameters['thumbnail']}',
   ].map(utf8.encode).map((bytes) => crc32(bytes, 0, bytes.length));
   final partial = '${target.absolute.parent.path}/roost-${name.join('-')}.part';
   while (_downloads.containsKey(partial)) {
-    await life.wait(attempt(_downloads[partial]!));
+    await scope.wait(succeeds(_downloads[partial]!));
   }
   try {
-    await (_downloads[partial] = _download(http, life, path, File(partial), target, onProgress));
+    await (_downloads[partial] = _download(http, scope, path, File(partial), target, onProgress));
   } finally {
     _downloads.remove(partial)?.ignore();
   }
@@ -116,7 +119,7 @@ Future<void> downloadFile(Http http, Lifetime life, Uri path, File target, void 
 
 Future<void> _download(
   Http http,
-  Lifetime life,
+  CancelScope scope,
   Uri path,
   File partial,
   File target,
@@ -136,14 +139,14 @@ Future<void> _download(
     }
 
     await http.retry(
-      life,
-      () => http.once(life, 'GET', path, copy, headers: {if (received > 0) 'Range': 'bytes=$received-'}),
+      scope,
+      () => http.requestOnce(scope, 'GET', path, copy, headers: {if (received > 0) 'Range': 'bytes=$received-'}),
     );
     await onDisk(() async => (await sink.truncate(received)).flush());
     await onDisk(() => partial.rename(target.path));
   } catch (error) {
     // Keep the partial file if the client is closing, so that the next client can resume the download.
-    if (error != closedError) await attempt(partial.delete());
+    if (error != closedError) await succeeds(partial.delete());
     rethrow;
   } finally {
     await sink.close();
@@ -155,24 +158,24 @@ final class FileUrls {
   FileUrls(this._http);
 
   final Http _http;
-  final _known = <String, (String, DateTime)>{};
+  final _cached = <String, (String, DateTime)>{};
 
-  Future<Uri> get(Lifetime life, Json file) async {
+  Future<Uri> get(CancelScope scope, Json file) async {
     final (key, now) = (jsonEncode(file), DateTime.now());
-    _known.removeWhere((_, url) => url.$2.isBefore(now));
-    if (!_known.containsKey(key)) {
+    _cached.removeWhere((_, url) => url.$2.isBefore(now));
+    if (!_cached.containsKey(key)) {
       final ok = await _http.retry(
-        life,
-        () => _http.post(life, 'v1/file-urls', {
+        scope,
+        () => _http.post(scope, 'v1/file-urls', {
           'files': [file],
         }),
       );
       final url =
           ok.list<String>('urls').firstOrNull ??
           (throw const RoostException('not_found', 'the file is not visible there'));
-      _known[key] = (url, now.add(Duration(milliseconds: ok.integer('valid_ms') ~/ 2)));
+      _cached[key] = (url, now.add(Duration(milliseconds: ok.integer('valid_ms') ~/ 2)));
     }
     // Resolve the URL as a relative one, to keep a proxy's path prefix.
-    return _http.preferred.first.resolve(_known[key]!.$1.substring(1));
+    return _http.preferred.first.resolve(_cached[key]!.$1.substring(1));
   }
 }

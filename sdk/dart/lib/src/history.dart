@@ -6,7 +6,7 @@ import 'value_stream.dart';
 import 'window.dart';
 import 'wire.dart';
 
-/// The live messages of one conversation, at first the newest 50.
+/// The live messages of one conversation, initially the newest 50.
 abstract interface class History {
   /// What a chat screen shows.
   ValueStream<Timeline> get timeline;
@@ -28,7 +28,7 @@ extension NewerHistory on History {
 
 final class OpenHistory implements History {
   OpenHistory(this._engine, this._to, this._conversation, this.window) {
-    _engine.life.check();
+    _engine.scope.check();
     _engine.views.histories.add(this);
     update(null);
     _engine.signal();
@@ -42,7 +42,7 @@ final class OpenHistory implements History {
   (int?, int)? _retention;
 
   @override
-  final Variable<Timeline> timeline = Variable(const Timeline(null, [], [], hasOlder: false));
+  final MutableValueStream<Timeline> timeline = MutableValueStream(const Timeline(null, [], [], hasOlder: false));
 
   @override
   Future<void> older([int count = pageSize]) => _extend(window.older, count);
@@ -58,26 +58,27 @@ final class OpenHistory implements History {
   void update(Set<String>? changed) {
     final Engine(:cache, :views) = _engine;
     if (!views.histories.contains(this)) return;
-    // Fall back to the current row: when the peer is deleted, the conversation continues under a placeholder user ID.
-    final row = cache.find(_to, _conversation) ?? cache.rows[window.row?.id];
-    final isChanged = changed == null || row != window.row || changed.contains(row?.id);
-    if (row != window.row) window.attach(row == null ? null : (cache.change(row.id)..openedAt = cache.now));
+    // Fall back to the current conversation: when the peer is deleted, the conversation continues under a placeholder
+    // user ID.
+    final conv = cache.find(_to, _conversation) ?? cache.conversations[window.conv?.id];
+    final isChanged = changed == null || conv != window.conv || changed.contains(conv?.id);
+    if (conv != window.conv) window.attach(conv == null ? null : (cache.markDirty(conv.id)..openedAt = cache.now));
     var messages = timeline.value.messages;
     try {
-      if (isChanged) messages = List.unmodifiable(_messages(row, checkExpiry: changed == null));
+      if (isChanged) messages = List.unmodifiable(_messages(conv, checkExpiry: changed == null));
     } on RoostException {
       // The cache has already recorded any corruption, and handles it.
       window.clear();
     }
-    final (id, peer) = (row?.id ?? _conversation, _to ?? row?.peer);
-    late final own = messages.reversed
+    final (id, peer) = (conv?.id ?? _conversation, _to ?? conv?.peer);
+    late final sentIds = messages.reversed
         .where((one) => one.sender == cache.user)
         .take(pageSize)
         .map((one) => one.clientId)
         .toSet();
     final pending = views.outbox.value
         .where((one) => !window.hasNewer && (one.to == null ? one.conversation == id : one.to == peer))
-        .where((one) => (window.thread == null || one.thread == window.thread) && !own.contains(one.clientId));
+        .where((one) => (window.thread == null || one.thread == window.thread) && !sentIds.contains(one.clientId));
     if (!isChanged && pending.isEmpty && timeline.value.pending.isEmpty) return;
     timeline.value = Timeline(
       id,
@@ -85,37 +86,37 @@ final class OpenHistory implements History {
       List.unmodifiable(pending),
       hasOlder: window.hasOlder,
       hasNewer: window.hasNewer,
-      reads: Map.unmodifiable(row?.reads ?? {}),
+      reads: Map.unmodifiable(conv?.reads ?? {}),
     );
   }
 
-  Future<void> _extend(void Function(int) side, int count) async {
-    _engine.life.check();
-    side(RangeError.checkValueInInterval(count, 1, infinity, 'count'));
+  Future<void> _extend(void Function(int) grow, int count) async {
+    _engine.scope.check();
+    grow(RangeError.checkValueInInterval(count, 1, infinity, 'count'));
     update(null);
     _engine.signal();
-    await _engine.until(() => window.lacking == null || _engine.link.session == null);
+    await _engine.until(() => window.missingPage == null || _engine.connections.session == null);
     // The last page may not be published yet.
     update(null);
   }
 
-  List<Message> _messages(Row? row, {required bool checkExpiry}) {
-    final Engine(:cache, :views, :live) = _engine;
-    if (row == null) return (window..fit()).messages;
-    if (_retention != (row.ttlMs, row.keptTo)) window.clear();
-    _retention = (row.ttlMs, row.keptTo);
-    if (checkExpiry) window.messages.retainWhere((one) => views.isVisible(row, one));
+  List<Message> _messages(ConversationRecord? conv, {required bool checkExpiry}) {
+    final Engine(:cache, :views, :ephemeral) = _engine;
+    if (conv == null) return (window..fit()).messages;
+    if (_retention != (conv.ttlMs, conv.retainedUpTo)) window.clear();
+    _retention = (conv.ttlMs, conv.retainedUpTo);
+    if (checkExpiry) window.messages.retainWhere((one) => views.isVisible(conv, one));
     window.fit();
     final seqs = {
-      ...views.changedIn(row),
+      ...views.changedIn(conv),
       for (final one in window.messages)
         if (one.streaming) one.seq,
     };
     if (seqs.isEmpty) return window.messages;
     Message? changed(Message one) {
-      final json = views.withChanges(row, {
-        ...cache.message(row, one.seq)!,
-        if (one.streaming) 'body': live.streamed(row.id, one),
+      final json = views.withChanges(conv, {
+        ...cache.message(conv, one.seq)!,
+        if (one.streaming) 'body': ephemeral.streamed(conv.id, one),
       });
       return json == null ? null : Message.fromJson(json);
     }

@@ -26,7 +26,7 @@ final class Http {
   final _retired = <HttpClient>[];
 
   /// The running requests, each with the timer that restarts it after a network change.
-  final _requests = <Lifetime, Timer?>{};
+  final _requests = <CancelScope, Timer?>{};
   var _woken = Completer<void>();
   var _hasToken = false, _hasPooled = false;
   late var _nodeIndex = random.nextInt(nodes.length);
@@ -37,13 +37,13 @@ final class Http {
 
   void prefer(Uri node) => _nodeIndex = nodes.indexOf(node);
 
-  Future<String> token(Lifetime life) async {
+  Future<String> token(CancelScope scope) async {
     try {
-      final token = await life.wait(_token ??= Future.sync(_fetchToken!), timeoutMs: httpTimeoutMs);
+      final token = await scope.wait(_token ??= Future.sync(_fetchToken!), timeoutMs: httpTimeoutMs);
       _hasToken = true;
       return token.trim();
     } catch (error) {
-      life.check();
+      scope.check();
       dropToken();
       throw RoostException('token_failed', '$error', isRetryable: true);
     }
@@ -67,20 +67,20 @@ final class Http {
       _hasPooled = false;
     }
     _requests.updateAll(
-      (life, timer) => timer ?? Timer(const Duration(seconds: 2), () => life.end('the network has changed')),
+      (scope, timer) => timer ?? Timer(const Duration(seconds: 2), () => scope.end('the network has changed')),
     );
     _woken.complete();
     _woken = Completer();
   }
 
-  Future<T> retry<T>(Lifetime life, Future<T> Function() action) =>
-      life.retry(action, triesPerRound: nodes.length, alarm: () => _woken.future);
+  Future<T> retry<T>(CancelScope scope, Future<T> Function() action) =>
+      scope.retry(action, triesPerRound: nodes.length, wakeUp: () => _woken.future);
 
   /// Makes one attempt.
-  Future<Json> post(Lifetime life, String path, Json fields) async {
+  Future<Json> post(CancelScope scope, String path, Json fields) async {
     final body = <int>[];
-    await once(
-      life,
+    await requestOnce(
+      scope,
       'POST',
       Uri(path: path),
       (_) => body.addAll,
@@ -92,12 +92,13 @@ final class Http {
     } on FormatException {
       // Probably a captive portal's page, so the error below is retryable.
     }
-    throw lost('the response is no JSON object');
+    throw connectionLost('the response is no JSON object');
   }
 
-  /// Opens a WebSocket. Unlike with `WebSocket.connect`, the socket is destroyed when [life] ends, even on a dead link.
-  Future<WebSocket> upgrade(Uri node, Lifetime life) async {
-    final response = await _send(life, 'GET', node.resolve('v1/ws'), const [], {
+  /// Opens a WebSocket. Unlike with `WebSocket.connect`, the socket is destroyed when [scope] ends, even on a dead
+  /// link.
+  Future<WebSocket> upgrade(Uri node, CancelScope scope) async {
+    final response = await _send(scope, 'GET', node.resolve('v1/ws'), const [], {
       'Connection': 'Upgrade',
       'Upgrade': 'websocket',
       'Sec-WebSocket-Version': 13,
@@ -105,12 +106,12 @@ final class Http {
       'Sec-WebSocket-Protocol': _subprotocol,
     });
     if (response.statusCode != HttpStatus.switchingProtocols) {
-      throw RoostException.fromJson(await _refusal(life, response));
+      throw RoostException.fromJson(await _parseError(scope, response));
     }
     final socket = await response.detachSocket();
-    life.onEnd((_) => socket.destroy());
+    scope.onEnd((_) => socket.destroy());
     if (response.headers.value('Sec-WebSocket-Protocol') != _subprotocol) {
-      throw lost('$node does not speak $_subprotocol');
+      throw connectionLost('$node does not speak $_subprotocol');
     }
     return WebSocket.fromUpgradedSocket(socket, serverSide: false, compression: CompressionOptions.compressionOff)
       ..done.ignore();
@@ -118,8 +119,8 @@ final class Http {
 
   /// Makes one attempt. [read] gets a response whose status is successful or [expected], and returns a sink for its
   /// body.
-  Future<void> once(
-    Lifetime parent,
+  Future<void> requestOnce(
+    CancelScope parent,
     String method,
     Uri path,
     BodySink? Function(HttpClientResponse) read, {
@@ -127,33 +128,33 @@ final class Http {
     List<int> body = const [],
     Set<int> expected = const {},
   }) async {
-    final (life, index, wasCached) = (Lifetime(parent), _nodeIndex, _token != null);
-    _requests[life] = null;
+    final (scope, index, wasCached) = (CancelScope(parent), _nodeIndex, _token != null);
+    _requests[scope] = null;
     try {
-      final all = {...headers, if (_fetchToken != null) 'Authorization': 'Bearer ${await token(life)}'};
+      final all = {...headers, if (_fetchToken != null) 'Authorization': 'Bearer ${await token(scope)}'};
       _hasPooled = _shared == null;
-      final response = await life.wait(
-        _send(life, method, nodes[index].resolveUri(path), body, all),
+      final response = await scope.wait(
+        _send(scope, method, nodes[index].resolveUri(path), body, all),
         timeoutMs: httpTimeoutMs,
       );
       if (response.statusCode < 300 || expected.contains(response.statusCode)) {
-        final take = read(response);
-        return await _consume(life, response, (chunk) {
-          _requests[life]?.cancel();
-          _requests[life] = null;
-          return take?.call(chunk);
+        final sink = read(response);
+        return await _consume(scope, response, (chunk) {
+          _requests[scope]?.cancel();
+          _requests[scope] = null;
+          return sink?.call(chunk);
         });
       }
       final isUnauthorized = response.statusCode == HttpStatus.unauthorized;
       if (isUnauthorized) dropToken();
-      throw RoostException.fromJson({...await _refusal(life, response), if (isUnauthorized) 'retry': wasCached});
+      throw RoostException.fromJson({...await _parseError(scope, response), if (isUnauthorized) 'retry': wasCached});
     } on Exception catch (error) {
       if (error is! IOException && !(error is RoostException && error.isRetryable)) rethrow;
       _nodeIndex = (index + 1) % nodes.length;
       throw asRoost(error);
     } finally {
-      _requests.remove(life)?.cancel();
-      life.end(closedError);
+      _requests.remove(scope)?.cancel();
+      scope.end(closedError);
     }
   }
 
@@ -164,7 +165,7 @@ final class Http {
   }
 
   Future<HttpClientResponse> _send(
-    Lifetime life,
+    CancelScope scope,
     String method,
     Uri url,
     List<int> body,
@@ -172,7 +173,7 @@ final class Http {
   ) async {
     final request = await _client.openUrl(method, url);
     request.done.ignore();
-    life
+    scope
       ..onEnd(request.abort)
       ..check();
     // Disable keep-alive on the application's client, whose idle sockets we cannot drop after a network change.
@@ -184,9 +185,9 @@ final class Http {
     return request.close();
   }
 
-  Future<Json> _refusal(Lifetime life, HttpClientResponse response) async {
+  Future<Json> _parseError(CancelScope scope, HttpClientResponse response) async {
     final (status, body) = (response.statusCode, <int>[]);
-    await _consume(life, response.take(64), body.addAll);
+    await _consume(scope, response.take(64), body.addAll);
     final Json error = {
       'message': 'HTTP $status',
       'retry': status >= 500 || status == HttpStatus.requestTimeout || status == HttpStatus.tooManyRequests,
@@ -210,12 +211,12 @@ final class Http {
   }
 }
 
-/// Reads a body to its end, unless it stalls or [life] ends.
-Future<void> _consume(Lifetime life, Stream<List<int>> body, BodySink take) async {
+/// Reads a body to its end, unless it stalls or [scope] ends.
+Future<void> _consume(CancelScope scope, Stream<List<int>> body, BodySink sink) async {
   final chunks = StreamIterator(body);
   try {
-    while (await life.wait(chunks.moveNext(), timeoutMs: httpTimeoutMs)) {
-      await take(chunks.current);
+    while (await scope.wait(chunks.moveNext(), timeoutMs: httpTimeoutMs)) {
+      await sink(chunks.current);
     }
   } finally {
     chunks.cancel().ignore();

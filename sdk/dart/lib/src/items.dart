@@ -15,14 +15,14 @@ Json withReaction(Json message, String text, int count, bool? mine) {
 }
 
 /// Applies items to the cache. An item is an entry in the user's delivery queue, such as a message, edit or membership
-/// change. If its effect cannot be derived locally, the conversation's row is marked stale, to be fetched again.
+/// change. If its effect cannot be derived locally, the conversation's record is marked stale, to be fetched again.
 ///
 /// Everything here runs inside a transaction. See "Applying items" in docs/clients.md.
 extension Items on Cache {
   void applyPush(Json push, void Function(RoostEvent) onEvent) {
     for (final item in push.list<Json>('items')) {
       final seq = item.integer('seq');
-      if (seq - 1 != meta.after) throw lost('the node skipped an item');
+      if (seq - 1 != meta.after) throw connectionLost('the node skipped an item');
       final event = _eventOf(item);
       _apply(item, event);
       if (event != null) onEvent(event);
@@ -41,8 +41,8 @@ extension Items on Cache {
         ReactionChanged() => event.reaction.seq,
         _ => null,
       };
-      final row = rows[item['conversation']];
-      if (row != null && seq != null && seq <= row.keptTo && message(row, seq) != null) _apply(item, event);
+      final conv = conversations[item['conversation']];
+      if (conv != null && seq != null && seq <= conv.retainedUpTo && message(conv, seq) != null) _apply(item, event);
       if (event != null) onEvent(event);
       meta.replayAfter = item.integer('seq');
     }
@@ -57,10 +57,10 @@ extension Items on Cache {
       ..advance(connected.integer('tail'), connected)
       ..hasSkipped = true
       ..isListStale = true;
-    for (final id in rows.keys) {
-      stale(id)
+    for (final id in conversations.keys) {
+      markStale(id)
         ..hasGap = true
-        ..outdate();
+        ..invalidate();
     }
   }
 
@@ -82,24 +82,24 @@ extension Items on Cache {
     late final id = item.string('conversation'), json = item.object('message');
     switch (event) {
       case MessageReceived():
-        _received(change(id), json);
+        _applyMessage(markDirty(id), json);
       case MessageEdited(message: Message(:final seq)):
-        final row = stale(id);
-        if (seq >= row.from || message(row, seq) != null) put(row, json);
+        final conv = markStale(id);
+        if (seq >= conv.validFrom || message(conv, seq) != null) put(conv, json);
       case MessageRecalled():
-        _recalled(stale(id), json);
+        _applyRecall(markStale(id), json);
       case ReactionChanged():
-        _reacted(change(id), event.reaction);
+        _applyReaction(markDirty(id), event.reaction);
       case MessageRead(:final marker) when marker.user == user:
-        stale(id);
-      case MessageRead(:final marker) when rows.containsKey(id):
-        change(id).raiseRead(marker.user, marker.seq);
+        markStale(id);
+      case MessageRead(:final marker) when conversations.containsKey(id):
+        markDirty(id).advanceReadPosition(marker.user, marker.seq);
       case MemberChanged(change: MemberChange.left || MemberChange.removed):
-        event.user == user ? drop(id) : stale(id).reads.remove(event.user);
+        event.user == user ? drop(id) : markStale(id).reads.remove(event.user);
       case MemberChanged():
-        stale(id).hasCurrentReads = false;
+        markStale(id).hasFreshReceipts = false;
       case null when item['kind'] == 'conversation':
-        stale(id).outdate();
+        markStale(id).invalidate();
       case null when item['kind'] == 'expired':
         meta
           ..isListStale = true
@@ -107,45 +107,47 @@ extension Items on Cache {
     }
   }
 
-  void _received(Row row, Json json) {
-    final received = put(row, json);
+  void _applyMessage(ConversationRecord conv, Json json) {
+    final received = put(conv, json);
     final Message(:seq, :thread) = received;
     final isOwn = received.sender == user;
-    row.from = min(row.from, seq);
-    if (isOwn) row.peer = dequeue(received.clientId)?.to ?? row.peer;
-    if (!isOwn && thread == null && !received.system) row.raiseRead(received.sender, seq);
-    final root = thread == null ? null : message(row, thread);
+    conv.validFrom = min(conv.validFrom, seq);
+    if (isOwn) conv.peer = dequeue(received.clientId)?.to ?? conv.peer;
+    if (!isOwn && thread == null && !received.system) conv.advanceReadPosition(received.sender, seq);
+    final root = thread == null ? null : message(conv, thread);
     if (root != null && seq > root.integer('last_reply', 0)) {
-      put(row, {...root, 'last_reply': seq}..increment('reply_count'));
+      put(conv, {...root, 'last_reply': seq}..increment('reply_count'));
     }
 
-    _raiseRank(row, json);
-    if (seq - 1 != row.tail || received.silent || received.system || (isOwn && thread != null)) {
-      row.isStale = true;
+    _advanceSortKey(conv, json);
+    if (seq - 1 != conv.tail || received.silent || received.system || (isOwn && thread != null)) {
+      conv.isStale = true;
     } else {
-      final summary = row.edit()!..addAll({'tail': seq, 'last': json, 'hidden': false, 'active_at_ms': received.atMs});
+      final summary = conv.edit()!..addAll({'tail': seq, 'last': json, 'hidden': false, 'active_at_ms': received.atMs});
       if (received.mentions.contains(user)) summary.increment('mentions');
       isOwn ? markRead(summary, seq) : summary.increment('unread');
-      row.reviewAt = min(row.reviewAt, row.expiry(received));
+      conv.refreshAt = min(conv.refreshAt, conv.expiry(received));
     }
   }
 
-  void _recalled(Row row, Json json) {
+  void _applyRecall(ConversationRecord conv, Json json) {
     final seq = json.integer('seq');
-    if (message(row, seq)?.containsKey('thread') ?? true) row.outdate(seq);
-    delete(row, seq, seq);
-    if (row.summary?.last?.seq == seq) row.edit()?['last'] = messages(row, row.floor).firstOrNull;
-    _raiseRank(row, json);
+    if (message(conv, seq)?.containsKey('thread') ?? true) conv.invalidate(seq);
+    delete(conv, seq, seq);
+    if (conv.summary?.last?.seq == seq) conv.edit()?['last'] = messages(conv, conv.floor).firstOrNull;
+    _advanceSortKey(conv, json);
   }
 
-  void _reacted(Row row, Reacted change) {
-    if (message(row, change.seq) case final stored?) {
-      put(row, withReaction(stored, change.text, change.count, change.user == user ? change.on : null));
+  void _applyReaction(ConversationRecord conv, Reacted change) {
+    if (message(conv, change.seq) case final stored?) {
+      put(conv, withReaction(stored, change.text, change.count, change.user == user ? change.on : null));
     }
-    if (row.summary?.last?.seq == change.seq) row.isStale = true;
+    if (conv.summary?.last?.seq == change.seq) conv.isStale = true;
   }
 
-  void _raiseRank(Row row, Json message) {
-    if (message.integer('seq') > (row.tail ?? 0)) row.rank = max(row.rank, message.integer('at_ms') * ranksPerMs);
+  void _advanceSortKey(ConversationRecord conv, Json message) {
+    if (message.integer('seq') > (conv.tail ?? 0)) {
+      conv.sortKey = max(conv.sortKey, message.integer('at_ms') * sortKeysPerMs);
+    }
   }
 }

@@ -1,7 +1,7 @@
 // The file of FileStore is a series of frames: a CRC-32 of the rest, a length, and that many bytes. Both numbers have
 // four bytes, big-endian. The first frame is "roost VERSION SYNCED", where SYNCED is a length up to which the file must
-// be intact. A commit appends the changed nodes of a B-tree, and then "commit PLACE" for its root. A PLACE is "OFFSET
-// LENGTH TOTAL". A leaf has the lines "SPACE KEY =VALUE", and an inner node "SPACE KEY PLACE".
+// be intact. A commit appends the changed nodes of a B-tree, and then "commit EXTENT" for its root. An EXTENT is
+// "OFFSET LENGTH TOTAL". A leaf has the lines "SPACE KEY =VALUE", and an inner node "SPACE KEY EXTENT".
 //
 // In version 1, each other frame is a commit, with the lines "SPACE KEY JSON" to put and "SPACE FIRST LAST" to delete.
 
@@ -13,7 +13,7 @@ import 'exception.dart';
 import 'tree.dart';
 
 const _version = 2;
-const _prefix = 8;
+const _frameHeaderBytes = 8;
 
 final _crcTable = Uint32List.fromList(
   List.generate(256, (crc) {
@@ -35,7 +35,8 @@ int crc32(Uint8List bytes, int start, int end) {
 
 Uint8List _frame(String text) {
   final content = utf8.encode(text);
-  final bytes = Uint8List(_prefix + content.length)..setRange(_prefix, _prefix + content.length, content);
+  final bytes = Uint8List(_frameHeaderBytes + content.length)
+    ..setRange(_frameHeaderBytes, _frameHeaderBytes + content.length, content);
   ByteData.sublistView(bytes)
     ..setUint32(4, content.length)
     ..setUint32(0, crc32(bytes, 4, bytes.length));
@@ -44,20 +45,22 @@ Uint8List _frame(String text) {
 
 Uint8List header(int synced) => _frame('roost $_version ${_padded(synced)}');
 
-Uint8List commitFrame(Place root) => _frame('commit ${[root.offset, root.length, root.total].map(_padded).join(' ')}');
+Uint8List commitFrame(Extent root) => _frame('commit ${[root.offset, root.length, root.total].map(_padded).join(' ')}');
 
-Uint8List nodeFrame(List<Slot> slots, Place Function(Node) placeOf) {
+Uint8List nodeFrame(List<Slot> slots, Extent Function(Node) extentOf) {
   String line(Slot slot) {
-    final place = slot.value is Node ? placeOf(slot.value as Node) : null;
-    final rest = place == null ? '=${slot.value}' : '${place.offset} ${place.length} ${place.total}';
+    final extent = slot.value is Node ? extentOf(slot.value as Node) : null;
+    final rest = extent == null ? '=${slot.value}' : '${extent.offset} ${extent.length} ${extent.total}';
     return '${slot.space} ${slot.key} $rest';
   }
 
   return _frame(slots.map(line).join('\n'));
 }
 
-List<Slot> readNode(RandomAccessFile file, Place place) => [
-  for (final (space, key, rest) in _lines(_read(file, place.offset, place.length) ?? (throw _damaged(place.offset))))
+List<Slot> readNode(RandomAccessFile file, Extent extent) => [
+  for (final (space, key, rest) in _lines(
+    _read(file, extent.offset, extent.length) ?? (throw _corruptionError(extent.offset)),
+  ))
     (space: space, key: key, value: rest.startsWith('=') ? rest.substring(1) : _node(rest)),
 ];
 
@@ -67,7 +70,7 @@ List<Slot> readNode(RandomAccessFile file, Place place) => [
   if (version == 1) return null;
   final start = synced - commitFrame((offset: 0, length: 0, total: 0)).length;
   final (text, end) =
-      _frames(file, start).where((one) => one.$1.startsWith('commit ')).lastOrNull ?? (throw _damaged(start));
+      _frames(file, start).where((one) => one.$1.startsWith('commit ')).lastOrNull ?? (throw _corruptionError(start));
   return (_node(text.substring('commit '.length)), end);
 }
 
@@ -82,14 +85,15 @@ Node readVersion1(String path) {
       }
       length = end;
     }
-    return length < _readHeader(file).$2 ? throw _damaged(length) : tree.root;
+    return length < _readHeader(file).$2 ? throw _corruptionError(length) : tree.root;
   } finally {
     file.closeSync();
   }
 }
 
 (int, int) _readHeader(RandomAccessFile file) {
-  final found = RegExp(r'^roost (\d+) (\d+)').firstMatch(_frames(file, 0).firstOrNull?.$1 ?? '') ?? (throw _damaged(0));
+  final found =
+      RegExp(r'^roost (\d+) (\d+)').firstMatch(_frames(file, 0).firstOrNull?.$1 ?? '') ?? (throw _corruptionError(0));
   final version = int.parse(found[1]!);
   if (version > _version) {
     throw RoostException('store_too_new', 'the store has version $version, and this SDK reads $_version');
@@ -99,8 +103,10 @@ Node readVersion1(String path) {
 
 /// Each intact frame from [offset] on, and where it ends.
 Iterable<(String, int)> _frames(RandomAccessFile file, int offset) sync* {
-  for (final end = file.lengthSync(); offset + _prefix <= end;) {
-    final length = _prefix + ByteData.sublistView((file..setPositionSync(offset)).readSync(_prefix)).getUint32(4);
+  for (final end = file.lengthSync(); offset + _frameHeaderBytes <= end;) {
+    final length =
+        _frameHeaderBytes +
+        ByteData.sublistView((file..setPositionSync(offset)).readSync(_frameHeaderBytes)).getUint32(4);
     final text = offset + length > end ? null : _read(file, offset, length);
     if (text == null) return;
     yield (text, offset += length);
@@ -110,7 +116,7 @@ Iterable<(String, int)> _frames(RandomAccessFile file, int offset) sync* {
 String? _read(RandomAccessFile file, int offset, int length) {
   final bytes = (file..setPositionSync(offset)).readSync(length);
   final isIntact = bytes.length == length && ByteData.sublistView(bytes).getUint32(0) == crc32(bytes, 4, length);
-  return isIntact ? utf8.decoder.convert(bytes, _prefix) : null;
+  return isIntact ? utf8.decoder.convert(bytes, _frameHeaderBytes) : null;
 }
 
 Iterable<(int, int, String)> _lines(String text) => text.split('\n').where((line) => line.isNotEmpty).map((line) {
@@ -120,11 +126,12 @@ Iterable<(int, int, String)> _lines(String text) => text.split('\n').where((line
   return (int.parse(line.substring(0, afterSpace)), key, line.substring(afterKey + 1));
 });
 
-Node _node(String place) {
-  final [offset, length, total] = place.split(' ').map(int.parse).toList();
+Node _node(String extent) {
+  final [offset, length, total] = extent.split(' ').map(int.parse).toList();
   return Node.at((offset: offset, length: length, total: total));
 }
 
 String _padded(int number) => '$number'.padLeft(16, '0');
 
-RoostException _damaged(int offset) => RoostException('store_corrupt', 'the store is damaged after byte $offset');
+RoostException _corruptionError(int offset) =>
+    RoostException('store_corrupt', 'the store is damaged after byte $offset');

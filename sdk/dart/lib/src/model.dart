@@ -158,7 +158,7 @@ final class Delivery {
 
   final String clientId;
 
-  /// Completes when the cluster has stored the message, or with its refusal.
+  /// Completes when the cluster has stored the message, or with the server's error.
   final Future<Sent> sent;
 }
 
@@ -182,7 +182,7 @@ final class Timeline {
   /// Whether the timeline ends before the conversation's newest message. If so, [pending] is empty.
   final bool hasNewer;
 
-  /// Up to which `seq` each other member has read, in a conversation of up to 20.
+  /// The other members' read positions, in conversations of up to 20 members.
   final Map<String, int> reads;
 }
 

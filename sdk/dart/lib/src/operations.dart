@@ -138,7 +138,7 @@ extension RoostOperations on Roost {
   Future<void> mute(String conversation, String user, {bool on = true, int? untilMs}) =>
       call('mute', {'conversation': conversation, 'user': user, 'on': on, 'until_ms': ?untilMs});
 
-  /// Removes a user and keeps them out, or lifts that.
+  /// Removes a user and prevents rejoining, or lifts the ban.
   Future<void> ban(String conversation, String user, {bool on = true}) =>
       call('ban', {'conversation': conversation, 'user': user, 'on': on});
 

@@ -2,21 +2,21 @@ import 'dart:async';
 
 import 'cache.dart';
 import 'checks.dart';
-import 'copies.dart';
 import 'engine.dart';
 import 'exception.dart';
+import 'fetcher.dart';
 import 'json.dart';
 import 'model.dart';
-import 'reader.dart';
 import 'records.dart';
 import 'session.dart';
+import 'staged_files.dart';
 import 'transmission.dart';
 import 'value_stream.dart';
 import 'wire.dart';
 
 const _maxEntries = 1000, _maxUploads = 2;
 
-Json sentAs(String conversation, Message message, {bool duplicate = false}) => {
+Json sendResponse(String conversation, Message message, {bool duplicate = false}) => {
   'conversation': conversation,
   'seq': message.seq,
   'at_ms': message.atMs,
@@ -31,12 +31,12 @@ final class Outbox {
   final Engine _engine;
   final Cache _cache;
   final _results = <String, Completer<Json>>{};
-  final progress = Variable<Map<String, double>>(const {});
+  final progress = MutableValueStream<Map<String, double>>(const {});
 
   /// Completes when earlier calls have queued their entries. This preserves call order while files are copied.
-  var _admission = Future<void>.value();
+  var _enqueueLock = Future<void>.value();
 
-  Iterable<Entry> get _entries => _cache.outbox.values;
+  Iterable<OutboxEntry> get _entries => _cache.outbox.values;
 
   Future<Delivery> send(Json fields, List<LocalFile> files) async {
     final (entry, result) = await _accept({'fields': fields}, files, null);
@@ -51,23 +51,23 @@ final class Outbox {
     try {
       return await result;
     } on RoostException catch (error) {
-      if (error != closedError) await attempt(_engine.turns.hold(() => discard(entry.clientId)));
+      if (error != closedError) await succeeds(_engine.access.withStore(() => discard(entry.clientId)));
       rethrow;
     }
   }
 
   Future<Delivery> retry(String clientId) async {
-    _engine.life.check();
+    _engine.scope.check();
     final entry = _cache.outbox[clientId] ?? (throw RoostException('not_found', 'the outbox has no message $clientId'));
     if (entry.error?.code == 'restored') throw restoredError;
-    final place = {
+    final changeResult = {
       'conversation': entry.conversation,
       'seq': entry.fields['seq'] ?? 0,
       'at_ms': entry.atMs,
       'duplicate': false,
     };
     final sent = entry.sent == null
-        ? _result(entry).then((ok) => Sent.fromJson(entry.isSend ? ok : place))
+        ? _result(entry).then((ok) => Sent.fromJson(entry.isSend ? ok : changeResult))
         : Future.value(entry.sent!);
     final delivery = Delivery(clientId, sent..ignore());
     if (entry.error != null) {
@@ -75,7 +75,7 @@ final class Outbox {
         () => _cache.save(
           entry
             ..error = null
-            ..triedMs = null,
+            ..firstAttemptMs = null,
         ),
       );
     }
@@ -84,7 +84,7 @@ final class Outbox {
 
   Future<bool> discard(String clientId) async {
     final entry = _cache.outbox[clientId];
-    if (entry == null || (entry.error == null && entry.triedMs != null)) return false;
+    if (entry == null || (entry.error == null && entry.firstAttemptMs != null)) return false;
     const discarded = RoostException('discarded', 'the message was discarded');
     entry.transfer?.end(discarded);
     await _cache.write(() => _cache.dequeue(clientId));
@@ -93,7 +93,7 @@ final class Outbox {
   }
 
   /// Waits until earlier calls have queued their entries, and returns the client IDs of all entries.
-  Future<Set<String>> admitted() => _admission.then((_) => _cache.outbox.keys.toSet());
+  Future<Set<String>> queuedIds() => _enqueueLock.then((_) => _cache.outbox.keys.toSet());
 
   void confirm(String clientId, Json ok) => _results.remove(clientId)?.complete(ok);
 
@@ -103,12 +103,12 @@ final class Outbox {
     for (final one in before.where(
       (one) => _results.containsKey(one.clientId) && !_cache.outbox.containsKey(one.clientId),
     )) {
-      final row = _cache.find(one.to, one.conversation);
-      final stored = row == null || one.operation != 'send' ? <Json>[] : _cache.messages(row).take(_maxEntries);
+      final conv = _cache.find(one.to, one.conversation);
+      final stored = conv == null || one.operation != 'send' ? <Json>[] : _cache.messages(conv).take(_maxEntries);
       final json = stored
           .where((json) => json['client_id'] == one.clientId && json['sender'] == _cache.user)
           .firstOrNull;
-      if (json != null) confirm(one.clientId, sentAs(row!.id, Message.fromJson(json)));
+      if (json != null) confirm(one.clientId, sendResponse(conv!.id, Message.fromJson(json)));
       if (one.operation != 'send') confirm(one.clientId, {});
       _results
           .remove(one.clientId)
@@ -125,14 +125,14 @@ final class Outbox {
 
   /// Removes confirmed sends that the conversation has moved past. A message's queue item normally removes its entry,
   /// but none arrives if the message was recalled or has expired.
-  Future<void> removePassed() async {
-    bool isPassed(Entry entry) {
-      final (sent, row) = (entry.sent, _cache.rows[entry.sent?.conversation]);
-      return sent != null && (row == null || (!row.isStale && (row.tail ?? 0) >= sent.seq));
+  Future<void> removeConfirmed() async {
+    bool isConfirmed(OutboxEntry entry) {
+      final (sent, conv) = (entry.sent, _cache.conversations[entry.sent?.conversation]);
+      return sent != null && (conv == null || (!conv.isStale && (conv.tail ?? 0) >= sent.seq));
     }
 
-    final passed = _entries.where(isPassed).map((entry) => entry.clientId).toList();
-    if (passed.isNotEmpty) await _cache.write(() => passed.forEach(_cache.dequeue));
+    final confirmed = _entries.where(isConfirmed).map((entry) => entry.clientId).toList();
+    if (confirmed.isNotEmpty) await _cache.write(() => confirmed.forEach(_cache.dequeue));
   }
 
   void close() {
@@ -144,34 +144,34 @@ final class Outbox {
 
   Future<void> run(Session session) async {
     final connection = session.connection;
-    final busy = <Entry, Future<void>>{};
+    final inFlight = <OutboxEntry, Future<void>>{};
     try {
       while (true) {
-        final lanes = busy.keys.map(_lane).toSet();
+        final lanes = inFlight.keys.map(_lane).toSet();
         final next = _entries.where((entry) => entry.error == null && entry.sent == null && lanes.add(_lane(entry)));
         for (final entry in next.where((entry) => entry.isAccepted).toList()) {
-          if (busy.length >= atATime) break;
-          if (entry.needsUpload && busy.keys.where((other) => other.needsUpload).length >= _maxUploads) continue;
-          busy[entry] = connection.life.supervise(Transmission(_engine, session, entry).run()).whenComplete(() {
-            busy.remove(entry);
+          if (inFlight.length >= batchSize) break;
+          if (entry.needsUpload && inFlight.keys.where((other) => other.needsUpload).length >= _maxUploads) continue;
+          inFlight[entry] = connection.scope.supervise(Transmission(_engine, session, entry).run()).whenComplete(() {
+            inFlight.remove(entry);
             _engine.signal();
           });
         }
-        await connection.life.wait(_engine.nextChange);
+        await connection.scope.wait(_engine.nextChange);
       }
     } finally {
-      await Future.wait(busy.values);
+      await Future.wait(inFlight.values);
       for (final entry in _entries) {
         entry.sent = null;
       }
     }
   }
 
-  Future<(Entry, Future<Json>)> _accept(Json json, List<LocalFile> files, Future<void>? earlier) =>
-      _engine.turns.hold(() async {
+  Future<(OutboxEntry, Future<Json>)> _accept(Json json, List<LocalFile> files, Future<void>? earlier) =>
+      _engine.access.withStore(() async {
         checkMessage(json.object('fields'), _engine.limits, files.length);
-        final (previous, admitted) = (_admission, Completer<void>());
-        _admission = admitted.future;
+        final (previous, admitted) = (_enqueueLock, Completer<void>());
+        _enqueueLock = admitted.future;
         try {
           await previous;
           // Make room by dropping a failed change, since the application may never discard those.
@@ -183,7 +183,10 @@ final class Outbox {
                 );
           if (failed != null) await discard(failed.clientId);
           if (files.isNotEmpty) {
-            json['local_files'] = await _cache.copies.add(files, sizeOf(_entries.expand((entry) => entry.localFiles)));
+            json['local_files'] = await _cache.stagedFiles.add(
+              files,
+              sizeOf(_entries.expand((entry) => entry.localFiles)),
+            );
           }
         } finally {
           admitted.complete();
@@ -191,26 +194,26 @@ final class Outbox {
         return _commit(_cache.newEntry(json)..earlier = earlier);
       });
 
-  Future<(Entry, Future<Json>)> _commit(Entry entry) async {
+  Future<(OutboxEntry, Future<Json>)> _commit(OutboxEntry entry) async {
     // If the message will be transmitted at once, set `tried_ms` now to save a second commit.
-    final isNext = _engine.link.session != null && _entries.every((other) => other.sent != null);
-    if (isNext && entry.isSend && !entry.needsUpload) entry.triedMs = _cache.now;
+    final isNext = _engine.connections.session != null && _entries.every((other) => other.sent != null);
+    if (isNext && entry.isSend && !entry.needsUpload) entry.firstAttemptMs = _cache.now;
     final result = _result(entry);
     try {
       await _cache.write(() => _cache.save(entry));
     } on RoostException {
       _results.remove(entry.clientId);
-      await _cache.copies.remove(entry.localFiles);
-      await attempt(_cache.write(() => _cache.dequeue(entry.clientId)));
+      await _cache.stagedFiles.remove(entry.localFiles);
+      await succeeds(_cache.write(() => _cache.dequeue(entry.clientId)));
       rethrow;
     }
     return (entry..isAccepted = true, result);
   }
 
-  Future<Json> _result(Entry entry) => (_results[entry.clientId] ??= Completer()).future..ignore();
+  Future<Json> _result(OutboxEntry entry) => (_results[entry.clientId] ??= Completer()).future..ignore();
 
-  (String?, String?) _lane(Entry entry) {
-    final peer = entry.to ?? _cache.rows[entry.conversation]?.peer;
+  (String?, String?) _lane(OutboxEntry entry) {
+    final peer = entry.to ?? _cache.conversations[entry.conversation]?.peer;
     return (peer, peer == null ? entry.conversation : null);
   }
 }

@@ -11,7 +11,7 @@ import 'wire.dart';
 const infinity = (1 << 53) - 1;
 const pageSize = 50;
 const maxReceiptMembers = 20;
-const ranksPerMs = 1024;
+const sortKeysPerMs = 1024;
 const _undeliveredMs = 30 * Duration.millisecondsPerDay;
 
 void markRead(Json summary, int seq) {
@@ -19,13 +19,15 @@ void markRead(Json summary, int seq) {
   if (seq >= summary.integer('tail')) summary.addAll({'unread': 0, 'mentions': 0});
 }
 
-/// A conversation's record: the server's summary, and the state of its cached messages.
+/// A cached conversation (a "row" in docs/clients.md): the server's summary, and the state of its cached messages.
 ///
-/// Messages from [from] up are complete and current. Those below [floor] may be separated from newer ones by a gap.
-/// Those up to [keptTo] may exist only on this device, since `until_delivered` retention deletes the server's copy.
-/// [rank] orders the list. [reviewAt] and [purgeAt] are when expiry next changes the summary and the stored messages.
-final class Row {
-  Row(this.key, Json json)
+/// Messages from [validFrom] up are complete and current. Those below [floor] may be separated from newer ones by a
+/// gap. Those up to [retainedUpTo] may exist only on this device, since `until_delivered` retention deletes the
+/// server's copy. [sortKey] orders the list. [refreshAt] and [purgeAt] are when expiry next changes the summary and the
+/// stored messages.
+/// `validFrom`, `retainedUpTo`, `sortKey` and `refreshAt` are stored as `from`, `kept_to`, `rank` and `review_at`.
+final class ConversationRecord {
+  ConversationRecord(this.key, Json json)
     : id = json.string('id'),
       _source = json['summary'] as Json?,
       peer = json['peer'] as String?,
@@ -36,29 +38,29 @@ final class Row {
       openedAt = json.integer('opened_at', 0),
       floor = json.integer('floor', 0),
       applied = json.integer('applied', 0),
-      from = json.integer('from', infinity),
-      keptTo = json.integer('kept_to', 0),
-      rank = json.integer('rank', 0),
-      unsentRead = json.integer('unsent_read', 0),
-      reviewAt = json.integer('review_at', infinity),
+      validFrom = json.integer('from', infinity),
+      retainedUpTo = json.integer('kept_to', 0),
+      sortKey = json.integer('rank', 0),
+      pendingReadSeq = json.integer('unsent_read', 0),
+      refreshAt = json.integer('review_at', infinity),
       purgeAt = json.integer('purge_at', infinity);
 
   final int key;
   final String id;
-  final refresh = Throttle();
+  final refresh = Cooldown();
   final windows = <Window>[];
   Map<String, int> reads;
   Json? _source;
   Conversation? _parsed;
   String? peer;
   bool isStale, hasGap;
-  int applied, from, keptTo, rank, unsentRead, reviewAt, purgeAt, bytes, openedAt, floor;
+  int applied, validFrom, retainedUpTo, sortKey, pendingReadSeq, refreshAt, purgeAt, bytes, openedAt, floor;
 
   /// The size of the messages that the last eviction could not delete.
-  var unevictable = 0;
+  var unevictableBytes = 0;
 
   /// Whether the members' read positions in [reads] were fetched on this connection.
-  var hasCurrentReads = false;
+  var hasFreshReceipts = false;
 
   /// The server's summary, parsed lazily. The getters below read the JSON directly, to avoid parsing for every queue
   /// item.
@@ -74,26 +76,26 @@ final class Row {
   bool get hasReceipts => (_source?.integer('member_count') ?? 0) <= maxReceiptMembers;
 
   /// The users whose names the list shows.
-  List<String> get people => [?peer, ?last?.string('sender')];
+  List<String> get displayedUsers => [?peer, ?last?.string('sender')];
 
   /// Whether an acknowledgement would let the server delete `until_delivered` messages that this device has not
   /// fetched.
-  bool get lacksUndelivered => keptTo == infinity && from > 1;
+  bool get needsBackfill => retainedUpTo == infinity && validFrom > 1;
 
-  void keepAll() {
-    keptTo = infinity;
+  void retainAll() {
+    retainedUpTo = infinity;
     bytes = 0;
   }
 
   /// Marks the messages below [seq] as outdated, so that they are fetched again.
-  void outdate([int seq = infinity]) {
-    from = max(from, seq);
+  void invalidate([int seq = infinity]) {
+    validFrom = max(validFrom, seq);
     for (final window in windows) {
-      window.outdate(seq);
+      window.invalidate(seq);
     }
   }
 
-  void raiseRead(String user, int seq) {
+  void advanceReadPosition(String user, int seq) {
     if (hasReceipts) reads[user] = max(seq, reads[user] ?? 0);
   }
 
@@ -110,15 +112,15 @@ final class Row {
 
   /// The summary for display, with [shownLast] as its last message and the pending read position applied.
   Conversation? shown(Json? shownLast) {
-    if (shownLast == last && unsentRead == 0) return summary;
+    if (shownLast == last && pendingReadSeq == 0) return summary;
     final json = {...?_source, 'last': shownLast};
-    if (unsentRead > 0) markRead(json, unsentRead);
+    if (pendingReadSeq > 0) markRead(json, pendingReadSeq);
     return Conversation.fromJson(json);
   }
 
   int expiry(Message message) {
-    final isKept = message.seq <= keptTo && message.expiresAtMs == message.atMs + _undeliveredMs;
-    return min(isKept ? infinity : message.expiresAtMs ?? infinity, message.atMs + (ttlMs ?? infinity));
+    final isRetained = message.seq <= retainedUpTo && message.expiresAtMs == message.atMs + _undeliveredMs;
+    return min(isRetained ? infinity : message.expiresAtMs ?? infinity, message.atMs + (ttlMs ?? infinity));
   }
 
   Json toJson() => {
@@ -132,25 +134,25 @@ final class Row {
     'opened_at': openedAt,
     'floor': floor,
     'applied': applied,
-    'from': from,
-    'kept_to': keptTo,
-    'rank': rank,
-    'unsent_read': unsentRead,
-    'review_at': reviewAt,
+    'from': validFrom,
+    'kept_to': retainedUpTo,
+    'rank': sortKey,
+    'unsent_read': pendingReadSeq,
+    'review_at': refreshAt,
     'purge_at': purgeAt,
   };
 }
 
 /// A pending write in the outbox.
-final class Entry {
-  Entry(this.key, Json json)
+final class OutboxEntry {
+  OutboxEntry(this.key, Json json)
     : fields = json.object('fields'),
       operation = json['operation'] as String? ?? 'send',
       clientId = json['id'] as String? ?? json.object('fields').string('client_id'),
       localFiles = json.list('local_files'),
       uploaded = json.list('uploaded'),
       atMs = json.integer('at_ms'),
-      triedMs = json['tried_ms'] as int?,
+      firstAttemptMs = json['tried_ms'] as int?,
       error = json['error'] == null ? null : RoostException.fromJson(json.object('error'));
 
   final int key;
@@ -161,7 +163,7 @@ final class Entry {
 
   /// The IDs of [localFiles] at the server.
   List<String> uploaded;
-  int? triedMs;
+  int? firstAttemptMs;
   RoostException? error;
 
   /// False until its first commit has succeeded.
@@ -171,7 +173,7 @@ final class Entry {
   Sent? sent;
 
   /// Ending this cancels the entry's uploads.
-  Lifetime? transfer;
+  CancelScope? transfer;
 
   /// The earlier calls in the same conversation, which must finish first.
   Future<void>? earlier;
@@ -190,7 +192,7 @@ final class Entry {
     if (localFiles.isNotEmpty) ...{'local_files': localFiles, 'uploaded': uploaded},
     'fields': fields,
     'at_ms': atMs,
-    'tried_ms': ?triedMs,
+    'tried_ms': ?firstAttemptMs,
     if (error case final error?) 'error': {'code': error.code, 'message': error.message},
   };
 }
@@ -207,7 +209,7 @@ final class Meta {
       replayAfter = json['replay_after'] as int?,
       logoutKey = json['logout_key'] as String?,
       ownerSince = json['owner_since'] as int?,
-      turn = json['turn'] as String?,
+      writerId = json['turn'] as String?,
       after = json['after'] as int?,
       mark = json['mark'] as String?,
       applied = json.integer('applied', 0);
@@ -219,7 +221,7 @@ final class Meta {
   int clockOffset, applied;
   bool isListStale, hasSkipped;
   int? after, replayAfter, ownerSince;
-  String? mark, logoutKey, turn;
+  String? mark, logoutKey, writerId;
 
   /// Counts invalidations of the conversation list, to detect one that happens while the list is being fetched.
   var listChanges = 0;
@@ -245,7 +247,7 @@ final class Meta {
     'replay_after': ?replayAfter,
     'logout_key': ?logoutKey,
     'owner_since': ?ownerSince,
-    'turn': ?turn,
+    'turn': ?writerId,
     'after': ?after,
     'mark': ?mark,
     'applied': applied,

@@ -19,7 +19,7 @@ final class Summary {
 
   /// Older nodes report neither `active_at_ms` nor `stale_at_ms`.
   bool get hasTimes => json['active_at_ms'] != null;
-  int get rank => json.integer('active_at_ms', value.last?.atMs ?? 0) * ranksPerMs;
+  int get sortKey => json.integer('active_at_ms', value.last?.atMs ?? 0) * sortKeysPerMs;
 }
 
 /// A response of `history`.
@@ -42,132 +42,136 @@ final class Page {
 /// Merges server responses (conversation summaries and history pages) into the cache, and purges expired messages. All
 /// writes here run inside a transaction. See "Reading rows" and "Reading pages" in docs/clients.md.
 extension Responses on Cache {
-  void takeList(List<Summary> list, int nodeTime) {
-    Row? below;
+  void mergeList(List<Summary> list, int nodeTime) {
+    ConversationRecord? below;
     for (final summary in list.reversed) {
-      final row = takeSummary(summary, nodeTime);
-      final least = below == null ? 0 : below.rank + (row.id.compareTo(below.id) < 0 ? 0 : 1);
-      if (!summary.hasTimes) row.rank = max(summary.rank, least);
-      below = row;
+      final conv = mergeSummary(summary, nodeTime);
+      final minSortKey = below == null ? 0 : below.sortKey + (conv.id.compareTo(below.id) < 0 ? 0 : 1);
+      if (!summary.hasTimes) conv.sortKey = max(summary.sortKey, minSortKey);
+      below = conv;
     }
   }
 
-  Row takeSummary(Summary summary, int nodeTime) {
+  ConversationRecord mergeSummary(Summary summary, int nodeTime) {
     final Conversation(:id, :tail, :last, :retention) = summary.value;
-    final row = change(id);
-    final old = row.summary;
-    row
+    final conv = markDirty(id);
+    final old = conv.summary;
+    conv
       ..replace(summary.json)
       ..isStale = false
-      ..refresh.hold()
+      ..refresh.start()
       ..applied = summary.applied
       ..peer = summary.value.peer
-      ..rank = summary.hasTimes ? summary.rank : max(row.rank, old == null ? nodeTime * ranksPerMs : summary.rank);
-    delete(row, 1, row.clearedTo);
-    delete(row, tail + 1, infinity);
-    row.keptTo = min(row.keptTo, tail);
-    keepDelivered([summary]);
+      ..sortKey = summary.hasTimes
+          ? summary.sortKey
+          : max(conv.sortKey, old == null ? nodeTime * sortKeysPerMs : summary.sortKey);
+    delete(conv, 1, conv.clearedTo);
+    delete(conv, tail + 1, infinity);
+    conv.retainedUpTo = min(conv.retainedUpTo, tail);
+    retainDelivered([summary]);
     // The server has deleted the messages after its last visible one, and no history page would cover that range.
-    final gone = max(row.keptTo, last?.seq ?? 0) + 1;
-    if (messages(row, gone, tail).any((one) => one['thread'] != null)) row.outdate();
-    delete(row, gone, tail);
-    if (row.hasGap) _closeGap(row, last?.seq ?? tail);
-    if (!row.hasReceipts) row.reads.clear();
-    row.from = min(row.from, last?.seq ?? 0);
-    if (last != null) put(row, summary.json.object('last'));
-    if ((old?.retention ?? Retention.forever) != retention) row.purgeAt = 0;
-    _review(row, summary, nodeTime);
-    return row;
+    final deleted = max(conv.retainedUpTo, last?.seq ?? 0) + 1;
+    if (messages(conv, deleted, tail).any((one) => one['thread'] != null)) conv.invalidate();
+    delete(conv, deleted, tail);
+    if (conv.hasGap) _closeGap(conv, last?.seq ?? tail);
+    if (!conv.hasReceipts) conv.reads.clear();
+    conv.validFrom = min(conv.validFrom, last?.seq ?? 0);
+    if (last != null) put(conv, summary.json.object('last'));
+    if ((old?.retention ?? Retention.forever) != retention) conv.purgeAt = 0;
+    _recountUnread(conv, summary, nodeTime);
+    return conv;
   }
 
-  /// Protects the messages that the server deletes on delivery, by raising `keptTo`. This is saved with the row's next
-  /// change.
-  void keepDelivered(List<Summary> summaries) {
+  /// Protects the messages that the server deletes on delivery, by raising `retainedUpTo`. This is saved with the
+  /// conversation's next change.
+  void retainDelivered(List<Summary> summaries) {
     for (final one in summaries) {
-      final row = rows[one.value.id];
-      if (row == null) continue;
-      one.value.retention == Retention.untilDelivered ? row.keepAll() : keep(row, one.json.integer('delivered_to', 0));
+      final conv = conversations[one.value.id];
+      if (conv == null) continue;
+      one.value.retention == Retention.untilDelivered
+          ? conv.retainAll()
+          : retainUpTo(conv, one.json.integer('delivered_to', 0));
     }
   }
 
-  /// The stored messages that [takePage] would delete.
+  /// The stored messages that [mergePage] would delete.
   List<int> missingFrom(Page page) {
-    final (row, seqs) = (page.request.row, page.messages.map((one) => one['seq']).toSet());
-    final stored = messages(row, max(page.span.first, row.keptTo + 1), page.span.last, page.request.thread);
+    final (conv, seqs) = (page.request.conv, page.messages.map((one) => one['seq']).toSet());
+    final stored = messages(conv, max(page.span.first, conv.retainedUpTo + 1), page.span.last, page.request.thread);
     return stored.map((one) => one.integer('seq')).where((seq) => !seqs.contains(seq)).toList();
   }
 
-  void takePage(Page page) {
-    final (row, span) = (change(page.request.row.id), page.span);
-    final readers = row.windows.where((window) => window.lacking == page.request).toList();
-    final adjoins = page.request.thread == null && span.last + 1 >= row.from;
+  void mergePage(Page page) {
+    final (conv, span) = (markDirty(page.request.conv.id), page.span);
+    final waitingWindows = conv.windows.where((window) => window.missingPage == page.request).toList();
+    final isContiguous = page.request.thread == null && span.last + 1 >= conv.validFrom;
     for (final seq in missingFrom(page)) {
-      delete(row, seq, seq);
+      delete(conv, seq, seq);
     }
     for (final json in page.messages) {
       final seq = json.integer('seq');
-      if (!adjoins && seq < row.from && keys(row, seq, seq).isEmpty) row.floor = max(row.floor, seq + 1);
-      put(row, json);
+      if (!isContiguous && seq < conv.validFrom && keys(conv, seq, seq).isEmpty) conv.floor = max(conv.floor, seq + 1);
+      put(conv, json);
     }
-    for (final window in readers) {
-      window.cover(span);
+    for (final window in waitingWindows) {
+      window.markFetched(span);
     }
-    if (!adjoins) return;
+    if (!isContiguous) return;
     // The unread messages that only this device has must be counted again.
-    if (row.lacksUndelivered && span.first <= 1 && (row.summary?.unread ?? 0) > 0) row.isStale = true;
-    row.from = min(row.from, span.first);
-    row.floor = min(row.floor, row.from);
+    if (conv.needsBackfill && span.first <= 1 && (conv.summary?.unread ?? 0) > 0) conv.isStale = true;
+    conv.validFrom = min(conv.validFrom, span.first);
+    conv.floor = min(conv.floor, conv.validFrom);
   }
 
-  void purge(Row row, int nodeTime) {
+  void purge(ConversationRecord conv, int nodeTime) {
     var (next, earliest) = (infinity, nodeTime);
-    for (final message in messages(row).map(Message.fromJson)) {
-      if (row.expiry(message) <= nodeTime) {
-        delete(row, message.seq, message.seq);
-        if (message.thread != null) row.outdate(message.seq);
+    for (final message in messages(conv).map(Message.fromJson)) {
+      if (conv.expiry(message) <= nodeTime) {
+        delete(conv, message.seq, message.seq);
+        if (message.thread != null) conv.invalidate(message.seq);
       } else {
-        next = min(next, row.expiry(message));
+        next = min(next, conv.expiry(message));
         earliest += _purgePauseMsPerMessage;
       }
     }
-    row.purgeAt = max(next, earliest);
+    conv.purgeAt = max(next, earliest);
   }
 
   /// Drops the outdated messages after skipping a backlog, since a skipped item may have recalled any of them.
-  void _closeGap(Row row, int newest) {
-    delete(row, row.keptTo + 1, row.from - 1);
-    row
+  void _closeGap(ConversationRecord conv, int newest) {
+    delete(conv, conv.retainedUpTo + 1, conv.validFrom - 1);
+    conv
       ..hasGap = false
-      ..floor = min(row.from, newest);
-    for (final window in row.windows) {
+      ..floor = min(conv.validFrom, newest);
+    for (final window in conv.windows) {
       window.restart();
     }
   }
 
   /// Corrects the summary's counts and last message for the messages that only this device has, and schedules a refresh
   /// for when expiry next changes the summary.
-  void _review(Row row, Summary reported, int nodeTime) {
+  void _recountUnread(ConversationRecord conv, Summary reported, int nodeTime) {
     final summary = reported.value;
-    final stored = row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < infinity) ? messages(row) : <Json>[];
+    final stored = conv.retainedUpTo > 0 || (!reported.hasTimes && conv.purgeAt < infinity) ? messages(conv) : <Json>[];
     final unread = stored
         .map(Message.fromJson)
         .takeWhile((one) => one.seq > summary.read)
-        .where((one) => row.expiry(one) > nodeTime && one.sender != user && !one.silent && (!one.system || one.notify))
-        .map((one) => (expiry: row.expiry(one), isMention: one.mentions.contains(user)))
+        .where((one) => conv.expiry(one) > nodeTime && one.sender != user && !one.silent && (!one.system || one.notify))
+        .map((one) => (expiry: conv.expiry(one), isMention: one.mentions.contains(user)))
         .toList();
-    if (row.keptTo > 0) {
-      row.edit()?.addAll({
+    if (conv.retainedUpTo > 0) {
+      conv.edit()?.addAll({
         'unread': max(summary.unread, unread.length),
         'mentions': max(summary.mentions, unread.where((one) => one.isMention).length),
-        'last': stored.where((json) => row.expiry(Message.fromJson(json)) > nodeTime).firstOrNull,
+        'last': stored.where((json) => conv.expiry(Message.fromJson(json)) > nodeTime).firstOrNull,
       });
     }
-    row.reviewAt = [
+    conv.refreshAt = [
       ...unread.map((one) => one.expiry),
-      if (row.summary?.last case final last?) row.expiry(last),
+      if (conv.summary?.last case final last?) conv.expiry(last),
       ?summary.mutedUntilMs,
       max(nodeTime + 1, reported.json.integer('stale_at_ms', infinity)),
-      if (!reported.hasTimes && row.ttlMs != null && summary.unread > unread.length)
+      if (!reported.hasTimes && conv.ttlMs != null && summary.unread > unread.length)
         nodeTime + Duration.millisecondsPerMinute,
     ].where((end) => end > nodeTime).fold(infinity, min);
   }

@@ -4,7 +4,6 @@ import 'dart:io';
 
 import 'cache.dart';
 import 'checks.dart';
-import 'copies.dart';
 import 'engine.dart';
 import 'exception.dart';
 import 'file_store.dart';
@@ -12,9 +11,10 @@ import 'files.dart';
 import 'history.dart';
 import 'http.dart';
 import 'json.dart';
-import 'logouts.dart';
 import 'model.dart';
+import 'pending_logouts.dart';
 import 'records.dart';
+import 'staged_files.dart';
 import 'store.dart';
 import 'timing.dart';
 import 'value_stream.dart';
@@ -32,8 +32,8 @@ final class Roost {
   /// Opens the store, and starts to connect. It needs no network.
   ///
   /// Each of [nodes] is `host:port` or a URL, such as `https://chat.example.com`. [token] fetches the user's token from
-  /// your backend, at first and whenever a node refuses the last one. [device] is the ID for a new store, and random by
-  /// default. [inBackground] starts as after [background]. [httpClient] is for your own certificates or proxy.
+  /// your backend, initially and whenever a node rejects the last one. [device] is the ID for a new store, and random
+  /// by default. [inBackground] starts as after [background]. [httpClient] is for your own certificates or proxy.
   ///
   /// [cacheBytes] limits the stored messages that the server also has. With your own [Store], pass a [storePath] for this
   /// user: local files and unfinished logouts are kept beside it.
@@ -51,12 +51,12 @@ final class Roost {
     if (![user, ?device].every(isId)) throw ArgumentError('user and device must have 1 to 64 bytes');
     RangeError.checkNotNegative(cacheBytes, 'cacheBytes');
     final path = store is FileStore ? store.path : storePath;
-    final copies = Copies(path, isTemporary: store is MemoryStore);
+    final stagedFiles = StagedFiles(path, isTemporary: store is MemoryStore);
     final (http, cache) = (
       Http(nodes, httpClient, token),
-      Cache(store, user, device ?? randomId(), copies, cacheBytes),
+      Cache(store, user, device ?? randomId(), stagedFiles, cacheBytes),
     );
-    final logouts = Logouts(path == null ? null : File(path).parent, httpClient);
+    final logouts = PendingLogouts(path == null ? null : File(path).parent, httpClient);
     try {
       await cache.open();
       return Roost._(Engine(http, cache, logouts, lockOf(store), isInBackground: inBackground));
@@ -69,7 +69,7 @@ final class Roost {
   /// Sends the pending offline logouts of the stores in [folder], and returns whether none is left. Every open client
   /// does this automatically, so call it only while nobody is signed in.
   static Future<bool> finishLogouts(Directory folder, {HttpClient? httpClient}) =>
-      Logouts(folder, httpClient).send(Lifetime(), [], (_) => true).onError<RoostException>((_, _) => false);
+      PendingLogouts(folder, httpClient).send(CancelScope(), [], (_) => true).onError<RoostException>((_, _) => false);
 
   /// The user's ID.
   String get user => _engine.cache.user;
@@ -81,10 +81,10 @@ final class Roost {
   StoreLoss? get storeLoss => _engine.cache.loss;
 
   /// The state of the connection.
-  ValueStream<Status> get status => _engine.link.status;
+  ValueStream<Status> get status => _engine.connections.status;
 
   /// Whether the conversation list may be behind the server. Always true while offline.
-  ValueStream<bool> get isCatchingUp => _engine.link.isCatchingUp;
+  ValueStream<bool> get isCatchingUp => _engine.connections.isCatchingUp;
 
   /// Pinned conversations first, and then the most recently active. Hidden ones are omitted.
   ValueStream<List<Conversation>> get conversations => _engine.views.conversations;
@@ -103,12 +103,12 @@ final class Roost {
   Stream<RoostEvent> get events => _engine.events.stream;
 
   /// Who is typing, by conversation.
-  ValueStream<Map<String, Set<String>>> get typing => _engine.live.typing;
+  ValueStream<Map<String, Set<String>>> get typing => _engine.ephemeral.typing;
 
   /// The connected devices of each user in [watch], as last known.
-  ValueStream<Map<String, Set<String>>> get presence => _engine.live.presence;
+  ValueStream<Map<String, Set<String>>> get presence => _engine.ephemeral.presence;
 
-  /// The profiles of the list's peers and last senders, also offline, and of the users in [watch].
+  /// The profiles of the list's peers and last senders, even offline, and of the users in [watch].
   ValueStream<Map<String, Profile>> get profiles => _engine.views.profiles;
 
   /// Opens a [conversation], or the direct one with the user [to], from the store.
@@ -130,7 +130,8 @@ final class Roost {
     return OpenHistory(_engine, to, conversation, window);
   }
 
-  /// Sends a message to a [conversation] or the user [to]. It completes once the message is in the outbox, also offline.
+  /// Sends a message to a [conversation] or the user [to]. It completes once the message is in the outbox, even
+  /// offline.
   ///
   /// [bytes] is a binary body, instead of [body]. [files] come from [upload]. With [keepUnread], a reply in a [thread]
   /// leaves earlier messages unread. [localFiles] are copied into the outbox, which uploads them. A [streaming] message
@@ -177,27 +178,27 @@ final class Roost {
   }
 
   /// Sends a failed message again. An `unconfirmed` one may then be stored twice, and a `restored` one is refused.
-  Future<Delivery> retry(String clientId) => _engine.turns.hold(() => _engine.outbox.retry(clientId));
+  Future<Delivery> retry(String clientId) => _engine.access.withStore(() => _engine.outbox.retry(clientId));
 
   /// Removes a message that failed or was never transmitted. Returns false for any other.
-  Future<bool> discard(String clientId) => _engine.turns.hold(() => _engine.outbox.discard(clientId));
+  Future<bool> discard(String clientId) => _engine.access.withStore(() => _engine.outbox.discard(clientId));
 
-  /// Marks a conversation as read up to [seq]. It completes once that is stored on the device, also offline.
-  Future<void> read(String conversation, int seq) => _engine.turns.hold(() async {
+  /// Marks a conversation as read up to [seq]. It completes once that is stored on the device, even offline.
+  Future<void> read(String conversation, int seq) => _engine.access.withStore(() async {
     if (!isId(conversation)) throw ArgumentError.value(conversation, 'conversation');
     final cache = _engine.cache;
-    final (row, summary) = (cache.rows[conversation], cache.rows[conversation]?.summary);
-    if (seq <= (row?.unsentRead ?? 0) || (summary != null && seq <= summary.read && !summary.markedUnread)) return;
-    await cache.write(() => cache.change(conversation).unsentRead = seq);
+    final (conv, summary) = (cache.conversations[conversation], cache.conversations[conversation]?.summary);
+    if (seq <= (conv?.pendingReadSeq ?? 0) || (summary != null && seq <= summary.read && !summary.markedUnread)) return;
+    await cache.write(() => cache.markDirty(conversation).pendingReadSeq = seq);
   });
 
   /// Tells the other members that the user is typing. Call it at each keystroke.
-  void sendTyping(String conversation) => _engine.live.sendTyping(conversation);
+  void sendTyping(String conversation) => _engine.ephemeral.sendTyping(conversation);
 
   /// Keeps [presence] and [profiles] current for up to 1,000 users, instead of the previous ones.
   void watch(Set<String> users) {
     if (users.length > 1000 || !users.every(isId)) throw ArgumentError('watch takes up to 1,000 IDs of 1 to 64 bytes');
-    _engine.live.watched = users.toList();
+    _engine.ephemeral.watched = users.toList();
     _engine.signal();
   }
 
@@ -225,12 +226,13 @@ final class Roost {
       'duration_ms': ?duration?.inMilliseconds,
       'thumbnail': ?thumbnail?.id,
     };
-    return _transfer(cancel, (life) => Upload(_engine.http, life, metadata).run(file, onProgress));
+    return _transfer(cancel, (scope) => Upload(_engine.http, scope, metadata).run(file, onProgress));
   }
 
   /// Downloads a file to [target], which appears once it is complete. It continues through outages, until [cancel] completes.
   ///
-  /// Say where the user sees the file: in a message ([conversation] and [seq]), or as the picture of a [conversation] or [profile].
+  /// Pass the context that grants access to the file: a message ([conversation] and [seq]), or the picture of a
+  /// [conversation] or [profile].
   Future<void> download(
     String id,
     File target, {
@@ -250,7 +252,7 @@ final class Roost {
         'thumbnail': '$thumbnail',
       },
     );
-    return _transfer(cancel, (life) => downloadFile(_engine.http, life, path, target, onProgress));
+    return _transfer(cancel, (scope) => downloadFile(_engine.http, scope, path, target, onProgress));
   }
 
   /// A URL for an image loader or player, which needs no token for at least five minutes. See [download] for the arguments.
@@ -269,18 +271,19 @@ final class Roost {
       'profile': ?profile,
       'thumbnail': thumbnail,
     };
-    return _transfer(cancel, (life) => _engine.fileUrls.get(life, file));
+    return _transfer(cancel, (scope) => _engine.fileUrls.get(scope, file));
   }
 
   /// Performs any operation of the protocol, with retries, and returns its `ok`.
   ///
-  /// `edit`, `recall`, `react` and `leave` go through the outbox. Any other does not outlast the process.
+  /// `edit`, `recall`, `react` and `leave` go through the outbox. Any other does not survive a restart.
   Future<Json> call(String operation, [Json fields = const {}]) async {
     if (const {'connect', 'ack', 'id'}.contains(operation)) throw ArgumentError('$operation is reserved for the SDK');
     return _engine.call(operation, requestFields(operation, fields));
   }
 
-  /// Sends the outbox and catches up, also in the background. After [timeout] it fails with `timeout`, and keeps its progress.
+  /// Sends the outbox and catches up, even in the background. After [timeout] it fails with `timeout`, and keeps its
+  /// progress.
   Future<void> sync({Duration timeout = const Duration(seconds: 25)}) => _engine.sync(timeout);
 
   /// Enters background mode, in which new messages cause push notifications. Once nothing is left to send, the client
@@ -293,25 +296,25 @@ final class Roost {
   /// Connects at once, and stays connected.
   void foreground() {
     _engine.isInBackground = false;
-    _engine.link.reclaim();
+    _engine.connections.reclaim();
   }
 
   /// Call it when the network changes: dead connections and transfers are replaced at once. It also works in the background.
-  void reconnect() => _engine.link.wake();
+  void reconnect() => _engine.connections.wake();
 
   /// Closes the client and its streams. The next client that opens this store sends what is left in the outbox.
   Future<void> close() => _engine.close();
 
-  /// Ends the client, erases the store with its outbox, and removes the device with its push token.
+  /// Closes the client, erases the store with its outbox, and removes the device with its push token.
   ///
   /// Returns whether a node removed the token within five seconds. If not, the next client in the store's folder does.
   Future<bool> logout() => _engine.logout();
 
-  Future<T> _transfer<T>(Future<void>? cancel, Future<T> Function(Lifetime) action) {
-    final life = Lifetime(_engine.life);
-    void end() => life.end(const RoostException('cancelled', 'the transfer was cancelled'));
+  Future<T> _transfer<T>(Future<void>? cancel, Future<T> Function(CancelScope) action) {
+    final scope = CancelScope(_engine.scope);
+    void end() => scope.end(const RoostException('cancelled', 'the transfer was cancelled'));
     cancel?.whenComplete(end).ignore();
-    return action(life).whenComplete(end);
+    return action(scope).whenComplete(end);
   }
 
   void _checkTarget(String? to, String? conversation) {

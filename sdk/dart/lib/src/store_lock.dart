@@ -15,25 +15,25 @@ final class StoreLock {
   var wasContended = false;
 
   bool get isHeld => _held != null;
-  bool get isWanted => _isLocked('wanted');
+  bool get isHandoverRequested => _isLocked('wanted');
 
   set isInForeground(bool value) {
     if (!value) _foreground?.release();
     _foreground = value ? _foreground ?? ExclusiveLock.acquire('$_path.foreground') : null;
   }
 
-  /// Takes the lock, or throws `store_locked`. With [ask], it requests a handover from a background holder, and waits
-  /// for that.
-  Future<void> acquire({required bool ask}) async {
-    final (limit, grace) = (Throttle()..hold(10000), Throttle()..hold(300));
+  /// Takes the lock, or throws `store_locked`. With [requestHandover], it requests a handover from a background holder,
+  /// and waits for that.
+  Future<void> acquire({required bool requestHandover}) async {
+    final (deadline, grace) = (Cooldown()..start(10000), Cooldown()..start(300));
     ExclusiveLock? request;
     // Probing creates both files. Do that now, since the disk may be full later.
     ['wanted', 'foreground'].forEach(_isLocked);
     try {
       wasContended = false;
       while ((_held ??= ExclusiveLock.acquire('$_path.lock')) == null) {
-        if (!_isLocked('foreground')) grace.hold(300);
-        if (!ask || limit.isOpen || grace.isOpen) throw lockedError;
+        if (!_isLocked('foreground')) grace.start(300);
+        if (!requestHandover || deadline.hasElapsed || grace.hasElapsed) throw lockedError;
         wasContended = true;
         request ??= ExclusiveLock.acquire('$_path.wanted');
         await Future<void>.delayed(const Duration(milliseconds: 25));

@@ -11,18 +11,18 @@ int backoffMs(int round, RoostException error) {
   return max(error.retryAfterMs, half + random.nextInt(half));
 }
 
-/// A cooldown timer: after [hold], [isOpen] is false for the given time.
-final class Throttle {
-  var _opensAt = 0;
+/// A cooldown timer: after [start], [hasElapsed] is false for the given time.
+final class Cooldown {
+  var _endsAt = 0;
 
-  bool get isOpen => _clock.elapsedMilliseconds >= _opensAt;
+  bool get hasElapsed => _clock.elapsedMilliseconds >= _endsAt;
 
-  void hold([int ms = 1000]) => _opensAt = _clock.elapsedMilliseconds + ms;
+  void start([int ms = 1000]) => _endsAt = _clock.elapsedMilliseconds + ms;
 }
 
 /// A cancellation scope. When it ends, every pending [wait] throws, and its child scopes end too.
-final class Lifetime {
-  Lifetime([Lifetime? parent]) {
+final class CancelScope {
+  CancelScope([CancelScope? parent]) {
     final detach = parent?.onEnd(end);
     onEnd((_) => detach?.call());
   }
@@ -32,15 +32,15 @@ final class Lifetime {
 
   void end(Object error) {
     if (reason != null) return;
-    final why = reason = asRoost(error);
+    final cause = reason = asRoost(error);
     for (final listener in _listeners.toList()) {
-      listener(why);
+      listener(cause);
     }
     _listeners.clear();
   }
 
   void check() {
-    if (reason case final why?) throw why;
+    if (reason case final cause?) throw cause;
   }
 
   /// Calls [listener] when the scope ends. Returns a function that removes the listener.
@@ -58,7 +58,7 @@ final class Lifetime {
     final detach = onEnd(fail);
     final timer = timeoutMs == null
         ? null
-        : Timer(Duration(milliseconds: timeoutMs), () => fail(lost('no response in time')));
+        : Timer(Duration(milliseconds: timeoutMs), () => fail(connectionLost('no response in time')));
     future.then((value) => result.isCompleted ? null : result.complete(value), onError: fail);
     return result.future.whenComplete(() {
       detach();
@@ -71,24 +71,24 @@ final class Lifetime {
     return wait(done.future).whenComplete(Timer(Duration(milliseconds: ms), done.complete).cancel);
   }
 
-  /// Sleeps until [alarm] completes, and if [timed], for at most [ms].
-  Future<void> nap(int ms, Future<void> alarm, {bool timed = true}) async {
-    await attempt(wait(alarm, timeoutMs: timed ? ms : null));
+  /// Sleeps until [wakeUp] completes, and if [timed], for at most [ms].
+  Future<void> sleepUntil(int ms, Future<void> wakeUp, {bool timed = true}) async {
+    await succeeds(wait(wakeUp, timeoutMs: timed ? ms : null));
     check();
   }
 
-  /// Retries [action] after retryable errors. The backoff doubles every [triesPerRound] attempts; [alarm] ends it
+  /// Retries [action] after retryable errors. The backoff doubles every [triesPerRound] attempts; [wakeUp] ends it
   /// early.
-  Future<T> retry<T>(Future<T> Function() action, {int triesPerRound = 1, Future<void> Function()? alarm}) async {
+  Future<T> retry<T>(Future<T> Function() action, {int triesPerRound = 1, Future<void> Function()? wakeUp}) async {
     for (var tries = 0; ; tries++) {
       check();
-      final early = alarm?.call();
+      final early = wakeUp?.call();
       try {
         return await action();
       } on RoostException catch (error) {
         if (!error.isRetryable) rethrow;
         final ms = backoffMs(tries ~/ triesPerRound, error);
-        await (early == null ? sleep(ms) : nap(ms, early));
+        await (early == null ? sleep(ms) : sleepUntil(ms, early));
       }
     }
   }

@@ -1,6 +1,5 @@
 import 'cache.dart';
 import 'connection.dart';
-import 'copies.dart';
 import 'engine.dart';
 import 'exception.dart';
 import 'files.dart';
@@ -8,6 +7,7 @@ import 'json.dart';
 import 'outbox.dart';
 import 'records.dart';
 import 'session.dart';
+import 'staged_files.dart';
 import 'timing.dart';
 import 'wire.dart';
 
@@ -19,61 +19,63 @@ final class Transmission {
   Transmission(this._engine, this._session, this._entry)
     : _cache = _engine.cache,
       _connection = _session.connection,
-      _isRepeat = _entry.triedMs != null;
+      _isRetry = _entry.firstAttemptMs != null;
 
   final Engine _engine;
   final Session _session;
-  final Entry _entry;
+  final OutboxEntry _entry;
   final Cache _cache;
   final Connection _connection;
-  bool _isRepeat;
+  bool _isRetry;
   var _hasUploaded = false;
 
   bool get _isQueued => _cache.outbox[_entry.clientId] == _entry;
 
   Future<void> run() async {
-    if (_entry.earlier case final calls?) await _connection.life.wait(calls);
+    if (_entry.earlier case final calls?) await _connection.scope.wait(calls);
     final Json? ok;
     try {
-      ok = await _connection.life.retry(_request);
+      ok = await _connection.scope.retry(_request);
     } on RoostException catch (error) {
-      _connection.life.check();
+      _connection.scope.check();
       if (_isQueued) await _cache.write(() => _cache.save(_entry..error = error));
       return;
     }
     if (ok == null) return;
     if (_entry.isSend) {
       final sent = Sent.fromJson(ok);
-      if (!_cache.rows.containsKey(sent.conversation)) {
-        await _cache.write(() => _cache.change(sent.conversation).peer = _entry.to);
+      if (!_cache.conversations.containsKey(sent.conversation)) {
+        await _cache.write(() => _cache.markDirty(sent.conversation).peer = _entry.to);
       }
       _entry.sent = sent;
     } else {
       // Keep the entry until its queue item is applied, so that views keep showing its effect. Remove it if the
       // connection ends first, or it would be sent again.
-      await attempt(
-        _connection.tail().then((tail) => _engine.until(() => _session.committed >= tail, _connection.life)),
+      await succeeds(
+        _connection.tail().then((tail) => _engine.until(() => _session.committed >= tail, _connection.scope)),
       );
-      await _connection.life.supervise(_cache.write(() => _cache.dequeue(_entry.clientId)));
+      await _connection.scope.supervise(_cache.write(() => _cache.dequeue(_entry.clientId)));
     }
     _engine.outbox.confirm(_entry.clientId, ok);
   }
 
   Future<Json?> _request() async {
     final uploaded = _isQueued && _entry.needsUpload ? await _upload() : null;
-    if (_isQueued && (uploaded != null || _entry.triedMs == null)) {
+    if (_isQueued && (uploaded != null || _entry.firstAttemptMs == null)) {
       _entry
         ..uploaded = uploaded ?? _entry.uploaded
-        ..triedMs = _cache.now;
-      await _connection.life.supervise(_cache.write(() => _cache.save(_entry)));
+        ..firstAttemptMs = _cache.now;
+      await _connection.scope.supervise(_cache.write(() => _cache.save(_entry)));
     }
     if (!_isQueued) return null;
-    if (_entry.isSend && _cache.now - _entry.triedMs! >= _engine.limits.dedupWindowMs * 0.95) return _search();
+    if (_entry.isSend && _cache.now - _entry.firstAttemptMs! >= _engine.limits.dedupWindowMs * 0.95) {
+      return _findInHistory();
+    }
     try {
       return await _connection.request(_entry.operation, _entry.request);
     } on RoostException catch (error) {
-      if (_isRepeat && error.code == _alreadyDone[_entry.operation]) return {};
-      _isRepeat = true;
+      if (_isRetry && error.code == _alreadyDone[_entry.operation]) return {};
+      _isRetry = true;
       if (error.code != 'not_found' || _entry.localFiles.isEmpty || _hasUploaded) rethrow;
       // The uploads may have expired.
       _entry.uploaded = [];
@@ -82,15 +84,15 @@ final class Transmission {
   }
 
   Future<List<String>> _upload() async {
-    final life = _entry.transfer = Lifetime(_connection.life);
+    final scope = _entry.transfer = CancelScope(_connection.scope);
     final (progress, total) = (_engine.outbox.progress, sizeOf(_entry.localFiles));
     var done = 0;
     void report(int sent, int _) =>
         progress.value = {...progress.value, _entry.clientId: total == 0 ? 1 : (done + sent) / total};
     Future<String> upload(Json record) async {
-      final metadata = {...record, if (record['thumbnail'] case final Json small) 'thumbnail': await upload(small)}
+      final metadata = {...record, if (record['thumbnail'] case final Json preview) 'thumbnail': await upload(preview)}
         ..remove('size');
-      final file = await Upload(_engine.http, life, metadata).run(_cache.copies.fileOf(record), report);
+      final file = await Upload(_engine.http, scope, metadata).run(_cache.stagedFiles.fileOf(record), report);
       if (file.size != record['size']) throw const RoostException('storage', 'the copy of a local file is damaged');
       done += file.size;
       return file.id;
@@ -101,26 +103,28 @@ final class Transmission {
       return [for (final record in _entry.localFiles) await upload(record)];
     } on RoostException catch (error) {
       // A rejected token fails the connection, not the message.
-      if (error.code == 'unauthorized') _connection.life.end(error);
+      if (error.code == 'unauthorized') _connection.scope.end(error);
       rethrow;
     } finally {
-      life.end(closedError);
+      scope.end(closedError);
       progress.value = {...progress.value}..remove(_entry.clientId);
     }
   }
 
   /// Looks for the message in the history instead of resending it, since the server's deduplication window may have
   /// passed.
-  Future<Json> _search() async {
-    await _engine.until(() => _connection.isCaughtUp && !_cache.meta.hasSkipped, _connection.life);
+  Future<Json> _findInHistory() async {
+    await _engine.until(() => _connection.isCaughtUp && !_cache.meta.hasSkipped, _connection.scope);
     final id = _entry.conversation ?? _cache.find(_entry.to, null)?.id;
     for (int? before; id != null;) {
-      final page = await _connection.about(id, 'history', {'before': ?before});
+      final page = await _connection.requestForConversation(id, 'history', {'before': ?before});
       if (page == null) break;
       final HistoryPage(:messages, :more) = HistoryPage.fromJson(page);
       final found = messages.where((one) => one.clientId == _entry.clientId && one.sender == _cache.user).firstOrNull;
-      if (found != null) return sentAs(id, found, duplicate: true);
-      if (!more || messages.isEmpty || messages.first.atMs < _entry.triedMs! - Duration.millisecondsPerHour) break;
+      if (found != null) return sendResponse(id, found, duplicate: true);
+      if (!more || messages.isEmpty || messages.first.atMs < _entry.firstAttemptMs! - Duration.millisecondsPerHour) {
+        break;
+      }
       before = messages.first.seq;
     }
     throw const RoostException(

@@ -7,16 +7,16 @@ const _leafCharacters = 4096, _fanOut = 32, _cachedLeaves = 256;
 typedef Slot = ({int space, int key, Object value});
 
 /// The offset and length of a node's frame, and the total length of its subtree.
-typedef Place = ({int offset, int length, int total});
+typedef Extent = ({int offset, int length, int total});
 
-/// A B-tree node with immutable content. It is in memory ([slots]), in the file ([place]), or both.
+/// A B-tree node with immutable content. It is in memory ([slots]), in the file ([extent]), or both.
 final class Node {
   Node(List<Slot> this.slots);
 
-  Node.at(Place this.place);
+  Node.at(Extent this.extent);
 
   List<Slot>? slots;
-  Place? place;
+  Extent? extent;
 }
 
 bool isLeaf(List<Slot> slots) => slots.firstOrNull?.value is! Node;
@@ -26,7 +26,7 @@ bool isLeaf(List<Slot> slots) => slots.firstOrNull?.value is! Node;
 final class Tree {
   Tree(this._read);
 
-  final List<Slot> Function(Place) _read;
+  final List<Slot> Function(Extent) _read;
   final _leaves = Queue<Node>();
   var root = Node([]);
 
@@ -48,13 +48,13 @@ final class Tree {
   }
 
   List<Slot> load(Node node) {
-    if (node.slots == null) saved(node..slots = _read(node.place!));
+    if (node.slots == null) cacheLeaf(node..slots = _read(node.extent!));
     return node.slots!;
   }
 
   /// Adds a persisted leaf to the bounded leaf cache. Inner nodes are never evicted, so that a compaction can update
   /// their children's file locations.
-  void saved(Node node) {
+  void cacheLeaf(Node node) {
     if (node.slots case final slots? when isLeaf(slots)) {
       if (_leaves.length >= _cachedLeaves) _leaves.removeFirst().slots = null;
       _leaves.add(node..slots = slots);

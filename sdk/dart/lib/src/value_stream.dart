@@ -1,13 +1,13 @@
 import 'dart:async';
 
-/// A value that changes. Each listener first gets the current one.
+/// An observable value. Each listener first gets the current one.
 abstract class ValueStream<T> extends Stream<T> {
   /// The current value, such as for a `StreamBuilder`'s `initialData`.
   T get value;
 }
 
-final class Variable<T> extends ValueStream<T> {
-  Variable(this._value);
+final class MutableValueStream<T> extends ValueStream<T> {
+  MutableValueStream(this._value);
 
   final _changes = StreamController<T>.broadcast();
   T _value;

@@ -16,15 +16,15 @@ final class Views {
   Views(this._cache);
 
   final Cache _cache;
-  final conversations = Variable<List<Conversation>>(const []);
-  final outbox = Variable<List<Outgoing>>(const []);
-  final pendingChanges = Variable<List<Outgoing>>(const []);
-  final profiles = Variable<Map<String, Profile>>(const {});
+  final conversations = MutableValueStream<List<Conversation>>(const []);
+  final outbox = MutableValueStream<List<Outgoing>>(const []);
+  final pendingChanges = MutableValueStream<List<Outgoing>>(const []);
+  final profiles = MutableValueStream<Map<String, Profile>>(const {});
   final histories = <OpenHistory>{};
   var _lastExpiry = 0, _nextExpiry = infinity;
 
   /// The pending edits, recalls, reactions and leaves, by conversation.
-  var _changes = <String, List<Entry>>{};
+  var _changes = <String, List<OutboxEntry>>{};
 
   /// Updates the views of the conversations with the [changed] IDs, or of all if that is null.
   void publish(Set<String>? changed) {
@@ -42,8 +42,8 @@ final class Views {
       };
     }
     if (changed == null || changed.isNotEmpty) {
-      final listed = _cache.rows.values.where(_isListed).toList()..sort(_order);
-      conversations.value = List.unmodifiable(listed.map((row) => row.shown(_last(row))));
+      final listed = _cache.conversations.values.where(_isListed).toList()..sort(_order);
+      conversations.value = List.unmodifiable(listed.map((conv) => conv.shown(_last(conv))));
     }
     for (final view in [outbox, pendingChanges]) {
       final entries = _cache.outbox.values.where((entry) => entry.isSend == (view == outbox));
@@ -66,18 +66,19 @@ final class Views {
   }
 
   /// Whether a message has not expired. Also records its expiry time for [expire].
-  bool isVisible(Row row, Message message) {
-    final expiry = row.expiry(message);
+  bool isVisible(ConversationRecord conv, Message message) {
+    final expiry = conv.expiry(message);
     final isVisible = expiry > _cache.now;
     isVisible ? _nextExpiry = min(_nextExpiry, expiry) : _lastExpiry = max(_lastExpiry, expiry);
     return isVisible;
   }
 
-  Iterable<int> changedIn(Row row) => (_changes[row.id] ?? []).map((entry) => entry.fields['seq']).whereType();
+  Iterable<int> changedIn(ConversationRecord conv) =>
+      (_changes[conv.id] ?? []).map((entry) => entry.fields['seq']).whereType();
 
   /// Applies the pending edits and reactions to a message. Returns null if a recall is pending.
-  Json? withChanges(Row row, Json message) {
-    for (final Entry(:operation, :fields, :atMs) in _changes[row.id] ?? const <Entry>[]) {
+  Json? withChanges(ConversationRecord conv, Json message) {
+    for (final OutboxEntry(:operation, :fields, :atMs) in _changes[conv.id] ?? const <OutboxEntry>[]) {
       if (fields['seq'] != message['seq']) continue;
       if (operation == 'recall') return null;
       if (operation == 'react') {
@@ -113,32 +114,32 @@ final class Views {
     }
   }
 
-  bool _isListed(Row row) =>
-      row.summary?.hidden == false && !(_changes[row.id]?.any((entry) => entry.operation == 'leave') ?? false);
+  bool _isListed(ConversationRecord conv) =>
+      conv.summary?.hidden == false && !(_changes[conv.id]?.any((entry) => entry.operation == 'leave') ?? false);
 
-  Json? _last(Row row) {
-    final last = row.summary?.last;
-    if (last == null || !isVisible(row, last)) return null;
-    if (withChanges(row, row.last!) case final shown?) return shown;
+  Json? _last(ConversationRecord conv) {
+    final last = conv.summary?.last;
+    if (last == null || !isVisible(conv, last)) return null;
+    if (withChanges(conv, conv.last!) case final shown?) return shown;
     try {
-      final visible = _cache.messages(row, row.floor).where((json) => isVisible(row, Message.fromJson(json)));
-      return visible.map((json) => withChanges(row, json)).nonNulls.firstOrNull;
+      final visible = _cache.messages(conv, conv.floor).where((json) => isVisible(conv, Message.fromJson(json)));
+      return visible.map((json) => withChanges(conv, json)).nonNulls.firstOrNull;
     } on RoostException {
       // The cache has already recorded any corruption, and handles it.
       return null;
     }
   }
 
-  Outgoing _outgoing(Entry entry) => Outgoing(
+  Outgoing _outgoing(OutboxEntry entry) => Outgoing(
     entry.isSend ? entry.fields : {...entry.fields, 'client_id': entry.clientId},
     entry.atMs,
     entry.error,
     operation: entry.operation,
-    localFiles: entry.localFiles.map(_cache.copies.describe).toList(),
+    localFiles: entry.localFiles.map(_cache.stagedFiles.describe).toList(),
   );
 
-  int _order(Row a, Row b) {
+  int _order(ConversationRecord a, ConversationRecord b) {
     if (a.summary!.pinned != b.summary!.pinned) return a.summary!.pinned ? -1 : 1;
-    return a.rank == b.rank ? a.id.compareTo(b.id) : b.rank.compareTo(a.rank);
+    return a.sortKey == b.sortKey ? a.id.compareTo(b.id) : b.sortKey.compareTo(a.sortKey);
   }
 }

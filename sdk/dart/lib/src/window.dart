@@ -9,9 +9,9 @@ import 'wire.dart';
 typedef Span = ({int first, int last});
 
 /// A page of history to fetch: the messages below `seq` if `isOlder`, and otherwise those from `seq` up.
-typedef PageRequest = ({Row row, int? thread, int seq, bool isOlder});
+typedef PageRequest = ({ConversationRecord conv, int? thread, int seq, bool isOlder});
 
-const Span _nothing = (first: infinity, last: -1);
+const Span _emptyRange = (first: infinity, last: -1);
 
 /// A sliding window of decoded messages for one open timeline: up to `_before` messages below the sequence number
 /// `_pivot`, and up to `_after` from there on. It mirrors the store from `_start` to `_end` and is updated
@@ -24,48 +24,48 @@ final class Window {
   }
 
   final Cache _cache;
-  final bool Function(Row, Message) _isVisible;
+  final bool Function(ConversationRecord, Message) _isVisible;
   final int? thread;
   final int _maxLength;
   final messages = <Message>[];
-  Row? _row;
+  ConversationRecord? _conv;
   int _pivot;
   var _before = 0, _after = 0, _start = 0, _end = 0;
 
-  /// The range that this window has fetched below the row's `from` (where the complete, current messages begin), and
-  /// the part of that range which is still current.
-  var _covered = _nothing, _current = _nothing;
+  /// The range that this window has fetched below the conversation's `validFrom` (where the complete, current messages
+  /// begin), and the part of that range which is still current.
+  var _fetched = _emptyRange, _fresh = _emptyRange;
   var hasOlder = false, hasNewer = false;
 
-  Row? get row => _row;
+  ConversationRecord? get conv => _conv;
 
   /// Whether the window reaches the newest message, and grows as messages arrive.
   bool get _isFollowing => _after == infinity;
-  int get _lowest => (thread ?? 0) + 1;
-  int get oldestNeeded => indexOf(_pivot) < _before ? _lowest : min(_pivot, messages.firstOrNull?.seq ?? infinity);
+  int get _minSeq => (thread ?? 0) + 1;
+  int get oldestNeeded => indexOf(_pivot) < _before ? _minSeq : min(_pivot, messages.firstOrNull?.seq ?? infinity);
 
   /// The next page that must be fetched to fill the window, if any.
-  PageRequest? get lacking {
-    final row = _row;
-    if (row == null || row.tail == null) return null;
-    final (:first, :last) = _known(row, _current);
+  PageRequest? get missingPage {
+    final conv = _conv;
+    if (conv == null || conv.tail == null) return null;
+    final (:first, :last) = _contiguousRange(conv, _fresh);
     final newestNeeded = messages.length - indexOf(_pivot) < _after ? infinity : messages.lastOrNull?.seq ?? 0;
-    if (last < newestNeeded) return (row: row, thread: thread, seq: last + 1, isOlder: false);
-    return first > oldestNeeded ? (row: row, thread: thread, seq: first, isOlder: true) : null;
+    if (last < newestNeeded) return (conv: conv, thread: thread, seq: last + 1, isOlder: false);
+    return first > oldestNeeded ? (conv: conv, thread: thread, seq: first, isOlder: true) : null;
   }
 
-  void attach(Row? row) {
-    _row
+  void attach(ConversationRecord? conv) {
+    _conv
       ?..windows.remove(this)
-      ..unevictable = 0;
-    _row = row?..windows.add(this);
+      ..unevictableBytes = 0;
+    _conv = conv?..windows.add(this);
     restart();
   }
 
   /// Resets the window after the stored messages were replaced. A window at the newest message stays there, however
   /// many messages were skipped.
   void restart() {
-    _covered = _current = _nothing;
+    _fetched = _fresh = _emptyRange;
     if (_isFollowing && _pivot < infinity) _follow(min(pageSize, _maxLength));
     clear();
   }
@@ -101,16 +101,16 @@ final class Window {
 
   void delete(int first, int last) => messages.removeRange(indexOf(first), indexOf(last + 1));
 
-  void outdate(int below) =>
-      _current = below >= _current.last ? _nothing : (first: max(below, _current.first), last: _current.last);
+  void invalidate(int below) =>
+      _fresh = below >= _fresh.last ? _emptyRange : (first: max(below, _fresh.first), last: _fresh.last);
 
   /// Records that this range was fetched.
-  void cover(Span page) {
+  void markFetched(Span page) {
     Span join(Span old) => page.first > old.last + 1 || page.last < old.first - 1
         ? page
         : (first: min(old.first, page.first), last: max(old.last, page.last));
-    _covered = join(_covered);
-    _current = join(_current);
+    _fetched = join(_fetched);
+    _fresh = join(_fresh);
   }
 
   /// The number of messages below [seq].
@@ -126,15 +126,15 @@ final class Window {
   /// Loads or drops messages on both sides of the pivot until each side has its target length, as far as the store
   /// allows.
   void fit() {
-    final row = _row;
+    final conv = _conv;
     hasOlder = hasNewer = false;
-    if (row == null) return;
-    final (:first, :last) = _showable(row);
-    _narrow(min(first, _pivot), max(last, _pivot - 1));
-    _fitNewer(row, last);
-    if (!hasNewer && _known(row, _current).last == infinity) _after = infinity;
+    if (conv == null) return;
+    final (:first, :last) = _displayableRange(conv);
+    _trimTo(min(first, _pivot), max(last, _pivot - 1));
+    _fitNewer(conv, last);
+    if (!hasNewer && _contiguousRange(conv, _fresh).last == infinity) _after = infinity;
     if (_isFollowing && _before + messages.length - indexOf(_pivot) > _maxLength) _follow(_maxLength);
-    _fitOlder(row, max(first, _lowest));
+    _fitOlder(conv, max(first, _minSeq));
   }
 
   void _follow(int length) {
@@ -143,56 +143,56 @@ final class Window {
   }
 
   /// Each side loads one message too many, to learn whether there are more.
-  void _fitNewer(Row row, int last) {
+  void _fitNewer(ConversationRecord conv, int last) {
     final length = indexOf(_pivot) + _after;
     if (messages.length <= length) {
-      messages.addAll(_decode(_cache.ascending(row, _end + 1, last, thread)).take(length - messages.length + 1));
+      messages.addAll(_decode(_cache.ascending(conv, _end + 1, last, thread)).take(length - messages.length + 1));
       _end = max(_end, last);
     }
     hasNewer = messages.length > length || last < infinity;
-    if (messages.length > length) _narrow(_start, messages[length].seq - 1);
+    if (messages.length > length) _trimTo(_start, messages[length].seq - 1);
   }
 
-  void _fitOlder(Row row, int first) {
+  void _fitOlder(ConversationRecord conv, int first) {
     if (indexOf(_pivot) <= _before) {
-      final older = _decode(_cache.messages(row, first, _start - 1, thread)).take(_before - indexOf(_pivot) + 1);
+      final older = _decode(_cache.messages(conv, first, _start - 1, thread)).take(_before - indexOf(_pivot) + 1);
       messages.insertAll(0, older.toList().reversed);
       _start = min(_start, first);
     }
     final excess = indexOf(_pivot) - _before;
-    hasOlder = excess > 0 || _known(row, _current).first > _lowest;
-    if (excess > 0) _narrow(messages[excess - 1].seq + 1, _end);
+    hasOlder = excess > 0 || _contiguousRange(conv, _fresh).first > _minSeq;
+    if (excess > 0) _trimTo(messages[excess - 1].seq + 1, _end);
   }
 
-  void _narrow(int first, int last) {
+  void _trimTo(int first, int last) {
     delete(0, first - 1);
     delete(last + 1, infinity);
     _start = max(_start, first);
     _end = min(_end, last);
   }
 
-  /// The range around this window that [pages] and the row's `from` cover without a hole.
-  Span _known(Row row, Span pages) {
+  /// The range around this window that [pages] and the conversation's `validFrom` cover without a gap.
+  Span _contiguousRange(ConversationRecord conv, Span pages) {
     var first = _isFollowing ? infinity : _pivot;
     final last = pages.first <= first ? max(first - 1, pages.last) : first - 1;
-    first = min(first, row.from);
+    first = min(first, conv.validFrom);
     return (
       first: first <= pages.last + 1 ? min(first, pages.first) : first,
-      last: last + 1 >= row.from ? infinity : last,
+      last: last + 1 >= conv.validFrom ? infinity : last,
     );
   }
 
-  /// The range that may be displayed: the known range, plus adjacent stored messages that may be outdated.
-  Span _showable(Row row) {
-    final (:first, :last) = _known(row, _covered);
-    final adjoins = last == infinity || _cache.keys(row, row.floor, last + 1).isNotEmpty;
+  /// The range that may be displayed: the contiguous range, plus adjacent stored messages that may be outdated.
+  Span _displayableRange(ConversationRecord conv) {
+    final (:first, :last) = _contiguousRange(conv, _fetched);
+    final isContiguous = last == infinity || _cache.keys(conv, conv.floor, last + 1).isNotEmpty;
     return (
-      first: thread != null || row.keptTo > 0 ? 0 : min(first, adjoins ? row.floor : first),
-      last: adjoins ? infinity : max(max(last, _pivot), row.keptTo),
+      first: thread != null || conv.retainedUpTo > 0 ? 0 : min(first, isContiguous ? conv.floor : first),
+      last: isContiguous ? infinity : max(max(last, _pivot), conv.retainedUpTo),
     );
   }
 
   Iterable<Message> _decode(Iterable<Json> records) => records.map(Message.fromJson).where(_matches);
 
-  bool _matches(Message message) => (thread == null || message.thread == thread) && _isVisible(_row!, message);
+  bool _matches(Message message) => (thread == null || message.thread == thread) && _isVisible(_conv!, message);
 }

@@ -40,9 +40,9 @@ import RoostIM
             case "tour": try await Tour(fields).run()
             default: result = try await clients[fields.get("client") ?? ""]!.perform(operation, fields)
             }
-            tell(["id": id, "ok": result ?? .object([:])])
+            emit(["id": id, "ok": result ?? .object([:])])
         } catch {
-            tell(["id": id, "error": "\(error)"])
+            emit(["id": id, "error": "\(error)"])
         }
     }
 
@@ -61,35 +61,35 @@ import RoostIM
         }
         let store = fields.get("store", as: String.self).map { URL(fileURLWithPath: $0) }
         let roost = try await Roost.open(nodes: fields.require("nodes"), user: fields.require("user"), store: store, options: options) {
-            if let token: String = fields.get("token") { token } else { await askForToken() }
+            if let token: String = fields.get("token") { token } else { await requestToken() }
         }
         clients[fields.get("client") ?? ""] = Client(roost, system: system)
-        if listens { follow(roost.events(), status: roost.status) }
+        if listens { forwardEvents(roost.events(), status: roost.status) }
     }
 
-    private static func askForToken() async -> String {
+    private static func requestToken() async -> String {
         await withCheckedContinuation {
             tokens.append($0)
-            tell(["token": true])
+            emit(["token": true])
         }
     }
 
-    private nonisolated static func follow(_ events: Events, status: Live<Status>) {
+    private nonisolated static func forwardEvents(_ events: Events, status: Live<Status>) {
         Task {
-            for await case .online in status { return tell(["online": true]) }
+            for await case .online in status { return emit(["online": true]) }
         }
         Task {
-            func seen(_ kind: String, _ id: String, _ fields: JSON) {
+            func emitEvent(_ kind: String, _ id: String, _ fields: JSON) {
                 var fields = fields
                 fields.merge(["kind": kind, "conversation": id])
-                tell(["seen": fields])
+                emit(["seen": fields])
             }
             for await event in events {
                 switch event {
-                case .received(let id, let message): seen("message", id, message.json)
-                case .edited(let id, let message): seen("edit", id, message.json)
-                case .recalled(let id, let seq): seen("recall", id, ["seq": seq])
-                case .read(let id, let marker): seen("read", id, marker.json)
+                case .received(let id, let message): emitEvent("message", id, message.json)
+                case .edited(let id, let message): emitEvent("edit", id, message.json)
+                case .recalled(let id, let seq): emitEvent("recall", id, ["seq": seq])
+                case .read(let id, let marker): emitEvent("read", id, marker.json)
                 default: break
                 }
             }
@@ -99,6 +99,6 @@ import RoostIM
 
 private let output = NSLock()
 
-func tell(_ line: JSON) {
+func emit(_ line: JSON) {
     output.withLock { FileHandle.standardOutput.write(Data("\(line.text)\n".utf8)) }
 }

@@ -34,7 +34,7 @@ import RoostIM
         case "leave": try await roost.leave(id)
         case "members": return ["users": try await roost.members(of: id).members.map(\.user)]
         case "thread": return try await timeline(["name": UUID().uuidString, "conversation": id, "thread": seq, "older": 50])
-        case "search": return ["messages": try await roost.search(fields.require("text")).hits.map(\.message.shown)]
+        case "search": return ["messages": try await roost.search(fields.require("text")).hits.map(\.message.snapshot)]
         case "history": return ["count": HistoryPage(json: try await roost.call("history", ["conversation": id]))!.messages.count]
         case "call": return try await roost.call(fields.require("name"), fields["fields"])
         case "set_profile": try await roost.setProfile(name: fields.get("name"))
@@ -79,7 +79,7 @@ import RoostIM
     private func upload(_ fields: JSON) async throws -> JSON {
         let file = try await roost.upload(LocalFile(URL(fileURLWithPath: fields.require("path"))), clientId: fields.get("client_id")) {
             sent, _ in
-            tell(["seen": ["kind": "progress", "sent": sent] as JSON])
+            emit(["seen": ["kind": "progress", "sent": sent] as JSON])
         }
         return ["id": file.id, "name": file.name, "content_type": file.contentType, "size": file.size]
     }
@@ -102,7 +102,7 @@ import RoostIM
         }
         if let count: Int = fields.get("older") { try await histories[name]?.older(count) }
         if let count: Int = fields.get("newer") { try await histories[name]?.newer(count) }
-        return histories[name]!.timeline.shown
+        return histories[name]!.timeline.snapshot
     }
 
     private func view(_ fields: JSON) async throws -> JSON {
@@ -110,15 +110,15 @@ import RoostIM
             if histories[one.id] == nil { histories[one.id] = try await roost.history(one.peer.map(Chat.user) ?? .conversation(one.id)) }
             if let count: Int = fields.get("older"), count > 0 { try await histories[one.id]?.older(count) }
         }
-        let rows = roost.conversations.value.map { one in
-            var row = one.shown
-            row.merge((histories[one.id]?.timeline ?? Timeline()).shown)
-            return row
+        let summaries = roost.conversations.value.map { one in
+            var summary = one.snapshot
+            summary.merge((histories[one.id]?.timeline ?? Timeline()).snapshot)
+            return summary
         }
         let status = roost.status.value
         let error: RoostError? = if case .connecting(let error) = status { error } else { nil }
         return [
-            "conversations": rows, "outbox": (roost.outbox.value + roost.pendingChanges.value).map(\.shown),
+            "conversations": summaries, "outbox": (roost.outbox.value + roost.pendingChanges.value).map(\.snapshot),
             "status": String("\(status)".prefix { $0 != "(" }), "error": error?.description, "catching_up": roost.isCatchingUp.value,
             "loss": roost.storeLoss.value?.message, "names": roost.profiles.value.compactMapValues(\.name), "activities": system.activities,
             "typing": roost.typing.value.mapValues { $0.sorted() }, "presence": roost.presence.value.mapValues { $0.sorted() },
@@ -129,26 +129,26 @@ import RoostIM
 // These use the typed properties, so that the tests cover them.
 
 extension Conversation {
-    var shown: JSON {
+    var snapshot: JSON {
         [
             "id": id, "name": name, "role": role, "with": peer, "tail": tail, "read": read, "unread": unread, "mentions": mentions,
             "member_count": memberCount, "cleared_to": clearedTo, "pinned": pinned, "pins": pins, "marked_unread": markedUnread,
-            "last": last?.shown,
+            "last": last?.snapshot,
         ]
     }
 }
 
 extension Timeline {
-    var shown: JSON {
+    var snapshot: JSON {
         [
-            "messages": messages.map(\.shown), "pending": pending.map { $0.body ?? "" }, "reads": reads, "has_older": hasOlder,
+            "messages": messages.map(\.snapshot), "pending": pending.map { $0.body ?? "" }, "reads": reads, "has_older": hasOlder,
             "has_newer": hasNewer,
         ]
     }
 }
 
 extension Message {
-    var shown: JSON {
+    var snapshot: JSON {
         let reactions: [JSON] = reactions.map { ["text": $0.text, "count": $0.count, "mine": $0.mine] }
         let files: [JSON] = files.map { ["id": $0.id, "name": $0.name, "size": $0.size] }
         return [
@@ -159,7 +159,7 @@ extension Message {
 }
 
 extension Outgoing {
-    var shown: JSON {
+    var snapshot: JSON {
         [
             "operation": operation.rawValue, "client_id": id, "body": body, "error": error?.code.rawValue,
             "paths": localFiles.map(\.url.path),

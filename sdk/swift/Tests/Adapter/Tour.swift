@@ -74,10 +74,10 @@ import RoostIM
             try check(sent.name == "a, b.bin" && sent.width == 640 && sent.durationMs == 2_000)
             var forward = Draft()
             forward.files = [RemoteFile(sent.id, conversation: group, seq: seq)]
-            let place = try await sue.send(forward, to: .user("sue")).sent()
+            let forwarded = try await sue.send(forward, to: .user("sue")).sent()
             for isThumbnail in [false, true] {
                 try await sue.download(
-                    RemoteFile(sent.id, conversation: place.conversation, seq: place.seq), to: target, thumbnail: isThumbnail)
+                    RemoteFile(sent.id, conversation: forwarded.conversation, seq: forwarded.seq), to: target, thumbnail: isThumbnail)
                 try check(Data(contentsOf: target) == content)
             }
         }
@@ -90,14 +90,14 @@ import RoostIM
         try await sam.ban("eve", in: group)
         try check(await sam.bannedUsers(in: group) == ["eve"])
         try await sam.mute("sue", in: group, until: Date(timeIntervalSinceNow: 3_600))
-        try await refused(.forbidden) { try await sue.send("hello?", to: .conversation(group)).sent() }
+        try await expectError(.forbidden) { try await sue.send("hello?", to: .conversation(group)).sent() }
         try await sam.setRole(.admin, of: "sue", in: group)
         try await sue.arrange(group, pinned: true)
         try await sue.setNotifications(false, in: group, mentions: true)
         try await sue.sync()
-        let row = sue.conversations.value[0]
-        try check(row.name == "Dinner" && row.retention == .ttl(.seconds(3_600)) && row.pins == [1])
-        try check(row.role == .admin && row.pinned && row.mentionsOnly && !row.notifications)
+        let summary = sue.conversations.value[0]
+        try check(summary.name == "Dinner" && summary.retention == .ttl(.seconds(3_600)) && summary.pins == [1])
+        try check(summary.role == .admin && summary.pinned && summary.mentionsOnly && !summary.notifications)
     }
 
     private func people(_ sam: Roost, _ sue: Roost) async throws {
@@ -107,7 +107,7 @@ import RoostIM
         try check(await sam.relations().relations.map(\.contact) == [.asked])
         try await sue.block("sam")
         try await sue.report(user: "sam")
-        try await refused(.blocked) { try await sam.send("hello?", to: .user("sue")).sent() }
+        try await expectError(.blocked) { try await sam.send("hello?", to: .user("sue")).sent() }
         try await sam.setPush(deviceToken: Data([0, 171, 255]), service: "ios")
     }
 
@@ -148,7 +148,7 @@ import RoostIM
         throw Failure(line: line)
     }
 
-    private func refused(_ code: RoostError.Code, line: Int = #line, _ action: @MainActor () async throws -> Void) async throws {
+    private func expectError(_ code: RoostError.Code, line: Int = #line, _ action: @MainActor () async throws -> Void) async throws {
         do { try await action() } catch let error as RoostError where error.code == code { return }
         throw Failure(line: line)
     }

@@ -34,7 +34,7 @@
             guard isOpen else { throw RoostError(.closed, "the history is closed") }
             change()
             engine.views.publish(window)
-            try await engine.store.monitor.wait { [self] in window.lacking == nil || engine.link.online == nil || !isOpen }
+            try await engine.store.monitor.wait { [self] in window.missingPage == nil || engine.connections.online == nil || !isOpen }
         }
     }
 }

@@ -1,6 +1,6 @@
 import Foundation
 
-/// A value that changes. Iterating yields the current value and then each newer one, until its owner is closed.
+/// An observable value. Iterating yields the current value and then each newer one, until its owner is closed.
 /// A slow consumer skips to the newest.
 public final class Live<Value: Sendable & Equatable>: AsyncSequence, @unchecked Sendable {
     public typealias Element = Value

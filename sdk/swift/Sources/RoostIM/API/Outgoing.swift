@@ -25,7 +25,7 @@ public struct Outgoing: Identifiable, Equatable, Sendable {
     let key: Int
     let atMs: Int
     let fileBytes: Int
-    var triedMs: Int?
+    var firstAttemptMs: Int?
     /// The IDs of `localFiles`, once all are uploaded.
     var fileIDs: [String] = []
 }
@@ -36,6 +36,6 @@ public struct Receipt: Sendable {
     public let id: String
     let response: Promise<JSON>
 
-    /// Waits until the server has stored the message, or throws its refusal.
+    /// Waits until the server has stored the message, or throws the server's error.
     @discardableResult public func sent() async throws -> Sent { try await response.value().decoded() }
 }

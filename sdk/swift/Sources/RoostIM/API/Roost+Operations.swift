@@ -80,7 +80,7 @@ extension Roost {
         try await call("mute", ["conversation": conversation, "user": user, "until_ms": until?.ms, "on": on])
     }
 
-    /// Removes a user, whom nobody can then add.
+    /// Removes a user and prevents adding them again.
     public func ban(_ user: String, in conversation: String, on: Bool = true) async throws {
         try await call("ban", ["conversation": conversation, "user": user, "on": on])
     }
@@ -139,9 +139,9 @@ extension Roost {
     /// Reads profiles once. Users without one are omitted.
     public func fetchProfiles(_ users: [String]) async throws -> [String: Profile] {
         var found: [String: Profile] = [:]
-        for some in users.chunks(of: 32) {
-            let response = try await call("profiles", ["users": some])
-            for user in some { found[user] = response.get(user) }
+        for batch in users.chunks(of: 32) {
+            let response = try await call("profiles", ["users": batch])
+            for user in batch { found[user] = response.get(user) }
         }
         return found
     }

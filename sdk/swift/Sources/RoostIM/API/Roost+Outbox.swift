@@ -1,4 +1,4 @@
-/// The writes that work offline, keep their order and outlast a restart.
+/// The writes that work offline, keep their order and survive a restart.
 ///
 /// `send` returns once the message is on disk. The others show their effect at once, and return when the server has confirmed it.
 /// Cancelling their task ends only the wait.

@@ -8,7 +8,7 @@ import Foundation
     /// Pinned conversations first, and then the most recently active.
     public nonisolated let conversations: Live<[Conversation]>
     public nonisolated let status: Live<Status>
-    /// Whether the list may still lack what happened before this connection.
+    /// Whether the conversation list may be behind the server.
     public nonisolated let isCatchingUp: Live<Bool>
     /// The messages that are waiting or have failed.
     public nonisolated let outbox: Live<[Outgoing]>
@@ -16,7 +16,7 @@ import Foundation
     public nonisolated let pendingChanges: Live<[Outgoing]>
     /// From 0 to 1, by the ID of an outbox entry whose files are being uploaded.
     public nonisolated let uploadProgress: Live<[String: Double]>
-    /// The profiles of the users in the list, also offline, and of watched users.
+    /// The profiles of the users in the list, even offline, and of watched users.
     public nonisolated let profiles: Live<[String: Profile]>
     /// The connected devices of each watched user. It is empty while this client is offline.
     public nonisolated let presence: Live<[String: Set<String>]>
@@ -36,9 +36,9 @@ import Foundation
         outbox = engine.views.outbox
         pendingChanges = engine.views.pendingChanges
         uploadProgress = engine.sender.uploadProgress
-        profiles = engine.people.profiles
-        presence = engine.people.presence
-        typing = engine.people.typing
+        profiles = engine.ephemeral.profiles
+        presence = engine.ephemeral.presence
+        typing = engine.ephemeral.typing
         storeLoss = engine.store.loss
     }
 
@@ -46,7 +46,7 @@ import Foundation
     ///
     /// - Parameters:
     ///   - nodes: Addresses such as `https://chat.example.com`, or `localhost:7070` without TLS.
-    ///   - user: The user whom the tokens name.
+    ///   - user: The user ID that the tokens are issued for.
     ///   - store: This user's database file. With `nil`, messages and the outbox stay in memory.
     ///   - options: Further settings.
     ///   - token: Gets a token from your backend. It is called again when one has expired or is refused.
@@ -82,7 +82,7 @@ import Foundation
     /// After `timeout` it throws, but keeps its progress.
     public func sync(timeout: Duration = .seconds(25)) async throws { try await engine.sync(timeoutMs: timeout.ms) }
 
-    /// Ends the client. The next one on this store sends what is left in the outbox.
+    /// Closes the client. The next one on this store sends what is left in the outbox.
     public func close() async { await engine.close() }
 
     /// Erases the store, and removes the device with its push token. Cancellation does not interrupt it.
@@ -116,20 +116,20 @@ import Foundation
     /// Each event from now on, once and in order. While the sequence exists, the client downloads its whole backlog instead of skipping it.
     public func events() -> Events { Events(listener: engine.listeners.add()) }
 
-    /// Marks a conversation as read up to a message, also offline.
+    /// Marks a conversation as read up to a message, even offline.
     public func read(_ seq: Int, in conversation: String) async throws {
         try checkID(conversation)
         let store = engine.store
         try await engine.access.withStore {
-            let row = store.rows[conversation]
-            guard seq > row?.unsentRead ?? 0, seq > row?.summary?.read ?? 0 || row?.summary?.markedUnread == true else { return }
-            try store.transaction { store.update(conversation) { $0.unsentRead = seq } }
+            let conv = store.conversations[conversation]
+            guard seq > conv?.pendingReadSeq ?? 0, seq > conv?.summary?.read ?? 0 || conv?.summary?.markedUnread == true else { return }
+            try store.transaction { store.update(conversation) { $0.pendingReadSeq = seq } }
         }
     }
 
     /// Sets the users whose `presence` and `profiles` stay current.
-    public func watch(_ users: Set<String>) throws { try engine.people.watch(users) }
+    public func watch(_ users: Set<String>) throws { try engine.ephemeral.watch(users) }
 
     /// Tells the other members that the user is typing. Call it at each keystroke.
-    public func sendTyping(in conversation: String) { engine.people.sendTyping(in: conversation) }
+    public func sendTyping(in conversation: String) { engine.ephemeral.sendTyping(in: conversation) }
 }

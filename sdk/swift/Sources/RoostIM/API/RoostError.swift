@@ -43,7 +43,7 @@ public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
     public var errorDescription: String? { description }
 
     /// Whether the request's target does not exist or is not visible to the user.
-    var isGone: Bool { code == .notAMember || code == .notFound }
+    var isNotFound: Bool { code == .notAMember || code == .notFound }
 
     init(_ code: Code, _ message: String) {
         self.code = code

@@ -7,7 +7,7 @@ import Foundation
     var inbox: [JSON] = []
     var onPush: (@RoostActor (JSON) -> Void)?
     /// Extra time added to the inactivity timeout on a slow link.
-    var allowanceMs = 0
+    var timeoutExtensionMs = 0
     private(set) var ended: RoostError?
     /// The time that the node last reported.
     private(set) var nodeTime = 0
@@ -24,8 +24,8 @@ import Foundation
     private var silenceMs = 0
     private var pingAtMs = 10_000
     private var probeUntilMs: Int?
-    private var allowanceUntilMs = 2_000
-    private var unavailable = 0
+    private var extensionUntilMs = 2_000
+    private var unavailableCount = 0
 
     init(node: URL, socket: any WebSocket, store: Store) {
         self.node = node
@@ -35,13 +35,13 @@ import Foundation
         Task { await read() }
     }
 
-    var mayDropAllowance: Bool { pending.isEmpty && ageMs >= allowanceUntilMs }
+    var canResetExtension: Bool { pending.isEmpty && ageMs >= extensionUntilMs }
 
     /// Sends a request without waiting.
     @discardableResult func start(_ operation: String, _ fields: JSON = [:]) -> Promise<JSON> {
         let promise = Promise<JSON>()
         guard ended == nil else {
-            promise.fail(lost)
+            promise.fail(lostError)
             return promise
         }
         lastID += 1
@@ -63,12 +63,12 @@ import Foundation
     func request(_ operation: String, _ fields: JSON = [:]) async throws -> JSON { try await finish(start(operation, fields)) }
 
     /// Like `finish`, but returns `nil` on a permanent error. For optional reads that a policy or an older node may refuse.
-    func finishUnlessRefused(_ request: Promise<JSON>) async throws -> JSON? {
+    func optionalResponse(_ request: Promise<JSON>) async throws -> JSON? {
         do { return try await finish(request) } catch let error as RoostError where !error.isRetryable { return nil }
     }
 
-    /// Repeats a request after retryable errors, as long as this connection lasts and `mayRepeat` agrees.
-    func retrying(_ operation: String, _ fields: JSON = [:], mayRepeat: @RoostActor () -> Bool = { true }) async throws -> JSON {
+    /// Retries a request after retryable errors, as long as this connection lasts and `shouldRetry` agrees.
+    func retrying(_ operation: String, _ fields: JSON = [:], shouldRetry: @RoostActor () -> Bool = { true }) async throws -> JSON {
         var failures = 0
         while true {
             do {
@@ -77,7 +77,7 @@ import Foundation
                 let delay = max(error.retryAfterMs, backoffMs(failures, limit: 5_000))
                 try? await withTimeout(ms: delay) { try await self.store.monitor.wait { self.ended != nil } }
                 try check()
-                guard mayRepeat() else { throw error }
+                guard shouldRetry() else { throw error }
                 failures += 1
             }
         }
@@ -90,7 +90,7 @@ import Foundation
 
     func check() throws {
         try Task.checkCancellation()
-        if ended != nil { throw lost }
+        if ended != nil { throw lostError }
     }
 
     func end(_ reason: any Error) {
@@ -98,7 +98,7 @@ import Foundation
         ended = RoostError(reason, otherwise: .connectionLost)
         socket.cancel()
         outgoing.continuation.finish()
-        for request in pending.values { request.promise.fail(lost) }
+        for request in pending.values { request.promise.fail(lostError) }
         pending = [:]
         store.monitor.signal()
     }
@@ -115,12 +115,12 @@ import Foundation
         if !pending.isEmpty { silenceMs += tickMs }
         if silenceMs == 1_000 || ageMs >= pingAtMs { start("ping") }
         let limit = 3_000 + pending.values.reduce(0) { $0 + $1.bytes } / 3
-        if silenceMs > limit { allowanceUntilMs = ageMs + 60_000 }
-        hasTimedOut = probeUntilMs == nil && silenceMs > limit + allowanceMs
+        if silenceMs > limit { extensionUntilMs = ageMs + 60_000 }
+        hasTimedOut = probeUntilMs == nil && silenceMs > limit + timeoutExtensionMs
         if hasTimedOut || ageMs > probeUntilMs ?? .max { end(RoostError(.connectionLost, "the node does not respond")) }
     }
 
-    private var lost: RoostError { RoostError(.connectionLost, "the connection has ended") }
+    private var lostError: RoostError { RoostError(.connectionLost, "the connection has ended") }
 
     private func write() async {
         do {
@@ -157,13 +157,13 @@ import Foundation
     private func handleResponse(_ frame: JSON, id: Int) throws {
         guard let request = pending[id] else { return }
         if let error: RoostError = frame.get("error") {
-            unavailable = error.code == "not_available" || error.code == "deadline_exceeded" ? unavailable + 1 : 0
+            unavailableCount = error.code == "not_available" || error.code == "deadline_exceeded" ? unavailableCount + 1 : 0
             let isConnect = id == 1
-            if isConnect || request.isPing || error.code == .unauthorized || unavailable >= 3 { throw error }
+            if isConnect || request.isPing || error.code == .unauthorized || unavailableCount >= 3 { throw error }
             request.promise.fail(error)
         } else {
             let ok: JSON = try frame.require("ok")
-            if !request.isPing { unavailable = 0 }
+            if !request.isPing { unavailableCount = 0 }
             if let time: Int = ok.get("server_time_ms") { (nodeTime, store.header.clockOffset) = (time, time - wallClockMs()) }
             request.promise.succeed(ok)
         }

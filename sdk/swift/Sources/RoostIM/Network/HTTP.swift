@@ -50,7 +50,7 @@ func parseNode(_ address: String) throws -> URL {
     private let monitor: Monitor
     private var running: [URLSessionDataTask: Receiver] = [:]
     private var index: Int
-    private var wakes = 0
+    private var networkChanges = 0
 
     init(nodes: [URL], tokens: Tokens, session: URLSession, monitor: Monitor) {
         self.nodes = nodes
@@ -77,12 +77,12 @@ func parseNode(_ address: String) throws -> URL {
         defer { if running.removeValue(forKey: task) != nil { task.cancel() } }
         task.resume()
         var received = Data()
-        for try await piece in receiver.pieces.stream {
-            receiver.count += piece.count
+        for try await chunk in receiver.chunks.stream {
+            receiver.count += chunk.count
             if let sink, let head = task.response as? HTTPURLResponse, head.statusCode < 300 {
-                try sink(Response(head: head, body: piece))
+                try sink(Response(head: head, body: chunk))
             } else {
-                received += piece
+                received += chunk
                 try checkSize("response", received.count, 4 << 20)
             }
         }
@@ -96,35 +96,35 @@ func parseNode(_ address: String) throws -> URL {
         try await send("POST", url, token: token, headers: ["Content-Type": "application/json"], body: Data(json.encoded))
     }
 
-    /// Repeats an operation with the next node and a valid token, until it succeeds or is refused for good.
+    /// Retries an operation with the next node and a valid token, until it succeeds or fails permanently.
     func retrying<Value: Sendable>(_ operation: @RoostActor (URL, String) async throws -> Value) async throws -> Value {
         var failures = 0
         while true {
-            let (tried, wakesBefore) = (index, wakes)
+            let (nodeIndex, changesBefore) = (index, networkChanges)
             var token = ""
             do {
                 try monitor.check()
                 token = try await tokens.get()
                 try monitor.check()
-                return try await operation(nodes[tried], token)
+                return try await operation(nodes[nodeIndex], token)
             } catch let error as RoostError where error.isRetryable || error.code == .unauthorized {
                 if error.code == .unauthorized { tokens.reject(token) }
-                index = (tried + 1) % nodes.count
-                await pause(ms: max(error.retryAfterMs, backoffMs(failures / nodes.count)), since: wakesBefore)
-                failures = wakes == wakesBefore ? failures + 1 : 0
+                index = (nodeIndex + 1) % nodes.count
+                await pause(ms: max(error.retryAfterMs, backoffMs(failures / nodes.count)), since: changesBefore)
+                failures = networkChanges == changesBefore ? failures + 1 : 0
             }
         }
     }
 
     /// Waits, unless the network changes.
     func pause(ms: Int, since: Int? = nil) async {
-        let before = since ?? wakes
-        try? await withTimeout(ms: ms) { try await self.monitor.wait { self.wakes != before } }
+        let before = since ?? networkChanges
+        try? await withTimeout(ms: ms) { try await self.monitor.wait { self.networkChanges != before } }
     }
 
     /// The network may have changed: fails the requests that make no progress in two seconds.
     func wake() {
-        wakes += 1
+        networkChanges += 1
         // Later requests then use new connections.
         session.flush { @Sendable in }
         for (task, receiver) in running {
@@ -145,12 +145,12 @@ func parseNode(_ address: String) throws -> URL {
 
 /// A response's body as a stream. Authentication challenges still go to the session's delegate.
 private final class Receiver: NSObject, URLSessionDataDelegate, Sendable {
-    let pieces = AsyncThrowingStream.makeStream(of: Data.self)
+    let chunks = AsyncThrowingStream.makeStream(of: Data.self)
     @RoostActor var count = 0
 
-    func end(_ error: RoostError?) { pieces.continuation.finish(throwing: error) }
+    func end(_ error: RoostError?) { chunks.continuation.finish(throwing: error) }
 
-    func urlSession(_ session: URLSession, dataTask: URLSessionDataTask, didReceive data: Data) { pieces.continuation.yield(data) }
+    func urlSession(_ session: URLSession, dataTask: URLSessionDataTask, didReceive data: Data) { chunks.continuation.yield(data) }
 
     func urlSession(_ session: URLSession, task: URLSessionTask, didCompleteWithError error: (any Error)?) {
         end(error.map { RoostError(.connectionLost, $0.localizedDescription) })

@@ -4,7 +4,7 @@ import Foundation
 @RoostActor final class Transfers {
     private let http: HTTP
     /// Serializes downloads to the same target, which would share a partial file.
-    private static let targets = Lanes()
+    private static let targetLocks = KeyedMutex()
 
     init(_ http: HTTP) { self.http = http }
 
@@ -18,21 +18,21 @@ import Foundation
             let id = "\(String(decoding: clientID.utf8.prefix(48), as: UTF8.self))-\(crc32(clientID.utf8))"
             metadata["thumbnail"] = try await upload(thumbnail, clientID: id) { _, _ in }.id.json
         }
-        var (id, offset, isResumed, chunk) = ("", 0, false, ChunkSize())
+        var (id, offset, isResumed, chunkSize) = ("", 0, false, ChunkSize())
         repeat {
             try await http.retrying { node, token in
                 if !isResumed { (id, offset) = try await create(metadata, size: size, at: node, token: token) }
                 guard offset < size else { return }
                 isResumed = false
-                let body = try source.bytes(at: offset, count: min(chunk.begin(), size - offset))
+                let body = try source.bytes(at: offset, count: min(chunkSize.begin(), size - offset))
                 let headers = ["Tus-Resumable": "1.0.0", "Upload-Offset": "\(offset)", "Content-Type": "application/offset+octet-stream"]
                 let response = try await http.send("PATCH", "\(node)/v1/uploads/\(id)", token: token, headers: headers, body: body)
-                if response.status == 409 || response.status == 413 && chunk.limit(below: body.count) {
+                if response.status == 409 || response.status == 413 && chunkSize.limit(below: body.count) {
                     throw RoostError(.connectionLost, response.error.message)
                 }
                 offset = try response.checked().uploadOffset()
                 isResumed = true
-                chunk.succeed()
+                chunkSize.succeed()
             }
             progress(offset, size)
         } while offset < size
@@ -46,7 +46,7 @@ import Foundation
         let path = "/v1/files/\(file.id.percentEncoded)?thumbnail=\(thumbnail)\(query.joined())"
         let name = "\(file.id.percentEncoded)-\(crc32(target.lastPathComponent.utf8))\(thumbnail ? "-thumbnail" : "").part"
         let partial = target.deletingLastPathComponent().appendingPathComponent(name)
-        try await Self.targets.run(target.path) {
+        try await Self.targetLocks.run(target.path) {
             do {
                 try await fetch(path, into: Disk.open(partial, O_WRONLY | O_CREAT | O_APPEND), progress: progress)
                 try Disk.move(partial, to: target)
@@ -78,15 +78,15 @@ import Foundation
     private func fetch(_ path: String, into file: FileHandle, progress: @escaping @RoostActor (Int, Int) -> Void) async throws {
         var offset = Int(try Disk.attempt { try file.seekToEnd() })
         try await http.retrying { node, token in
-            var isFirstPiece = true
+            var isFirstChunk = true
             let headers = ["Range": "bytes=\(offset)-", "Accept-Encoding": "identity"]
-            let response = try await http.send("GET", "\(node)\(path)", token: token, headers: headers) { piece in
+            let response = try await http.send("GET", "\(node)\(path)", token: token, headers: headers) { chunk in
                 // A proxy may ignore the range.
-                if isFirstPiece, piece.status == 200 { offset = 0 }
-                if isFirstPiece { try Disk.attempt { try file.truncate(atOffset: UInt64(offset)) } }
-                try Disk.attempt { try file.write(contentsOf: piece.body) }
-                (offset, isFirstPiece) = (offset + piece.body.count, false)
-                progress(offset, piece.fileSize ?? offset)
+                if isFirstChunk, chunk.status == 200 { offset = 0 }
+                if isFirstChunk { try Disk.attempt { try file.truncate(atOffset: UInt64(offset)) } }
+                try Disk.attempt { try file.write(contentsOf: chunk.body) }
+                (offset, isFirstChunk) = (offset + chunk.body.count, false)
+                progress(offset, chunk.fileSize ?? offset)
             }
             if response.status != 416 { try response.checked() }
             guard let size = response.fileSize, size != offset else { return }
@@ -98,27 +98,27 @@ import Foundation
 
 /// Adapts a chunk to take about a second, and halves it after a failure.
 private struct ChunkSize {
-    private static let smallest = 16 << 10
-    private var largest = 4 << 20
+    private static let minBytes = 16 << 10
+    private var maxBytes = 4 << 20
     private var bytes = 64 << 10
-    private var beganMs: Int?
+    private var startedMs: Int?
 
     mutating func begin() -> Int {
-        bytes = max(Self.smallest, min(beganMs == nil ? bytes : bytes / 2, largest))
-        beganMs = monotonicMs()
+        bytes = max(Self.minBytes, min(startedMs == nil ? bytes : bytes / 2, maxBytes))
+        startedMs = monotonicMs()
         return bytes
     }
 
     mutating func succeed() {
-        let elapsed = monotonicMs() - (beganMs ?? 0)
+        let elapsed = monotonicMs() - (startedMs ?? 0)
         if elapsed < 700 { bytes *= 2 } else if elapsed > 4_000 { bytes /= 2 }
-        beganMs = nil
+        startedMs = nil
     }
 
     /// Lowers the maximum after a chunk was refused as too large. Returns whether a smaller chunk is possible.
     mutating func limit(below refused: Int) -> Bool {
-        largest = refused / 2
-        return refused > Self.smallest
+        maxBytes = refused / 2
+        return refused > Self.minBytes
     }
 }
 

@@ -34,15 +34,15 @@ final class Database {
 
     /// Creates a file with its first record atomically, so that a file without one is known to be corrupt.
     static func create(_ file: URL, first: JSON) throws {
-        let draft = file.suffixed(".new")
-        try remove(draft)
+        let temporary = file.suffixed(".new")
+        try remove(temporary)
         try remove(file)
-        try Disk.open(draft, O_WRONLY | O_CREAT).close()
-        let database = try Database(draft, create: true)
+        try Disk.open(temporary, O_WRONLY | O_CREAT).close()
+        let database = try Database(temporary, create: true)
         try database.put(0, 0, first)
         try database.run("PRAGMA journal_mode=WAL")
         database.close()
-        try Disk.move(draft, to: file)
+        try Disk.move(temporary, to: file)
     }
 
     static func remove(_ file: URL) throws {
@@ -97,7 +97,7 @@ final class Database {
         Int(crc32(bytes, continuing: crc32("\(space) \(key) ".utf8)))
     }
 
-    private func run(_ sql: String, _ numbers: [Int] = [], blob: [UInt8] = [], each: (OpaquePointer?) throws -> Void = { _ in }) throws {
+    private func run(_ sql: String, _ numbers: [Int] = [], blob: [UInt8] = [], onRow: (OpaquePointer?) throws -> Void = { _ in }) throws {
         var statement = statements[sql]
         if statement == nil {
             let code = sqlite3_prepare_v2(handle, sql, -1, &statement, nil)
@@ -112,7 +112,7 @@ final class Database {
                 sqlite3_clear_bindings(statement)
             }
             if !blob.isEmpty { try check(sqlite3_bind_blob(statement, Int32(numbers.count + 1), blob.baseAddress, Int32(blob.count), nil)) }
-            while try check(sqlite3_step(statement)) == SQLITE_ROW { try each(statement) }
+            while try check(sqlite3_step(statement)) == SQLITE_ROW { try onRow(statement) }
         }
     }
 

@@ -5,7 +5,7 @@ import Foundation
 enum Space {
     static let header = 0
     static let outbox = 1
-    static let rows = 2
+    static let conversations = 2
 }
 
 /// The device's identity and sync state. `after` is the last applied item of the user's delivery queue.
@@ -27,7 +27,7 @@ struct Header {
     var applied = 0
     /// A random number that each commit replaces, so that a client can detect another client's writes.
     var commit = -1
-    /// The number of outbox entries and rows, since no checksum covers a missing record.
+    /// The number of outbox entries and conversations, since no checksum covers a missing record.
     var records = 0
 
     var json: JSON {
@@ -38,8 +38,8 @@ struct Header {
         ]
     }
 
-    /// Takes the resume token of a push, or of the response to `connect`.
-    mutating func takeMark(from frame: JSON) {
+    /// Stores the resume token of a push, or of the response to `connect`.
+    mutating func updateResumeToken(from frame: JSON) {
         mark = frame.get("mark")
         applied = frame.get("applied") ?? applied
     }
@@ -60,12 +60,15 @@ extension Header {
     }
 }
 
-/// A conversation's record: the server's summary, and the state of its cached messages, which are stored in the key space `key`.
+/// A cached conversation (a "row" in docs/clients.md): the server's summary, and the state of its cached messages, which are stored in the
+/// key space `key`.
 ///
-/// Messages from `from` up are complete and current. Those up to `keptTo` may exist only on this device, since `until_delivered` retention
-/// deletes the server's copy. `rank` orders the list. `reviewAt` and `purgeAt` are when expiry next changes the summary and the messages.
-struct Row {
-    static let maxMembersWithReads = 20
+/// Messages from `validFrom` up are complete and current. Those up to `retainedUpTo` may exist only on this device, since `until_delivered`
+/// retention deletes the server's copy. `sortKey` orders the list. `refreshAt` and `purgeAt` are when expiry next changes the summary and
+/// the messages.
+/// `validFrom`, `retainedUpTo`, `sortKey` and `refreshAt` are stored as `from`, `kept_to`, `rank` and `review_at`.
+struct ConversationRecord {
+    static let maxReceiptMembers = 20
 
     let key: Int
     let id: String
@@ -78,48 +81,49 @@ struct Row {
     var openedAt = 0
     var isStale = true
     var applied = 0
-    var from = Int.unbounded
-    var keptTo = 0
-    var rank = 0
-    var unsentRead = 0
-    var reviewAt = Int.unbounded
+    var validFrom = Int.unbounded
+    var retainedUpTo = 0
+    var sortKey = 0
+    var pendingReadSeq = 0
+    var refreshAt = Int.unbounded
     var purgeAt = Int.unbounded
-    var lacksProfiles = false
-    /// Not stored: how often the summary was read.
-    var refreshes = 0
-    /// Not stored: the state in which eviction found nothing more to delete.
-    var evictedAt: [Int?] = []
+    var needsProfiles = false
+    /// In memory only: the number of times the summary was fetched.
+    var refreshCount = 0
+    /// In memory only: the state in which eviction found nothing more to delete.
+    var lastEvictionState: [Int?] = []
 
     var tail: Int { summary?.tail ?? 0 }
     var clearedTo: Int { summary?.clearedTo ?? 0 }
     var ttlMs: Int? { summary?.json["retention"].get("ttl_ms") }
-    var hasReads: Bool { summary?.memberCount ?? 0 <= Self.maxMembersWithReads }
+    var hasReceipts: Bool { summary?.memberCount ?? 0 <= Self.maxReceiptMembers }
     /// Whether an acknowledgement could let the server delete `until_delivered` messages that this device has not fetched.
-    var lacksKeptMessages: Bool { keptTo == .unbounded && from > 1 }
+    var needsBackfill: Bool { retainedUpTo == .unbounded && validFrom > 1 }
 
     func expiry(of message: Message) -> Int {
-        var own = message.expiresAtMs ?? .unbounded
-        if keptTo > 0, message.seq <= keptTo, own == message.atMs + 30 * dayMs { own = .unbounded }
-        return min(own, ttlMs.map { message.atMs + $0 } ?? .unbounded)
+        var messageExpiry = message.expiresAtMs ?? .unbounded
+        if retainedUpTo > 0, message.seq <= retainedUpTo, messageExpiry == message.atMs + 30 * dayMs { messageExpiry = .unbounded }
+        return min(messageExpiry, ttlMs.map { message.atMs + $0 } ?? .unbounded)
     }
 
     var json: JSON {
         [
             "id": id, "summary": summary, "peer": peer, "profiles": profiles, "reads": reads, "gap": hasGap, "bytes": bytes,
-            "opened_at": openedAt, "stale": isStale, "applied": applied, "from": from, "kept_to": keptTo, "rank": rank,
-            "unsent_read": unsentRead, "review_at": reviewAt, "purge_at": purgeAt, "lacks_profiles": lacksProfiles,
+            "opened_at": openedAt, "stale": isStale, "applied": applied, "from": validFrom, "kept_to": retainedUpTo, "rank": sortKey,
+            "unsent_read": pendingReadSeq, "review_at": refreshAt, "purge_at": purgeAt, "lacks_profiles": needsProfiles,
         ]
     }
 }
 
-extension Row {
+extension ConversationRecord {
     init(key: Int, _ json: JSON) throws {
         try self.init(
             key: key, id: json.require("id"), summary: json.get("summary"), peer: json.get("peer"), profiles: json.require("profiles"),
             reads: json.require("reads"), hasGap: json.flag("gap"), bytes: json.require("bytes"), openedAt: json.require("opened_at"),
-            isStale: json.flag("stale"), applied: json.require("applied"), from: json.require("from"), keptTo: json.require("kept_to"),
-            rank: json.require("rank"), unsentRead: json.require("unsent_read"), reviewAt: json.require("review_at"),
-            purgeAt: json.require("purge_at"), lacksProfiles: json.flag("lacks_profiles"))
+            isStale: json.flag("stale"), applied: json.require("applied"), validFrom: json.require("from"),
+            retainedUpTo: json.require("kept_to"),
+            sortKey: json.require("rank"), pendingReadSeq: json.require("unsent_read"), refreshAt: json.require("review_at"),
+            purgeAt: json.require("purge_at"), needsProfiles: json.flag("lacks_profiles"))
     }
 }
 
@@ -132,13 +136,13 @@ extension Outgoing {
             chat: fields.get("to").map(Chat.user) ?? .conversation(fields.require("conversation")), fields: fields,
             localFiles: json.require("local_files", as: [JSON].self).map { try LocalFile(record: $0, folder: folder) },
             error: json.get("error"), key: key, atMs: json.require("at_ms"), fileBytes: json.require("file_bytes"),
-            triedMs: json.get("tried_ms"), fileIDs: json.require("file_ids"))
+            firstAttemptMs: json.get("tried_ms"), fileIDs: json.require("file_ids"))
     }
 
     var json: JSON {
         [
             "operation": operation.rawValue, "fields": fields, "local_files": localFiles.map(\.record), "error": error, "at_ms": atMs,
-            "file_bytes": fileBytes, "tried_ms": triedMs, "file_ids": fileIDs,
+            "file_bytes": fileBytes, "tried_ms": firstAttemptMs, "file_ids": fileIDs,
         ]
     }
 }

@@ -16,45 +16,45 @@ extension Event {
     }
 }
 
-/// Applies queue items to the store. If an item's effect cannot be derived locally, the conversation's row is marked stale, to be fetched
-/// again. See "Applying items" in docs/clients.md.
+/// Applies queue items to the store. If an item's effect cannot be derived locally, the conversation's record is marked stale, to be
+/// fetched again. See "Applying items" in docs/clients.md.
 extension Store {
     func apply(_ event: Event) throws {
         switch event {
         case .received(let id, let message):
             try update(id) { try receive(message, in: &$0) }
         case .edited(let id, let message):
-            try update(id) { row in
-                if message.seq >= row.from { try put(message, in: &row) }
-                try modify(message.seq, in: &row) { $0 = message }
-                row.isStale = true
+            try update(id) { conv in
+                if message.seq >= conv.validFrom { try put(message, in: &conv) }
+                try modify(message.seq, in: &conv) { $0 = message }
+                conv.isStale = true
             }
         case .recalled(let id, let seq):
-            try update(id) { row in
-                try withdraw(seq, mayBeReply: message(seq, in: row).map { $0.thread != nil } ?? true, in: &row)
-                row.isStale = true
+            try update(id) { conv in
+                try removeMessage(seq, mayBeReply: message(seq, in: conv).map { $0.thread != nil } ?? true, in: &conv)
+                conv.isStale = true
             }
         case .reacted(let id, let reaction):
             let mine = user.isSame(as: reaction.user) ? reaction.on : nil
-            try update(id) { row in
-                try modify(reaction.seq, in: &row) { $0.setReaction(reaction.text, count: reaction.count, mine: mine) }
-                if row.summary?.last?.seq == reaction.seq { row.isStale = true }
+            try update(id) { conv in
+                try modify(reaction.seq, in: &conv) { $0.setReaction(reaction.text, count: reaction.count, mine: mine) }
+                if conv.summary?.last?.seq == reaction.seq { conv.isStale = true }
             }
         case .read(let id, let marker) where user.isSame(as: marker.user):
             update(id) { $0.isStale = true }
         case .read(let id, let marker):
-            if rows[id] != nil { update(id) { $0.raiseRead(of: marker.user, to: marker.seq) } }
+            if conversations[id] != nil { update(id) { $0.advanceReadPosition(of: marker.user, to: marker.seq) } }
         case .member(let id, let member, let change):
-            let isGone = change == .left || change == .removed
-            if isGone, user.isSame(as: member) { return try deleteRow(id) }
-            update(id) { row in
-                if isGone { row.reads[member] = nil }
-                row.isStale = true
+            let hasLeft = change == .left || change == .removed
+            if hasLeft, user.isSame(as: member) { return try deleteConversation(id) }
+            update(id) { conv in
+                if hasLeft { conv.reads[member] = nil }
+                conv.isStale = true
             }
         case .changed(let id):
-            update(id) { row in
-                outdate(&row)
-                row.isStale = true
+            update(id) { conv in
+                invalidate(&conv)
+                conv.isStale = true
             }
         case .relation, .signal: break
         }
@@ -62,50 +62,52 @@ extension Store {
 
     /// Applies a previously skipped item, but only to a stored message that the server may have deleted on delivery.
     func replay(_ event: Event) throws {
-        let place: (id: String, seq: Int)
+        let target: (id: String, seq: Int)
         switch event {
-        case .edited(let id, let message): place = (id, message.seq)
-        case .recalled(let id, let seq): place = (id, seq)
-        case .reacted(let id, let reaction): place = (id, reaction.seq)
+        case .edited(let id, let message): target = (id, message.seq)
+        case .recalled(let id, let seq): target = (id, seq)
+        case .reacted(let id, let reaction): target = (id, reaction.seq)
         default: return
         }
-        if let row = rows[place.id], place.seq <= row.keptTo, try message(place.seq, in: row) != nil { try apply(event) }
+        if let conv = conversations[target.id], target.seq <= conv.retainedUpTo, try message(target.seq, in: conv) != nil {
+            try apply(event)
+        }
     }
 
-    private func receive(_ message: Message, in row: inout Row) throws {
+    private func receive(_ message: Message, in conv: inout ConversationRecord) throws {
         let (seq, thread, isOwn) = (message.seq, message.thread, user.isSame(as: message.sender))
-        try put(message, in: &row)
-        row.from = min(row.from, seq)
-        if seq > row.tail { row.rank = max(row.rank, message.atMs) }
+        try put(message, in: &conv)
+        conv.validFrom = min(conv.validFrom, seq)
+        if seq > conv.tail { conv.sortKey = max(conv.sortKey, message.atMs) }
         if let thread {
-            try modify(thread, in: &row) { root in
+            try modify(thread, in: &conv) { root in
                 if seq > root.lastReply ?? 0 { root.json.merge(["last_reply": seq, "reply_count": root.replyCount + 1]) }
             }
         } else if !isOwn, !message.system {
-            row.raiseRead(of: message.sender, to: seq)
+            conv.advanceReadPosition(of: message.sender, to: seq)
         }
-        guard var summary = row.summary, seq == summary.tail + 1, !message.silent, !message.system, !isOwn || thread == nil else {
-            row.isStale = true
+        guard var summary = conv.summary, seq == summary.tail + 1, !message.silent, !message.system, !isOwn || thread == nil else {
+            conv.isStale = true
             return
         }
         summary.json["tail"] = seq.json
         summary.json["last"] = message.json
         summary.json["hidden"] = .null
-        summary.json["active_at_ms"] = row.rank.json
+        summary.json["active_at_ms"] = conv.sortKey.json
         if isOwn {
             summary.markRead(to: seq)
         } else {
             summary.json["unread"] = .int(summary.unread + 1)
             if message.mentions.contains(where: user.isSame) { summary.json["mentions"] = .int(summary.mentions + 1) }
         }
-        row.summary = summary
-        row.reviewAt = min(row.reviewAt, row.expiry(of: message))
-        if row.profiles[message.sender] == nil { takeProfiles(in: &row) }
+        conv.summary = summary
+        conv.refreshAt = min(conv.refreshAt, conv.expiry(of: message))
+        if conv.profiles[message.sender] == nil { mergeProfiles(in: &conv) }
     }
 }
 
-extension Row {
-    fileprivate mutating func raiseRead(of user: String, to seq: Int) {
-        if hasReads { reads[user] = max(reads[user] ?? 0, seq) }
+extension ConversationRecord {
+    fileprivate mutating func advanceReadPosition(of user: String, to seq: Int) {
+        if hasReceipts { reads[user] = max(reads[user] ?? 0, seq) }
     }
 }

@@ -1,9 +1,9 @@
-/// Reads and writes the cached messages of a conversation (row). Writes need a transaction.
+/// Reads and writes the cached messages of a conversation. Writes need a transaction.
 extension Store {
     /// The oldest or newest messages of a range, oldest first.
-    func messages(in row: Row, from: Int = 0, to: Int = .unbounded, limit: Int, newest: Bool = true) throws -> [Message] {
+    func messages(in conv: ConversationRecord, from: Int = 0, to: Int = .unbounded, limit: Int, newest: Bool = true) throws -> [Message] {
         do {
-            let found = try database.read(row.key, from: from, to: to, limit: limit, descending: newest).map {
+            let found = try database.read(conv.key, from: from, to: to, limit: limit, descending: newest).map {
                 Message(unchecked: $0.value)
             }
             return newest ? found.reversed() : found
@@ -12,63 +12,63 @@ extension Store {
         }
     }
 
-    func message(_ seq: Int, in row: Row) throws -> Message? { try messages(in: row, from: seq, to: seq, limit: 1).first }
+    func message(_ seq: Int, in conv: ConversationRecord) throws -> Message? { try messages(in: conv, from: seq, to: seq, limit: 1).first }
 
     /// Stores a message, and removes the outbox entry that it came from.
-    func put(_ message: Message, in row: inout Row) throws {
+    func put(_ message: Message, in conv: inout ConversationRecord) throws {
         if !entries.isEmpty, user.isSame(as: message.sender), let entry = entry(message.clientId) {
-            if case .user(let peer) = entry.chat, row.peer == nil { row.peer = peer }
-            try removeEntry(entry.id, confirmedBy: message.confirmation(in: row.id))
+            if case .user(let peer) = entry.chat, conv.peer == nil { conv.peer = peer }
+            try removeEntry(entry.id, confirmedBy: message.confirmation(in: conv.id))
         }
-        guard message.seq > row.clearedTo else { return }
-        try write(message, in: &row)
-        commit.messages[row.id, default: []].append(.put(message))
+        guard message.seq > conv.clearedTo else { return }
+        try write(message, in: &conv)
+        commit.messages[conv.id, default: []].append(.put(message))
     }
 
     /// Changes a message wherever it is: in the database, in the summary and in timelines.
-    func modify(_ seq: Int, in row: inout Row, _ change: @escaping (inout Message) -> Void) throws {
-        if var message = try message(seq, in: row) {
+    func modify(_ seq: Int, in conv: inout ConversationRecord, _ change: @escaping (inout Message) -> Void) throws {
+        if var message = try message(seq, in: conv) {
             change(&message)
-            try write(message, in: &row)
-            if row.summary?.last?.seq == seq { row.summary?.json["last"] = message.json }
+            try write(message, in: &conv)
+            if conv.summary?.last?.seq == seq { conv.summary?.json["last"] = message.json }
         }
-        commit.messages[row.id, default: []].append(.modify(seq: seq, change))
+        commit.messages[conv.id, default: []].append(.modify(seq: seq, change))
     }
 
-    func deleteMessages(in row: inout Row, from: Int, to: Int) throws {
+    func deleteMessages(in conv: inout ConversationRecord, from: Int, to: Int) throws {
         guard from <= to else { return }
-        row.bytes -= try database.delete(row.key, from: from, to: to)
-        commit.messages[row.id, default: []].append(.delete(from: from, to: to))
+        conv.bytes -= try database.delete(conv.key, from: from, to: to)
+        commit.messages[conv.id, default: []].append(.delete(from: from, to: to))
     }
 
     /// Deletes a recalled or expired message. If it may be a reply, its thread's `reply_count` must be read again.
-    func withdraw(_ seq: Int, mayBeReply: Bool, in row: inout Row) throws {
-        try deleteMessages(in: &row, from: seq, to: seq)
-        if mayBeReply { outdate(&row, below: seq) }
-        guard row.summary?.last?.seq == seq else { return }
-        let newest = try messages(in: row, limit: 1).last
-        row.summary?.json["last"] = newest?.json ?? .null
-        row.isStale = true
+    func removeMessage(_ seq: Int, mayBeReply: Bool, in conv: inout ConversationRecord) throws {
+        try deleteMessages(in: &conv, from: seq, to: seq)
+        if mayBeReply { invalidate(&conv, below: seq) }
+        guard conv.summary?.last?.seq == seq else { return }
+        let newest = try messages(in: conv, limit: 1).last
+        conv.summary?.json["last"] = newest?.json ?? .null
+        conv.isStale = true
     }
 
     /// Marks the messages below `seq` as outdated, so that they are fetched again.
-    func outdate(_ row: inout Row, below seq: Int = .unbounded) {
-        row.from = max(row.from, seq)
-        commit.messages[row.id, default: []].append(.outdate(below: seq))
+    func invalidate(_ conv: inout ConversationRecord, below seq: Int = .unbounded) {
+        conv.validFrom = max(conv.validFrom, seq)
+        commit.messages[conv.id, default: []].append(.invalidate(below: seq))
     }
 
-    /// Stores the history page just below the row's `from`, which extends the range of complete, current messages.
-    func take(_ page: HistoryPage, in row: inout Row) throws {
-        try deleteMessages(in: &row, from: max(page.start, row.keptTo + 1), to: row.from - 1)
-        for message in page.messages { try put(message, in: &row) }
-        row.from = page.start
+    /// Stores the history page just below the conversation's `validFrom`, which extends the range of complete, current messages.
+    func merge(_ page: HistoryPage, in conv: inout ConversationRecord) throws {
+        try deleteMessages(in: &conv, from: max(page.start, conv.retainedUpTo + 1), to: conv.validFrom - 1)
+        for message in page.messages { try put(message, in: &conv) }
+        conv.validFrom = page.start
     }
 
-    private func write(_ message: Message, in row: inout Row) throws {
+    private func write(_ message: Message, in conv: inout ConversationRecord) throws {
         let seq = message.seq
-        row.bytes -= try database.delete(row.key, from: seq, to: seq)
-        row.bytes += try database.put(row.key, seq, message.json)
-        row.purgeAt = min(row.purgeAt, row.expiry(of: message))
+        conv.bytes -= try database.delete(conv.key, from: seq, to: seq)
+        conv.bytes += try database.put(conv.key, seq, message.json)
+        conv.purgeAt = min(conv.purgeAt, conv.expiry(of: message))
     }
 }
 

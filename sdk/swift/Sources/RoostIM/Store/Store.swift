@@ -5,12 +5,12 @@ enum MessageChange {
     case put(Message)
     case modify(seq: Int, (inout Message) -> Void)
     case delete(from: Int, to: Int)
-    case outdate(below: Int)
+    case invalidate(below: Int)
 }
 
 /// What a commit changed.
 struct Commit {
-    var rows: Set<String> = []
+    var conversations: Set<String> = []
     var messages: [String: [MessageChange]] = [:]
     /// The outbox entries that succeeded, with their responses.
     var confirmed: [String: JSON] = [:]
@@ -19,7 +19,7 @@ struct Commit {
     var isReload = false
 }
 
-/// The client's local state. It mirrors the sync metadata (`header`), the outbox (`entries`) and the conversations (`rows`) in memory, and
+/// The client's local state. It mirrors the sync metadata (`header`), the outbox (`entries`) and `conversations` in memory, and
 /// its transactions keep them consistent with the database. Messages are read on demand.
 @RoostActor final class Store {
     /// The database's path, and the prefix of all auxiliary files. An in-memory store gets a path in the temporary folder.
@@ -29,7 +29,7 @@ struct Commit {
     let loss = Live<RoostError?>(nil)
     var header: Header
     private(set) var entries: [Outgoing] = []
-    private(set) var rows: [String: Row] = [:]
+    private(set) var conversations: [String: ConversationRecord] = [:]
     /// The profiles that the current connection has reported.
     var freshProfiles: [String: Profile] = [:]
     /// The changes of the running transaction.
@@ -39,7 +39,7 @@ struct Commit {
     var fault: RoostError?
     private(set) var isOpen = false
     private var opened: Database?
-    private var lastRowKey = Space.rows
+    private var lastConversationKey = Space.conversations
     private var peers: [[UInt8]: String]?
 
     init(file: URL?, user: String, device: String) {
@@ -51,7 +51,7 @@ struct Commit {
     var user: String { header.user }
     var after: Int { header.after ?? 0 }
     var now: Int { wallClockMs() + header.clockOffset }
-    var keepsMessages: Bool { rows.values.contains { $0.keptTo > 0 } }
+    var retainsMessages: Bool { conversations.values.contains { $0.retainedUpTo > 0 } }
     var filesFolder: URL { file.suffixed(".files") }
 
     var database: Database {
@@ -101,7 +101,7 @@ struct Commit {
         try create()
         opened = try Database(file, create: false)
         try transaction {
-            rows = [:]
+            conversations = [:]
             peers = nil
             for entry in entries { try save(entry) }
             commit.isReload = true
@@ -109,15 +109,15 @@ struct Commit {
     }
 
     /// Closes the store, and empties the views.
-    func forget() {
+    func unload() {
         close()
-        (opened, entries, rows, peers) = (nil, [], [:], nil)
+        (opened, entries, conversations, peers) = (nil, [], [:], nil)
         onCommit?(Commit(isReload: true))
     }
 
     func erase() throws {
-        forget()
-        for one in [corruptFile, file.suffixed(".new"), file] { try Database.remove(one) }
+        unload()
+        for path in [corruptFile, file.suffixed(".new"), file] { try Database.remove(path) }
         try Disk.remove(filesFolder)
     }
 
@@ -135,10 +135,10 @@ struct Commit {
         guard stored.commit != header.commit else { return }
         (header.device, header.logoutKey) = (stored.device, stored.logoutKey)
         entries = try database.read(Space.outbox).map { try Outgoing(key: $0.key, $0.value, folder: filesFolder) }
-        let list = try database.read(Space.rows).map { try Row(key: $0.key, $0.value) }
+        let list = try database.read(Space.conversations).map { try ConversationRecord(key: $0.key, $0.value) }
         guard entries.count + list.count == stored.records else { throw RoostError(.storeCorrupt, "records are missing") }
-        rows = Dictionary(list.map { ($0.id, $0) }) { $1 }
-        (header, peers, lastRowKey) = (stored, nil, list.last?.key ?? Space.rows)
+        conversations = Dictionary(list.map { ($0.id, $0) }) { $1 }
+        (header, peers, lastConversationKey) = (stored, nil, list.last?.key ?? Space.conversations)
         onCommit?(Commit(isReload: true))
     }
 
@@ -147,20 +147,20 @@ struct Commit {
     /// Runs `body` atomically. On failure, the in-memory state is rolled back too.
     func transaction(_ body: () throws -> Void) throws {
         let database = try database
-        let before = (header, entries, rows)
+        let before = (header, entries, conversations)
         defer { commit = Commit() }
         do {
             try database.transaction {
                 try body()
-                for id in commit.rows {
-                    if let row = rows[id] { try database.put(Space.rows, row.key, row.json) }
+                for id in commit.conversations {
+                    if let conv = conversations[id] { try database.put(Space.conversations, conv.key, conv.json) }
                 }
                 header.commit = .random(in: 0 ... .unbounded)
-                header.records = entries.count + rows.count
+                header.records = entries.count + conversations.count
                 try database.put(Space.header, 0, header.json)
             }
         } catch {
-            (header, entries, rows) = before
+            (header, entries, conversations) = before
             peers = nil
             throw report(error)
         }
@@ -174,28 +174,28 @@ struct Commit {
         return error
     }
 
-    /// Changes a row, which is created if necessary.
-    func update(_ id: String, _ change: (inout Row) throws -> Void) rethrows {
-        if rows[id] == nil { lastRowKey += 1 }
-        var row = rows[id] ?? Row(key: lastRowKey, id: id)
-        let peer = row.peer
-        try change(&row)
-        if row.peer != peer { peers = nil }
-        rows[id] = row
-        commit.rows.insert(id)
+    /// Changes a conversation, which is created if necessary.
+    func update(_ id: String, _ change: (inout ConversationRecord) throws -> Void) rethrows {
+        if conversations[id] == nil { lastConversationKey += 1 }
+        var conv = conversations[id] ?? ConversationRecord(key: lastConversationKey, id: id)
+        let peer = conv.peer
+        try change(&conv)
+        if conv.peer != peer { peers = nil }
+        conversations[id] = conv
+        commit.conversations.insert(id)
     }
 
     /// Records that a conversation was viewed, for the eviction order. The next commit saves the time.
     func touch(_ id: String?) {
-        if let id, rows[id] != nil { update(id) { $0.openedAt = now } }
+        if let id, conversations[id] != nil { update(id) { $0.openedAt = now } }
     }
 
-    func deleteRow(_ id: String) throws {
-        guard var row = rows.removeValue(forKey: id) else { return }
-        try deleteMessages(in: &row, from: 0, to: .unbounded)
-        outdate(&row)
-        try database.delete(Space.rows, from: row.key, to: row.key)
-        commit.rows.insert(id)
+    func deleteConversation(_ id: String) throws {
+        guard var conv = conversations.removeValue(forKey: id) else { return }
+        try deleteMessages(in: &conv, from: 0, to: .unbounded)
+        invalidate(&conv)
+        try database.delete(Space.conversations, from: conv.key, to: conv.key)
+        commit.conversations.insert(id)
         peers = nil
     }
 
@@ -203,7 +203,9 @@ struct Commit {
         switch chat {
         case .conversation(let id): return id
         case .user(let user):
-            if peers == nil { peers = Dictionary(rows.values.compactMap { row in row.peer.map { (Array($0.utf8), row.id) } }) { $1 } }
+            if peers == nil {
+                peers = Dictionary(conversations.values.compactMap { conv in conv.peer.map { (Array($0.utf8), conv.id) } }) { $1 }
+            }
             return peers?[Array(user.utf8)]
         }
     }

@@ -20,14 +20,14 @@ import Foundation
     var isRequested: Bool { !Disk.isMissing(requestFile) }
 
     /// Takes the lock, or asks its holder for it and returns false.
-    func take(mayAsk: Bool) throws -> Bool {
-        guard mayAsk || !isRequested else { return false }
+    func tryLock(requestHandover: Bool) throws -> Bool {
+        guard requestHandover || !isRequested else { return false }
         held = try lock(lockFile, LOCK_EX)
         if held != nil {
             try? Disk.remove(requestFile)
             return true
         }
-        guard mayAsk else { return false }
+        guard requestHandover else { return false }
         guard let probe = try lock(foregroundFile, LOCK_SH) else {
             try? Disk.remove(requestFile)
             throw RoostError(.storeLocked, "another client uses the store in the foreground")

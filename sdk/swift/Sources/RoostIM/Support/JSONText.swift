@@ -70,48 +70,48 @@ private struct Parser {
     static let maxDepth = 64
 
     let bytes: UnsafeBufferPointer<UInt8>
-    var at = 0
+    var offset = 0
 
-    var malformed: RoostError { RoostError(.badFrame, "malformed JSON at byte \(at)") }
+    var malformed: RoostError { RoostError(.badFrame, "malformed JSON at byte \(offset)") }
 
     /// The next character after white space.
     mutating func peek() -> Unicode.Scalar? {
-        while at < bytes.count, bytes[at] <= 0x20 { at += 1 }
-        return at < bytes.count ? Unicode.Scalar(bytes[at]) : nil
+        while offset < bytes.count, bytes[offset] <= 0x20 { offset += 1 }
+        return offset < bytes.count ? Unicode.Scalar(bytes[offset]) : nil
     }
 
     mutating func value(depth: Int) throws -> JSON {
         guard depth < Self.maxDepth else { throw malformed }
         if peek() == "\"" { return .string(try string()) }
-        if take("{") {
+        if consume("{") {
             var fields = [String: JSON](minimumCapacity: 6)
-            while !take("}") {
-                guard fields.isEmpty || take(",") else { throw malformed }
+            while !consume("}") {
+                guard fields.isEmpty || consume(",") else { throw malformed }
                 let key = try string()
-                guard take(":") else { throw malformed }
+                guard consume(":") else { throw malformed }
                 fields[key] = try value(depth: depth + 1)
             }
             return .object(fields)
         }
-        guard take("[") else { return try literal() }
+        guard consume("[") else { return try literal() }
         var values: [JSON] = []
-        while !take("]") {
-            guard values.isEmpty || take(",") else { throw malformed }
+        while !consume("]") {
+            guard values.isEmpty || consume(",") else { throw malformed }
             values.append(try value(depth: depth + 1))
         }
         return .array(values)
     }
 
-    private mutating func take(_ character: Unicode.Scalar) -> Bool {
+    private mutating func consume(_ character: Unicode.Scalar) -> Bool {
         guard peek() == character else { return false }
-        at += 1
+        offset += 1
         return true
     }
 
     private mutating func read(until isEnd: (Unicode.Scalar) -> Bool) -> String {
-        let start = at
-        while at < bytes.count, !isEnd(Unicode.Scalar(bytes[at])) { at += 1 }
-        return String(decoding: UnsafeBufferPointer(rebasing: bytes[start..<at]), as: UTF8.self)
+        let start = offset
+        while offset < bytes.count, !isEnd(Unicode.Scalar(bytes[offset])) { offset += 1 }
+        return String(decoding: UnsafeBufferPointer(rebasing: bytes[start..<offset]), as: UTF8.self)
     }
 
     private mutating func literal() throws -> JSON {
@@ -125,31 +125,31 @@ private struct Parser {
     }
 
     private mutating func string() throws -> String {
-        guard take("\"") else { throw malformed }
+        guard consume("\"") else { throw malformed }
         var text = ""
         while true {
             text += read { $0 == "\"" || $0 == "\\" }
-            if take("\"") { return text }
+            if consume("\"") { return text }
             // Consecutive escapes are decoded together, since two may be a surrogate pair.
             var units: [UInt16] = []
-            repeat { units.append(try escaped()) } while at < bytes.count && bytes[at] == backslash
+            repeat { units.append(try escaped()) } while offset < bytes.count && bytes[offset] == backslash
             text += String(decoding: units, as: UTF16.self)
         }
     }
 
     private mutating func escaped() throws -> UInt16 {
-        at += 2
-        guard at <= bytes.count else { throw malformed }
-        switch Unicode.Scalar(bytes[at - 1]) {
-        case "\"", "\\", "/": return UInt16(bytes[at - 1])
+        offset += 2
+        guard offset <= bytes.count else { throw malformed }
+        switch Unicode.Scalar(bytes[offset - 1]) {
+        case "\"", "\\", "/": return UInt16(bytes[offset - 1])
         case "b": return 8
         case "t": return 9
         case "n": return 10
         case "f": return 12
         case "r": return 13
-        case "u" where at + 4 <= bytes.count:
-            guard let unit = UInt16(String(decoding: bytes[at..<at + 4], as: UTF8.self), radix: 16) else { throw malformed }
-            at += 4
+        case "u" where offset + 4 <= bytes.count:
+            guard let unit = UInt16(String(decoding: bytes[offset..<offset + 4], as: UTF8.self), radix: 16) else { throw malformed }
+            offset += 4
             return unit
         default: throw malformed
         }

@@ -81,7 +81,7 @@
 }
 
 /// Runs operations with the same key one at a time, in the order of the calls.
-@RoostActor final class Lanes {
+@RoostActor final class KeyedMutex {
     private var queues: [String: [Promise<Void>]] = [:]
 
     func run<Value: Sendable>(_ key: String, _ operation: @RoostActor () async throws -> Value) async throws -> Value {

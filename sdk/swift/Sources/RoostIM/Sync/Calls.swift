@@ -8,14 +8,14 @@
     ]
 
     private let store: Store
-    private let link: Link
+    private let connections: ConnectionManager
     private let access: StoreAccess
-    private let lanes = Lanes()
-    private var waiting: [String: (fields: JSON, earlierEntries: Set<String>, isVoid: Bool)] = [:]
+    private let lanes = KeyedMutex()
+    private var waiting: [String: (fields: JSON, earlierEntries: Set<String>, isInvalidated: Bool)] = [:]
 
-    init(store: Store, link: Link, access: StoreAccess) {
+    init(store: Store, connections: ConnectionManager, access: StoreAccess) {
         self.store = store
-        self.link = link
+        self.connections = connections
         self.access = access
     }
 
@@ -41,19 +41,19 @@
         }
         return try await lanes.run(Self.queries.contains(operation) ? id : fields.get("conversation") ?? operation) {
             try await access.acquire()
-            try await store.monitor.wait { [store, link] in
-                link.isReplaced || !store.entries.contains { $0.error == nil && leaves.contains($0.id) }
+            try await store.monitor.wait { [store, connections] in
+                connections.isReplaced || !store.entries.contains { $0.error == nil && leaves.contains($0.id) }
             }
-            return try await link.withConnection { connection in
+            return try await connections.withConnection { connection in
                 await prepare()
-                if waiting[id]?.isVoid == true { throw RoostError.restored }
+                if waiting[id]?.isInvalidated == true { throw RoostError.restored }
                 return try await connection.retrying(operation, fields)
             }
         }
     }
 
     /// Whether an outbox entry must wait for an earlier call in its conversation, such as a `leave` after a `set_role`.
-    func precede(_ entry: Outgoing) -> Bool {
+    func mustPrecede(_ entry: Outgoing) -> Bool {
         entry.operation != .send
             && waiting.values.contains {
                 $0.fields["conversation"] == entry.fields["conversation"] && !$0.earlierEntries.contains(entry.id)
@@ -61,6 +61,6 @@
     }
 
     func failAfterRestore(where isAffected: (JSON) -> Bool) {
-        for (id, call) in waiting where isAffected(call.fields) { waiting[id]?.isVoid = true }
+        for (id, call) in waiting where isAffected(call.fields) { waiting[id]?.isInvalidated = true }
     }
 }

@@ -1,4 +1,4 @@
-// The limits of docs/reference/limits.md that the client checks, so that the user learns of a refusal offline too.
+// The limits of docs/reference/limits.md that the client checks, so that an invalid request fails at once, even offline.
 
 func checkID(_ id: String) throws {
     guard (1...64).contains(id.utf8.count) else { throw RoostError(.badRequest, "an ID must have 1 to 64 bytes") }

@@ -1,14 +1,14 @@
 /// The engine's operations that have a deadline: `sync`, `close` and `logout`.
 extension Engine {
     func sync(timeoutMs: Int) async throws {
-        try await job(timeoutMs: timeoutMs) { [self] in
+        try await runJob(timeoutMs: timeoutMs) { [self] in
             let entries = Set(store.entries.map(\.id))
-            let positions = store.rows.values.filter { $0.unsentRead > 0 }
-            try await link.withConnection { connection in
+            let positions = store.conversations.values.filter { $0.pendingReadSeq > 0 }
+            try await connections.withConnection { connection in
                 try await wait(on: connection) { [store] in
                     !store.entries.contains { $0.error == nil && entries.contains($0.id) }
                         && positions.allSatisfy { old in
-                            store.rows[old.id].map { $0.unsentRead == 0 || $0.summary?.read ?? 0 > old.unsentRead } ?? true
+                            store.conversations[old.id].map { $0.pendingReadSeq == 0 || $0.summary?.read ?? 0 > old.pendingReadSeq } ?? true
                         }
                 }
                 try await catchUp(on: connection)
@@ -17,10 +17,10 @@ extension Engine {
     }
 
     func close() async {
-        if session?.owesAcknowledgement == true {
+        if session?.hasPendingAck == true {
             // Send the pending acknowledgement first, or the user gets push notifications for messages already seen.
             setBackground(true)
-            try? await withTimeout(ms: 500) { try await self.store.monitor.wait { self.session?.owesAcknowledgement != true } }
+            try? await withTimeout(ms: 500) { try await self.store.monitor.wait { self.session?.hasPendingAck != true } }
         }
         shutDown {}
     }
@@ -33,9 +33,9 @@ extension Engine {
             if let key = store.header.logoutKey { try? logouts.record(key) }
             // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
             var isTokenCleared = false
-            if store.header.logoutKey == nil || link.online != nil {
+            if store.header.logoutKey == nil || connections.online != nil {
                 let timeout = store.header.logoutKey == nil ? 5_000 : 2_500
-                isTokenCleared = (try? await job(timeoutMs: timeout) { _ = try await self.calls.call("set_push", [:]) }) != nil
+                isTokenCleared = (try? await runJob(timeoutMs: timeout) { _ = try await self.calls.call("set_push", [:]) }) != nil
                 try await access.acquire()
             }
             guard let key = store.header.logoutKey else {
@@ -54,7 +54,7 @@ extension Engine {
     }
 
     /// Keeps the client connected for an operation, and fails if the store is released meanwhile.
-    private func job(timeoutMs: Int, _ operation: @escaping @RoostActor () async throws -> Void) async throws {
+    private func runJob(timeoutMs: Int, _ operation: @escaping @RoostActor () async throws -> Void) async throws {
         let (id, outcome) = (randomID(), Promise<Void>())
         jobs[id] = outcome
         let work = Task {
@@ -75,14 +75,16 @@ extension Engine {
 
     private func catchUp(on connection: Connection) async throws {
         let tail = try await connection.tail(linearizable: true)
-        try await wait(on: connection) { [store, link] in link.isCurrent && store.header.replayAfter ?? store.after >= tail }
-        guard let reader = session?.rows else { return }
+        try await wait(on: connection) { [store, connections] in connections.isCurrent && store.header.replayAfter ?? store.after >= tail }
+        guard let reader = session?.summaries else { return }
         let (invalidations, now) = (reader.invalidations, store.now)
-        let due = store.rows.values.filter { $0.isStale || $0.reviewAt <= now }
+        let due = store.conversations.values.filter { $0.isStale || $0.refreshAt <= now }
         try await wait(on: connection) { [store, views] in
-            reader.covered >= invalidations && views.windows.allSatisfy { $0.lacking == nil }
-                && !store.rows.values.contains { $0.lacksKeptMessages || $0.lacksProfiles }
-                && due.allSatisfy { old in store.rows[old.id].map { $0.key != old.key || $0.refreshes != old.refreshes } ?? true }
+            reader.scannedInvalidations >= invalidations && views.windows.allSatisfy { $0.missingPage == nil }
+                && !store.conversations.values.contains { $0.needsBackfill || $0.needsProfiles }
+                && due.allSatisfy { old in
+                    store.conversations[old.id].map { $0.key != old.key || $0.refreshCount != old.refreshCount } ?? true
+                }
         }
     }
 

@@ -2,24 +2,24 @@ import Foundation
 
 /// The implementation behind `Roost`. It owns the store, connection, outbox and views, and decides when to connect and hold the store's
 /// lock.
-@RoostActor final class Engine: LinkDelegate, StoreAccessDelegate {
+@RoostActor final class Engine: ConnectionManagerDelegate, StoreAccessDelegate {
     let options: Roost.Options
     let store: Store
     let access: StoreAccess
-    let link: Link
+    let connections: ConnectionManager
     let http: HTTP
     let transfers: Transfers
-    let logouts: Logouts
+    let logouts: PendingLogouts
     let outbox: Outbox
     let sender: Sender
     let calls: Calls
     let views: Views
-    let people: People
+    let ephemeral: EphemeralState
     let listeners: Listeners
     let status = Live(Status.connecting(nil))
     let isCatchingUp = Live(true)
     /// The queue position that was reached in the foreground. Acknowledging more would cancel notifications.
-    var shownTo = 0
+    var displayedSeq = 0
     /// The running jobs that have their own time limit.
     var jobs: [String: Promise<Void>] = [:]
     var isLoggingOut = false
@@ -30,22 +30,22 @@ import Foundation
         self.options = options
         self.store = store
         access = StoreAccess(store: store, options: options)
-        link = Link(nodes: nodes, tokens: tokens, store: store, options: options)
+        connections = ConnectionManager(nodes: nodes, tokens: tokens, store: store, options: options)
         http = HTTP(nodes: nodes, tokens: tokens, session: options.session, monitor: store.monitor)
         transfers = Transfers(http)
-        logouts = Logouts(http: http, store: store)
+        logouts = PendingLogouts(http: http, store: store)
         outbox = Outbox(store: store, access: access)
-        calls = Calls(store: store, link: link, access: access)
-        sender = Sender(store: store, link: link, outbox: outbox, calls: calls, transfers: transfers)
+        calls = Calls(store: store, connections: connections, access: access)
+        sender = Sender(store: store, connections: connections, outbox: outbox, calls: calls, transfers: transfers)
         views = Views(store)
-        people = People(store)
+        ephemeral = EphemeralState(store)
         listeners = Listeners(store.monitor)
     }
 
     func start() async throws {
         store.onCommit = { [weak self] in self?.committed($0) }
         access.delegate = self
-        link.delegate = self
+        connections.delegate = self
         try Disk.createFolder(store.file.deletingLastPathComponent())
         try await access.acquire()
         store.monitor.onChange = { [weak self] in self?.update() }
@@ -68,7 +68,7 @@ import Foundation
 
     func reconnect() {
         guard !store.monitor.isClosed else { return }
-        link.wake()
+        connections.wake()
         http.wake()
         access.stalledMs = 0
         if needsConnection { reacquire() }
@@ -87,68 +87,68 @@ import Foundation
         defer {
             access.release(.closed)
             if store.isInMemory { try? Disk.remove(store.filesFolder) }
-            people.advance(on: nil)
+            ephemeral.advance(on: nil)
             status.set(.closed)
             for window in views.windows { views.close(window) }
-            let ends = [
+            let finishers = [
                 status.finish, isCatchingUp.finish, store.loss.finish, views.conversations.finish, views.outbox.finish,
-                views.pendingChanges.finish, sender.uploadProgress.finish, people.presence.finish, people.profiles.finish,
-                people.typing.finish,
+                views.pendingChanges.finish, sender.uploadProgress.finish, ephemeral.presence.finish, ephemeral.profiles.finish,
+                ephemeral.typing.finish,
             ]
-            for end in ends { end() }
+            for end in finishers { end() }
         }
         try finish()
     }
 
-    func didTakeOver() { link.expectLateConnect() }
+    func didTakeOver() { connections.expectLateConnect() }
 
-    func willConnect() async { await logouts.endPredecessor() }
+    func willConnect() async { await logouts.logOutPreviousLogin() }
 
-    func serve(_ connection: Connection, hello: JSON) async throws {
+    func serve(_ connection: Connection, connected: JSON) async throws {
         store.freshProfiles = [:]
-        guard try await Resumption(engine: self, connection: connection, hello: hello).resume() else { return }
+        guard try await Resumption(engine: self, connection: connection, connected: connected).resume() else { return }
         if !isLoggingOut { try await logouts.reclaim(on: connection) }
         logouts.start()
-        let session = try Session(engine: self, connection: connection, hello: hello)
+        let session = try Session(engine: self, connection: connection, connected: connected)
         self.session = session
         defer { if self.session === session { self.session = nil } }
         connection.onPush = { [weak self] in self?.handle($0) }
-        link.setReady()
+        connections.setReady()
         try await session.run()
     }
 
     private func handle(_ push: JSON) {
-        people.handle(push)
+        ephemeral.handle(push)
         views.replies.handle(push["piece"])
         if let signal: Signal = push.get("signal"), !listeners.isCongested { listeners.emit([.signal(signal)]) }
     }
 
     private func committed(_ commit: Commit) {
-        if commit.isReload { shownTo = 0 }
-        people.committed(commit)
+        if commit.isReload { displayedSeq = 0 }
+        ephemeral.committed(commit)
         views.committed(commit)
         outbox.committed(commit)
     }
 
     func stopWork(_ reason: RoostError) {
-        link.stop()
+        connections.stop()
         sender.stop()
         for job in jobs.values { job.fail(reason) }
         // Another client has logged out, and may have logged in as someone else.
-        if reason.code == .closed || reason.code == .storeWrongUser { shutDown { store.forget() } }
+        if reason.code == .closed || reason.code == .storeWrongUser { shutDown { store.unload() } }
     }
 
     private func reacquire() {
-        do { _ = try access.tryAcquire() } catch { link.lastError = RoostError(error, otherwise: .storage) }
+        do { _ = try access.tryAcquire() } catch { connections.lastError = RoostError(error, otherwise: .storage) }
     }
 
     private func tick() {
-        link.tick(hasBacklog: session?.hasBacklog ?? true)
+        connections.tick(hasBacklog: session?.hasBacklog ?? true)
         access.tick()
         if !access.isInBackground {
             reacquire()
-        } else if access.hasGivenWay, needsConnection {
-            _ = try? access.tryAcquire(mayAsk: false)
+        } else if access.hasYielded, needsConnection {
+            _ = try? access.tryAcquire(requestHandover: false)
         }
         let current = [Double(store.entries.count), Double(calls.count), sender.uploadProgress.value.values.reduce(0, +)]
         access.stalledMs = current == progress ? access.stalledMs + tickMs : 0
@@ -158,32 +158,32 @@ import Foundation
 
     private var needsConnection: Bool {
         if !access.isInBackground || !jobs.isEmpty { return true }
-        guard access.stalledMs < 25_000, !link.isReplaced else { return false }
-        return calls.count > 0 || session?.owesAcknowledgement == true || store.entries.contains { $0.error == nil }
-            || store.rows.values.contains { $0.unsentRead > 0 }
+        guard access.stalledMs < 25_000, !connections.isReplaced else { return false }
+        return calls.count > 0 || session?.hasPendingAck == true || store.entries.contains { $0.error == nil }
+            || store.conversations.values.contains { $0.pendingReadSeq > 0 }
     }
 
     private func update() {
         guard !store.monitor.isClosed else { return }
         handleFault()
         if store.isOpen, needsConnection {
-            link.start()
+            connections.start()
             do { try sender.advance() } catch { handleFault() }
-        } else if store.isOpen, access.users == 0 {
+        } else if store.isOpen, access.activeCalls == 0 {
             access.release(RoostError(.storeLocked, "the client is idle"))
         }
         views.publish()
-        views.replies.advance(onScreen: views.streaming, on: link.online)
-        people.advance(on: link.online)
-        isCatchingUp.set(!link.isCurrent)
-        let offline: Status = access.isInBackground && !store.isOpen ? .suspended : .connecting(link.lastError)
-        status.set(link.isReplaced ? .replaced : link.online.map { .online(node: $0.node) } ?? offline)
+        views.replies.advance(onScreen: views.streaming, on: connections.online)
+        ephemeral.advance(on: connections.online)
+        isCatchingUp.set(!connections.isCurrent)
+        let offline: Status = access.isInBackground && !store.isOpen ? .suspended : .connecting(connections.lastError)
+        status.set(connections.isReplaced ? .replaced : connections.online.map { .online(node: $0.node) } ?? offline)
     }
 
     private func handleFault() {
         guard let fault = store.fault else { return }
         store.fault = nil
-        link.fail(fault)
+        connections.fail(fault)
         guard fault.code == .storeCorrupt, store.isOpen else { return }
         do { try store.replace(after: fault) } catch { access.release(RoostError(error, otherwise: .storage)) }
     }

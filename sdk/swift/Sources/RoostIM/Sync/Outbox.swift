@@ -8,7 +8,7 @@ import Foundation
 
     private let store: Store
     private let access: StoreAccess
-    private let order = Lanes()
+    private let enqueueLock = KeyedMutex()
     private var outcomes: [String: (entry: Outgoing, promise: Promise<JSON>)] = [:]
     /// The files of the entry that is being accepted.
     private var copying: [LocalFile] = []
@@ -26,9 +26,9 @@ import Foundation
         fields["client_id"] = id.json
         try store.header.limits.checkEntry(operation, fields, files: files)
         let size = try files.flatMap(\.withThumbnails).reduce(0) { try $0 + Disk.size(of: $1.url) }
-        return try await order.run("") {
+        return try await enqueueLock.run("") {
             try await access.withStore {
-                try makeRoom()
+                try evictFailedChange()
                 guard store.entries.count < Self.maxEntries, store.entries.reduce(size, { $0 + $1.fileBytes }) <= Self.maxFileBytes else {
                     throw RoostError(.outboxFull, "the outbox holds at most \(Self.maxEntries) entries and \(Self.maxFileBytes >> 20) MiB")
                 }
@@ -55,14 +55,14 @@ import Foundation
         guard var entry = store.entry(id) else { throw RoostError(.notFound, "the outbox has no such entry") }
         if let error = entry.error {
             if error.code == .restored { throw error }
-            (entry.error, entry.triedMs, entry.fileIDs) = (nil, nil, [])
+            (entry.error, entry.firstAttemptMs, entry.fileIDs) = (nil, nil, [])
             try store.transaction { try store.save(entry) }
         }
         return receipt(for: entry)
     }
 
     func discard(_ id: String) throws -> Bool {
-        guard let entry = store.entry(id), entry.triedMs == nil || entry.error != nil else { return false }
+        guard let entry = store.entry(id), entry.firstAttemptMs == nil || entry.error != nil else { return false }
         try remove(id, with: RoostError(.discarded, "the entry was discarded"))
         return true
     }
@@ -97,7 +97,7 @@ import Foundation
     }
 
     /// Drops a failed change from a full outbox, since the application may never discard those.
-    private func makeRoom() throws {
+    private func evictFailedChange() throws {
         guard store.entries.count >= Self.maxEntries else { return }
         guard let failed = store.entries.first(where: { $0.operation != .send && $0.error != nil }) else { return }
         try store.transaction { try store.removeEntry(failed.id) }
@@ -117,10 +117,10 @@ import Foundation
     /// Reports the outcome of an entry that another client sent or discarded while it held the store.
     private func settleHandedOver(_ entry: Outgoing) {
         guard entry.operation == .send else { return confirm(entry.id, [:]) }
-        guard let row = store.conversation(of: entry.chat).flatMap({ store.rows[$0] }),
-            let message = try? store.messages(in: row, limit: Self.maxEntries).last(where: { $0.clientId == entry.id })
+        guard let conv = store.conversation(of: entry.chat).flatMap({ store.conversations[$0] }),
+            let message = try? store.messages(in: conv, limit: Self.maxEntries).last(where: { $0.clientId == entry.id })
         else { return reject(entry.id, RoostError(.handedOver, "another client of this store has sent or discarded the message")) }
-        confirm(entry.id, message.confirmation(in: row.id))
+        confirm(entry.id, message.confirmation(in: conv.id))
     }
 
     private func planCopy(_ file: LocalFile) -> LocalFile {

@@ -4,94 +4,94 @@
     let engine: Engine
     let connection: Connection
     /// The response to `connect`.
-    let hello: JSON
+    let connected: JSON
 
     private var store: Store { engine.store }
-    private var cursor: Int { hello.get("cursor") ?? 0 }
-    private var isRestored: Bool { hello.flag("restored") }
-    private var ownerSince: Int { hello.get("previous_owner_deleted_at_ms") ?? 0 }
+    private var cursor: Int { connected.get("cursor") ?? 0 }
+    private var isRestored: Bool { connected.flag("restored") }
+    private var ownerSince: Int { connected.get("previous_owner_deleted_at_ms") ?? 0 }
 
     /// Whether the store belongs to a deleted user whose name was reused.
     private var hasNewOwner: Bool {
-        let known = store.header.ownerSince ?? store.rows.values.compactMap { $0.summary?.last?.atMs }.max() ?? 0
+        let known = store.header.ownerSince ?? store.conversations.values.compactMap { $0.summary?.last?.atMs }.max() ?? 0
         return cursor == 0 && ownerSince > known
     }
 
     /// Returns whether this connection continues at the stored position.
     func resume() async throws -> Bool {
         let hasPosition = store.header.after != nil
-        if hasPosition, !hello.flag("resumed") || hasNewOwner, cursor == 0 || isRestored || store.keepsMessages {
-            try await startOver()
+        if hasPosition, !connected.flag("resumed") || hasNewOwner, cursor == 0 || isRestored || store.retainsMessages {
+            try await fullResync()
             return false
         }
         // An older node ignores `max_backlog`.
-        let isBehind = try hello["limits"].get("window") == 0 || hello.require("tail") - store.after > Link.maxBacklog
-        let isResumed = hasPosition && hello.flag("resumed") && !isBehind
+        let isBehind = try connected["limits"].get("window") == 0 || connected.require("tail") - store.after > ConnectionManager.maxBacklog
+        let isResumed = hasPosition && connected.flag("resumed") && !isBehind
         try store.transaction {
             if !isResumed { try skipAhead() }
-            for row in store.rows.values where row.applied > store.header.applied { store.update(row.id) { $0.isStale = true } }
-            takeHeader()
+            for conv in store.conversations.values where conv.applied > store.header.applied { store.update(conv.id) { $0.isStale = true } }
+            updateHeader()
         }
         return isResumed
     }
 
-    private func takeHeader() {
-        store.header.takeMark(from: hello)
-        store.header.logoutKey = hello.get("logout_key") ?? store.header.logoutKey
-        store.header.limits = hello.get("limits") ?? store.header.limits
+    private func updateHeader() {
+        store.header.updateResumeToken(from: connected)
+        store.header.logoutKey = connected.get("logout_key") ?? store.header.logoutKey
+        store.header.limits = connected.get("limits") ?? store.header.limits
         // Older nodes send neither a logout key nor the previous owner's deletion time.
-        if hello.has("logout_key") { store.header.ownerSince = max(store.header.ownerSince ?? 0, ownerSince) }
+        if connected.has("logout_key") { store.header.ownerSince = max(store.header.ownerSince ?? 0, ownerSince) }
     }
 
     private func skipAhead() throws {
         store.header.replayAfter = store.header.replayAfter ?? store.header.after ?? (cursor > 0 ? cursor : nil)
-        store.header.after = try hello.require("tail", as: Int.self)
+        store.header.after = try connected.require("tail", as: Int.self)
         (store.header.isListStale, store.header.hasSkipped) = (true, true)
-        for id in store.rows.keys {
-            store.update(id) { row in
-                (row.isStale, row.hasGap) = (true, true)
-                store.outdate(&row)
+        for id in store.conversations.keys {
+            store.update(id) { conv in
+                (conv.isStale, conv.hasGap) = (true, true)
+                store.invalidate(&conv)
             }
         }
     }
 
-    private func startOver() async throws {
-        let (listed, applied) = try await readList()
-        let kept = try await findKept(in: listed)
-        let (head, tail): (Int, Int) = try (hello.require("head"), hello.require("tail"))
-        let before = store.rows
+    private func fullResync() async throws {
+        let (listed, applied) = try await fetchFullList()
+        let retained = try await findRetained(in: listed)
+        let (head, tail): (Int, Int) = try (connected.require("head"), connected.require("tail"))
+        let before = store.conversations
         let isLost = { (id: String) in Self.isLost(before[id]?.summary, listed[id]) }
-        let isVoid = { (fields: JSON) in fields.namesMessage || fields.get("conversation").map(isLost) == true }
+        let isInvalidated = { (fields: JSON) in fields.refersToMessage || fields.get("conversation").map(isLost) == true }
         let hasNewOwner = hasNewOwner
         let mayBeAnotherUser = hasNewOwner || cursor == 0 && !isRestored && !before.keys.contains { listed[$0]?.kind == .direct }
         let error = isRestored ? .restored : RoostError(.unknownDevice, "this device was removed, so its user's name may have a new owner")
-        let failed = store.entries.filter { isRestored && isVoid($0.fields) || mayBeAnotherUser && $0.error == nil }.map(\.id)
+        let failed = store.entries.filter { isRestored && isInvalidated($0.fields) || mayBeAnotherUser && $0.error == nil }.map(\.id)
         try store.transaction {
             for id in failed {
                 if engine.outbox.isAwaitedChange(id) { try store.removeEntry(id) } else { try store.updateEntry(id) { $0.error = error } }
             }
-            for id in before.keys where hasNewOwner || listed[id] == nil || isRestored && isLost(id) { try store.deleteRow(id) }
+            for id in before.keys where hasNewOwner || listed[id] == nil || isRestored && isLost(id) { try store.deleteConversation(id) }
             for summary in listed.values {
-                try store.update(summary.id) { row in
-                    try store.deleteMessages(in: &row, from: (kept[row.id] ?? 0) + 1, to: .unbounded)
-                    store.outdate(&row)
-                    if isRestored || mayBeAnotherUser { (row.unsentRead, row.reads, row.rank) = (0, [:], 0) }
+                try store.update(summary.id) { conv in
+                    try store.deleteMessages(in: &conv, from: (retained[conv.id] ?? 0) + 1, to: .unbounded)
+                    store.invalidate(&conv)
+                    if isRestored || mayBeAnotherUser { (conv.pendingReadSeq, conv.reads, conv.sortKey) = (0, [:], 0) }
                 }
-                try store.take(summary, applied: applied)
+                try store.merge(summary, applied: applied)
             }
-            takeHeader()
+            updateHeader()
             store.header.replayAfter = isRestored || cursor == 0 ? nil : store.header.replayAfter ?? store.after
             store.header.after = cursor > 0 && cursor >= head - 1 ? cursor : tail
             // Fetch the list again by activity, since an older node's summaries have no times to sort by.
             (store.header.isListStale, store.header.hasSkipped) = (true, false)
         }
         for id in failed { engine.outbox.reject(id, error) }
-        if isRestored { engine.calls.failAfterRestore(where: isVoid) }
-        engine.shownTo = 0
+        if isRestored { engine.calls.failAfterRestore(where: isInvalidated) }
+        engine.displayedSeq = 0
     }
 
     /// Fetches all conversations in ID order. Paging by activity could miss one that moves to the front.
-    private func readList() async throws -> ([String: Conversation], applied: Int) {
+    private func fetchFullList() async throws -> ([String: Conversation], applied: Int) {
         var (listed, page) = ([String: Conversation](), JSON.null)
         repeat {
             page = try await connection.retrying("conversations", ["after": page["next"], "limit": 200, "times": true])
@@ -100,18 +100,18 @@
         return (listed, page.get("applied") ?? 0)
     }
 
-    /// For each row, the `seq` up to which only this device may have the messages.
-    private func findKept(in listed: [String: Conversation]) async throws -> [String: Int] {
-        var kept: [String: Int] = [:]
-        for row in store.rows.values {
-            guard let summary = listed[row.id] else { continue }
-            let keptTo = try max(row.keptTo, store.keptTo(in: row, by: summary))
-            guard keptTo > 0 else { continue }
-            let page: HistoryPage = try await connection.retrying("history", ["conversation": row.id, "after": 0, "limit": 1]).decoded()
-            let released = page.messages.first.map { $0.seq - 1 } ?? summary.tail
-            kept[row.id] = min(released, keptTo)
+    /// For each conversation, the `seq` up to which only this device may have the messages.
+    private func findRetained(in listed: [String: Conversation]) async throws -> [String: Int] {
+        var retained: [String: Int] = [:]
+        for conv in store.conversations.values {
+            guard let summary = listed[conv.id] else { continue }
+            let retainedUpTo = try max(conv.retainedUpTo, store.retainedUpTo(in: conv, by: summary))
+            guard retainedUpTo > 0 else { continue }
+            let page: HistoryPage = try await connection.retrying("history", ["conversation": conv.id, "after": 0, "limit": 1]).decoded()
+            let deletedUpTo = page.messages.first.map { $0.seq - 1 } ?? summary.tail
+            retained[conv.id] = min(deletedUpTo, retainedUpTo)
         }
-        return kept
+        return retained
     }
 
     /// Whether a restore from backup removed a group, whose ID may now belong to another.
@@ -123,7 +123,7 @@
 }
 
 extension JSON {
-    fileprivate var namesMessage: Bool {
+    fileprivate var refersToMessage: Bool {
         ["seq", "reply_to", "thread", "cleared_to", "before"].contains(where: has)
             || (get("files", as: [JSON].self) ?? []).contains { $0.has("seq") }
     }

@@ -3,7 +3,7 @@
     let uploadProgress = Live<[String: Double]>([:])
 
     private let store: Store
-    private let link: Link
+    private let connections: ConnectionManager
     private let outbox: Outbox
     private let calls: Calls
     private let transfers: Transfers
@@ -16,23 +16,23 @@
     /// the delivery queue at which its effect is visible.
     private var responses: [String: (conversation: String?, seq: Int)] = [:]
 
-    init(store: Store, link: Link, outbox: Outbox, calls: Calls, transfers: Transfers) {
+    init(store: Store, connections: ConnectionManager, outbox: Outbox, calls: Calls, transfers: Transfers) {
         self.calls = calls
         self.store = store
-        self.link = link
+        self.connections = connections
         self.outbox = outbox
         self.transfers = transfers
     }
 
     func advance() throws {
         for id in uploads.keys where store.entry(id).map({ $0.error != nil }) ?? true { endUpload(id) }
-        if connection !== link.online { change(to: link.online) }
+        if connection !== connections.online { change(to: connections.online) }
         guard let connection else { return }
-        try removeShown()
+        try removeConfirmed()
         let ready = nextEntries()
-        if ready.contains(where: { $0.triedMs == nil }) {
+        if ready.contains(where: { $0.firstAttemptMs == nil }) {
             try store.transaction {
-                for entry in ready where entry.triedMs == nil { try store.updateEntry(entry.id) { $0.triedMs = store.now } }
+                for entry in ready where entry.firstAttemptMs == nil { try store.updateEntry(entry.id) { $0.firstAttemptMs = store.now } }
             }
         }
         for entry in ready {
@@ -62,20 +62,20 @@
         for entry in store.entries where entry.error == nil && responses[entry.id] == nil {
             guard inFlight.count + ready.count < 32 else { break }
             let lane = store.conversation(of: entry.chat).map(Chat.conversation) ?? entry.chat
-            guard lanes.insert(lane).inserted, !inFlight.contains(entry.id), !calls.precede(entry) else { continue }
+            guard lanes.insert(lane).inserted, !inFlight.contains(entry.id), !calls.mustPrecede(entry) else { continue }
             if entry.fileIDs.count < entry.localFiles.count {
                 if uploads[entry.id] == nil, uploads.count < 2 { uploads[entry.id] = Task { await upload(entry) } }
-            } else if link.isCurrent || !mayBeStoredTwice(entry) {
+            } else if connections.isCurrent || !isPastDedupWindow(entry) {
                 ready.append(entry)
             }
         }
         return ready
     }
 
-    private func removeShown() throws {
+    private func removeConfirmed() throws {
         let shown = responses.filter { _, response in
             guard let id = response.conversation else { return store.after >= response.seq }
-            return store.rows[id].map { !$0.isStale && $0.tail >= response.seq } ?? true
+            return store.conversations[id].map { !$0.isStale && $0.tail >= response.seq } ?? true
         }
         try remove(Array(shown.keys))
         for id in shown.keys { responses[id] = nil }
@@ -88,30 +88,30 @@
         }
     }
 
-    private func mayBeStoredTwice(_ entry: Outgoing) -> Bool {
-        entry.operation == .send && store.now - (entry.triedMs ?? .unbounded) > store.header.limits.dedupWindowMs / 100 * 95
+    private func isPastDedupWindow(_ entry: Outgoing) -> Bool {
+        entry.operation == .send && store.now - (entry.firstAttemptMs ?? .unbounded) > store.header.limits.dedupWindowMs / 100 * 95
     }
 
     private func transmit(_ entry: Outgoing, on connection: Connection) async throws {
-        var (fields, response, isRepeat) = (entry.fields, JSON.null, entry.triedMs != nil)
+        var (fields, response, isRetry) = (entry.fields, JSON.null, entry.firstAttemptMs != nil)
         if !entry.fileIDs.isEmpty { fields["files"] = .array((fields.get("files") ?? []) + entry.fileIDs.map(\.json)) }
         do {
-            if mayBeStoredTwice(entry) {
+            if isPastDedupWindow(entry) {
                 response = try await find(entry, on: connection)
             } else {
                 response = try await connection.retrying(entry.operation.rawValue, fields) {
-                    isRepeat = true
-                    return store.entry(entry.id).map { !mayBeStoredTwice($0) } ?? false
+                    isRetry = true
+                    return store.entry(entry.id).map { !isPastDedupWindow($0) } ?? false
                 }
             }
         } catch let error as RoostError where error.code != .badFrame {
             if error.isRetryable { return }
             // An upload may have expired, so repeat them. One that is still valid costs only a single request.
             if error.code == .notFound, !entry.fileIDs.isEmpty, uploadedAgain.insert(entry.id).inserted {
-                return try store.transaction { try store.updateEntry(entry.id) { ($0.fileIDs, $0.triedMs) = ([], nil) } }
+                return try store.transaction { try store.updateEntry(entry.id) { ($0.fileIDs, $0.firstAttemptMs) = ([], nil) } }
             }
             let isDone = entry.operation == .recall && error.code == .notFound || entry.operation == .leave && error.code == .notAMember
-            guard isDone, isRepeat else { return try outbox.fail(entry.id, error) }
+            guard isDone, isRetry else { return try outbox.fail(entry.id, error) }
         }
         if entry.operation == .send { return try confirm(entry, response.decoded()) }
         // The response to a reaction or leave has no queue position, and there may be no item. Wait for the queue's tail instead.
@@ -125,7 +125,7 @@
         outbox.confirm(entry.id, sent.json)
         guard store.entry(entry.id) != nil else { return }
         responses[entry.id] = (sent.conversation, sent.seq)
-        guard store.rows[sent.conversation] == nil || store.conversation(of: entry.chat) == nil else { return }
+        guard store.conversations[sent.conversation] == nil || store.conversation(of: entry.chat) == nil else { return }
         try store.transaction { store.update(sent.conversation) { $0.peer = entry.fields.get("to") ?? $0.peer } }
     }
 
@@ -137,7 +137,7 @@
             if let found = page.messages.first(where: { $0.clientId == entry.id && store.user.isSame(as: $0.sender) }) {
                 return found.confirmation(in: id)
             }
-            guard page.more, let oldest = page.messages.first, oldest.atMs >= (entry.triedMs ?? 0) - 3_600_000 else { break }
+            guard page.more, let oldest = page.messages.first, oldest.atMs >= (entry.firstAttemptMs ?? 0) - 3_600_000 else { break }
             before = oldest.seq
         }
         throw RoostError(.unconfirmed, "the message got no response in time, and is not in the history")

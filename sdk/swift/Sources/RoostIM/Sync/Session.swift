@@ -2,11 +2,11 @@
 /// stale or missing. It awaits each read, so no item is applied while one is in flight. See "The loop" in docs/clients.md.
 @RoostActor final class Session {
     let connection: Connection
-    let rows: RowReader
+    let summaries: SummaryFetcher
 
     private let engine: Engine
     private let store: Store
-    private let pages: PageReader
+    private let pages: HistoryFetcher
     private let start: Int
     private let window: Int
     private let firstTail: Int
@@ -17,23 +17,23 @@
     /// After skipping a backlog: the queue's tail at the time when the whole conversation list had been fetched.
     private var listedTail: Int?
     private var replayLimit = 16
-    private var readAtMs = Int.min
-    private var markAtMs = Int.min
+    private var nextFetchMs = Int.min
+    private var nextReadMarkerMs = Int.min
 
-    init(engine: Engine, connection: Connection, hello: JSON) throws {
+    init(engine: Engine, connection: Connection, connected: JSON) throws {
         self.engine = engine
         self.connection = connection
         store = engine.store
-        rows = RowReader(store: store, connection: connection)
-        pages = PageReader(store: store, connection: connection, rows: rows)
+        summaries = SummaryFetcher(store: store, connection: connection)
+        pages = HistoryFetcher(store: store, connection: connection, summaries: summaries)
         start = store.after
         window = store.header.limits.window
-        firstTail = try hello.require("tail")
+        firstTail = try connected.require("tail")
         tail = firstTail
     }
 
     var hasBacklog: Bool { store.after < tail || !connection.inbox.isEmpty }
-    var owesAcknowledgement: Bool { connection.ended == nil && acknowledgeable > acknowledged }
+    var hasPendingAck: Bool { connection.ended == nil && acknowledgeable > acknowledged }
 
     /// Runs the loop. Returns, to reconnect, when the flow-control window is full of items that must not be acknowledged yet.
     func run() async throws {
@@ -43,18 +43,18 @@
             try applyItems()
             acknowledge()
             do {
-                if monotonicMs() >= readAtMs { try await read() }
+                if monotonicMs() >= nextFetchMs { try await refresh() }
             } catch let error as RoostError where error.isRetryable {
-                readAtMs = monotonicMs() + max(1_000, error.retryAfterMs)
+                nextFetchMs = monotonicMs() + max(1_000, error.retryAfterMs)
             }
-            if store.after >= max(start, acknowledgeable) + window, isHeldBack { return }
+            if store.after >= max(start, acknowledgeable) + window, areAcksDeferred { return }
             try await store.monitor.wait { self.store.monitor.signals != signals }
         }
     }
 
     /// Whether acknowledgements may be withheld for long. False while fetching the list after a skip, which reconnecting would only
     /// restart.
-    private var isHeldBack: Bool {
+    private var areAcksDeferred: Bool {
         store.header.hasSkipped ? store.after < listedTail ?? 0 : engine.access.isInBackground || store.header.replayAfter != nil
     }
 
@@ -72,24 +72,24 @@
                     try store.apply(event)
                     events.append(event)
                 } else if item.get("kind") == "expired" {
-                    rows.invalidateList()
+                    summaries.invalidateList()
                 }
             }
-            store.header.takeMark(from: last)
+            store.header.updateResumeToken(from: last)
         }
         tail = last.get("tail") ?? tail
-        for case .received(let id, let message) in events { engine.people.stopTyping(message.sender, in: id) }
+        for case .received(let id, let message) in events { engine.ephemeral.stopTyping(message.sender, in: id) }
         if store.header.replayAfter == nil { engine.listeners.emit(events) }
     }
 
     private var acknowledgeable: Int {
-        let seq = min(store.header.replayAfter ?? store.after, engine.shownTo)
-        return seq > acknowledged && !store.header.hasSkipped && !store.rows.values.contains(where: \.lacksKeptMessages)
+        let seq = min(store.header.replayAfter ?? store.after, engine.displayedSeq)
+        return seq > acknowledged && !store.header.hasSkipped && !store.conversations.values.contains(where: \.needsBackfill)
             ? seq : acknowledged
     }
 
     private func acknowledge() {
-        if !engine.access.isInBackground { engine.shownTo = store.after }
+        if !engine.access.isInBackground { engine.displayedSeq = store.after }
         let seq = acknowledgeable
         let isUrgent = seq - acknowledged >= 128 || engine.access.isInBackground
         guard !isAcknowledging, seq > acknowledged, isUrgent || monotonicMs() >= acknowledgeAtMs else { return }
@@ -102,34 +102,34 @@
         }
     }
 
-    private func read() async throws {
-        try await pages.read(for: engine.views)
+    private func refresh() async throws {
+        try await pages.refresh(for: engine.views)
         guard store.after >= firstTail else { return }
         try await sendReadPositions()
-        try await rows.read()
+        try await summaries.refresh()
         try await cleanUp()
-        guard rows.hasListed, try await knowsAllRows() else { return }
-        if !engine.link.isCurrent {
-            engine.link.isCurrent = true
+        guard summaries.hasListed, try await knowsAllConversations() else { return }
+        if !engine.connections.isCurrent {
+            engine.connections.isCurrent = true
             store.monitor.signal()
         }
-        try await pages.readKept()
+        try await pages.backfill()
         try await replay()
     }
 
     /// Whether all conversations are known after a skip. One that moved to the front between two list pages appears only through its item.
-    private func knowsAllRows() async throws -> Bool {
+    private func knowsAllConversations() async throws -> Bool {
         guard store.header.hasSkipped else { return true }
         if listedTail == nil { listedTail = try await connection.tail() }
-        guard store.after >= listedTail ?? 0, store.rows.values.allSatisfy({ $0.summary != nil }) else { return false }
+        guard store.after >= listedTail ?? 0, store.conversations.values.allSatisfy({ $0.summary != nil }) else { return false }
         try store.transaction { store.header.hasSkipped = false }
         return true
     }
 
     private func sendReadPositions() async throws {
-        guard monotonicMs() >= markAtMs else { return }
-        let due = store.rows.values.filter { $0.unsentRead > 0 }.prefix(32)
-        for (row, request) in due.map({ ($0, connection.start("read", ["conversation": $0.id, "seq": $0.unsentRead])) }) {
+        guard monotonicMs() >= nextReadMarkerMs else { return }
+        let due = store.conversations.values.filter { $0.pendingReadSeq > 0 }.prefix(32)
+        for (conv, request) in due.map({ ($0, connection.start("read", ["conversation": $0.id, "seq": $0.pendingReadSeq])) }) {
             var isAccepted = true
             do {
                 _ = try await connection.finish(request)
@@ -137,14 +137,14 @@
                 isAccepted = false
                 // Reads go on while the server refuses writes.
                 if error.isRetryable {
-                    markAtMs = monotonicMs() + max(1_000, error.retryAfterMs)
+                    nextReadMarkerMs = monotonicMs() + max(1_000, error.retryAfterMs)
                     return
                 }
             }
             try store.transaction {
-                store.update(row.id) { current in
-                    if isAccepted { current.summary?.markRead(to: row.unsentRead) }
-                    if current.unsentRead == row.unsentRead { current.unsentRead = 0 }
+                store.update(conv.id) { current in
+                    if isAccepted { current.summary?.markRead(to: conv.pendingReadSeq) }
+                    if current.pendingReadSeq == conv.pendingReadSeq { current.pendingReadSeq = 0 }
                     current.isStale = true
                 }
             }
@@ -153,7 +153,7 @@
 
     private func cleanUp() async throws {
         let now = store.now
-        if now > connection.nodeTime + 1_000, store.rows.values.contains(where: { $0.purgeAt <= now }) {
+        if now > connection.nodeTime + 1_000, store.conversations.values.contains(where: { $0.purgeAt <= now }) {
             _ = try await connection.request("ping")
         }
         try store.purge(nodeTime: connection.nodeTime)
@@ -164,10 +164,10 @@
     private func replay() async throws {
         guard let from = store.header.replayAfter, !engine.listeners.isCongested else { return }
         var items: [JSON] = []
-        if from < store.after, !engine.listeners.isEmpty || store.keepsMessages {
-            let began = monotonicMs()
+        if from < store.after, !engine.listeners.isEmpty || store.retainsMessages {
+            let startedMs = monotonicMs()
             items = try await connection.request("pull", ["after": from, "limit": min(replayLimit, store.after - from)]).require("items")
-            replayLimit = monotonicMs() - began < 1_000 ? min(replayLimit * 2, 500) : max(replayLimit / 2, 16)
+            replayLimit = monotonicMs() - startedMs < 1_000 ? min(replayLimit * 2, 500) : max(replayLimit / 2, 16)
             items = try items.filter { try $0.require("seq") <= store.after }
         }
         let events = try items.compactMap(Event.init(item:))

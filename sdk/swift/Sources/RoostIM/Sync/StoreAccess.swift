@@ -8,12 +8,12 @@
 /// Manages when this client holds the store: opens it under its lock, and in the background releases it when another client asks or the
 /// process is about to be suspended.
 @RoostActor final class StoreAccess {
-    var isInBackground: Bool { didSet { announce() } }
+    var isInBackground: Bool { didSet { updateForegroundState() } }
     weak var delegate: (any StoreAccessDelegate)?
     /// The number of calls that need the store.
-    private(set) var users = 0
+    private(set) var activeCalls = 0
     /// Whether this client handed the store to another. Its unfinished work continues when the store is free.
-    private(set) var hasGivenWay = false
+    private(set) var hasYielded = false
     /// How long background work has made no progress.
     var stalledMs = 0
 
@@ -32,9 +32,9 @@
 
     /// Runs an operation with the store open. A handover or the end of background time can still close the store meanwhile.
     func withStore<Value: Sendable>(_ operation: @RoostActor () async throws -> Value) async throws -> Value {
-        users += 1
+        activeCalls += 1
         defer {
-            users -= 1
+            activeCalls -= 1
             store.monitor.signal()
         }
         try await acquire()
@@ -50,16 +50,16 @@
         throw RoostError(.storeLocked, "another client does not release the store")
     }
 
-    func tryAcquire(mayAsk: Bool = true) throws -> Bool {
+    func tryAcquire(requestHandover: Bool = true) throws -> Bool {
         guard !store.isOpen else { return true }
-        guard try lock?.take(mayAsk: mayAsk) ?? true else {
+        guard try lock?.tryLock(requestHandover: requestHandover) ?? true else {
             isWaiting = true
             return false
         }
         if isWaiting { delegate?.didTakeOver() }
-        (isWaiting, hasGivenWay) = (false, false)
-        if mayAsk { stalledMs = 0 }
-        announce(isHeld: true)
+        (isWaiting, hasYielded) = (false, false)
+        if requestHandover { stalledMs = 0 }
+        updateForegroundState(isHeld: true)
         do {
             try store.open()
         } catch {
@@ -82,14 +82,14 @@
     }
 
     func tick() {
-        announce()
+        updateForegroundState()
         guard store.isOpen, isInBackground, lock?.isRequested == true else { return }
         release(RoostError(.storeLocked, "another client took over the store"))
-        hasGivenWay = true
+        hasYielded = true
     }
 
     /// Updates the foreground lock that other clients probe, and requests background time while holding the store in the background.
-    private func announce(isHeld: Bool = false) {
+    private func updateForegroundState(isHeld: Bool = false) {
         guard isHeld || store.isOpen else { return }
         lock?.setForeground(!isInBackground)
         guard isInBackground else {

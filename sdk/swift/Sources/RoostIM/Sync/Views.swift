@@ -17,7 +17,7 @@
         replies = StreamedReplies(store.monitor)
     }
 
-    var streaming: Set<StreamedReplies.Place> {
+    var streaming: Set<StreamedReplies.MessageKey> {
         Set(windows.flatMap { window in window.streaming.map { .init(conversation: window.conversation ?? "", seq: $0) } })
     }
 
@@ -45,7 +45,7 @@
             pendingChanges.set(store.entries.filter { $0.operation != .send })
             changes = Dictionary(grouping: pendingChanges.value.filter { $0.error == nil }, by: \.chat)
         }
-        if commit.isReload || !commit.rows.isEmpty || changes != before { listValidity = 0..<0 }
+        if commit.isReload || !commit.conversations.isEmpty || changes != before { listValidity = 0..<0 }
         for window in windows { window.committed(commit) }
         publish()
     }
@@ -59,16 +59,16 @@
         // The error can be ignored here, since the store records it as its `fault`.
         try? window.refresh()
         var timeline = Timeline()
-        if let row = window.row {
-            (timeline.conversation, timeline.reads, timeline.messages) = (row.id, row.reads, window.visible)
+        if let conv = window.conv {
+            (timeline.conversation, timeline.reads, timeline.messages) = (conv.id, conv.reads, window.visible)
             for seq in window.streaming {
-                guard let index = timeline.messages.index(ofSeq: seq), let text = replies.text(at: .init(conversation: row.id, seq: seq))
+                guard let index = timeline.messages.index(ofSeq: seq), let text = replies.text(at: .init(conversation: conv.id, seq: seq))
                 else { continue }
                 timeline.messages[index].json["body"] = text.json
             }
-            for change in changes[.conversation(row.id)] ?? [] { change.apply(to: &timeline.messages) }
+            for change in changes[.conversation(conv.id)] ?? [] { change.apply(to: &timeline.messages) }
         }
-        (timeline.hasOlder, timeline.hasNewer, timeline.isLoading) = (window.hasOlder, window.hasNewer, window.lacking != nil)
+        (timeline.hasOlder, timeline.hasNewer, timeline.isLoading) = (window.hasOlder, window.hasNewer, window.missingPage != nil)
         if !window.hasNewer { timeline.pending = outbox.value.filter { belongs($0, to: window) } }
         window.timeline.set(timeline)
     }
@@ -83,22 +83,22 @@
         let now = store.now
         var (start, end) = (Int.min, Int.max)
         var list: [(order: (Int, Int, String), summary: Conversation)] = []
-        for row in store.rows.values {
-            let waiting = changes[.conversation(row.id)] ?? []
-            guard var summary = row.summary, !summary.hidden, !waiting.contains(where: { $0.operation == .leave }) else { continue }
-            if row.unsentRead > 0 { summary.markRead(to: row.unsentRead) }
+        for conv in store.conversations.values {
+            let waiting = changes[.conversation(conv.id)] ?? []
+            guard var summary = conv.summary, !summary.hidden, !waiting.contains(where: { $0.operation == .leave }) else { continue }
+            if conv.pendingReadSeq > 0 { summary.markRead(to: conv.pendingReadSeq) }
             if summary.json.has("last") {
                 let last = Message(unchecked: summary.json["last"])
-                let expiry = row.expiry(of: last)
+                let expiry = conv.expiry(of: last)
                 if expiry > now { end = min(end, expiry) } else { start = max(start, expiry) }
                 if expiry <= now || !waiting.isEmpty {
-                    var newest = ((try? store.messages(in: row, limit: pageSize)) ?? [last]).filter { row.expiry(of: $0) > now }
+                    var newest = ((try? store.messages(in: conv, limit: pageSize)) ?? [last]).filter { conv.expiry(of: $0) > now }
                     for change in waiting { change.apply(to: &newest) }
                     summary.json["last"] = newest.last?.json ?? .null
-                    end = min(end, newest.last.map(row.expiry) ?? end)
+                    end = min(end, newest.last.map(conv.expiry) ?? end)
                 }
             }
-            list.append(((summary.pinned ? 0 : 1, -row.rank, row.id), summary))
+            list.append(((summary.pinned ? 0 : 1, -conv.sortKey, conv.id), summary))
         }
         listValidity = start..<end
         conversations.set(list.sorted { $0.order < $1.order }.map(\.summary))

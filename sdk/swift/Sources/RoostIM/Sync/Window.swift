@@ -15,18 +15,18 @@ let pageSize = 50
     /// The `seq` of each streamed reply.
     private(set) var streaming: Set<Int> = []
     /// The next page that must be fetched to fill the window, if any.
-    private(set) var lacking: Page?
+    private(set) var missingPage: Page?
 
     private let store: Store
     private let maxLength: Int
     private var messages: [Message] = []
     private var top: Int
     private(set) var floor = Int.unbounded
-    /// The messages from this `seq` to `top` are complete and current. Unlike `Row.from`, eviction does not raise it.
+    /// The messages from this `seq` to `top` are complete and current. Unlike `ConversationRecord.validFrom`, eviction does not raise it.
     private var from = Int.unbounded
     /// The target number of messages up to `top`, and the number still to add after `top`.
-    private var wanted: Int
-    private var wantedNewer: Int
+    private var targetLength: Int
+    private var pendingNewer: Int
     /// A lower bound on the messages' expiry times, valid for the retention settings in `expiryRule`.
     private var firstExpiry = Int.unbounded
     private var expiryRule: [Int?] = []
@@ -38,37 +38,37 @@ let pageSize = 50
         self.maxLength = max(1, maxLength ?? .unbounded)
         top = around.map { min(max($0, 1), .unbounded) - 1 } ?? .unbounded
         let length = min(pageSize, self.maxLength)
-        wantedNewer = around == nil ? 0 : (length + 1) / 2
-        wanted = length - wantedNewer
+        pendingNewer = around == nil ? 0 : (length + 1) / 2
+        targetLength = length - pendingNewer
         reset()
     }
 
-    var row: Row? { conversation.flatMap { store.rows[$0] } }
+    var conv: ConversationRecord? { conversation.flatMap { store.conversations[$0] } }
     var hasNewer: Bool { top < .unbounded }
-    var hasOlder: Bool { row.map { max(floor, from) > lowest(in: $0) } ?? false }
+    var hasOlder: Bool { conv.map { max(floor, from) > lowest(in: $0) } ?? false }
 
     var visible: [Message] {
         let now = store.now
-        guard firstExpiry <= now, let row else { return messages }
-        let shown = messages.filter { row.expiry(of: $0) > now }
-        if shown.count == messages.count { firstExpiry = messages.map(row.expiry).min() ?? .unbounded }
+        guard firstExpiry <= now, let conv else { return messages }
+        let shown = messages.filter { conv.expiry(of: $0) > now }
+        if shown.count == messages.count { firstExpiry = messages.map(conv.expiry).min() ?? .unbounded }
         return shown
     }
 
     /// How many messages to request, so that the window does not exceed its target length.
     var pageLimit: Int {
         let shown = visible
-        let missing = lacking == .after(top) ? wantedNewer : max(0, wanted - shown.count) + shown.position(of: from)
+        let missing = missingPage == .after(top) ? pendingNewer : max(0, targetLength - shown.count) + shown.position(of: from)
         return max(1, min(missing, pageSize))
     }
 
-    func extendOlder(by count: Int) { wanted = max(wanted, visible.count + max(0, min(count, maxLength, .unbounded))) }
+    func extendOlder(by count: Int) { targetLength = max(targetLength, visible.count + max(0, min(count, maxLength, .unbounded))) }
 
-    func extendNewer(by count: Int) { wantedNewer = max(wantedNewer, min(count, maxLength)) }
+    func extendNewer(by count: Int) { pendingNewer = max(pendingNewer, min(count, maxLength)) }
 
     /// Shrinks the target to one page after skipping a backlog, since the messages that the user had scrolled to are now far back.
-    func forgetScrolling() {
-        if !hasNewer { wanted = min(wanted, pageSize) }
+    func resetScrollback() {
+        if !hasNewer { targetLength = min(targetLength, pageSize) }
     }
 
     func committed(_ commit: Commit) {
@@ -77,37 +77,37 @@ let pageSize = 50
         for change in changes { apply(change) }
     }
 
-    /// Loads messages from the store, and updates `lacking`.
+    /// Loads messages from the store, and updates `missingPage`.
     func refresh() throws {
-        // Keep the current conversation if the lookup fails: deleting a user changes the row's `peer`.
+        // Keep the current conversation if the lookup fails: deleting a user changes the conversation's `peer`.
         if let id = store.conversation(of: chat), id != conversation {
             conversation = id
             reset()
         }
-        lacking = nil
-        guard let row else { return reset() }
-        if expiryRule != [row.ttlMs, row.keptTo] { (expiryRule, firstExpiry) = ([row.ttlMs, row.keptTo], 0) }
+        missingPage = nil
+        guard let conv else { return reset() }
+        if expiryRule != [conv.ttlMs, conv.retainedUpTo] { (expiryRule, firstExpiry) = ([conv.ttlMs, conv.retainedUpTo], 0) }
         if store.isOpen {
-            try loadOlder(row)
-            try loadNewer(row)
+            try loadOlder(conv)
+            try loadNewer(conv)
         }
-        if row.from <= from { from = min(from, max(row.from, floor)) }
+        if conv.validFrom <= from { from = min(from, max(conv.validFrom, floor)) }
         trim()
         let shown = visible
-        if from > lowest(in: row), shown.count < wanted || shown.first?.seq ?? .unbounded < from {
-            lacking = .before(from)
+        if from > lowest(in: conv), shown.count < targetLength || shown.first?.seq ?? .unbounded < from {
+            missingPage = .before(from)
         } else {
-            wanted = min(wanted, max(shown.count, pageSize), maxLength)
-            if hasNewer, wantedNewer > 0 { lacking = .after(top) }
+            targetLength = min(targetLength, max(shown.count, pageSize), maxLength)
+            if hasNewer, pendingNewer > 0 { missingPage = .after(top) }
         }
     }
 
     /// Adds a fetched page to the window without storing it.
-    func take(_ page: HistoryPage, for request: Page) {
-        guard request == lacking, let row else { return }
+    func merge(_ page: HistoryPage, for request: Page) {
+        guard request == missingPage, let conv else { return }
         switch request {
         case .before(let end):
-            remove(from: max(page.start, row.keptTo + 1), to: end - 1)
+            remove(from: max(page.start, conv.retainedUpTo + 1), to: end - 1)
             for message in page.messages.reversed() { insert(message) }
             from = max(page.start, floor)
         case .after:
@@ -117,18 +117,18 @@ let pageSize = 50
 
     /// Removes the expired messages that are only in memory, which the store's purge does not reach.
     func purge(nodeTime: Int) {
-        guard firstExpiry <= nodeTime, let row, !row.isStale else { return }
-        for message in messages where message.seq < row.from && row.expiry(of: message) <= nodeTime {
+        guard firstExpiry <= nodeTime, let conv, !conv.isStale else { return }
+        for message in messages where message.seq < conv.validFrom && conv.expiry(of: message) <= nodeTime {
             apply(.delete(from: message.seq, to: message.seq))
         }
     }
 
     private var end: Int { min(top + 1, .unbounded) }
 
-    private func lowest(in row: Row) -> Int { min(max(thread ?? 0, row.clearedTo), .unbounded) + 1 }
+    private func lowest(in conv: ConversationRecord) -> Int { min(max(thread ?? 0, conv.clearedTo), .unbounded) + 1 }
 
     private func reset() {
-        wanted = max(wanted, messages.count)
+        targetLength = max(targetLength, messages.count)
         (messages, streaming, floor, from) = ([], [], end, end)
     }
 
@@ -141,7 +141,7 @@ let pageSize = 50
             insert(message)
         case .delete(let first, let last):
             if let reply = remove(from: first, to: last).last(where: { $0.thread != thread }) { from = max(from, reply.seq) }
-        case .outdate(let seq): from = min(max(from, seq), end)
+        case .invalidate(let seq): from = min(max(from, seq), end)
         }
     }
 
@@ -149,7 +149,7 @@ let pageSize = 50
         let seq = message.seq
         guard seq >= floor, seq <= top, thread == nil || message.thread == thread else { return }
         messages.replaceSubrange(messages.position(of: seq)..<messages.position(of: seq + 1), with: [message])
-        firstExpiry = min(firstExpiry, row?.expiry(of: message) ?? 0)
+        firstExpiry = min(firstExpiry, conv?.expiry(of: message) ?? 0)
         if message.streaming { streaming.insert(seq) } else { streaming.remove(seq) }
     }
 
@@ -165,38 +165,38 @@ let pageSize = 50
         let count = messages.count
         top = hasMore ? newer.last?.seq ?? .unbounded : .unbounded
         for message in newer { insert(message) }
-        wantedNewer = hasNewer ? wantedNewer - (messages.count - count) : 0
+        pendingNewer = hasNewer ? pendingNewer - (messages.count - count) : 0
     }
 
-    private func loadOlder(_ row: Row) throws {
-        while floor > 0, case let missing = wanted - visible.count, missing > 0 {
+    private func loadOlder(_ conv: ConversationRecord) throws {
+        while floor > 0, case let missing = targetLength - visible.count, missing > 0 {
             let limit = min(missing, 500)
-            let found = try store.messages(in: row, from: lowest(in: row), to: floor - 1, limit: limit)
+            let found = try store.messages(in: conv, from: lowest(in: conv), to: floor - 1, limit: limit)
             floor = found.count < limit ? 0 : found[0].seq
             for message in found { insert(message) }
         }
     }
 
-    private func loadNewer(_ row: Row) throws {
-        while hasNewer, wantedNewer > 0 {
-            let limit = min(wantedNewer, 500)
-            var found = try store.messages(in: row, from: top + 1, limit: limit, newest: false)
-            let isCurrent = row.from <= top + 1
+    private func loadNewer(_ conv: ConversationRecord) throws {
+        while hasNewer, pendingNewer > 0 {
+            let limit = min(pendingNewer, 500)
+            var found = try store.messages(in: conv, from: top + 1, limit: limit, newest: false)
+            let isCurrent = conv.validFrom <= top + 1
             // Outdated messages are shown too, as long as they leave no hole.
-            if !isCurrent { found = found.enumerated().prefix { $1.seq == top + 1 + $0 || $1.seq <= row.keptTo }.map(\.element) }
+            if !isCurrent { found = found.enumerated().prefix { $1.seq == top + 1 + $0 || $1.seq <= conv.retainedUpTo }.map(\.element) }
             if !isCurrent, found.isEmpty { return }
-            append(found, hasMore: (found.count == limit || !isCurrent) && found.last?.seq != row.tail)
+            append(found, hasMore: (found.count == limit || !isCurrent) && found.last?.seq != conv.tail)
             if !isCurrent { from = end }
         }
     }
 
     /// Shortens the end that is not being extended.
     private func trim() {
-        let newest = min(messages.count, wanted) - maxLength
+        let newest = min(messages.count, targetLength) - maxLength
         if newest > 0 {
             top = messages[messages.count - newest - 1].seq
             remove(from: top + 1, to: .unbounded)
-            (wanted, from, wantedNewer) = (wanted - newest, min(from, end), 0)
+            (targetLength, from, pendingNewer) = (targetLength - newest, min(from, end), 0)
         }
         guard messages.count > maxLength else { return }
         floor = messages[messages.count - maxLength].seq

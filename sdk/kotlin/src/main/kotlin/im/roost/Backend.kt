@@ -20,7 +20,7 @@ import kotlin.io.encoding.Base64
  *
  * A request is retried at the other nodes for [timeoutMs]. `options` are further fields of the request, by their names in the API.
  *
- * @param token returns a token from `roost token NAME --backend`, at first and whenever a node refuses the last one.
+ * @param token returns a token from `roost token NAME --backend`, initially and whenever a node rejects the last one.
  */
 public class Backend @JvmOverloads constructor(
     nodes: List<String>,
@@ -86,20 +86,20 @@ public class Backend @JvmOverloads constructor(
     public fun request(method: String, path: String, body: Map<String, Any?>? = null, query: Map<String, Any?> = emptyMap()): JSONObject {
         val text = body?.let { json(it).toString() } ?: "".takeIf { method in listOf("POST", "PUT", "PATCH") }
         val request = Request.Builder().method(method, text?.let { RequestBody.create(MediaType.parse("application/json"), it) })
-        var last: RoostException? = null
+        var lastError: RoostException? = null
         val response = runBlocking {
             withTimeoutOrNull(timeoutMs) {
                 retrying(http.nodes.size) {
                     try {
-                        http.once(path, request, query) { JSONObject(it.body()?.string().orEmpty().ifEmpty { "{}" }) }
+                        http.requestOnce(path, request, query) { JSONObject(it.body()?.string().orEmpty().ifEmpty { "{}" }) }
                     } catch (error: RoostException) {
-                        last = error
+                        lastError = error
                         throw error
                     }
                 }
             }
         }
-        return response ?: throw RoostException("deadline_exceeded", "no result within $timeoutMs ms", isRetryable = true, cause = last)
+        return response ?: throw RoostException("deadline_exceeded", "no result within $timeoutMs ms", isRetryable = true, cause = lastError)
     }
 
     override fun close(): Unit = http.close()
@@ -125,17 +125,17 @@ public class Backend @JvmOverloads constructor(
         @JvmStatic
         @JvmOverloads
         public fun verifyWebhook(secret: String, body: ByteArray, headers: Headers, toleranceSeconds: Long = 300): JSONObject {
-            fun refuse(why: String): Nothing = throw RoostException("unauthorized", why)
+            fun reject(reason: String): Nothing = throw RoostException("unauthorized", reason)
             val key = Base64.withPadding(Base64.PaddingOption.PRESENT_OPTIONAL).decode(secret.trim().removePrefix("whsec_"))
             val (id, time, signatures) = listOf("id", "timestamp", "signature").map {
-                headers.get("webhook-$it") ?: refuse("the request has no webhook-$it header")
+                headers.get("webhook-$it") ?: reject("the request has no webhook-$it header")
             }
             val now = System.currentTimeMillis() / 1_000
-            if (time.toLongOrNull() !in now - toleranceSeconds..now + toleranceSeconds) refuse("the webhook timestamp is too far from now")
+            if (time.toLongOrNull() !in now - toleranceSeconds..now + toleranceSeconds) reject("the webhook timestamp is too far from now")
             val mac = Mac.getInstance("HmacSHA256").apply { init(SecretKeySpec(key, algorithm)) }
             val expected = "v1,${Base64.encode(mac.doFinal("$id.$time.".toByteArray() + body))}".toByteArray()
             // After a secret rotation, the header has one signature for each secret.
-            if (signatures.split(' ').none { MessageDigest.isEqual(it.toByteArray(), expected) }) refuse("the webhook signature does not match")
+            if (signatures.split(' ').none { MessageDigest.isEqual(it.toByteArray(), expected) }) reject("the webhook signature does not match")
             return JSONObject(body.decodeToString())
         }
     }

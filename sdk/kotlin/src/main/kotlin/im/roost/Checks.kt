@@ -43,12 +43,12 @@ internal fun checkMessage(fields: JSONObject, limits: Limits, localFiles: Int) {
     val ids = listOfNotNull(fields.text("to"), fields.text("conversation")) + mentions
     if (ids.any { size(it) !in 1..limits.maxIdBytes }) throw RoostException("bad_request", "an ID has 1 to ${limits.maxIdBytes} bytes")
     if ((fields.long("ttl_ms") ?: 1) !in 1..MAX_TTL_MS) throw RoostException("bad_request", "ttl must be between 1 ms and 3,650 days")
-    atMost("bytes of body", fields.text("body_base64")?.let { Base64.decode(it).size } ?: size(fields.text("body")), limits.maxBodyBytes)
-    atMost("bytes of content type", size(fields.text("content_type")), limits.maxContentTypeBytes)
-    atMost("bytes of data", fields.optJSONObject("data")?.strings().orEmpty().entries.sumOf { size(it.key + it.value) }, MAX_DATA_BYTES)
-    atMost("bytes of reaction", size(fields.text("reaction")), MAX_REACTION_BYTES)
-    atMost("mentions", mentions.size, MAX_MENTIONS)
-    atMost("files", (fields.optJSONArray("files")?.length() ?: 0) + localFiles, MAX_FILES)
+    checkLimit("bytes of body", fields.text("body_base64")?.let { Base64.decode(it).size } ?: size(fields.text("body")), limits.maxBodyBytes)
+    checkLimit("bytes of content type", size(fields.text("content_type")), limits.maxContentTypeBytes)
+    checkLimit("bytes of data", fields.optJSONObject("data")?.strings().orEmpty().entries.sumOf { size(it.key + it.value) }, MAX_DATA_BYTES)
+    checkLimit("bytes of reaction", size(fields.text("reaction")), MAX_REACTION_BYTES)
+    checkLimit("mentions", mentions.size, MAX_MENTIONS)
+    checkLimit("files", (fields.optJSONArray("files")?.length() ?: 0) + localFiles, MAX_FILES)
     checkFrame(fields, limits)
 }
 
@@ -63,16 +63,16 @@ internal fun checkFile(file: JSONObject, maxBytes: Long) {
     if (file.has("width") != file.has("height") || listOf("width", "height", "duration_ms").any { file.optLong(it) shr 32 != 0L }) {
         throw RoostException("bad_request", "width and height go together, and they and the duration have 32 bits")
     }
-    atMost("bytes of file", file.getLong("size"), maxBytes)
-    atMost("bytes of file name", size(file.text("name")), MAX_FILE_NAME_BYTES)
-    atMost("bytes of content type", size(file.text("content_type")), MAX_FILE_TYPE_BYTES)
+    checkLimit("bytes of file", file.getLong("size"), maxBytes)
+    checkLimit("bytes of file name", size(file.text("name")), MAX_FILE_NAME_BYTES)
+    checkLimit("bytes of content type", size(file.text("content_type")), MAX_FILE_TYPE_BYTES)
 }
 
 /** Rejects an oversized request, which would otherwise close every connection that it is retried on. */
-internal fun checkFrame(fields: JSONObject, limits: Limits) = atMost("bytes of request", size(fields), limits.maxFrameBytes - ENVELOPE_BYTES)
+internal fun checkFrame(fields: JSONObject, limits: Limits) = checkLimit("bytes of request", size(fields), limits.maxFrameBytes - ENVELOPE_BYTES)
 
 private fun size(value: Any?) = value?.toString()?.toByteArray()?.size ?: 0
 
-private fun atMost(what: String, count: Number, limit: Long) {
+private fun checkLimit(what: String, count: Number, limit: Long) {
     if (count.toLong() > limit) throw RoostException("too_large", "$count $what exceed the limit of $limit")
 }

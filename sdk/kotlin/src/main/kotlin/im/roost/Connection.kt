@@ -12,9 +12,9 @@ import okhttp3.WebSocketListener
 import org.json.JSONObject
 
 /** Extra time added to the ping timeout on a slow link. It grows after each timeout, and carries over to the next connection. */
-internal class Allowance {
+internal class TimeoutExtension {
     var ms = 0
-    val reset = Throttle()
+    val reset = Cooldown()
 
     fun grow() {
         ms = listOf(6_000, 40_000, 400_000).find { it > ms } ?: ms
@@ -22,7 +22,7 @@ internal class Allowance {
 }
 
 /** One WebSocket: matches responses to requests, and notices a silent node. */
-internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowance: Allowance, private val onTime: (Long) -> Unit) {
+internal class Connection(http: OkHttpClient, node: HttpUrl, private val timeoutExtension: TimeoutExtension, private val onTime: (Long) -> Unit) {
     private class Pending(val operation: String, val bytes: Int, val response: CompletableDeferred<JSONObject>)
 
     private val frames = Channel<String>(Channel.UNLIMITED)
@@ -31,7 +31,7 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
     private var silentMs = 0
     private var sincePingMs = -1
     private var sinceProbeMs = -1
-    private var unavailable = 0
+    private var unavailableCount = 0
     var isCaughtUp = false
     var isClosed = false
         private set
@@ -47,11 +47,11 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
             }
 
             override fun onMessage(webSocket: WebSocket, text: String) {
-                if (text.length > MAX_FRAME) frames.close(lost("a frame exceeds 4 MiB")) else frames.trySend(text)
+                if (text.length > MAX_FRAME) frames.close(connectionLost("a frame exceeds 4 MiB")) else frames.trySend(text)
             }
 
             override fun onClosing(webSocket: WebSocket, code: Int, reason: String) {
-                frames.close(lost("$node closed the connection with $code"))
+                frames.close(connectionLost("$node closed the connection with $code"))
                 // OkHttp keeps its writer thread until both sides have closed.
                 webSocket.close(1000, null)
             }
@@ -65,7 +65,7 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
     /** Sends a request, whose response need not be awaited. */
     fun post(operation: String, fields: JSONObject = JSONObject()): CompletableDeferred<JSONObject> {
         val response = CompletableDeferred<JSONObject>()
-        if (isClosed) return response.apply { completeExceptionally(lost("the connection ended")) }
+        if (isClosed) return response.apply { completeExceptionally(connectionLost("the connection ended")) }
         val frame = json("id" to nextId, operation to fields).toString()
         pending[nextId++] = Pending(operation, frame.toByteArray().size, response)
         socket.send(frame)
@@ -75,7 +75,7 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
     suspend fun request(operation: String, fields: JSONObject = JSONObject()) = post(operation, fields).await()
 
     /** Sends a request about a conversation. Returns null on `not_a_member` or `not_found`. */
-    suspend fun about(conversation: String, operation: String, vararg fields: Pair<String, Any?>) = try {
+    suspend fun requestForConversation(conversation: String, operation: String, vararg fields: Pair<String, Any?>) = try {
         request(operation, json("conversation" to conversation, *fields))
     } catch (error: RoostException) {
         if (error.code == "not_a_member" || error.code == "not_found") null else throw error
@@ -94,59 +94,59 @@ internal class Connection(http: OkHttpClient, node: HttpUrl, private val allowan
     /** Reads frames, and throws when the connection ends. */
     suspend fun receive(onPush: (JSONObject) -> Unit) {
         for (text in frames) {
-            if (sincePingMs >= PING_TIMEOUT_MS) allowance.reset.hold(60_000)
+            if (sincePingMs >= PING_TIMEOUT_MS) timeoutExtension.reset.start(60_000)
             silentMs = 0
             sinceProbeMs = -1
             sincePingMs = -1
             val frame = JSONObject(text)
             frame.optJSONObject("closing")?.let { throw RoostException(it) }
-            if (frame.has("id")) pending.remove(frame.long("id"))?.let { respond(it, frame) } else onPush(frame)
-            resetAllowanceIfIdle()
+            if (frame.has("id")) pending.remove(frame.long("id"))?.let { handleResponse(it, frame) } else onPush(frame)
+            resetExtensionIfIdle()
         }
     }
 
     /** Throws when the node has been silent for too long. */
-    suspend fun watch() {
-        if (allowance.reset.isOpen) allowance.reset.hold(2_000)
+    suspend fun heartbeat() {
+        if (timeoutExtension.reset.hasElapsed) timeoutExtension.reset.start(2_000)
         while (true) {
             delay(TICK_MS.toLong())
-            resetAllowanceIfIdle()
+            resetExtensionIfIdle()
             silentMs += TICK_MS
-            if (sinceProbeMs >= PING_TIMEOUT_MS) throw lost("the network has changed")
+            if (sinceProbeMs >= PING_TIMEOUT_MS) throw connectionLost("the network has changed")
             if (sinceProbeMs >= 0) sinceProbeMs += TICK_MS
             if (sincePingMs < 0 && silentMs < (if (pending.isEmpty()) IDLE_MS else QUIET_MS)) continue
             sincePingMs = if (sincePingMs < 0) 0 else sincePingMs + TICK_MS
-            if (sincePingMs >= PING_TIMEOUT_MS + allowance.ms + pending.values.sumOf { it.bytes } / MIN_BYTES_PER_MS) break
+            if (sincePingMs >= PING_TIMEOUT_MS + timeoutExtension.ms + pending.values.sumOf { it.bytes } / MIN_BYTES_PER_MS) break
             if (sincePingMs % IDLE_MS == 0) post("ping")
         }
-        if (sinceProbeMs < 0) allowance.grow()
-        throw lost("the node does not respond")
+        if (sinceProbeMs < 0) timeoutExtension.grow()
+        throw connectionLost("the node does not respond")
     }
 
     fun close() {
         isClosed = true
         socket.cancel()
-        for (request in pending.values) request.response.completeExceptionally(lost("the connection ended"))
+        for (request in pending.values) request.response.completeExceptionally(connectionLost("the connection ended"))
         pending.clear()
     }
 
-    private fun resetAllowanceIfIdle() {
-        if (isCaughtUp && pending.isEmpty() && allowance.reset.isOpen) allowance.ms = 0
+    private fun resetExtensionIfIdle() {
+        if (isCaughtUp && pending.isEmpty() && timeoutExtension.reset.hasElapsed) timeoutExtension.ms = 0
     }
 
-    private fun respond(request: Pending, frame: JSONObject) {
+    private fun handleResponse(request: Pending, frame: JSONObject) {
         val error = frame.optJSONObject("error")?.let { RoostException(it) }
         if (error == null) {
             val ok = frame.optJSONObject("ok") ?: JSONObject()
-            if (request.operation != "ping") unavailable = 0
+            if (request.operation != "ping") unavailableCount = 0
             ok.long("server_time_ms")?.let(onTime)
             request.response.complete(ok)
             return
         }
         val isUnavailable = error.code == "not_available" || error.code == "deadline_exceeded"
-        val ends = error.code == "unauthorized" || request.operation == "ping" || (isUnavailable && ++unavailable >= 3)
-        request.response.completeExceptionally(if (ends) lost("the connection ended", error) else error)
-        if (ends) throw error
+        val isFatal = error.code == "unauthorized" || request.operation == "ping" || (isUnavailable && ++unavailableCount >= 3)
+        request.response.completeExceptionally(if (isFatal) connectionLost("the connection ended", error) else error)
+        if (isFatal) throw error
     }
 
     private companion object {

@@ -28,7 +28,7 @@ import kotlin.time.Duration
 private val DURABLE = setOf("edit", "recall", "react", "leave")
 
 /** The implementation behind [Roost]. It owns the cache, connection, outbox and views, and runs them all on one thread. */
-internal class Engine(val http: Http, store: Store, val cache: Cache, val logouts: Logouts, var isInBackground: Boolean) {
+internal class Engine(val http: Http, store: Store, val cache: Cache, val logouts: PendingLogouts, var isInBackground: Boolean) {
     private val thread = Executors.newSingleThreadExecutor { Thread(it, "roost").apply { isDaemon = true } }.asCoroutineDispatcher()
     private val job = SupervisorJob()
     private val scope = CoroutineScope(thread + job)
@@ -37,43 +37,44 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
     /** The unfinished calls, each with its ordering key (lane): its conversation, or else its operation. Calls in one lane run in order. */
     private val lanes = LinkedHashMap<Job, String>()
     private val ended = CompletableDeferred<Unit>()
-    private var calls = 0
+    private var activeCalls = 0
 
     @Volatile var isLoggingOut = false
     val isClosing = AtomicBoolean()
-    val turns = Turns(this, store)
+    val access = StoreAccess(this, store)
     val fileUrls = FileUrls(http)
     val events = MutableSharedFlow<Event>(extraBufferCapacity = Int.MAX_VALUE)
     val outbox = Outbox(this)
     val views = Views(cache)
-    val live = Live(this)
-    val link = Link(this, http)
+    val ephemeral = EphemeralState(this)
+    val connections = ConnectionManager(this, http)
     val limits get() = Limits.fromJson(cache.meta.limits)
 
     /** A change counter. It increases on every [signal], and every second while a connection is needed. */
     val version get() = changes.value
 
-    val needsConnection get() = turns.isHeld && hasWork
+    val needsConnection get() = access.isHeld && hasWork
     val hasWork
-        get() = !isInBackground || calls > 0 || cache.outbox.values.any { it.error == null } || cache.rows.values.any { it.unsentRead > 0 }
+        get() = !isInBackground || activeCalls > 0 || cache.outbox.values.any { it.error == null } ||
+            cache.conversations.values.any { it.pendingReadSeq > 0 }
 
     suspend fun start() {
-        turns.open()
-        cache.onFailure = link::interrupt
+        access.open()
+        cache.onFailure = connections::interrupt
         cache.onCommit = { changed ->
             views.publish(changed)
             outbox.reportFailures()
             signal()
         }
         views.publish(null)
-        scope.launch { turns.run() }
+        scope.launch { access.run() }
         scope.launch { orNull { sendLogouts() } }
-        scope.launch { link.run() }
+        scope.launch { connections.run() }
         scope.launch {
             while (true) {
                 until { needsConnection }
                 views.expire()
-                live.tick()
+                ephemeral.tick()
                 signal()
                 delay(1_000)
             }
@@ -109,18 +110,18 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
         }
     }
 
-    /** Handles a committed event, and emits it if [isDue]. Otherwise the replay of skipped items emits it later, in order. */
-    fun announce(event: Event, isDue: Boolean = true) {
+    /** Handles a committed event, and emits it if [shouldEmit]. Otherwise the replay of skipped items emits it later, in order. */
+    fun dispatchEvent(event: Event, shouldEmit: Boolean = true) {
         if (event is Event.Received) {
             val (id, message) = event
-            if (message.sender == cache.user) outbox.confirm(message.clientId, sentAs(id, message))
-            live.stopTyping(id, message.sender)
+            if (message.sender == cache.user) outbox.confirm(message.clientId, sendResponse(id, message))
+            ephemeral.stopTyping(id, message.sender)
         }
-        if (isDue) events.tryEmit(event)
+        if (shouldEmit) events.tryEmit(event)
     }
 
     /** Updates the views and the waiting callers after the cache was reloaded from the store. */
-    fun reloaded() {
+    fun onReload() {
         val before = views.outbox.value + views.pendingChanges.value
         views.publish(null)
         outbox.reconcile(before)
@@ -128,7 +129,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
 
     suspend fun call(operation: String, fields: JSONObject): JSONObject {
         checkFrame(fields, limits)
-        val (restores, lane) = link.restores.size to (fields.text("conversation") ?: operation)
+        val (restores, lane) = connections.restores.size to (fields.text("conversation") ?: operation)
         val (earlier, done) = lanes.filterValues { it == lane }.keys.toList().asReversed() to Job()
         // A `join` must not overtake a `leave`.
         if (operation == "leave" || operation !in DURABLE) lanes[done] = lane
@@ -139,7 +140,7 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
                 retrying {
                     val connection = session().connection
                     if (operation == "set_push" && fields.has("token")) sendLogouts()
-                    if (link.restores.drop(restores).any { it.affects(fields) }) throw restored()
+                    if (connections.restores.drop(restores).any { it.affects(fields) }) throw restored()
                     connection.request(operation, fields)
                 }
             }
@@ -150,13 +151,13 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
     }
 
     suspend fun sync(timeout: Duration): Unit = withTimeoutOrNull(timeout) {
-        if (isInBackground && calls == 0 && link.session == null) link.wake()
+        if (isInBackground && activeCalls == 0 && connections.session == null) connections.wake()
         connected {
             val watch = launch {
-                until { !turns.isHeld }
+                until { !access.isHeld }
                 throw locked()
             }
-            val earlier = outbox.admitted()
+            val earlier = outbox.queuedIds()
             retrying { catchUp(session(), earlier) }
             watch.cancel()
         }
@@ -170,18 +171,18 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
     suspend fun logout(): Boolean = withContext(Dispatchers.IO) {
         val (name, deadline) = "${System.currentTimeMillis()}-${randomId()}.json" to monotonicMs() + LOGOUT_MS
         val isUnregistered = this@Engine.run {
-            turns.hold { isLoggingOut = if (isLoggingOut) throw closed() else true }
+            access.withStore { isLoggingOut = if (isLoggingOut) throw closed() else true }
             logouts.save(name, cache.meta, http.nodes)
             // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
-            link.reclaim()
+            connections.reclaim()
             withTimeoutOrNull(if (cache.meta.logoutKey == null) LOGOUT_MS else LOGOUT_MS / 2) { orNull { call("set_push", JSONObject()) } } != null
         }
         close(erase = true)
         if (cache.meta.logoutKey == null) return@withContext isUnregistered
         // Save again: the logout key may have just arrived, or erasing the store may have freed space on a full disk.
         logouts.save(name, cache.meta, http.nodes)
-        val leftMs = maxOf(1_000, deadline - monotonicMs())
-        withTimeoutOrNull(leftMs) { retrying { logouts.send(http.preferred, isChosen = ::isOwnLogout) } } == true || isUnregistered
+        val remainingMs = maxOf(1_000, deadline - monotonicMs())
+        withTimeoutOrNull(remainingMs) { retrying { logouts.send(http.preferred, shouldSend = ::isOwnLogout) } } == true || isUnregistered
     }
 
     /** Closes this client after another client of the same store has logged the device out. */
@@ -205,56 +206,56 @@ internal class Engine(val http: Http, store: Store, val cache: Cache, val logout
 
     private suspend fun shutDown(erase: Boolean) {
         // Waits first, so that writes in progress still reach the store.
-        until { !turns.isInUse }
-        if (!erase) link.session?.leave()
+        until { !access.isInUse }
+        if (!erase) connections.session?.flushAck()
         job.cancelAndJoin()
         outbox.close()
         http.close()
         if (erase || isLoggingOut) clearViews()
-        link.status.value = Status.Closed
-        turns.release(erase || isLoggingOut)
+        connections.status.value = Status.Closed
+        access.release(erase || isLoggingOut)
     }
 
     private fun clearViews() {
-        cache.rows.clear()
+        cache.conversations.clear()
         cache.outbox.clear()
         views.publish(null)
         views.profiles.value = emptyMap()
-        live.clear()
+        ephemeral.clear()
     }
 
     private suspend fun catchUp(session: Session, earlier: Set<String>) {
-        suspend fun reach(condition: () -> Boolean) {
+        suspend fun waitFor(condition: () -> Boolean) {
             until { session.connection.isClosed || condition() }
-            if (session.connection.isClosed) throw lost("the connection ended")
+            if (session.connection.isClosed) throw connectionLost("the connection ended")
         }
-        reach { cache.outbox.values.none { it.error == null && it.clientId in earlier } }
+        waitFor { cache.outbox.values.none { it.error == null && it.clientId in earlier } }
         val tail = session.connection.tail()
-        reach { session.after >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null }
-        reach { !cache.meta.isListStale }
+        waitFor { session.after >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null }
+        waitFor { !cache.meta.isListStale }
         // Wait until each conversation has been current once. On a busy account, they may never all be current together.
-        val waiting = cache.rows.keys.toMutableSet()
-        reach { waiting.apply { retainAll { cache.rows[it]?.let(::isBehind) == true } }.isEmpty() }
+        val waiting = cache.conversations.keys.toMutableSet()
+        waitFor { waiting.apply { retainAll { cache.conversations[it]?.let(::isBehind) == true } }.isEmpty() }
     }
 
-    private fun isBehind(row: Row) = with(row) {
-        isStale || unsentRead > 0 || lacksUndelivered || !people.all(cache.profiles::containsKey) || windows.any { it.lacking != null }
+    private fun isBehind(conv: ConversationRecord) = with(conv) {
+        isStale || pendingReadSeq > 0 || needsBackfill || !displayedUsers.all(cache.profiles::containsKey) || windows.any { it.missingPage != null }
     }
 
     private suspend fun session(): Session {
-        until { link.session != null || link.status.value == Status.Replaced }
-        return link.session ?: throw RoostException("replaced", "this device has connected elsewhere")
+        until { connections.session != null || connections.status.value == Status.Replaced }
+        return connections.session ?: throw RoostException("replaced", "this device has connected elsewhere")
     }
 
     /** Keeps a connection during [action], even in the background. */
     private suspend fun <T> connected(action: suspend () -> T): T {
-        calls++
+        activeCalls++
         signal()
         try {
-            turns.hold {}
+            access.withStore {}
             return action()
         } finally {
-            calls--
+            activeCalls--
             signal()
         }
     }

@@ -16,9 +16,9 @@ import java.util.concurrent.atomic.AtomicLong
 import java.util.zip.CRC32
 import kotlin.io.encoding.Base64
 
-private const val SMALLEST_CHUNK = 1 shl 14
-private const val FIRST_CHUNK = 1 shl 18
-private const val LARGEST_CHUNK = 1 shl 22
+private const val MIN_CHUNK = 1 shl 14
+private const val INITIAL_CHUNK = 1 shl 18
+private const val MAX_CHUNK = 1 shl 22
 
 /** The running downloads, by their partial file. */
 private val downloads = ConcurrentHashMap<File, CompletableDeferred<Unit>>()
@@ -48,7 +48,7 @@ public suspend fun Roost.upload(
 
 /** Returns the file's ID and size. It blocks. */
 internal suspend fun uploadFile(http: Http, file: File, metadata: Map<String, Any>, onProgress: (Long, Long) -> Unit) =
-    local { RandomAccessFile(file, "r") }.use { source ->
+    onDisk { RandomAccessFile(file, "r") }.use { source ->
         val upload = Upload(http, source, metadata)
         do {
             http.retry { upload.step() }
@@ -60,7 +60,7 @@ internal suspend fun uploadFile(http: Http, file: File, metadata: Map<String, An
 /**
  * Downloads a file to [target], which appears once it is complete. It continues through outages until it is cancelled.
  *
- * Say where the user sees the file: in a message ([conversation] and [seq]), or as the picture of a [conversation] or [profile].
+ * Pass the context that grants access to the file: a message ([conversation] and [seq]), or the picture of a [conversation] or [profile].
  */
 public suspend fun Roost.download(
     id: String,
@@ -77,7 +77,7 @@ public suspend fun Roost.download(
     val partial = File(target.absoluteFile.parentFile, "roost-$name.part")
     while (true) downloads.putIfAbsent(partial, CompletableDeferred())?.await() ?: break
     try {
-        local { RandomAccessFile(partial, "rw").use { fetch(http, path, query, it, onProgress) } }
+        onDisk { RandomAccessFile(partial, "rw").use { fetch(http, path, query, it, onProgress) } }
         if (!partial.renameTo(target)) throw RoostException("storage", "cannot write $target")
     } finally {
         // Keep the partial file if the client is closing, so that the next client can resume the download.
@@ -94,18 +94,18 @@ public suspend fun Roost.fileUrl(
     profile: String? = null,
     thumbnail: Boolean = false,
 ): String = engine.run {
-    val place = json("conversation" to conversation, "seq" to seq, "profile" to profile, "thumbnail" to thumbnail)
-    fileUrls.get(place.put("id", id.removePrefix("roost-file:")))
+    val fileRef = json("conversation" to conversation, "seq" to seq, "profile" to profile, "thumbnail" to thumbnail)
+    fileUrls.get(fileRef.put("id", id.removePrefix("roost-file:")))
 }
 
 /** Signed URLs, which are reused for half of their validity. */
 internal class FileUrls(private val http: Http) {
-    private val known = HashMap<String, Pair<String, Long>>()
+    private val cached = HashMap<String, Pair<String, Long>>()
 
     suspend fun get(file: JSONObject): String {
         val now = System.currentTimeMillis()
-        known.values.removeAll { it.second < now }
-        val (url) = known.getOrPut("$file") {
+        cached.values.removeAll { it.second < now }
+        val (url) = cached.getOrPut("$file") {
             val ok = http.retry { http.post("v1/file-urls", json("files" to listOf(file))) }
             (ok.texts("urls").firstOrNull() ?: throw RoostException("not_found", "the file is not visible there")) to now + ok.getLong("valid_ms") / 2
         }
@@ -119,19 +119,19 @@ private suspend fun fetch(http: Http, path: String, query: Map<String, Any?>, si
         // Request the last byte again: the partial file may be complete, and an empty range is invalid.
         sink.seek(maxOf(0, sink.length() - 1))
         val request = Request.Builder().apply { if (sink.filePointer > 0) header("Range", "bytes=${sink.filePointer}-") }
-        http.once(path, request, query, progress = received::get) { response -> copy(response, sink) { onProgress(it.also(received::set)) } }
+        http.requestOnce(path, request, query, progress = received::get) { response -> copy(response, sink) { onProgress(it.also(received::set)) } }
     }
     sink.fd.sync()
 }
 
 private fun copy(response: Response, sink: RandomAccessFile, onProgress: (Long) -> Unit) {
-    if (response.code() != 206) local { sink.setLength(0) }
+    if (response.code() != 206) onDisk { sink.setLength(0) }
     val source = checkNotNull(response.body()).byteStream()
     val buffer = ByteArray(1 shl 16)
     while (true) {
         val count = source.read(buffer)
         if (count < 0) return
-        local { sink.write(buffer, 0, count) }
+        onDisk { sink.write(buffer, 0, count) }
         onProgress(sink.filePointer)
     }
 }
@@ -141,8 +141,8 @@ private class Upload(private val http: Http, private val source: RandomAccessFil
     var id = ""
     var offset = 0L
     private var isOffsetKnown = false
-    private var chunk = FIRST_CHUNK
-    private var largest = LARGEST_CHUNK
+    private var chunk = INITIAL_CHUNK
+    private var maxChunkSize = MAX_CHUNK
 
     suspend fun step() {
         if (!isOffsetKnown) {
@@ -156,38 +156,38 @@ private class Upload(private val http: Http, private val source: RandomAccessFil
     private suspend fun create() {
         val header = metadata.entries.joinToString(",") { "${it.key} ${Base64.encode(it.value.toString().toByteArray())}" }
         val request = tus().header("Upload-Length", "$size").header("Upload-Metadata", header).post(RequestBody.create(null, ByteArray(0)))
-        http.once("v1/uploads", request) {
-            id = it.header("Location")?.substringAfterLast('/') ?: throw missing("Location")
-            reached(it)
+        http.requestOnce("v1/uploads", request) {
+            id = it.header("Location")?.substringAfterLast('/') ?: throw missingHeader("Location")
+            updateOffset(it)
         }
     }
 
     private suspend fun append() {
-        val tried = chunk
-        val bytes = ByteArray(minOf(tried - offset % tried, size - offset).toInt())
-        local { source.apply { seek(offset) }.readFully(bytes) }
+        val attemptedSize = chunk
+        val bytes = ByteArray(minOf(attemptedSize - offset % attemptedSize, size - offset).toInt())
+        onDisk { source.apply { seek(offset) }.readFully(bytes) }
         val body = RequestBody.create(MediaType.parse("application/offset+octet-stream"), bytes)
-        val began = monotonicMs()
+        val startedMs = monotonicMs()
         // Assume that the request fails. On success, both values are overwritten below.
         isOffsetKnown = false
-        chunk = maxOf(SMALLEST_CHUNK, tried / 4)
-        val expected = if (tried > SMALLEST_CHUNK) setOf(409, 413) else setOf(409)
-        http.once("v1/uploads/$id", tus().header("Upload-Offset", "$offset").patch(body), expected = expected) {
+        chunk = maxOf(MIN_CHUNK, attemptedSize / 4)
+        val expected = if (attemptedSize > MIN_CHUNK) setOf(409, 413) else setOf(409)
+        http.requestOnce("v1/uploads/$id", tus().header("Upload-Offset", "$offset").patch(body), expected = expected) {
             // The nodes accepted the length, so this is a proxy's limit for one request.
-            if (it.code() == 413) largest = tried / 2
-            if (it.isSuccessful) reached(it) else throw lost("HTTP ${it.code()}")
+            if (it.code() == 413) maxChunkSize = attemptedSize / 2
+            if (it.isSuccessful) updateOffset(it) else throw connectionLost("HTTP ${it.code()}")
         }
-        chunk = (if (monotonicMs() - began < 1_000) tried * 2 else tried / 2).coerceIn(SMALLEST_CHUNK, largest)
+        chunk = (if (monotonicMs() - startedMs < 1_000) attemptedSize * 2 else attemptedSize / 2).coerceIn(MIN_CHUNK, maxChunkSize)
     }
 
-    private fun reached(response: Response) {
-        offset = response.header("Upload-Offset")?.toLongOrNull()?.takeIf { it in 0..size } ?: throw missing("Upload-Offset")
+    private fun updateOffset(response: Response) {
+        offset = response.header("Upload-Offset")?.toLongOrNull()?.takeIf { it in 0..size } ?: throw missingHeader("Upload-Offset")
         isOffsetKnown = true
     }
 
     private fun tus() = Request.Builder().header("Tus-Resumable", "1.0.0")
 
-    private fun missing(header: String) = RoostException("other", "the response has no valid $header; a proxy may have removed it")
+    private fun missingHeader(header: String) = RoostException("other", "the response has no valid $header; a proxy may have removed it")
 }
 
 private suspend fun <T> Roost.transfer(action: suspend (Http) -> T) = engine.run { withContext(Dispatchers.IO) { action(http) } }

@@ -5,7 +5,7 @@ import kotlinx.coroutines.flow.StateFlow
 import kotlinx.coroutines.flow.asStateFlow
 import java.io.Closeable
 
-/** The live messages of one conversation, at first the newest 50. Close it with its screen. */
+/** The live messages of one conversation, initially the newest 50. Close it with its screen. */
 public class History internal constructor(
     private val engine: Engine,
     private val to: String?,
@@ -20,10 +20,10 @@ public class History internal constructor(
     public val timeline: StateFlow<Timeline> = state.asStateFlow()
 
     /** Shows up to [count] older messages. Offline it returns with those in the store, and the rest follows later. */
-    public suspend fun older(count: Int = PAGE): Unit = extend(count, window::older)
+    public suspend fun older(count: Int = PAGE_SIZE): Unit = extend(count, window::older)
 
     /** Shows up to [count] newer messages, while the timeline `hasNewer`. */
-    public suspend fun newer(count: Int = PAGE): Unit = extend(count, window::newer)
+    public suspend fun newer(count: Int = PAGE_SIZE): Unit = extend(count, window::newer)
 
     override fun close(): Unit = engine.post {
         views.histories -= this@History
@@ -33,39 +33,39 @@ public class History internal constructor(
     internal fun update(changed: Set<String>?) {
         val cache = engine.cache
         if (this !in engine.views.histories) return
-        // Fall back to the current row: when the peer is deleted, the conversation continues under a placeholder user ID.
-        val row = cache.find(to, conversation) ?: cache.rows[window.row?.id]
-        val isChanged = changed == null || row !== window.row || row?.id in changed
-        if (row !== window.row) window.attach(row?.let { cache.change(it.id).apply { openedAt = cache.now } })
-        val messages = if (isChanged) cache.read { messages(row, checkExpiry = changed == null) }.orEmpty() else state.value.messages
-        val id = row?.id ?: conversation
-        val peer = to ?: row?.peer
-        val own by lazy { messages.asReversed().asSequence().filter { it.sender == cache.user }.take(PAGE).map { it.clientId }.toSet() }
+        // Fall back to the current conversation: when the peer is deleted, the conversation continues under a placeholder user ID.
+        val conv = cache.find(to, conversation) ?: cache.conversations[window.conv?.id]
+        val isChanged = changed == null || conv !== window.conv || conv?.id in changed
+        if (conv !== window.conv) window.attach(conv?.let { cache.markDirty(it.id).apply { openedAt = cache.now } })
+        val messages = if (isChanged) cache.read { messages(conv, checkExpiry = changed == null) }.orEmpty() else state.value.messages
+        val id = conv?.id ?: conversation
+        val peer = to ?: conv?.peer
+        val sentIds by lazy { messages.asReversed().asSequence().filter { it.sender == cache.user }.take(PAGE_SIZE).map { it.clientId }.toSet() }
         val pending = engine.views.outbox.value
             .filter { !window.hasNewer && if (it.to == null) it.conversation == id else it.to == peer }
-            .filter { (window.thread == null || it.thread == window.thread) && it.clientId !in own }
-        state.value = Timeline(id, messages, pending, window.hasOlder, window.hasNewer, row?.reads.orEmpty())
+            .filter { (window.thread == null || it.thread == window.thread) && it.clientId !in sentIds }
+        state.value = Timeline(id, messages, pending, window.hasOlder, window.hasNewer, conv?.reads.orEmpty())
     }
 
-    private suspend fun extend(count: Int, side: (Long) -> Unit) {
+    private suspend fun extend(count: Int, grow: (Long) -> Unit) {
         require(count > 0) { "count must be positive" }
         engine.run {
-            turns.hold {
-                side(count.toLong())
+            access.withStore {
+                grow(count.toLong())
                 update(null)
             }
-            until { window.lacking == null || link.session == null }
+            until { window.missingPage == null || connections.session == null }
         }
     }
 
-    private fun messages(row: Row?, checkExpiry: Boolean): List<Message> {
+    private fun messages(conv: ConversationRecord?, checkExpiry: Boolean): List<Message> {
         val views = engine.views
-        val terms = row?.let { it.ttlMs to it.keptTo }
-        if (terms != retention) window.clear()
-        retention = terms
-        if (row != null && checkExpiry) window.messages.retainAll { views.isVisible(row, it) }
+        val currentRetention = conv?.let { it.ttlMs to it.retainedUpTo }
+        if (currentRetention != retention) window.clear()
+        retention = currentRetention
+        if (conv != null && checkExpiry) window.messages.retainAll { views.isVisible(conv, it) }
         window.fit()
-        if (row == null || (row.id !in views.changes && window.messages.none { it.streaming })) return window.messages.toList()
-        return window.messages.mapNotNull { views.withChanges(row, if (it.streaming) engine.live.streamed(row.id, it) else it) }
+        if (conv == null || (conv.id !in views.changes && window.messages.none { it.streaming })) return window.messages.toList()
+        return window.messages.mapNotNull { views.withChanges(conv, if (it.streaming) engine.ephemeral.streamed(conv.id, it) else it) }
     }
 }

@@ -73,9 +73,9 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
     /** Makes one attempt. */
     suspend fun post(path: String, fields: JSONObject): JSONObject {
         val request = Request.Builder().post(RequestBody.create(MediaType.parse("application/json"), "$fields".toByteArray()))
-        val text = once(path, request) { it.peekBody(65_536).string() }
+        val text = requestOnce(path, request) { it.peekBody(65_536).string() }
         // A response that is not JSON may come from a captive portal, so it is retryable.
-        return runCatching { JSONObject(text) }.getOrElse { throw lost("the response is no JSON object") }
+        return runCatching { JSONObject(text) }.getOrElse { throw connectionLost("the response is no JSON object") }
     }
 
     suspend fun token(): String = fetching.withLock {
@@ -97,7 +97,7 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
     }
 
     /** Makes one attempt. [read] gets a response that is successful or has one of the [expected] statuses, and may block. */
-    suspend fun <T> once(
+    suspend fun <T> requestOnce(
         path: String,
         request: Request.Builder,
         query: Map<String, Any?> = emptyMap(),
@@ -115,11 +115,11 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
             wakes.collect { if (it != network && progress().also { delay(2_000) } == progress()) call.cancel() }
         }
         val result = async(Dispatchers.IO) {
-            runCatching { call.execute().use { if (it.isSuccessful || it.code() in expected) read(it) else throw refusal(it, wasCached) } }
+            runCatching { call.execute().use { if (it.isSuccessful || it.code() in expected) read(it) else throw parseError(it, wasCached) } }
         }
         try {
             result.await().getOrElse { cause ->
-                val error = if (cause is IOException) lost("${nodes[index]}: $cause", cause) else cause
+                val error = if (cause is IOException) connectionLost("${nodes[index]}: $cause", cause) else cause
                 if (error is RoostException && error.isRetryable) nodeIndex = (index + 1) % nodes.size
                 throw error
             }
@@ -135,7 +135,7 @@ internal class Http(addresses: List<String>, shared: OkHttpClient?, timeoutS: Lo
         pool.value.evictAll()
     }
 
-    private fun refusal(response: Response, wasTokenCached: Boolean): RoostException {
+    private fun parseError(response: Response, wasTokenCached: Boolean): RoostException {
         val status = response.code()
         val error = runCatching { JSONObject(response.peekBody(65_536).string()).getJSONObject("error") }
             .getOrElse { json("message" to "HTTP $status", "retry" to (status >= 500 || status == 408 || status == 429)) }

@@ -1,5 +1,5 @@
 // Applies items to the cache. An item is an entry in the user's delivery queue, such as a message, edit or membership change. If its effect cannot be
-// derived locally, the conversation's row is marked stale, to be fetched again.
+// derived locally, the conversation's record is marked stale, to be fetched again.
 //
 // Everything here runs inside a transaction. See "Applying items" in docs/clients.md.
 package im.roost
@@ -10,7 +10,7 @@ import org.json.JSONObject
 internal fun Cache.applyPush(push: JSONObject): List<Event> {
     var after = checkNotNull(meta.after)
     val events = push.objects("items").mapNotNull { item ->
-        if (item.getLong("seq") != ++after) throw lost("the node skipped an item")
+        if (item.getLong("seq") != ++after) throw connectionLost("the node skipped an item")
         eventOf(item).also { applyItem(item, it) }
     }
     meta.advance(after, push)
@@ -32,7 +32,7 @@ internal fun Cache.replay(items: List<JSONObject>): List<Event> {
             is Event.ReactionChanged -> event.reaction.seq
             else -> return@mapNotNull event
         }
-        if (rows[item.text("conversation")]?.let { seq <= it.keptTo && has(it, seq..seq) } == true) applyItem(item, event)
+        if (conversations[item.text("conversation")]?.let { seq <= it.retainedUpTo && has(it, seq..seq) } == true) applyItem(item, event)
         event
     }
 }
@@ -43,7 +43,7 @@ internal fun Cache.skipAhead(connected: JSONObject) {
     meta.advance(connected.getLong("tail"), connected)
     meta.hasSkipped = true
     meta.isListStale = true
-    for (id in rows.keys) stale(id).apply { hasGap = true }.outdate()
+    for (id in conversations.keys) markStale(id).apply { hasGap = true }.invalidate()
 }
 
 private fun eventOf(item: JSONObject): Event? {
@@ -62,14 +62,14 @@ private fun eventOf(item: JSONObject): Event? {
 
 private fun Cache.applyItem(item: JSONObject, event: Event?) {
     when (event) {
-        is Event.Received -> received(change(event.conversation), item.getJSONObject("message"), event.message)
-        is Event.Edited -> edited(stale(event.conversation), item.getJSONObject("message"), event.message)
-        is Event.Recalled -> recalled(stale(event.conversation), item.getJSONObject("message"))
-        is Event.ReactionChanged -> reacted(change(event.conversation), event.reaction)
-        is Event.Read if event.marker.user == user -> stale(event.conversation)
-        is Event.Read if event.conversation in rows -> change(event.conversation).raiseRead(event.marker.user, event.marker.seq)
-        is Event.MemberChanged -> memberChanged(stale(event.conversation), event.user, event.change)
-        null if item.text("kind") == "conversation" -> stale(item.getString("conversation")).outdate()
+        is Event.Received -> applyMessage(markDirty(event.conversation), item.getJSONObject("message"), event.message)
+        is Event.Edited -> applyEdit(markStale(event.conversation), item.getJSONObject("message"), event.message)
+        is Event.Recalled -> applyRecall(markStale(event.conversation), item.getJSONObject("message"))
+        is Event.ReactionChanged -> applyReaction(markDirty(event.conversation), event.reaction)
+        is Event.Read if event.marker.user == user -> markStale(event.conversation)
+        is Event.Read if event.conversation in conversations -> markDirty(event.conversation).advanceReadPosition(event.marker.user, event.marker.seq)
+        is Event.MemberChanged -> applyMemberChange(markStale(event.conversation), event.user, event.change)
+        null if item.text("kind") == "conversation" -> markStale(item.getString("conversation")).invalidate()
         null if item.text("kind") == "expired" -> {
             meta.isListStale = true
             meta.listChanges++
@@ -77,62 +77,62 @@ private fun Cache.applyItem(item: JSONObject, event: Event?) {
     }
 }
 
-internal fun Cache.stale(id: String) = change(id).apply { isStale = true }
+internal fun Cache.markStale(id: String) = markDirty(id).apply { isStale = true }
 
-private fun Cache.received(row: Row, json: JSONObject, message: Message) {
+private fun Cache.applyMessage(conv: ConversationRecord, json: JSONObject, message: Message) {
     val isOwn = message.sender == user
-    put(row, json, message)
-    row.from = minOf(row.from, message.seq)
-    if (isOwn) dequeue(message.clientId)?.to?.let { row.peer = it }
-    if (!isOwn && message.thread == null && !message.system) row.raiseRead(message.sender, message.seq)
-    val root = message.thread?.let { message(row, it) }
-    if (root != null && message.seq > root.optLong("last_reply")) put(row, root.put("last_reply", message.seq).addOne("reply_count"))
+    put(conv, json, message)
+    conv.validFrom = minOf(conv.validFrom, message.seq)
+    if (isOwn) dequeue(message.clientId)?.to?.let { conv.peer = it }
+    if (!isOwn && message.thread == null && !message.system) conv.advanceReadPosition(message.sender, message.seq)
+    val root = message.thread?.let { message(conv, it) }
+    if (root != null && message.seq > root.optLong("last_reply")) put(conv, root.put("last_reply", message.seq).increment("reply_count"))
 
-    row.raiseRank(message.seq, message.atMs)
-    if (message.seq - 1 != row.tail || message.silent || message.system || (isOwn && message.thread != null)) {
-        row.isStale = true
+    conv.advanceSortKey(message.seq, message.atMs)
+    if (message.seq - 1 != conv.tail || message.silent || message.system || (isOwn && message.thread != null)) {
+        conv.isStale = true
     } else {
-        row.edit {
-            put("tail", message.seq).put("last", json).put("active_at_ms", message.atMs).addOne("unread").remove("hidden")
-            if (user in message.mentions) addOne("mentions")
+        conv.edit {
+            put("tail", message.seq).put("last", json).put("active_at_ms", message.atMs).increment("unread").remove("hidden")
+            if (user in message.mentions) increment("mentions")
         }
-        if (isOwn) row.markRead(message.seq)
-        row.reviewAt = minOf(row.reviewAt, row.expiry(message))
+        if (isOwn) conv.markRead(message.seq)
+        conv.refreshAt = minOf(conv.refreshAt, conv.expiry(message))
     }
 }
 
-private fun Cache.edited(row: Row, json: JSONObject, message: Message) {
-    if (message.seq >= row.from || message(row, message.seq) != null) put(row, json, message)
+private fun Cache.applyEdit(conv: ConversationRecord, json: JSONObject, message: Message) {
+    if (message.seq >= conv.validFrom || message(conv, message.seq) != null) put(conv, json, message)
 }
 
-private fun Cache.recalled(row: Row, json: JSONObject) {
+private fun Cache.applyRecall(conv: ConversationRecord, json: JSONObject) {
     val seq = json.getLong("seq")
-    if (message(row, seq)?.has("thread") != false) row.outdate(seq)
-    delete(row, seq..seq)
-    if (row.summary?.last?.seq == seq) row.edit { put("last", messages(row, row.floor..INFINITY).firstOrNull()) }
-    row.raiseRank(seq, json.getLong("at_ms"))
+    if (message(conv, seq)?.has("thread") != false) conv.invalidate(seq)
+    delete(conv, seq..seq)
+    if (conv.summary?.last?.seq == seq) conv.edit { put("last", messages(conv, conv.floor..INFINITY).firstOrNull()) }
+    conv.advanceSortKey(seq, json.getLong("at_ms"))
 }
 
-private fun Cache.reacted(row: Row, change: Reacted) {
-    message(row, change.seq)?.let { message ->
+private fun Cache.applyReaction(conv: ConversationRecord, change: Reacted) {
+    message(conv, change.seq)?.let { message ->
         val reactions = message.objects("reactions").associateByTo(LinkedHashMap()) { it.getString("text") }
         val reaction = reactions.getOrPut(change.text) { json("text" to change.text) }.put("count", change.count)
         if (change.user == user) reaction.put("mine", change.on)
-        put(row, message.put("reactions", JSONArray(reactions.values.filter { it.getLong("count") > 0 })))
+        put(conv, message.put("reactions", JSONArray(reactions.values.filter { it.getLong("count") > 0 })))
     }
-    if (row.summary?.last?.seq == change.seq) row.isStale = true
+    if (conv.summary?.last?.seq == change.seq) conv.isStale = true
 }
 
-private fun Cache.memberChanged(row: Row, member: String, change: MemberChange) {
+private fun Cache.applyMemberChange(conv: ConversationRecord, member: String, change: MemberChange) {
     when {
-        change != MemberChange.LEFT && change != MemberChange.REMOVED -> row.hasCurrentReads = false
-        member == user -> drop(row.id)
-        else -> row.reads -= member
+        change != MemberChange.LEFT && change != MemberChange.REMOVED -> conv.hasFreshReceipts = false
+        member == user -> drop(conv.id)
+        else -> conv.reads -= member
     }
 }
 
-private fun Row.raiseRank(seq: Long, atMs: Long) {
-    if (seq > (tail ?: 0)) rank = maxOf(rank, atMs * RANKS_PER_MS)
+private fun ConversationRecord.advanceSortKey(seq: Long, atMs: Long) {
+    if (seq > (tail ?: 0)) sortKey = maxOf(sortKey, atMs * SORT_KEYS_PER_MS)
 }
 
-private fun JSONObject.addOne(key: String) = put(key, optLong(key) + 1)
+private fun JSONObject.increment(key: String) = put(key, optLong(key) + 1)

@@ -1,16 +1,16 @@
 package im.roost
 
 /** A page of history to fetch: the messages below [seq] if [isOlder], and otherwise those from [seq] up. */
-internal data class PageRequest(val row: Row, val thread: Long?, val seq: Long, val isOlder: Boolean)
+internal data class PageRequest(val conv: ConversationRecord, val thread: Long?, val seq: Long, val isOlder: Boolean)
 
-private val NOTHING = LongRange(INFINITY, -1)
+private val EMPTY_RANGE = LongRange(INFINITY, -1)
 
 /**
  * A sliding window of decoded messages for one open timeline: up to [before] messages below the sequence number [pivot], and up to [after] from there
  * on. It mirrors the store from [start] to [end] and is updated incrementally, so a change does not decode the other messages again.
  */
 internal class MessageWindow(private val cache: Cache, private val views: Views, around: Long?, val thread: Long?, private val maxLength: Long) {
-    private val firstLength = minOf(PAGE.toLong(), maxLength)
+    private val firstLength = minOf(PAGE_SIZE.toLong(), maxLength)
     private var pivot = around ?: INFINITY
     private var before = if (around == null) firstLength else firstLength / 2
     private var after = if (around == null) INFINITY else firstLength - before
@@ -18,45 +18,45 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
     private var end = 0L
 
     /**
-     * The range that this window has fetched below the row's `from` (where the complete, current messages begin), and the part of that range which is
-     * still current.
+     * The range that this window has fetched below the conversation's `validFrom` (where the complete, current messages begin), and the part of that
+     * range which is still current.
      */
-    private var covered = NOTHING
-    private var current = NOTHING
-    private val lowest = (thread ?: 0) + 1
+    private var fetched = EMPTY_RANGE
+    private var fresh = EMPTY_RANGE
+    private val minSeq = (thread ?: 0) + 1
 
     /** Whether the window reaches the newest message, and grows as messages arrive. */
     private val isFollowing get() = after == INFINITY
     private val length get() = messages.size.toLong()
 
     val messages = ArrayList<Message>()
-    var row: Row? = null
+    var conv: ConversationRecord? = null
         private set
     var hasOlder = false
     var hasNewer = false
-    val oldestNeeded get() = if (indexOf(pivot) < before) lowest else minOf(pivot, messages.firstOrNull()?.seq ?: INFINITY)
+    val oldestNeeded get() = if (indexOf(pivot) < before) minSeq else minOf(pivot, messages.firstOrNull()?.seq ?: INFINITY)
 
     /** The next page that must be fetched to fill the window, if any. */
-    val lacking: PageRequest?
+    val missingPage: PageRequest?
         get() {
-            val row = row?.takeIf { it.tail != null } ?: return null
-            val known = known(row, current)
+            val conv = conv?.takeIf { it.tail != null } ?: return null
+            val contiguousRange = contiguousRange(conv, fresh)
             val newestNeeded = if (length - indexOf(pivot) < after) INFINITY else messages.lastOrNull()?.seq ?: 0
-            if (known.last < newestNeeded) return PageRequest(row, thread, known.last + 1, isOlder = false)
-            return PageRequest(row, thread, known.first, isOlder = true).takeIf { known.first > oldestNeeded }
+            if (contiguousRange.last < newestNeeded) return PageRequest(conv, thread, contiguousRange.last + 1, isOlder = false)
+            return PageRequest(conv, thread, contiguousRange.first, isOlder = true).takeIf { contiguousRange.first > oldestNeeded }
         }
 
-    fun attach(new: Row?) {
-        row?.windows?.remove(this)
-        row?.unevictable = 0
-        row = new?.also { it.windows += this }
+    fun attach(new: ConversationRecord?) {
+        conv?.windows?.remove(this)
+        conv?.unevictableBytes = 0
+        conv = new?.also { it.windows += this }
         restart()
     }
 
     /** Resets the window after the stored messages were replaced. A window at the newest message stays there, however many messages were skipped. */
     fun restart() {
-        covered = NOTHING
-        current = NOTHING
+        fetched = EMPTY_RANGE
+        fresh = EMPTY_RANGE
         if (isFollowing && pivot < INFINITY) follow(firstLength)
         clear()
     }
@@ -92,29 +92,29 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
 
     fun delete(seqs: LongRange) = messages.subList(indexOf(seqs.first), indexOf(seqs.last + 1)).clear()
 
-    fun outdate(below: Long) {
-        current = if (below >= current.last) NOTHING else maxOf(below, current.first)..current.last
+    fun invalidate(below: Long) {
+        fresh = if (below >= fresh.last) EMPTY_RANGE else maxOf(below, fresh.first)..fresh.last
     }
 
     /** Records that this range was fetched. */
-    fun cover(page: LongRange) {
+    fun markFetched(page: LongRange) {
         fun join(old: LongRange) =
             if (page.first > old.last + 1 || page.last < old.first - 1) page else minOf(old.first, page.first)..maxOf(old.last, page.last)
-        covered = join(covered)
-        current = join(current)
+        fetched = join(fetched)
+        fresh = join(fresh)
     }
 
     /** Loads or drops messages on both sides of the pivot until each side has its target length, as far as the store allows. */
     fun fit() {
         hasOlder = false
         hasNewer = false
-        val row = row ?: return
-        val showable = showable(row)
-        narrow(minOf(showable.first, pivot), maxOf(showable.last, pivot - 1))
-        fitNewer(row, showable.last)
-        if (!hasNewer && known(row, current).last == INFINITY) after = INFINITY
+        val conv = conv ?: return
+        val displayableRange = displayableRange(conv)
+        trimTo(minOf(displayableRange.first, pivot), maxOf(displayableRange.last, pivot - 1))
+        fitNewer(conv, displayableRange.last)
+        if (!hasNewer && contiguousRange(conv, fresh).last == INFINITY) after = INFINITY
         if (isFollowing && before + length - indexOf(pivot) > maxLength) follow(maxLength)
-        fitOlder(row, maxOf(showable.first, lowest))
+        fitOlder(conv, maxOf(displayableRange.first, minSeq))
     }
 
     /** The number of messages below [seq]. */
@@ -126,51 +126,60 @@ internal class MessageWindow(private val cache: Cache, private val views: Views,
     }
 
     /** Each side loads one message too many, to learn whether there are more. */
-    private fun fitNewer(row: Row, last: Long) {
-        val wanted = indexOf(pivot) + after
-        if (length <= wanted) {
-            messages += load(row, end + 1..last, wanted - length + 1, ascending = true)
+    private fun fitNewer(conv: ConversationRecord, last: Long) {
+        val targetLength = indexOf(pivot) + after
+        if (length <= targetLength) {
+            messages += load(conv, end + 1..last, targetLength - length + 1, ascending = true)
             end = maxOf(end, last)
         }
-        hasNewer = length > wanted || last < INFINITY
-        if (length > wanted) narrow(start, messages[wanted.toInt()].seq - 1)
+        hasNewer = length > targetLength || last < INFINITY
+        if (length > targetLength) trimTo(start, messages[targetLength.toInt()].seq - 1)
     }
 
-    private fun fitOlder(row: Row, first: Long) {
+    private fun fitOlder(conv: ConversationRecord, first: Long) {
         if (indexOf(pivot) <= before) {
-            messages.addAll(0, load(row, first..<start, before - indexOf(pivot) + 1, ascending = false).asReversed())
+            messages.addAll(0, load(conv, first..<start, before - indexOf(pivot) + 1, ascending = false).asReversed())
             start = minOf(start, first)
         }
         val excess = indexOf(pivot) - before
-        hasOlder = excess > 0 || known(row, current).first > lowest
-        if (excess > 0) narrow(messages[excess.toInt() - 1].seq + 1, end)
+        hasOlder = excess > 0 || contiguousRange(conv, fresh).first > minSeq
+        if (excess > 0) trimTo(messages[excess.toInt() - 1].seq + 1, end)
     }
 
-    private fun narrow(first: Long, last: Long) {
+    private fun trimTo(first: Long, last: Long) {
         delete(0..<first)
         delete(last + 1..INFINITY)
         start = maxOf(start, first)
         end = minOf(end, last)
     }
 
-    /** The range around this window that [pages] and the row's `from` cover without a hole. */
-    private fun known(row: Row, pages: LongRange): LongRange {
+    /** The range around this window that [pages] and the conversation's `validFrom` cover without a gap. */
+    private fun contiguousRange(conv: ConversationRecord, pages: LongRange): LongRange {
         val origin = if (isFollowing) INFINITY else pivot
         val last = if (pages.first <= origin) maxOf(origin - 1, pages.last) else origin - 1
-        val first = minOf(origin, row.from)
-        return LongRange(if (first <= pages.last + 1) minOf(first, pages.first) else first, if (last + 1 >= row.from) INFINITY else last)
+        val first = minOf(origin, conv.validFrom)
+        return LongRange(if (first <= pages.last + 1) minOf(first, pages.first) else first, if (last + 1 >= conv.validFrom) INFINITY else last)
     }
 
-    /** The range that may be displayed: the known range, plus adjacent stored messages that may be outdated. */
-    private fun showable(row: Row): LongRange {
-        val known = known(row, covered)
-        val adjoins = known.last == INFINITY || cache.has(row, row.floor..known.last + 1)
-        val first = if (adjoins) minOf(known.first, row.floor) else known.first
-        return LongRange(if (thread != null || row.keptTo > 0) 0 else first, if (adjoins) INFINITY else maxOf(known.last, pivot, row.keptTo))
+    /** The range that may be displayed: the contiguous range, plus adjacent stored messages that may be outdated. */
+    private fun displayableRange(conv: ConversationRecord): LongRange {
+        val contiguousRange = contiguousRange(conv, fetched)
+        val isContiguous = contiguousRange.last == INFINITY || cache.has(conv, conv.floor..contiguousRange.last + 1)
+        val first = if (isContiguous) minOf(contiguousRange.first, conv.floor) else contiguousRange.first
+        return LongRange(
+            if (thread != null ||
+                conv.retainedUpTo > 0
+            ) {
+                0
+            } else {
+                first
+            },
+            if (isContiguous) INFINITY else maxOf(contiguousRange.last, pivot, conv.retainedUpTo),
+        )
     }
 
-    private fun load(row: Row, seqs: LongRange, count: Long, ascending: Boolean) = cache.messages(row, seqs, thread, ascending)
+    private fun load(conv: ConversationRecord, seqs: LongRange, count: Long, ascending: Boolean) = cache.messages(conv, seqs, thread, ascending)
         .map(Message::fromJson).filter(::matches).take(minOf(count, Int.MAX_VALUE.toLong()).toInt()).toList()
 
-    private fun matches(message: Message) = (thread == null || message.thread == thread) && views.isVisible(checkNotNull(row), message)
+    private fun matches(message: Message) = (thread == null || message.thread == thread) && views.isVisible(checkNotNull(conv), message)
 }

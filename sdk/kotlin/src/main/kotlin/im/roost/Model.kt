@@ -129,7 +129,7 @@ public data class Outgoing internal constructor(
 
 /** A message that the outbox has accepted. It is sent whether or not anybody awaits it. */
 public class Delivery internal constructor(public val clientId: String, private val result: suspend () -> Sent) {
-    /** Waits until the cluster has stored the message, or throws its refusal. */
+    /** Waits until the cluster has stored the message, or throws the server's error. */
     public suspend fun await(): Sent = result()
 }
 
@@ -143,7 +143,7 @@ public data class Timeline internal constructor(
     val hasOlder: Boolean,
     /** Whether the timeline ends before the conversation's newest message. If so, [pending] is empty. */
     val hasNewer: Boolean,
-    /** Up to which `seq` each other member has read, in a conversation of up to 20. */
+    /** The other members' read positions, in conversations of up to 20 members. */
     val reads: Map<String, Long>,
 )
 

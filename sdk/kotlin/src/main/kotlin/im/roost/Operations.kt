@@ -148,7 +148,7 @@ public suspend fun Roost.mute(conversation: String, user: String, on: Boolean = 
     callIn(conversation, "mute", "user" to user, "on" to on, "until_ms" to untilMs)
 }
 
-/** Removes a user and keeps them out, or lifts that. */
+/** Removes a user and prevents rejoining, or lifts the ban. */
 public suspend fun Roost.ban(conversation: String, user: String, on: Boolean = true) {
     callIn(conversation, "ban", "user" to user, "on" to on)
 }

@@ -11,7 +11,7 @@ import kotlinx.coroutines.sync.withLock
 import kotlinx.coroutines.withContext
 import org.json.JSONObject
 
-internal fun sentAs(conversation: String, message: Message, duplicate: Boolean = false) =
+internal fun sendResponse(conversation: String, message: Message, duplicate: Boolean = false) =
     json("conversation" to conversation, "seq" to message.seq, "at_ms" to message.atMs, "duplicate" to duplicate)
 
 /**
@@ -23,7 +23,7 @@ internal class Outbox(private val engine: Engine) {
     private val results = HashMap<String, CompletableDeferred<JSONObject>>()
 
     /** Keeps entries in the order of the calls, while files are copied. */
-    private val admission = Mutex()
+    private val enqueueLock = Mutex()
     val progress = MutableStateFlow<Map<String, Double>>(emptyMap())
 
     suspend fun send(fields: JSONObject, files: List<LocalFile>) = accept(json("fields" to fields), files, ::delivery)
@@ -39,13 +39,13 @@ internal class Outbox(private val engine: Engine) {
         try {
             return result.await()
         } catch (error: RoostException) {
-            orNull { engine.turns.hold { discard(id) } }
+            orNull { engine.access.withStore { discard(id) } }
             throw error
         }
     }
 
     /** Waits until earlier calls have queued their entries, and returns the client IDs of all entries. */
-    suspend fun admitted() = admission.withLock { cache.outbox.keys.toSet() }
+    suspend fun queuedIds() = enqueueLock.withLock { cache.outbox.keys.toSet() }
 
     fun retry(clientId: String): Delivery {
         val entry = cache.outbox[clientId] ?: throw RoostException("not_found", "the outbox has no message $clientId")
@@ -53,14 +53,14 @@ internal class Outbox(private val engine: Engine) {
         if (error.code == "restored") throw error
         cache.write {
             entry.error = null
-            entry.triedMs = null
+            entry.firstAttemptMs = null
             cache.save(entry)
         }
         return delivery(entry)
     }
 
     fun discard(clientId: String): Boolean {
-        if (cache.outbox[clientId]?.let { it.error != null || it.triedMs == null } != true) return false
+        if (cache.outbox[clientId]?.let { it.error != null || it.firstAttemptMs == null } != true) return false
         cache.write { cache.dequeue(clientId) }?.transmission?.cancel()
         results.remove(clientId)?.completeExceptionally(RoostException("discarded", "the message was discarded"))
         return true
@@ -76,11 +76,11 @@ internal class Outbox(private val engine: Engine) {
     fun reconcile(before: List<Outgoing>) {
         for (one in before.filter { it.clientId in results && it.clientId !in cache.outbox }) {
             if (one.operation != "send") confirm(one.clientId, JSONObject())
-            cache.find(one.to, one.conversation)?.takeIf { one.clientId in results }?.let { row ->
-                val stored = cache.messages(row).take(MAX_ENTRIES).map(Message::fromJson)
+            cache.find(one.to, one.conversation)?.takeIf { one.clientId in results }?.let { conv ->
+                val stored = cache.messages(conv).take(MAX_ENTRIES).map(Message::fromJson)
                 cache.read {
                     stored.find { it.clientId == one.clientId && it.sender == cache.user }
-                }?.let { confirm(one.clientId, sentAs(row.id, it)) }
+                }?.let { confirm(one.clientId, sendResponse(conv.id, it)) }
             }
             results.remove(one.clientId)?.completeExceptionally(RoostException("unconfirmed", "another client has sent or discarded it"))
         }
@@ -95,28 +95,28 @@ internal class Outbox(private val engine: Engine) {
      * Removes confirmed sends that the conversation has moved past. A message's queue item normally removes its entry, but none arrives if the
      * message was recalled or has expired.
      */
-    fun removePassed() {
-        val passed = cache.outbox.values.filter { entry ->
+    fun removeConfirmed() {
+        val confirmed = cache.outbox.values.filter { entry ->
             val sent = entry.sent ?: return@filter false
-            cache.rows[sent.conversation]?.let { !it.isStale && (it.tail ?: 0) >= sent.seq } ?: true
+            cache.conversations[sent.conversation]?.let { !it.isStale && (it.tail ?: 0) >= sent.seq } ?: true
         }
-        if (passed.isNotEmpty()) cache.write { for (entry in passed) cache.dequeue(entry.clientId) }
+        if (confirmed.isNotEmpty()) cache.write { for (entry in confirmed) cache.dequeue(entry.clientId) }
     }
 
     fun close() = results.values.forEach { it.completeExceptionally(closed()) }
 
     suspend fun run(session: Session): Nothing {
-        val busy = HashSet<Entry>()
+        val inFlight = HashSet<OutboxEntry>()
         try {
             while (true) {
                 val version = engine.version
-                busy.removeAll { it.transmission?.isCompleted != false }
-                val lanes = busy.mapTo(HashSet(), ::lane)
+                inFlight.removeAll { it.transmission?.isCompleted != false }
+                val lanes = inFlight.mapTo(HashSet(), ::lane)
                 val next = cache.outbox.values.filter { it.error == null && it.sent == null && lanes.add(lane(it)) }
                 for (entry in next) {
-                    if (busy.size >= AT_A_TIME) break
-                    if (entry.needsUpload && busy.count { it.needsUpload } >= MAX_UPLOADS) continue
-                    busy += entry
+                    if (inFlight.size >= BATCH_SIZE) break
+                    if (entry.needsUpload && inFlight.count { it.needsUpload } >= MAX_UPLOADS) continue
+                    inFlight += entry
                     entry.transmission = session.scope.launch { Transmission(engine, session, entry).run() }
                     entry.transmission?.invokeOnCompletion { engine.signal() }
                 }
@@ -128,12 +128,12 @@ internal class Outbox(private val engine: Engine) {
     }
 
     /** Validates and stores an entry. Once the store is held, this ignores cancellation, such as the user leaving the screen during a file copy. */
-    private suspend fun <T> accept(json: JSONObject, files: List<LocalFile>, then: (Entry) -> T): T = engine.turns.hold {
+    private suspend fun <T> accept(json: JSONObject, files: List<LocalFile>, then: (OutboxEntry) -> T): T = engine.access.withStore {
         checkMessage(json.getJSONObject("fields"), engine.limits, files.size)
-        withContext(NonCancellable) { admission.withLock { then(enqueue(json, files)) } }
+        withContext(NonCancellable) { enqueueLock.withLock { then(enqueue(json, files)) } }
     }
 
-    private suspend fun enqueue(record: JSONObject, files: List<LocalFile>): Entry {
+    private suspend fun enqueue(record: JSONObject, files: List<LocalFile>): OutboxEntry {
         val entries = cache.outbox.values
         if (entries.size >= MAX_ENTRIES) {
             // Make room by dropping a failed change, since the application may never discard those.
@@ -141,29 +141,29 @@ internal class Outbox(private val engine: Engine) {
             discard(failed.clientId)
         }
         val used = sizeOf(entries.flatMap { it.localFiles })
-        val copies = if (files.isEmpty()) emptyList() else withContext(Dispatchers.IO) { cache.copies.add(files, used) }
+        val stagedFiles = if (files.isEmpty()) emptyList() else withContext(Dispatchers.IO) { cache.stagedFiles.add(files, used) }
         // If the message will be transmitted at once, set `tried_ms` now to save a second commit.
-        val isNext = files.isEmpty() && !record.has("operation") && engine.link.session != null && entries.all { it.sent != null }
-        val details = mapOf("local_files" to copies, "at_ms" to cache.now, "tried_ms" to cache.now.takeIf { isNext })
+        val isNext = files.isEmpty() && !record.has("operation") && engine.connections.session != null && entries.all { it.sent != null }
+        val details = mapOf("local_files" to stagedFiles, "at_ms" to cache.now, "tried_ms" to cache.now.takeIf { isNext })
         try {
             return cache.write { cache.enqueue(json(record.fields() + details)) }
         } catch (error: RoostException) {
-            cache.copies.remove(copies)
+            cache.stagedFiles.remove(stagedFiles)
             throw error
         }
     }
 
-    private fun result(entry: Entry) = results.getOrPut(entry.clientId) { CompletableDeferred() }
+    private fun result(entry: OutboxEntry) = results.getOrPut(entry.clientId) { CompletableDeferred() }
 
-    private fun delivery(entry: Entry): Delivery {
+    private fun delivery(entry: OutboxEntry): Delivery {
         entry.sent?.let { return Delivery(entry.clientId) { it } }
         val result = result(entry)
-        val place = Sent(entry.conversation.orEmpty(), entry.fields.optLong("seq"), entry.atMs, false)
-        return Delivery(entry.clientId) { result.await().let { if (entry.isSend) Sent.fromJson(it) else place } }
+        val changeResult = Sent(entry.conversation.orEmpty(), entry.fields.optLong("seq"), entry.atMs, false)
+        return Delivery(entry.clientId) { result.await().let { if (entry.isSend) Sent.fromJson(it) else changeResult } }
     }
 
     /** An entry's ordering key. A user and the direct conversation with that user share one. */
-    private fun lane(entry: Entry) = (entry.to ?: cache.rows[entry.conversation]?.peer)?.let { "to $it" } ?: "in ${entry.conversation}"
+    private fun lane(entry: OutboxEntry) = (entry.to ?: cache.conversations[entry.conversation]?.peer)?.let { "to $it" } ?: "in ${entry.conversation}"
 
     private companion object {
         const val MAX_ENTRIES = 1_000

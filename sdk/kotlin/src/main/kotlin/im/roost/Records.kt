@@ -5,43 +5,44 @@ import kotlinx.coroutines.Job
 import org.json.JSONObject
 
 internal const val INFINITY = (1L shl 53) - 1
-internal const val RANKS_PER_MS = 1_024
+internal const val SORT_KEYS_PER_MS = 1_024
 private const val MAX_RECEIPT_MEMBERS = 20
 private const val UNDELIVERED_MS = 30 * 86_400_000L
 
 /**
- * A conversation's record: the server's summary, and the state of its cached messages.
+ * A cached conversation (a "row" in docs/clients.md): the server's summary, and the state of its cached messages.
  *
- * Messages from [from] up are complete and current. Those below [floor] may be separated from newer ones by a gap. Those up to [keptTo] may exist
- * only on this device, since `until_delivered` retention deletes the server's copy. [rank] orders the list. [reviewAt] and [purgeAt] are when expiry
- * next changes the summary and the stored messages.
+ * Messages from [validFrom] up are complete and current. Those below [floor] may be separated from newer ones by a gap. Those up to [retainedUpTo]
+ * may exist only on this device, since `until_delivered` retention deletes the server's copy. [sortKey] orders the list. [refreshAt] and [purgeAt]
+ * are when expiry next changes the summary and the stored messages.
+ * [validFrom], [retainedUpTo], [sortKey] and [refreshAt] are stored as `from`, `kept_to`, `rank` and `review_at`.
  */
-internal class Row(val key: Long, json: JSONObject) {
+internal class ConversationRecord(val key: Long, json: JSONObject) {
     val id: String = json.getString("id")
     private var source: JSONObject? = json.optJSONObject("summary")
     private var parsed: Conversation? = source?.let(Conversation::fromJson)
     var peer = json.text("peer")
     var isStale = json.optBoolean("stale", true)
     var applied = json.long("applied") ?: 0
-    var from = json.long("from") ?: INFINITY
-    var keptTo = json.long("kept_to") ?: 0
-    var rank = json.long("rank") ?: 0
-    var unsentRead = json.long("unsent_read") ?: 0
-    var reviewAt = json.long("review_at") ?: INFINITY
+    var validFrom = json.long("from") ?: INFINITY
+    var retainedUpTo = json.long("kept_to") ?: 0
+    var sortKey = json.long("rank") ?: 0
+    var pendingReadSeq = json.long("unsent_read") ?: 0
+    var refreshAt = json.long("review_at") ?: INFINITY
     var purgeAt = json.long("purge_at") ?: INFINITY
     var hasGap = json.flag("gap")
     var reads = json.optJSONObject("reads")?.fields().orEmpty().mapValues { (it.value as Number).toLong() }
     var bytes = json.long("bytes") ?: 0
     var openedAt = json.long("opened_at") ?: 0
     var floor = json.long("floor") ?: 0
-    val refresh = Throttle()
+    val refresh = Cooldown()
     val windows = ArrayList<MessageWindow>()
 
     /** The size of the messages that the last eviction could not delete. */
-    var unevictable = 0L
+    var unevictableBytes = 0L
 
     /** Whether the members' read positions in [reads] were fetched on this connection. */
-    var hasCurrentReads = false
+    var hasFreshReceipts = false
 
     /** The server's summary, parsed lazily. The properties below read the JSON directly, to avoid parsing for every queue item. */
     val summary get() = parsed ?: source?.let(Conversation::fromJson).also { parsed = it }
@@ -52,23 +53,23 @@ internal class Row(val key: Long, json: JSONObject) {
     val hasReceipts get() = (source?.long("member_count") ?: 0) <= MAX_RECEIPT_MEMBERS
 
     /** The users whose names the list shows. */
-    val people get() = listOfNotNull(peer, last?.text("sender"))
+    val displayedUsers get() = listOfNotNull(peer, last?.text("sender"))
 
     /** Whether an acknowledgement would let the server delete `until_delivered` messages that this device has not fetched. */
-    val lacksUndelivered get() = keptTo == INFINITY && from > 1
+    val needsBackfill get() = retainedUpTo == INFINITY && validFrom > 1
 
-    fun keepAll() {
-        keptTo = INFINITY
+    fun retainAll() {
+        retainedUpTo = INFINITY
         bytes = 0
     }
 
     /** Marks the messages below [seq] as outdated, so that they are fetched again. */
-    fun outdate(seq: Long = INFINITY) {
-        from = maxOf(from, seq)
-        for (window in windows) window.outdate(seq)
+    fun invalidate(seq: Long = INFINITY) {
+        validFrom = maxOf(validFrom, seq)
+        for (window in windows) window.invalidate(seq)
     }
 
-    fun raiseRead(user: String, seq: Long) {
+    fun advanceReadPosition(user: String, seq: Long) {
         if (hasReceipts) reads += user to maxOf(seq, reads[user] ?: 0)
     }
 
@@ -88,19 +89,19 @@ internal class Row(val key: Long, json: JSONObject) {
     }
 
     fun expiry(message: Message): Long {
-        val own = message.expiresAtMs?.takeUnless { message.seq <= keptTo && it == message.atMs + UNDELIVERED_MS }
-        return minOf(own ?: INFINITY, ttlMs?.plus(message.atMs) ?: INFINITY)
+        val messageExpiry = message.expiresAtMs?.takeUnless { message.seq <= retainedUpTo && it == message.atMs + UNDELIVERED_MS }
+        return minOf(messageExpiry ?: INFINITY, ttlMs?.plus(message.atMs) ?: INFINITY)
     }
 
     fun toJson() = json(
-        "id" to id, "summary" to source, "peer" to peer, "stale" to isStale, "applied" to applied, "from" to from,
-        "kept_to" to keptTo, "rank" to rank, "unsent_read" to unsentRead, "review_at" to reviewAt, "purge_at" to purgeAt,
+        "id" to id, "summary" to source, "peer" to peer, "stale" to isStale, "applied" to applied, "from" to validFrom,
+        "kept_to" to retainedUpTo, "rank" to sortKey, "unsent_read" to pendingReadSeq, "review_at" to refreshAt, "purge_at" to purgeAt,
         "gap" to hasGap, "reads" to reads, "bytes" to bytes, "opened_at" to openedAt, "floor" to floor,
     )
 }
 
 /** A pending write in the outbox. */
-internal class Entry(val key: Long, json: JSONObject) {
+internal class OutboxEntry(val key: Long, json: JSONObject) {
     val fields: JSONObject = json.getJSONObject("fields")
     val operation = json.text("operation") ?: "send"
     val isSend = operation == "send"
@@ -109,7 +110,7 @@ internal class Entry(val key: Long, json: JSONObject) {
     val to = fields.text("to")
     val conversation = fields.text("conversation")
     val atMs = json.getLong("at_ms")
-    var triedMs = json.long("tried_ms")
+    var firstAttemptMs = json.long("tried_ms")
     var error = json.optJSONObject("error")?.let { RoostException(it) }
 
     /** The response to this send on the current connection. It is not persisted. */
@@ -125,10 +126,10 @@ internal class Entry(val key: Long, json: JSONObject) {
     val request get() = if (uploaded.isEmpty()) fields else json(fields.fields() + ("files" to files + uploaded))
     private val files get() = fields.optJSONArray("files")?.elements().orEmpty()
 
-    fun toOutgoing(copies: Copies) = Outgoing(
+    fun toOutgoing(stagedFiles: StagedFiles) = Outgoing(
         clientId, to, conversation, fields.text("body"), fields.text("content_type"), fields.long("reply_to"), fields.long("thread"),
         fields.optJSONObject("data")?.strings().orEmpty(), files.map { (it as? JSONObject)?.text("id") ?: "$it" }, atMs, error,
-        operation, fields.long("seq"), localFiles.map(copies::describe),
+        operation, fields.long("seq"), localFiles.map(stagedFiles::describe),
     )
 
     fun toJson() = json(
@@ -138,7 +139,7 @@ internal class Entry(val key: Long, json: JSONObject) {
         "at_ms" to atMs,
         "local_files" to localFiles.ifEmpty { null },
         "uploaded" to uploaded.ifEmpty { null },
-        "tried_ms" to triedMs,
+        "tried_ms" to firstAttemptMs,
         "error" to error?.toJson(),
     )
 }
@@ -157,7 +158,7 @@ internal class Meta(json: JSONObject) {
     var replayAfter = json.long("replay_after")
     var logoutKey = json.text("logout_key")
     var ownerSince = json.long("owner_since")
-    var turn = json.text("turn")
+    var writerId = json.text("turn")
 
     /** Counts invalidations of the conversation list, to detect one that happens while the list is being fetched. */
     var listChanges = 0
@@ -174,7 +175,7 @@ internal class Meta(json: JSONObject) {
     fun toJson() = json(
         "version" to VERSION, "user" to user, "device" to device, "limits" to limits, "clock_offset" to clockOffset,
         "list_stale" to isListStale, "after" to after, "mark" to mark, "applied" to applied,
-        "skipped" to hasSkipped, "replay_after" to replayAfter, "logout_key" to logoutKey, "owner_since" to ownerSince, "turn" to turn,
+        "skipped" to hasSkipped, "replay_after" to replayAfter, "logout_key" to logoutKey, "owner_since" to ownerSince, "turn" to writerId,
     )
 
     companion object {

@@ -4,7 +4,7 @@ package im.roost
 
 import org.json.JSONObject
 
-private const val UNCOUNTED_REVIEW_MS = 60_000
+private const val UNCOUNTED_REFRESH_MS = 60_000
 private const val PURGE_PAUSE_MS_PER_MESSAGE = 10
 
 /** A conversation as the server reported it. */
@@ -13,7 +13,7 @@ internal class Summary(val json: JSONObject, val applied: Long) {
 
     /** Older nodes report neither `active_at_ms` nor `stale_at_ms`. */
     val hasTimes = json.long("active_at_ms") != null
-    val rank = (json.long("active_at_ms") ?: value.last?.atMs ?: 0) * RANKS_PER_MS
+    val sortKey = (json.long("active_at_ms") ?: value.last?.atMs ?: 0) * SORT_KEYS_PER_MS
 }
 
 /** A response of `history`. */
@@ -27,115 +27,115 @@ internal class MessagePage(val request: PageRequest, json: JSONObject) {
     }
 }
 
-internal fun Cache.takeList(list: List<Summary>, nodeTime: Long) {
-    var below: Row? = null
+internal fun Cache.mergeList(list: List<Summary>, nodeTime: Long) {
+    var below: ConversationRecord? = null
     for (summary in list.asReversed()) {
-        val row = takeSummary(summary, nodeTime)
-        val least = below?.let { it.rank + if (row.id < it.id) 0 else 1 } ?: 0
-        if (!summary.hasTimes) row.rank = maxOf(least, summary.rank)
-        below = row
+        val conv = mergeSummary(summary, nodeTime)
+        val minSortKey = below?.let { it.sortKey + if (conv.id < it.id) 0 else 1 } ?: 0
+        if (!summary.hasTimes) conv.sortKey = maxOf(minSortKey, summary.sortKey)
+        below = conv
     }
 }
 
-internal fun Cache.takeSummary(summary: Summary, nodeTime: Long): Row {
-    val row = change(summary.value.id)
-    val old = row.summary
-    val new = row.replace(summary.json)
-    row.isStale = false
-    row.refresh.hold()
-    row.applied = summary.applied
-    row.peer = new.peer
-    delete(row, 1..new.clearedTo)
-    delete(row, new.tail + 1..INFINITY)
-    row.keptTo = minOf(row.keptTo, new.tail)
-    keepDelivered(listOf(summary))
+internal fun Cache.mergeSummary(summary: Summary, nodeTime: Long): ConversationRecord {
+    val conv = markDirty(summary.value.id)
+    val old = conv.summary
+    val new = conv.replace(summary.json)
+    conv.isStale = false
+    conv.refresh.start()
+    conv.applied = summary.applied
+    conv.peer = new.peer
+    delete(conv, 1..new.clearedTo)
+    delete(conv, new.tail + 1..INFINITY)
+    conv.retainedUpTo = minOf(conv.retainedUpTo, new.tail)
+    retainDelivered(listOf(summary))
     // The server has deleted the messages after its last visible one, and no history page would cover that range.
-    val gone = maxOf(row.keptTo, new.last?.seq ?: 0) + 1..new.tail
-    if (messages(row, gone).any { it.has("thread") }) row.outdate()
-    delete(row, gone)
-    if (row.hasGap) closeGap(row, new.last?.seq ?: new.tail)
-    if (!row.hasReceipts) row.reads = emptyMap()
-    summary.json.optJSONObject("last")?.let { put(row, it) }
-    row.from = minOf(row.from, new.last?.seq ?: 0)
-    if ((old?.retention ?: Retention.Forever) != new.retention) row.purgeAt = 0
-    review(row, summary, nodeTime)
-    row.rank = if (summary.hasTimes) summary.rank else maxOf(row.rank, if (old == null) nodeTime * RANKS_PER_MS else summary.rank)
-    return row
+    val deleted = maxOf(conv.retainedUpTo, new.last?.seq ?: 0) + 1..new.tail
+    if (messages(conv, deleted).any { it.has("thread") }) conv.invalidate()
+    delete(conv, deleted)
+    if (conv.hasGap) closeGap(conv, new.last?.seq ?: new.tail)
+    if (!conv.hasReceipts) conv.reads = emptyMap()
+    summary.json.optJSONObject("last")?.let { put(conv, it) }
+    conv.validFrom = minOf(conv.validFrom, new.last?.seq ?: 0)
+    if ((old?.retention ?: Retention.Forever) != new.retention) conv.purgeAt = 0
+    recountUnread(conv, summary, nodeTime)
+    conv.sortKey = if (summary.hasTimes) summary.sortKey else maxOf(conv.sortKey, if (old == null) nodeTime * SORT_KEYS_PER_MS else summary.sortKey)
+    return conv
 }
 
 /** Drops the outdated messages after skipping a backlog, since a skipped item may have recalled any of them. */
-private fun Cache.closeGap(row: Row, newest: Long) {
-    delete(row, row.keptTo + 1..<row.from)
-    row.hasGap = false
-    row.floor = minOf(row.from, newest)
-    for (window in row.windows) window.restart()
+private fun Cache.closeGap(conv: ConversationRecord, newest: Long) {
+    delete(conv, conv.retainedUpTo + 1..<conv.validFrom)
+    conv.hasGap = false
+    conv.floor = minOf(conv.validFrom, newest)
+    for (window in conv.windows) window.restart()
 }
 
 /**
  * Corrects the summary's counts and last message for the messages that only this device has, and schedules a refresh for when expiry next changes the
  * summary.
  */
-private fun Cache.review(row: Row, reported: Summary, nodeTime: Long) {
+private fun Cache.recountUnread(conv: ConversationRecord, reported: Summary, nodeTime: Long) {
     val summary = reported.value
-    val stored = if (row.keptTo > 0 || (!reported.hasTimes && row.purgeAt < INFINITY)) messages(row) else emptySequence()
+    val stored = if (conv.retainedUpTo > 0 || (!reported.hasTimes && conv.purgeAt < INFINITY)) messages(conv) else emptySequence()
     val unread = stored.map(Message::fromJson).takeWhile { it.seq > summary.read }
-        .filter { row.expiry(it) > nodeTime && it.sender != user && !it.silent && (!it.system || it.notify) }
-        .map { row.expiry(it) to (user in it.mentions) }.toList()
-    if (row.keptTo > 0) {
-        val newest = stored.find { row.expiry(Message.fromJson(it)) > nodeTime }
-        row.edit {
+        .filter { conv.expiry(it) > nodeTime && it.sender != user && !it.silent && (!it.system || it.notify) }
+        .map { conv.expiry(it) to (user in it.mentions) }.toList()
+    if (conv.retainedUpTo > 0) {
+        val newest = stored.find { conv.expiry(Message.fromJson(it)) > nodeTime }
+        conv.edit {
             put("unread", maxOf(summary.unread, unread.size.toLong()))
             put("mentions", maxOf(summary.mentions, unread.count { (_, isMention) -> isMention }.toLong()))
             put("last", newest)
         }
     }
-    val uncounted = (nodeTime + UNCOUNTED_REVIEW_MS).takeIf { !reported.hasTimes && row.ttlMs != null && summary.unread > unread.size }
+    val uncounted = (nodeTime + UNCOUNTED_REFRESH_MS).takeIf { !reported.hasTimes && conv.ttlMs != null && summary.unread > unread.size }
     val staleAt = reported.json.long("stale_at_ms")?.coerceAtLeast(nodeTime + 1)
-    val ends = unread.map { (expiry) -> expiry } + listOfNotNull(row.summary?.last?.let(row::expiry), summary.mutedUntilMs, uncounted, staleAt)
-    row.reviewAt = ends.filter { it > nodeTime }.minOrNull() ?: INFINITY
+    val deadlines = unread.map { (expiry) -> expiry } + listOfNotNull(conv.summary?.last?.let(conv::expiry), summary.mutedUntilMs, uncounted, staleAt)
+    conv.refreshAt = deadlines.filter { it > nodeTime }.minOrNull() ?: INFINITY
 }
 
-/** Protects the messages that the server deletes on delivery, by raising `keptTo`. This is saved with the row's next change. */
-internal fun Cache.keepDelivered(summaries: List<Summary>) {
+/** Protects the messages that the server deletes on delivery, by raising `retainedUpTo`. This is saved with the conversation's next change. */
+internal fun Cache.retainDelivered(summaries: List<Summary>) {
     for (one in summaries) {
-        val row = rows[one.value.id] ?: continue
-        if (one.value.retention == Retention.UntilDelivered) row.keepAll() else keep(row, one.json.long("delivered_to") ?: 0)
+        val conv = conversations[one.value.id] ?: continue
+        if (one.value.retention == Retention.UntilDelivered) conv.retainAll() else retainUpTo(conv, one.json.long("delivered_to") ?: 0)
     }
 }
 
-/** The stored messages that [takePage] would delete. */
+/** The stored messages that [mergePage] would delete. */
 internal fun Cache.missingFrom(page: MessagePage) = with(page.request) {
-    messages(row, maxOf(page.span.first, row.keptTo + 1)..page.span.last, thread).map { it.getLong("seq") }.toList() - page.seqs.toSet()
+    messages(conv, maxOf(page.span.first, conv.retainedUpTo + 1)..page.span.last, thread).map { it.getLong("seq") }.toList() - page.seqs.toSet()
 }
 
-internal fun Cache.takePage(page: MessagePage) {
-    val row = change(page.request.row.id)
-    val readers = row.windows.filter { it.lacking == page.request }
-    val adjoins = page.request.thread == null && page.span.last + 1 >= row.from
-    for (seq in missingFrom(page)) delete(row, seq..seq)
+internal fun Cache.mergePage(page: MessagePage) {
+    val conv = markDirty(page.request.conv.id)
+    val waitingWindows = conv.windows.filter { it.missingPage == page.request }
+    val isContiguous = page.request.thread == null && page.span.last + 1 >= conv.validFrom
+    for (seq in missingFrom(page)) delete(conv, seq..seq)
     for ((seq, message) in page.seqs.zip(page.messages)) {
-        if (!adjoins && seq < row.from && !has(row, seq..seq)) row.floor = maxOf(row.floor, seq + 1)
-        put(row, message)
+        if (!isContiguous && seq < conv.validFrom && !has(conv, seq..seq)) conv.floor = maxOf(conv.floor, seq + 1)
+        put(conv, message)
     }
-    for (window in readers) window.cover(page.span)
-    if (!adjoins) return
+    for (window in waitingWindows) window.markFetched(page.span)
+    if (!isContiguous) return
     // The unread messages that only this device has must be counted again.
-    if (row.lacksUndelivered && page.span.first <= 1 && (row.summary?.unread ?: 0) > 0) row.isStale = true
-    row.from = minOf(row.from, page.span.first)
-    row.floor = minOf(row.floor, row.from)
+    if (conv.needsBackfill && page.span.first <= 1 && (conv.summary?.unread ?: 0) > 0) conv.isStale = true
+    conv.validFrom = minOf(conv.validFrom, page.span.first)
+    conv.floor = minOf(conv.floor, conv.validFrom)
 }
 
-internal fun Cache.purge(row: Row, nodeTime: Long) {
+internal fun Cache.purge(conv: ConversationRecord, nodeTime: Long) {
     var next = INFINITY
     var earliest = nodeTime
-    for (message in messages(row).map(Message::fromJson)) {
-        if (row.expiry(message) <= nodeTime) {
-            delete(row, message.seq..message.seq)
-            if (message.thread != null) row.outdate(message.seq)
+    for (message in messages(conv).map(Message::fromJson)) {
+        if (conv.expiry(message) <= nodeTime) {
+            delete(conv, message.seq..message.seq)
+            if (message.thread != null) conv.invalidate(message.seq)
         } else {
-            next = minOf(next, row.expiry(message))
+            next = minOf(next, conv.expiry(message))
             earliest += PURGE_PAUSE_MS_PER_MESSAGE
         }
     }
-    row.purgeAt = maxOf(next, earliest)
+    conv.purgeAt = maxOf(next, earliest)
 }

@@ -22,10 +22,10 @@ import kotlin.time.Duration.Companion.seconds
 public class Roost private constructor(internal val engine: Engine) {
     public val user: String = engine.cache.user
     public val device: String get() = engine.cache.meta.device
-    public val status: StateFlow<Status> = engine.link.status.asStateFlow()
+    public val status: StateFlow<Status> = engine.connections.status.asStateFlow()
 
     /** Whether the conversation list may be behind the server. Always true while offline. */
-    public val isCatchingUp: StateFlow<Boolean> = engine.link.isCatchingUp.asStateFlow()
+    public val isCatchingUp: StateFlow<Boolean> = engine.connections.isCatchingUp.asStateFlow()
 
     /** Pinned conversations first, and then the most recently active. Hidden ones are omitted. */
     public val conversations: StateFlow<List<Conversation>> = engine.views.conversations.asStateFlow()
@@ -43,12 +43,12 @@ public class Roost private constructor(internal val engine: Engine) {
     public val events: SharedFlow<Event> = engine.events.asSharedFlow()
 
     /** Who is typing, by conversation. */
-    public val typing: StateFlow<Map<String, Set<String>>> = engine.live.typing.asStateFlow()
+    public val typing: StateFlow<Map<String, Set<String>>> = engine.ephemeral.typing.asStateFlow()
 
     /** The connected devices of each user in [watch], as last known. */
-    public val presence: StateFlow<Map<String, Set<String>>> = engine.live.presence.asStateFlow()
+    public val presence: StateFlow<Map<String, Set<String>>> = engine.ephemeral.presence.asStateFlow()
 
-    /** The profiles of the list's peers and last senders, also offline, and of the users in [watch]. */
+    /** The profiles of the list's peers and last senders, even offline, and of the users in [watch]. */
     public val profiles: StateFlow<Map<String, Profile>> = engine.views.profiles.asStateFlow()
 
     /** Set when a corrupt store was replaced, in [open] or later. */
@@ -85,7 +85,7 @@ public class Roost private constructor(internal val engine: Engine) {
     }
 
     /**
-     * Sends a message to a [conversation] or the user [to]. It returns once the message is in the outbox, also offline.
+     * Sends a message to a [conversation] or the user [to]. It returns once the message is in the outbox, even offline.
      *
      * @param bytes a binary body, instead of [body].
      * @param files what [upload] returned.
@@ -113,13 +113,13 @@ public class Roost private constructor(internal val engine: Engine) {
     ): Delivery {
         requireTarget(to, conversation)
         require(bytes == null || body.isEmpty()) { "pass either body or bytes" }
-        val places = forwarded.map { mapOf("id" to it.id, "conversation" to it.conversation, "seq" to it.seq) }
+        val forwardedRefs = forwarded.map { mapOf("id" to it.id, "conversation" to it.conversation, "seq" to it.seq) }
         val fields = mapOf(
             "to" to to,
             "conversation" to conversation,
             if (bytes == null) "body" to body else "body_base64" to Base64.encode(bytes),
             "content_type" to contentType,
-            "files" to (files.map { it.id } + places).ifEmpty { null },
+            "files" to (files.map { it.id } + forwardedRefs).ifEmpty { null },
             "streaming" to streaming.takeIf { it },
             "reply_to" to replyTo,
             "thread" to thread,
@@ -138,30 +138,30 @@ public class Roost private constructor(internal val engine: Engine) {
     /** Removes a message that failed or was never transmitted. Returns false for any other. */
     public suspend fun discard(clientId: String): Boolean = withStore { outbox.discard(clientId) }
 
-    /** Marks a conversation as read up to [seq]. It returns once that is stored on the device, also offline. */
+    /** Marks a conversation as read up to [seq]. It returns once that is stored on the device, even offline. */
     public suspend fun read(conversation: String, seq: Long): Unit = withStore {
         require(isId(conversation)) { "conversation must have 1 to 64 bytes" }
-        val row = cache.rows[conversation]
-        val isNew = seq > (row?.unsentRead ?: 0) && row?.summary?.let { seq > it.read || it.markedUnread } != false
-        if (isNew) cache.write { cache.change(conversation).unsentRead = seq }
+        val conv = cache.conversations[conversation]
+        val isNew = seq > (conv?.pendingReadSeq ?: 0) && conv?.summary?.let { seq > it.read || it.markedUnread } != false
+        if (isNew) cache.write { cache.markDirty(conversation).pendingReadSeq = seq }
     }
 
     /** Tells the other members that the user is typing. Call it at each keystroke. */
-    public fun sendTyping(conversation: String): Unit = engine.post { live.sendTyping(conversation) }
+    public fun sendTyping(conversation: String): Unit = engine.post { ephemeral.sendTyping(conversation) }
 
     /** Keeps [presence] and [profiles] current for up to 1,000 users, instead of the previous ones. */
     public fun watch(users: Set<String>) {
         require(users.size <= 1_000 && users.all(::isId)) { "watch takes up to 1,000 IDs of 1 to 64 bytes" }
-        engine.live.watched.value = users.toSet()
+        engine.ephemeral.watched.value = users.toSet()
     }
 
-    /** Performs any operation of the protocol, with retries, and returns its `ok`. Only `edit`, `recall`, `react` and `leave` outlast the process. */
+    /** Performs any operation of the protocol, with retries, and returns its `ok`. Only `edit`, `recall`, `react` and `leave` survive a restart. */
     public suspend fun call(operation: String, fields: Map<String, Any?> = emptyMap()): JSONObject {
         require(operation !in listOf("connect", "ack", "id")) { "$operation is reserved for the SDK" }
         return engine.run { call(operation, requestFields(operation, fields)) }
     }
 
-    /** Sends the outbox and catches up, also in the background. After [timeout] it fails with `timeout`, and keeps its progress. */
+    /** Sends the outbox and catches up, even in the background. After [timeout] it fails with `timeout`, and keeps its progress. */
     public suspend fun sync(timeout: Duration = 25.seconds): Unit = engine.run { sync(timeout) }
 
     /**
@@ -173,23 +173,23 @@ public class Roost private constructor(internal val engine: Engine) {
     /** Connects at once, and stays connected. */
     public fun foreground(): Unit = engine.post {
         isInBackground = false
-        link.reclaim()
+        connections.reclaim()
     }
 
     /** Call it when the network changes: dead connections and transfers are replaced at once. It also works in the background. */
-    public fun reconnect(): Unit = engine.post { link.wake() }
+    public fun reconnect(): Unit = engine.post { connections.wake() }
 
     /** Closes the client. The next client that opens this store sends what is left in the outbox. */
     public suspend fun close(): Unit = withContext(NonCancellable) { engine.close(erase = false) }
 
     /**
-     * Ends the client, erases the store with its outbox, and removes the device with its push token.
+     * Closes the client, erases the store with its outbox, and removes the device with its push token.
      *
      * Returns whether a node removed the token within five seconds. If not, the next client in the store's folder does.
      */
     public suspend fun logout(): Boolean = withContext(NonCancellable) { engine.logout() }
 
-    private suspend fun <T> withStore(action: Engine.() -> T) = engine.run { turns.hold { action() } }
+    private suspend fun <T> withStore(action: Engine.() -> T) = engine.run { access.withStore { action() } }
 
     public companion object {
         /**
@@ -197,7 +197,7 @@ public class Roost private constructor(internal val engine: Engine) {
          * so call it only while nobody is signed in.
          */
         public suspend fun finishLogouts(folder: File, httpClient: OkHttpClient? = null): Boolean =
-            withContext(Dispatchers.IO) { orNull { Logouts(folder, httpClient).send(emptyList()) { true } } == true }
+            withContext(Dispatchers.IO) { orNull { PendingLogouts(folder, httpClient).send(emptyList()) { true } } == true }
 
         /**
          * Opens the store, and starts to connect. It needs no network.
@@ -206,7 +206,7 @@ public class Roost private constructor(internal val engine: Engine) {
          * @param device the ID for a new store; random by default.
          * @param inBackground starts as after [background].
          * @param httpClient for your own certificates or proxy.
-         * @param token fetches the user's token from your backend, at first and whenever a node refuses the last one.
+         * @param token fetches the user's token from your backend, initially and whenever a node rejects the last one.
          */
         public suspend fun open(
             nodes: List<String>,
@@ -231,7 +231,7 @@ public class Roost private constructor(internal val engine: Engine) {
         ): Roost {
             require(cacheBytes >= 0) { "cacheBytes must not be negative" }
             require(listOfNotNull(user, device).all(::isId)) { "user and device must have 1 to 64 bytes" }
-            val logouts = Logouts(store.path?.absoluteFile?.parentFile, httpClient)
+            val logouts = PendingLogouts(store.path?.absoluteFile?.parentFile, httpClient)
             val engine = Engine(Http(nodes, httpClient, timeoutS = 30, token), store, Cache(store, user, device, cacheBytes), logouts, inBackground)
             try {
                 return engine.run {

@@ -4,7 +4,7 @@ import org.json.JSONObject
 import java.io.IOException
 
 /**
- * A refusal or failure.
+ * An error from the server or the client.
  *
  * @property code one of the server's error codes, or of those in this SDK's README.
  * @property isRetryable whether the same request may succeed later.
@@ -22,7 +22,7 @@ public class RoostException internal constructor(
     internal fun toJson() = json("code" to code, "message" to detail)
 }
 
-internal fun lost(why: String, cause: Throwable? = null) = RoostException("connection_lost", why, isRetryable = true, cause = cause)
+internal fun connectionLost(reason: String, cause: Throwable? = null) = RoostException("connection_lost", reason, isRetryable = true, cause = cause)
 
 internal fun closed() = RoostException("closed", "the client is closed")
 
@@ -32,10 +32,10 @@ internal fun restored() = RoostException("restored", "the cluster was restored f
 
 internal fun unknownDevice() = RoostException("unknown_device", "the cluster no longer knows this device, so its user may have been deleted")
 
-internal fun Throwable.asRoost() = this as? RoostException ?: lost(toString(), this)
+internal fun Throwable.asRoost() = this as? RoostException ?: connectionLost(toString(), this)
 
 /** Reports a disk error as a non-retryable `storage` error, so that it is not mistaken for a network failure. */
-internal inline fun <T> local(action: () -> T): T = try {
+internal inline fun <T> onDisk(action: () -> T): T = try {
     action()
 } catch (error: IOException) {
     throw RoostException("storage", error.toString(), cause = error)

@@ -19,19 +19,19 @@ internal class Session(
     connected: JSONObject,
 ) {
     private val cache = engine.cache
-    private val reader = Reader(cache, connection)
+    private val fetcher = Fetcher(cache, connection)
     val after get() = cache.meta.after ?: 0
     private val tail = connected.getLong("tail")
     private var acknowledged = minOf(connected.getLong("cursor"), after)
-    private val acks = Throttle()
-    private val reads = Throttle()
+    private val ackCooldown = Cooldown()
+    private val fetchBackoff = Cooldown()
     private val start = after
     private var replayLimit = REPLAY_LIMITS.first
 
     /** The newest item that may be acknowledged. It does not advance in the background, since an acknowledgement cancels the push notification. */
-    private var seen = 0L
-    private val undelivered get() = cache.rows.values.filter { it.lacksUndelivered }
-    private val canAcknowledge get() = seen > acknowledged && !cache.meta.hasSkipped && undelivered.isEmpty()
+    private var displayedSeq = 0L
+    private val toBackfill get() = cache.conversations.values.filter { it.needsBackfill }
+    private val canAcknowledge get() = displayedSeq > acknowledged && !cache.meta.hasSkipped && toBackfill.isEmpty()
     private val isWindowFull get() = after >= maxOf(start, acknowledged) + ITEM_WINDOW
 
     /** Runs the loop. Returns when unacknowledged items fill the flow-control window in the background, which stops all pushes on this connection. */
@@ -42,33 +42,33 @@ internal class Session(
             acknowledge()
             if (engine.isInBackground && isWindowFull) return
             try {
-                if (reads.isOpen) read()
+                if (fetchBackoff.hasElapsed) fetchMissing()
             } catch (error: RoostException) {
                 if (!error.isRetryable) throw error
-                reads.hold(maxOf(1_000, error.retryAfterMs))
+                fetchBackoff.start(maxOf(1_000, error.retryAfterMs))
             }
-            engine.outbox.removePassed()
+            engine.outbox.removeConfirmed()
             engine.until { engine.version != version }
         }
     }
 
     /** Acknowledges what the user has seen, so that it causes no push notification. */
-    suspend fun leave() {
-        if (canAcknowledge) withTimeoutOrNull(1_000) { connection.post("ack", json("seq" to seen)).join() }
+    suspend fun flushAck() {
+        if (canAcknowledge) withTimeoutOrNull(1_000) { connection.post("ack", json("seq" to displayedSeq)).join() }
     }
 
     private fun applyItems() {
-        if (inbox.isNotEmpty()) cache.write { inbox.flatMap(cache::applyPush) }.forEach { engine.announce(it, cache.meta.replayAfter == null) }
+        if (inbox.isNotEmpty()) cache.write { inbox.flatMap(cache::applyPush) }.forEach { engine.dispatchEvent(it, cache.meta.replayAfter == null) }
         inbox.clear()
-        if (!engine.isInBackground) seen = cache.meta.replayAfter ?: after
+        if (!engine.isInBackground) displayedSeq = cache.meta.replayAfter ?: after
         connection.isCaughtUp = after >= tail
     }
 
     private fun acknowledge() {
-        val seq = seen
-        if (!canAcknowledge || (seq - acknowledged < ACK_ITEMS && !acks.isOpen)) return
+        val seq = displayedSeq
+        if (!canAcknowledge || (seq - acknowledged < ACK_ITEMS && !ackCooldown.hasElapsed)) return
         acknowledged = seq
-        acks.hold()
+        ackCooldown.start()
         scope.launch {
             try {
                 connection.request("ack", json("seq" to seq))
@@ -79,19 +79,23 @@ internal class Session(
         }
     }
 
-    private suspend fun read() {
+    private suspend fun fetchMissing() {
         val windows = engine.views.histories.map { it.window }
-        reader.pages(windows.mapNotNull { it.lacking })
+        fetcher.fetchPages(windows.mapNotNull { it.missingPage })
         if (connection.isCaughtUp) {
-            reader.sendReadPositions()
-            reader.rows()
+            fetcher.sendReadPositions()
+            fetcher.refreshConversations()
             cache.evict()
-            reader.receipts()
-            reader.names(engine.views.conversations.value.take(PAGE).mapNotNull { cache.rows[it.id] } + windows.mapNotNull { it.row })
-            if (!cache.meta.isListStale) engine.link.isCatchingUp.value = false
+            fetcher.fetchReceipts()
+            fetcher.refreshProfiles(
+                engine.views.conversations.value.take(PAGE_SIZE).mapNotNull {
+                    cache.conversations[it.id]
+                } + windows.mapNotNull { it.conv },
+            )
+            if (!cache.meta.isListStale) engine.connections.isCatchingUp.value = false
         }
         if (cache.meta.hasSkipped) return finishSkipping()
-        reader.pages(undelivered.map { PageRequest(it, null, it.from, isOlder = true) })
+        fetcher.fetchPages(toBackfill.map { PageRequest(it, null, it.validFrom, isOlder = true) })
         cache.meta.replayAfter?.let { replay(it) }
     }
 
@@ -100,16 +104,16 @@ internal class Session(
      * missed is discovered through its queue item, at or before `listedAt`.
      */
     private fun finishSkipping() {
-        val listedAt = reader.listedAt ?: return
-        if ((after >= listedAt || isWindowFull) && cache.rows.values.all { it.tail != null }) cache.write { cache.meta.hasSkipped = false }
+        val listedAt = fetcher.listedAt ?: return
+        if ((after >= listedAt || isWindowFull) && cache.conversations.values.all { it.tail != null }) cache.write { cache.meta.hasSkipped = false }
     }
 
     private suspend fun replay(from: Long) {
-        val slow = Throttle().apply { hold() }
-        val isNeeded = from < after && (engine.events.subscriptionCount.value > 0 || cache.rows.values.any { it.keptTo > 0 })
+        val slowThreshold = Cooldown().apply { start() }
+        val isNeeded = from < after && (engine.events.subscriptionCount.value > 0 || cache.conversations.values.any { it.retainedUpTo > 0 })
         val page = if (isNeeded) connection.request("pull", json("after" to from, "limit" to replayLimit)) else JSONObject()
-        replayLimit = (if (slow.isOpen) replayLimit / 2 else replayLimit * 2).coerceIn(REPLAY_LIMITS)
-        cache.write { cache.replay(page.objects("items")) }.forEach(engine::announce)
+        replayLimit = (if (slowThreshold.hasElapsed) replayLimit / 2 else replayLimit * 2).coerceIn(REPLAY_LIMITS)
+        cache.write { cache.replay(page.objects("items")) }.forEach(engine::dispatchEvent)
     }
 
     private companion object {

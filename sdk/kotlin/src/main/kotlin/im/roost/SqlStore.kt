@@ -63,8 +63,8 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
         val opened = connect(file)
         try {
             // Checksums cannot reveal records lost with a damaged page. Small files get an integrity check; large ones rely on Cache's record count.
-            val verdict = if (file.length() > CHECKED_BYTES) "ok" else opened.query("PRAGMA integrity_check(1)", emptyList()).first().first()
-            if (verdict != "ok") throw RoostException(CORRUPT, "$file is damaged: $verdict")
+            val integrity = if (file.length() > CHECKED_BYTES) "ok" else opened.query("PRAGMA integrity_check(1)", emptyList()).first().first()
+            if (integrity != "ok") throw RoostException(CORRUPT, "$file is damaged: $integrity")
             for (pragma in listOf("journal_mode = WAL", "secure_delete = ON")) opened.query("PRAGMA $pragma", emptyList())
             for (sql in listOf("PRAGMA synchronous = FULL", SCHEMA)) opened.execute(sql, emptyList())
         } catch (error: Exception) {

@@ -18,26 +18,26 @@ internal class StoreLock(private val store: File) {
     var wasContended = false
         private set
     val isHeld get() = held != null
-    val isWanted get() = isLocked("wanted")
+    val isHandoverRequested get() = isLocked("wanted")
 
     fun setForeground(isOn: Boolean) {
         if (!isOn) foreground?.close()
         foreground = if (isOn) foreground ?: tryLock("foreground") else null
     }
 
-    /** Takes the lock, or throws `store_locked`. With [ask], it requests a handover from a background holder, and waits for that. */
-    suspend fun acquire(ask: Boolean) {
+    /** Takes the lock, or throws `store_locked`. With [requestHandover], it requests a handover from a background holder, and waits for that. */
+    suspend fun acquire(requestHandover: Boolean) {
         store.absoluteFile.parentFile?.mkdirs()
         // Probing creates both files. Do that now, since the disk may be full later.
         listOf("wanted", "foreground").forEach(::isLocked)
-        val limit = Throttle().apply { hold(10_000) }
-        val grace = Throttle().apply { hold(GRACE_MS) }
+        val deadline = Cooldown().apply { start(10_000) }
+        val grace = Cooldown().apply { start(GRACE_MS) }
         var request: Closeable? = null
         try {
             wasContended = false
             while (tryLock("lock").also { held = it } == null) {
-                if (!isLocked("foreground")) grace.hold(GRACE_MS)
-                if (!ask || limit.isOpen || grace.isOpen) throw locked()
+                if (!isLocked("foreground")) grace.start(GRACE_MS)
+                if (!requestHandover || deadline.hasElapsed || grace.hasElapsed) throw locked()
                 wasContended = true
                 request = request ?: tryLock("wanted")
                 delay(25)
@@ -55,7 +55,7 @@ internal class StoreLock(private val store: File) {
 
     private fun isLocked(suffix: String) = tryLock(suffix)?.close() == null
 
-    private fun tryLock(suffix: String): Closeable? = local {
+    private fun tryLock(suffix: String): Closeable? = onDisk {
         // Never open a lock file twice in one process: closing the second descriptor would release the first one's lock.
         val path = "${store.canonicalPath}.$suffix".takeIf(claimed::add) ?: return null
         var file: RandomAccessFile? = null

@@ -13,27 +13,27 @@ internal fun backoffMs(round: Int, error: RoostException): Long {
     return maxOf(error.retryAfterMs, Random.nextLong(longest / 2, longest))
 }
 
-/** A cooldown timer: after [hold], [isOpen] is false for the given time. */
-internal class Throttle {
-    private var opensAt = Long.MIN_VALUE
-    val isOpen get() = monotonicMs() >= opensAt
+/** A cooldown timer: after [start], [hasElapsed] is false for the given time. */
+internal class Cooldown {
+    private var endsAt = Long.MIN_VALUE
+    val hasElapsed get() = monotonicMs() >= endsAt
 
-    fun hold(ms: Long = 1_000) {
-        opensAt = monotonicMs() + ms
+    fun start(ms: Long = 1_000) {
+        endsAt = monotonicMs() + ms
     }
 }
 
-/** Retries [action] after retryable errors. The backoff doubles every [triesPerRound] attempts, and ends early when [alarm] changes. */
-internal suspend fun <T> retrying(triesPerRound: Int = 1, alarm: StateFlow<Int>? = null, action: suspend () -> T): T {
+/** Retries [action] after retryable errors. The backoff doubles every [triesPerRound] attempts, and ends early when [wakeUp] changes. */
+internal suspend fun <T> retrying(triesPerRound: Int = 1, wakeUp: StateFlow<Int>? = null, action: suspend () -> T): T {
     var tries = 0
     while (true) {
-        val before = alarm?.value
+        val before = wakeUp?.value
         try {
             return action()
         } catch (error: RoostException) {
             if (!error.isRetryable) throw error
             val ms = backoffMs(tries++ / triesPerRound, error)
-            if (alarm == null) delay(ms) else withTimeoutOrNull(ms) { alarm.first { it != before } }
+            if (wakeUp == null) delay(ms) else withTimeoutOrNull(ms) { wakeUp.first { it != before } }
         }
     }
 }

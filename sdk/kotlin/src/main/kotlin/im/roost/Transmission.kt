@@ -9,10 +9,10 @@ import kotlinx.coroutines.withContext
 import org.json.JSONObject
 
 /** Transmits one outbox entry on one connection: uploads its files, sends its request, and records the outcome. */
-internal class Transmission(private val engine: Engine, private val session: Session, private val entry: Entry) {
+internal class Transmission(private val engine: Engine, private val session: Session, private val entry: OutboxEntry) {
     private val cache = engine.cache
     private val connection = session.connection
-    private var isRepeat = entry.triedMs != null
+    private var isRetry = entry.firstAttemptMs != null
     private var hasUploaded = false
     private val isQueued get() = cache.outbox[entry.clientId] === entry
 
@@ -29,7 +29,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
         }
         if (entry.isSend) {
             val sent = Sent.fromJson(ok)
-            if (sent.conversation !in cache.rows) cache.write { cache.change(sent.conversation).peer = entry.to }
+            if (sent.conversation !in cache.conversations) cache.write { cache.markDirty(sent.conversation).peer = entry.to }
             entry.sent = sent
             return engine.outbox.confirm(entry.clientId, ok)
         }
@@ -46,17 +46,17 @@ internal class Transmission(private val engine: Engine, private val session: Ses
     private suspend fun request(): JSONObject? {
         val uploaded = if (isQueued && entry.needsUpload) upload() else null
         if (!isQueued) return null
-        if (uploaded != null || entry.triedMs == null) {
+        if (uploaded != null || entry.firstAttemptMs == null) {
             entry.uploaded = uploaded ?: entry.uploaded
-            entry.triedMs = cache.now
+            entry.firstAttemptMs = cache.now
             cache.write { cache.save(entry) }
         }
-        entry.triedMs?.let { if (entry.isSend && cache.now - it >= engine.limits.dedupWindowMs * 0.95) return search(it) }
+        entry.firstAttemptMs?.let { if (entry.isSend && cache.now - it >= engine.limits.dedupWindowMs * 0.95) return findInHistory(it) }
         try {
             return connection.request(entry.operation, entry.request)
         } catch (error: RoostException) {
-            if (isRepeat && error.code == ALREADY_DONE[entry.operation]) return JSONObject()
-            isRepeat = true
+            if (isRetry && error.code == ALREADY_DONE[entry.operation]) return JSONObject()
+            isRetry = true
             if (error.code != "not_found" || entry.localFiles.isEmpty() || hasUploaded) throw error
             // The uploads may have expired.
             entry.uploaded = emptyList()
@@ -68,9 +68,9 @@ internal class Transmission(private val engine: Engine, private val session: Ses
         val (progress, total) = engine.outbox.progress to maxOf(1.0, sizeOf(entry.localFiles).toDouble())
         var done = 0L
 
-        suspend fun one(record: JSONObject): String {
-            val metadata = record.fields() - "size" + listOfNotNull(record.optJSONObject("thumbnail")?.let { "thumbnail" to one(it) })
-            val (id, size) = uploadFile(engine.http, cache.copies.fileOf(record), metadata) { sent, _ ->
+        suspend fun uploadRecord(record: JSONObject): String {
+            val metadata = record.fields() - "size" + listOfNotNull(record.optJSONObject("thumbnail")?.let { "thumbnail" to uploadRecord(it) })
+            val (id, size) = uploadFile(engine.http, cache.stagedFiles.fileOf(record), metadata) { sent, _ ->
                 progress.update { it + (entry.clientId to (done + sent) / total) }
             }
             if (size != record.getLong("size")) throw RoostException("storage", "the copy of a local file is damaged")
@@ -79,21 +79,21 @@ internal class Transmission(private val engine: Engine, private val session: Ses
         }
         try {
             hasUploaded = true
-            return withContext(Dispatchers.IO) { entry.localFiles.map { one(it) } }
+            return withContext(Dispatchers.IO) { entry.localFiles.map { uploadRecord(it) } }
         } finally {
             progress.update { it - entry.clientId }
         }
     }
 
     /** Looks for the message in the history instead of resending it, since the server's deduplication window may have passed. */
-    private suspend fun search(triedMs: Long): JSONObject {
+    private suspend fun findInHistory(firstAttemptMs: Long): JSONObject {
         engine.until { connection.isCaughtUp && !cache.meta.hasSkipped }
         val id = entry.conversation ?: cache.find(entry.to, null)?.id
         var before: Long? = null
         while (id != null) {
-            val page = HistoryPage.fromJson(connection.about(id, "history", "before" to before) ?: break)
-            page.messages.find { it.clientId == entry.clientId && it.sender == cache.user }?.let { return sentAs(id, it, duplicate = true) }
-            before = page.messages.firstOrNull()?.takeIf { page.more && it.atMs >= triedMs - CLOCK_SKEW_MS }?.seq ?: break
+            val page = HistoryPage.fromJson(connection.requestForConversation(id, "history", "before" to before) ?: break)
+            page.messages.find { it.clientId == entry.clientId && it.sender == cache.user }?.let { return sendResponse(id, it, duplicate = true) }
+            before = page.messages.firstOrNull()?.takeIf { page.more && it.atMs >= firstAttemptMs - CLOCK_SKEW_MS }?.seq ?: break
         }
         throw RoostException("unconfirmed", "the message may have been stored, and it is too late to repeat it safely")
     }

@@ -13,7 +13,7 @@ internal class Views(private val cache: Cache) {
     private var nextExpiry = INFINITY
 
     /** The pending edits, recalls, reactions and leaves, by conversation. */
-    var changes = emptyMap<String, List<Entry>>()
+    var changes = emptyMap<String, List<OutboxEntry>>()
         private set
 
     /** Updates the views of the conversations with the [changed] IDs, or of all if that is null. */
@@ -26,14 +26,14 @@ internal class Views(private val cache: Cache) {
             profiles.value = buildMap { for ((user, json) in cache.profiles) if (json != null) put(user, Profile.fromJson(json)) }
             cache.haveProfilesChanged = false
         }
-        if (affected?.isEmpty() != true) conversations.value = cache.rows.values.sortedWith(ORDER).mapNotNull(::shown)
-        outbox.value = sends.map { it.toOutgoing(cache.copies) }
-        pendingChanges.value = others.map { it.toOutgoing(cache.copies) }
+        if (affected?.isEmpty() != true) conversations.value = cache.conversations.values.sortedWith(ORDER).mapNotNull(::shown)
+        outbox.value = sends.map { it.toOutgoing(cache.stagedFiles) }
+        pendingChanges.value = others.map { it.toOutgoing(cache.stagedFiles) }
         for (history in histories) history.update(affected)
     }
 
     /** Applies the pending edits and reactions to a message. Returns null if a recall is pending. */
-    fun withChanges(row: Row, stored: Message): Message? = changes[row.id].orEmpty().fold(stored) { message, entry ->
+    fun withChanges(conv: ConversationRecord, stored: Message): Message? = changes[conv.id].orEmpty().fold(stored) { message, entry ->
         val fields = entry.fields
         when {
             fields.long("seq") != message.seq -> message
@@ -55,28 +55,30 @@ internal class Views(private val cache: Cache) {
     }
 
     /** Whether a message has not expired. Also records its expiry time for [expire]. */
-    fun isVisible(row: Row, message: Message): Boolean {
-        val expiry = row.expiry(message)
+    fun isVisible(conv: ConversationRecord, message: Message): Boolean {
+        val expiry = conv.expiry(message)
         val isVisible = expiry > cache.now
         if (isVisible) nextExpiry = minOf(nextExpiry, expiry) else lastExpiry = maxOf(lastExpiry, expiry)
         return isVisible
     }
 
-    private fun shown(row: Row): Conversation? {
-        var shown = row.summary?.takeUnless { it.hidden } ?: return null
-        if (changes[row.id]?.any { it.operation == "leave" } == true) return null
-        val last = shown.last?.takeIf { isVisible(row, it) }?.let { withChanges(row, it) ?: newestLeft(row) }
+    private fun shown(conv: ConversationRecord): Conversation? {
+        var shown = conv.summary?.takeUnless { it.hidden } ?: return null
+        if (changes[conv.id]?.any { it.operation == "leave" } == true) return null
+        val last = shown.last?.takeIf { isVisible(conv, it) }?.let { withChanges(conv, it) ?: newestVisible(conv) }
         if (last !== shown.last) shown = shown.copy(last = last)
-        if (row.unsentRead == 0L) return shown
-        if (row.unsentRead >= shown.tail) shown = shown.copy(unread = 0, mentions = 0)
-        return shown.copy(read = maxOf(shown.read, row.unsentRead), markedUnread = false)
+        if (conv.pendingReadSeq == 0L) return shown
+        if (conv.pendingReadSeq >= shown.tail) shown = shown.copy(unread = 0, mentions = 0)
+        return shown.copy(read = maxOf(shown.read, conv.pendingReadSeq), markedUnread = false)
     }
 
-    private fun newestLeft(row: Row) = cache.read {
-        cache.messages(row, row.floor..INFINITY).map(Message::fromJson).filter { isVisible(row, it) }.firstNotNullOfOrNull { withChanges(row, it) }
+    private fun newestVisible(conv: ConversationRecord) = cache.read {
+        cache.messages(conv, conv.floor..INFINITY).map(Message::fromJson).filter {
+            isVisible(conv, it)
+        }.firstNotNullOfOrNull { withChanges(conv, it) }
     }
 
-    private fun edited(message: Message, entry: Entry) = with(entry.fields) {
+    private fun edited(message: Message, entry: OutboxEntry) = with(entry.fields) {
         val shown = message.copy(data = optJSONObject("data")?.strings() ?: message.data)
         if (has("body") || has("body_base64")) shown.copy(body = text("body"), bodyBase64 = text("body_base64"), editedAtMs = entry.atMs) else shown
     }
@@ -89,6 +91,6 @@ internal class Views(private val cache: Cache) {
     }
 
     private companion object {
-        val ORDER = compareByDescending<Row> { it.summary?.pinned }.thenByDescending { it.rank }.thenBy { it.id }
+        val ORDER = compareByDescending<ConversationRecord> { it.summary?.pinned }.thenByDescending { it.sortKey }.thenBy { it.id }
     }
 }

@@ -15,7 +15,7 @@ import okhttp3.HttpUrl
 import org.json.JSONObject
 
 /** The reconnect loop: keeps a session with some node while one is needed, with failover and backoff. See "Connecting" in docs/clients.md. */
-internal class Link(private val engine: Engine, private val http: Http) {
+internal class ConnectionManager(private val engine: Engine, private val http: Http) {
     val status = MutableStateFlow<Status>(Status.Connecting())
     val isCatchingUp = MutableStateFlow(true)
     val restores = ArrayList<Restore>()
@@ -23,8 +23,8 @@ internal class Link(private val engine: Engine, private val http: Http) {
         private set
 
     private val cache = engine.cache
-    private val allowance = Allowance()
-    private var turn = http.nodes.indices.random()
+    private val timeoutExtension = TimeoutExtension()
+    private var nodeIndex = http.nodes.indices.random()
     private var failures = 0
     private val round get() = failures / http.nodes.size
     private var abandonedConnects = 0
@@ -48,7 +48,7 @@ internal class Link(private val engine: Engine, private val http: Http) {
             }
             attempt = null
             engine.signal()
-            if (error != null && error !== FINISHED) pause(error)
+            if (error != null && error !== FINISHED) backOff(error)
         }
     }
 
@@ -61,7 +61,7 @@ internal class Link(private val engine: Engine, private val http: Http) {
     /** Handles a possible network change: resets the backoff, and probes the open connection. See "When the network returns" in docs/clients.md. */
     fun wake() {
         failures = 0
-        allowance.ms = 0
+        timeoutExtension.ms = 0
         http.wake()
         established?.probe()
     }
@@ -84,20 +84,20 @@ internal class Link(private val engine: Engine, private val http: Http) {
         launch {
             delay(1_000)
             engine.until { http.wakes.value != wakes }
-            if (established == null) interrupt(lost("the network has changed"))
+            if (established == null) interrupt(connectionLost("the network has changed"))
         }
         launch {
             engine.until { !engine.needsConnection }
-            session?.leave()
+            session?.flushAck()
             interrupt(FINISHED)
         }
         // Send any pending logout of this device first. Sent later, it would end the new login.
-        if (!engine.isLoggingOut) engine.logouts.send(http.preferred, isLastTry = true, engine::isOwnLogout)
-        connect(http.nodes[turn % http.nodes.size])
+        if (!engine.isLoggingOut) engine.logouts.send(http.preferred, isLastAttempt = true, engine::isOwnLogout)
+        connect(http.nodes[nodeIndex % http.nodes.size])
         coroutineContext.cancelChildren()
     }
 
-    private suspend fun pause(error: RoostException) {
+    private suspend fun backOff(error: RoostException) {
         if (error.code == "replaced") {
             if (abandonedConnects == 0) return report(Status.Replaced)
             abandonedConnects--
@@ -105,35 +105,35 @@ internal class Link(private val engine: Engine, private val http: Http) {
         if (error.code == "unauthorized") http.dropToken()
         report(Status.Connecting(error))
         val pause = backoffMs(round, error)
-        turn++
+        nodeIndex++
         failures++
         withTimeoutOrNull(pause) { engine.until { failures == 0 || !engine.needsConnection } }
     }
 
     private suspend fun connect(node: HttpUrl) {
         val token = http.token()
-        val connection = Connection(http.client, node, allowance) { cache.meta.clockOffset = it - System.currentTimeMillis() }
+        val connection = Connection(http.client, node, timeoutExtension) { cache.meta.clockOffset = it - System.currentTimeMillis() }
         val inbox = ArrayList<JSONObject>()
-        val stable = Throttle()
+        val stable = Cooldown()
         try {
             coroutineScope {
                 launch {
                     connection.receive { push ->
-                        val items = push.optJSONObject("items") ?: return@receive engine.live.pushed(push)
+                        val items = push.optJSONObject("items") ?: return@receive engine.ephemeral.handlePush(push)
                         inbox += items
                         engine.signal()
                     }
                 }
                 val connected = handshake(connection, token)
-                stable.hold(5_000)
-                launch { connection.watch() }
+                stable.start(5_000)
+                launch { connection.heartbeat() }
                 established = connection
                 http.prefer(node)
                 if (resume(connection, connected)) serve(node, Session(engine, connection, this, inbox, connected))
                 coroutineContext.cancelChildren()
             }
         } finally {
-            if (session != null && stable.isOpen) failures = 0
+            if (session != null && stable.hasElapsed) failures = 0
             session = null
             established = null
             isCatchingUp.value = true
@@ -155,7 +155,7 @@ internal class Link(private val engine: Engine, private val http: Http) {
         )
         val response = connection.post("connect", fields)
         try {
-            val connected = withTimeoutOrNull(3_000L shl minOf(round, 3)) { response.await() } ?: throw lost("the node does not respond")
+            val connected = withTimeoutOrNull(3_000L shl minOf(round, 3)) { response.await() } ?: throw connectionLost("the node does not respond")
             val user = connected.getString("user")
             if (user != meta.user) throw RoostException("unauthorized", "the token belongs to $user, not ${meta.user}")
             return connected
@@ -171,9 +171,9 @@ internal class Link(private val engine: Engine, private val http: Http) {
         meta.logoutKey = connected.text("logout_key") ?: meta.logoutKey
         val (after, isResumed) = meta.after to connected.flag("resumed")
         val isOnlyTrimmed = connected.getLong("cursor") > 0 && !connected.flag("restored")
-        val canSkip = isOnlyTrimmed && cache.rows.values.none { it.keptTo > 0 }
+        val canSkip = isOnlyTrimmed && cache.conversations.values.none { it.retainedUpTo > 0 }
         if (cache.hasNewOwner(connected) || (after != null && !isResumed && !canSkip)) {
-            Reader(cache, connection).startOver(connected)?.let(restores::add)
+            Fetcher(cache, connection).fullResync(connected)?.let(restores::add)
             return false
         }
         if (after == null || !isResumed || meta.limits.long("window") == 0L || connected.getLong("tail") - after > MAX_BACKLOG) {
@@ -181,9 +181,9 @@ internal class Link(private val engine: Engine, private val http: Http) {
             return false
         }
         cache.write {
-            for (row in cache.rows.values) {
-                if (row.applied > cache.meta.applied) cache.stale(row.id)
-                row.hasCurrentReads = false
+            for (conv in cache.conversations.values) {
+                if (conv.applied > cache.meta.applied) cache.markStale(conv.id)
+                conv.hasFreshReceipts = false
             }
             cache.meta.advance(checkNotNull(cache.meta.after), connected)
         }
@@ -195,7 +195,7 @@ internal class Link(private val engine: Engine, private val http: Http) {
         report(Status.Online(node.toString()))
         launch { engine.outbox.run(started) }
         launch { retrying { engine.sendLogouts() } }
-        engine.live.start(started)
+        engine.ephemeral.start(started)
         started.run()
     }
 
@@ -206,6 +206,6 @@ internal class Link(private val engine: Engine, private val http: Http) {
 
     private companion object {
         const val MAX_BACKLOG = 1_000
-        val FINISHED = lost("the client ended the connection")
+        val FINISHED = connectionLost("the client ended the connection")
     }
 }

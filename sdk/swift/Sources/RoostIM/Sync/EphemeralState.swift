@@ -1,5 +1,5 @@
 /// Presence, watched profiles and typing indicators.
-@RoostActor final class People {
+@RoostActor final class EphemeralState {
     let presence = Live<[String: Set<String>]>([:])
     let profiles = Live<[String: Profile]>([:])
     let typing = Live<[String: Set<String>]>([:])
@@ -53,15 +53,17 @@
             presence.update { $0[user] = push["presence"].flag("online") ? $0[user]?.union([device]) : $0[user]?.subtracting([device]) }
         } else if let user: String = push["profile"].get("user"), let profile: Profile = push["profile"].get("profile") {
             pushesDuringWatch?.append(push)
-            learn([user: profile])
+            mergeProfiles([user: profile])
         }
     }
 
     func committed(_ commit: Commit) {
-        let rows = commit.isReload ? store.rows.values.sorted { $0.applied < $1.applied } : commit.rows.compactMap { store.rows[$0] }
+        let conversations =
+            commit.isReload
+            ? store.conversations.values.sorted { $0.applied < $1.applied } : commit.conversations.compactMap { store.conversations[$0] }
         profiles.update { known in
             if commit.isReload { known = [:] }
-            for (user, stored) in rows.flatMap(\.profiles) {
+            for (user, stored) in conversations.flatMap(\.profiles) {
                 let profile = (store.freshProfiles[user] ?? stored).nonEmpty
                 if known[user] != profile { known[user] = profile }
             }
@@ -70,24 +72,24 @@
 
     private func subscribe(on connection: Connection) async throws {
         var (devices, found) = ([String: Set<String>](), [String: Profile]())
-        // An empty list ends the earlier watches.
+        // An empty list cancels the previous subscriptions.
         for users in [[]] + Array(subscribed).chunks(of: 32) {
             let online = try? await connection.retrying("presence", ["users": users])
-            let named = try? await connection.retrying("profiles", ["users": users, "watch": true])
+            let fetchedProfiles = try? await connection.retrying("profiles", ["users": users, "watch": true])
             try connection.check()
             for user in users {
                 devices[user] = Set(online?.get(user, as: [JSON].self)?.compactMap { $0.get("device", as: String.self) } ?? [])
-                found[user] = named.map { $0.get(user) ?? .empty }
+                found[user] = fetchedProfiles.map { $0.get(user) ?? .empty }
             }
         }
         presence.set(devices)
-        learn(found)
+        mergeProfiles(found)
         let pushes = pushesDuringWatch ?? []
         pushesDuringWatch = nil
         for push in pushes { handle(push) }
     }
 
-    private func learn(_ found: [String: Profile]) {
+    private func mergeProfiles(_ found: [String: Profile]) {
         store.freshProfiles.merge(found) { $1 }
         profiles.update { known in
             for (user, profile) in found { known[user] = profile.nonEmpty }

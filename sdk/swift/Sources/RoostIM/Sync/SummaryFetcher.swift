@@ -1,29 +1,29 @@
-/// Refreshes stale conversations (rows) for the sync loop in `Session`. It fetches their summaries and profiles individually, or by
+/// Refreshes stale conversations for the sync loop in `Session`. It fetches their summaries and profiles individually, or by
 /// scanning the server's conversation list.
-@RoostActor final class RowReader {
+@RoostActor final class SummaryFetcher {
     private struct Scan {
         let invalidations: Int
         /// The stored conversations that no page of this scan has included yet.
         var unseen: Set<String>
         var next = JSON.null
-        var rank = Int.unbounded
+        var sortKey = Int.unbounded
         var hasMore = true
     }
 
-    private static let batch = 32
+    private static let batchSize = 32
 
     /// Whether the list has been current on this connection.
     private(set) var hasListed: Bool
     /// How many times a queue item invalidated the list, and that count at the start of the last complete scan.
     private(set) var invalidations = 0
-    private(set) var covered = 0
+    private(set) var scannedInvalidations = 0
 
     private let store: Store
     private let connection: Connection
     private var scan: Scan?
     private var hasRefreshedProfiles = false
     private var scanAtMs = Int.min
-    /// When each row that was read in the last second may be read again.
+    /// When each conversation that was read in the last second may be read again.
     private var throttled: [String: Int] = [:]
 
     init(store: Store, connection: Connection) {
@@ -38,47 +38,48 @@
     }
 
     /// Refreshes the stale conversations, or fetches one page of the list.
-    func read() async throws {
+    func refresh() async throws {
         let (now, clock) = (store.now, monotonicMs())
         throttled = throttled.filter { $0.value > clock }
-        let due = store.rows.values.filter { ($0.isStale || $0.reviewAt <= now) && throttled[$0.id] == nil }.map(\.id)
-        let needsList = store.header.isListStale || due.count > Self.batch
+        let due = store.conversations.values.filter { ($0.isStale || $0.refreshAt <= now) && throttled[$0.id] == nil }.map(\.id)
+        let needsList = store.header.isListStale || due.count > Self.batchSize
         if scan == nil, needsList, clock >= scanAtMs {
-            (scan, scanAtMs) = (Scan(invalidations: invalidations, unseen: Set(store.rows.keys)), clock + 1_000)
+            (scan, scanAtMs) = (Scan(invalidations: invalidations, unseen: Set(store.conversations.keys)), clock + 1_000)
         }
         if let scan { return try await advance(scan) }
-        if !needsList { try await read(due) }
+        if !needsList { try await refresh(due) }
         try await refreshProfiles()
     }
 
     /// Fetches missing profiles, and once per connection those at the top of the list, since no queue item reports a profile change.
     private func refreshProfiles() async throws {
-        let front =
-            hasRefreshedProfiles ? [] : store.rows.values.sorted { max($0.rank, $0.openedAt) > max($1.rank, $1.openedAt) }.prefix(50)
-        if let summaries = (front + store.rows.values.filter(\.lacksProfiles).prefix(200)).compactMap(\.summary).nonEmpty {
-            try await readProfiles(for: summaries)
+        let mostRecent =
+            hasRefreshedProfiles
+            ? [] : store.conversations.values.sorted { max($0.sortKey, $0.openedAt) > max($1.sortKey, $1.openedAt) }.prefix(50)
+        if let summaries = (mostRecent + store.conversations.values.filter(\.needsProfiles).prefix(200)).compactMap(\.summary).nonEmpty {
+            try await fetchProfiles(for: summaries)
             try store.saveProfiles()
         }
         hasRefreshedProfiles = true
     }
 
-    func read(_ ids: [String]) async throws {
+    func refresh(_ ids: [String]) async throws {
         guard !ids.isEmpty else { return }
-        var (summaries, gone, applied) = ([Conversation](), [String](), 0)
+        var (summaries, removed, applied) = ([Conversation](), [String](), 0)
         for (id, request) in ids.map({ ($0, connection.start("conversation", ["conversation": $0, "times": true])) }) {
             throttled[id] = monotonicMs() + 1_000
             do {
                 let response = try await connection.finish(request)
                 summaries.append(try response.require("conversation"))
                 applied = max(applied, response.get("applied") ?? 0)
-            } catch let error as RoostError where error.isGone {
-                gone.append(id)
+            } catch let error as RoostError where error.isNotFound {
+                removed.append(id)
             }
         }
-        try await readProfiles(for: summaries)
+        try await fetchProfiles(for: summaries)
         try store.transaction {
-            for summary in summaries { try store.take(summary, applied: applied) }
-            for id in gone { try store.deleteRow(id) }
+            for summary in summaries { try store.merge(summary, applied: applied) }
+            for id in removed { try store.deleteConversation(id) }
         }
     }
 
@@ -88,30 +89,30 @@
             let fields: JSON = ["order": "activity", "after": current.next, "limit": current.next == .null ? 50 : 200, "times": true]
             let page = try await connection.request("conversations", fields)
             let summaries: [Conversation] = try page.require("conversations")
-            try await readProfiles(for: summaries)
+            try await fetchProfiles(for: summaries)
             try store.transaction {
                 for summary in summaries {
-                    try store.take(summary, applied: page.get("applied") ?? 0, ceiling: next.rank)
-                    next.rank = store.rows[summary.id]?.rank ?? next.rank
+                    try store.merge(summary, applied: page.get("applied") ?? 0, ceiling: next.sortKey)
+                    next.sortKey = store.conversations[summary.id]?.sortKey ?? next.sortKey
                 }
             }
             next.unseen.subtract(summaries.map(\.id))
             (next.next, next.hasMore) = (page["next"], page.flag("more"))
         } else {
-            let ids = Array(current.unseen.prefix(Self.batch))
-            try await read(ids)
+            let ids = Array(current.unseen.prefix(Self.batchSize))
+            try await refresh(ids)
             next.unseen.subtract(ids)
         }
         scan = next
         guard !next.hasMore, next.unseen.isEmpty else { return }
         try store.transaction { store.header.isListStale = invalidations != current.invalidations }
-        (scan, hasListed, covered) = (nil, true, current.invalidations)
+        (scan, hasListed, scannedInvalidations) = (nil, true, current.invalidations)
     }
 
-    private func readProfiles(for summaries: [Conversation]) async throws {
-        let users = Array(Set(summaries.flatMap(\.people))).filter { store.freshProfiles[$0] == nil }
-        for (users, request) in users.chunks(of: Self.batch).map({ ($0, connection.start("profiles", ["users": $0])) }) {
-            let found = try await connection.finishUnlessRefused(request)
+    private func fetchProfiles(for summaries: [Conversation]) async throws {
+        let users = Array(Set(summaries.flatMap(\.displayedUsers))).filter { store.freshProfiles[$0] == nil }
+        for (users, request) in users.chunks(of: Self.batchSize).map({ ($0, connection.start("profiles", ["users": $0])) }) {
+            let found = try await connection.optionalResponse(request)
             for user in users where store.freshProfiles[user] == nil { store.freshProfiles[user] = found?.get(user) ?? .empty }
         }
     }

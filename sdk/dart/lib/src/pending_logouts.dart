@@ -9,12 +9,12 @@ import 'records.dart';
 import 'timing.dart';
 
 const logoutMs = 5000;
-const _kept = 32;
+const _maxPending = 32;
 
 /// Persists and retries the logouts that no node has confirmed, such as those made offline. Each is a file with a
 /// logout key, which can remove its device without a token. See "Logout" in docs/clients.md.
-final class Logouts {
-  Logouts(Directory? parent, this._client)
+final class PendingLogouts {
+  PendingLogouts(Directory? parent, this._client)
     : _folder = parent == null ? null : Directory('${parent.path}/roost-logouts');
 
   /// The logouts that exist only in memory, because there is no folder or writing failed.
@@ -33,51 +33,56 @@ final class Logouts {
       'device': meta.device,
       'nodes': [for (final node in nodes) '$node'],
     };
-    if (_unsaved.length > _kept) _unsaved.remove(_unsaved.keys.first);
+    if (_unsaved.length > _maxPending) _unsaved.remove(_unsaved.keys.first);
     if (_folder == null) return;
     try {
       await _folder.create(recursive: true);
       if (await _read(name) == null) await _file(name).writeAsString(jsonEncode(logout), flush: true);
       _unsaved.remove(name);
-      await Future.forEach((await _names()).where((other) => other != name).skip(_kept - 1), _remove);
+      await Future.forEach((await _names()).where((other) => other != name).skip(_maxPending - 1), _remove);
     } on FileSystemException {
       // The logout stays in memory, so this process can still send it.
     }
   }
 
-  /// Sends the logouts that [isChosen] selects, first to [nodes] and then to the nodes recorded with each. Returns
-  /// whether all were confirmed, and throws a retryable error if one reached no node. With [isLastTry], a refused
+  /// Sends the logouts that [shouldSend] selects, first to [nodes] and then to the nodes recorded with each. Returns
+  /// whether all were confirmed, and throws a retryable error if one reached no node. With [isLastAttempt], a refused
   /// logout is dropped.
-  Future<bool> send(Lifetime life, List<Uri> nodes, bool Function(Json) isChosen, {bool isLastTry = false}) async {
+  Future<bool> send(
+    CancelScope scope,
+    List<Uri> nodes,
+    bool Function(Json) shouldSend, {
+    bool isLastAttempt = false,
+  }) async {
     final results = await Future.wait(
       {..._unsaved.keys, ...await _names()}.map((name) async {
         final logout = _unsaved[name] ?? await _read(name);
-        if (logout == null || !isChosen(logout)) return true;
+        if (logout == null || !shouldSend(logout)) return true;
         final addresses = {...nodes.map((node) => '$node'), ...logout.list<String>('nodes')};
-        final isDone = await _post(life, addresses, logout.string('key'));
-        if (isDone || isLastTry) await _remove(name);
+        final isDone = await _post(scope, addresses, logout.string('key'));
+        if (isDone || isLastAttempt) await _remove(name);
         return isDone;
       }),
     );
     return !results.contains(false);
   }
 
-  Future<bool> _post(Lifetime parent, Set<String> nodes, String key) async {
+  Future<bool> _post(CancelScope parent, Set<String> nodes, String key) async {
     var isRefused = false;
     for (final node in nodes) {
-      final (http, life) = (Http([node], _client, null), Lifetime(parent));
+      final (http, scope) = (Http([node], _client, null), CancelScope(parent));
       try {
-        await life.wait(http.post(life, 'v1/logout', {'key': key}), timeoutMs: logoutMs);
+        await scope.wait(http.post(scope, 'v1/logout', {'key': key}), timeoutMs: logoutMs);
         return true;
       } on RoostException catch (error) {
         parent.check();
         isRefused |= !error.isRetryable;
       } finally {
-        life.end(closedError);
+        scope.end(closedError);
         http.close();
       }
     }
-    return isRefused ? false : throw lost('no node confirmed an earlier logout');
+    return isRefused ? false : throw connectionLost('no node confirmed an earlier logout');
   }
 
   File _file(String name) => File('${_folder!.path}/$name');
@@ -100,6 +105,6 @@ final class Logouts {
 
   Future<void> _remove(String name) async {
     _unsaved.remove(name);
-    if (_folder != null) await attempt(_file(name).delete());
+    if (_folder != null) await succeeds(_file(name).delete());
   }
 }

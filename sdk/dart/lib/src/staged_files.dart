@@ -19,8 +19,8 @@ int sizeOf(Iterable<Json> files) => withThumbnails(files).fold(0, (sum, file) =>
 
 /// Private copies of the files attached to unsent messages, so that uploads do not depend on the originals. Each copy
 /// is named after its upload's `client_id`.
-final class Copies {
-  Copies(String? storePath, {required this.isTemporary})
+final class StagedFiles {
+  StagedFiles(String? storePath, {required this.isTemporary})
     : _folder = storePath == null ? null : Directory('$storePath.files');
 
   final bool isTemporary;
@@ -58,13 +58,13 @@ final class Copies {
 
   /// Deletes copies, best effort. [sweep] removes any that remain.
   Future<void> remove(Iterable<Json> records) =>
-      Future.forEach(withThumbnails(records), (record) => attempt(fileOf(record).delete()));
+      Future.forEach(withThumbnails(records), (record) => succeeds(fileOf(record).delete()));
 
   /// Deletes every copy that is not in [records].
   Future<void> sweep(Iterable<Json> records) async {
-    final kept = withThumbnails(records).map((record) => record['client_id']).toSet();
+    final referenced = withThumbnails(records).map((record) => record['client_id']).toSet();
     for (final file in await _folder?.list().handleError((Object _) {}).toList() ?? <File>[]) {
-      if (!kept.contains(file.path.split('/').last)) await attempt(file.delete());
+      if (!referenced.contains(file.path.split('/').last)) await succeeds(file.delete());
     }
   }
 

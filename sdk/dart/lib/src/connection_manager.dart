@@ -3,10 +3,10 @@ import 'dart:math';
 import 'connection.dart';
 import 'engine.dart';
 import 'exception.dart';
+import 'fetcher.dart';
 import 'items.dart';
 import 'json.dart';
 import 'model.dart';
-import 'reader.dart';
 import 'session.dart';
 import 'timing.dart';
 import 'value_stream.dart';
@@ -16,17 +16,17 @@ const _finished = RoostException('connection_lost', 'the client ended the connec
 
 /// The reconnect loop: keeps a session with some node while one is needed, with failover and backoff. See "Connecting"
 /// in docs/clients.md.
-final class Link {
-  Link(this._engine);
+final class ConnectionManager {
+  ConnectionManager(this._engine);
 
-  final status = Variable(const Status(Phase.connecting));
-  final isCatchingUp = Variable(true);
+  final status = MutableValueStream(const Status(Phase.connecting));
+  final isCatchingUp = MutableValueStream(true);
   final restores = <Restore>[];
   final Engine _engine;
-  final _allowance = Allowance();
+  final _timeoutExtension = TimeoutExtension();
   var _failures = 0, _abandonedConnects = 0;
   Session? session;
-  Lifetime? _attempt;
+  CancelScope? _attempt;
   Connection? _connection;
 
   /// Completes when the connection attempt is old enough that a network change may abort it.
@@ -38,31 +38,31 @@ final class Link {
 
   Future<void> run() async {
     final nodes = _engine.http.nodes;
-    var turn = random.nextInt(nodes.length);
+    var nodeIndex = random.nextInt(nodes.length);
     while (true) {
       await _engine.until(() => !isReplaced);
       if (!_engine.needsConnection) _report(const Status(Phase.suspended));
       await _engine.until(() => _engine.needsConnection);
       if (status.value.phase != Phase.connecting) _report(const Status(Phase.connecting));
-      final life = _attempt = Lifetime(_engine.life);
-      _grace = attempt(life.sleep(1000));
-      _suspend(life).ignore();
-      await life.supervise(_connect(nodes[turn % nodes.length], life));
-      life.end(_finished);
+      final scope = _attempt = CancelScope(_engine.scope);
+      _grace = succeeds(scope.sleep(1000));
+      _suspend(scope).ignore();
+      await scope.supervise(_connect(nodes[nodeIndex % nodes.length], scope));
+      scope.end(_finished);
       _attempt = _connection = null;
       _engine.signal();
-      _engine.life.check();
-      if (life.reason == _finished) continue;
-      turn++;
-      await _pause(life.reason!);
+      _engine.scope.check();
+      if (scope.reason == _finished) continue;
+      nodeIndex++;
+      await _backOff(scope.reason!);
     }
   }
 
   /// Handles a possible network change: resets the backoff, and probes the open connection. See "When the network
   /// returns" in docs/clients.md.
   void wake() {
-    if (_engine.life.reason != null) return;
-    _failures = _allowance.ms = 0;
+    if (_engine.scope.reason != null) return;
+    _failures = _timeoutExtension.ms = 0;
     _engine.http.wake();
     _connection?.probe();
     final pending = _attempt;
@@ -86,39 +86,41 @@ final class Link {
 
   void reportFailure(RoostException error) => _report(Status(Phase.connecting, error: error));
 
-  Future<void> _suspend(Lifetime life) async {
-    await _engine.until(() => !_engine.needsConnection, life);
-    await session?.leave();
-    life.end(_finished);
+  Future<void> _suspend(CancelScope scope) async {
+    await _engine.until(() => !_engine.needsConnection, scope);
+    await session?.flushAck();
+    scope.end(_finished);
   }
 
-  Future<void> _pause(RoostException error) async {
+  Future<void> _backOff(RoostException error) async {
     if (error.code == 'replaced') {
       if (_abandonedConnects == 0) return _report(const Status(Phase.replaced));
       _abandonedConnects--;
     }
     if (error.code == 'unauthorized') _engine.http.dropToken();
     reportFailure(error);
-    final pause = Lifetime(_engine.life);
-    final over = pause.sleep(backoffMs(_round, error));
+    final pause = CancelScope(_engine.scope);
+    final elapsed = pause.sleep(backoffMs(_round, error));
     _failures++;
-    await Future.any([over, _engine.until(() => _failures == 0 || !_engine.needsConnection, pause)]);
+    await Future.any([elapsed, _engine.until(() => _failures == 0 || !_engine.needsConnection, pause)]);
     pause.end(_finished);
   }
 
-  Future<void> _connect(Uri node, Lifetime life) async {
+  Future<void> _connect(Uri node, CancelScope scope) async {
     final Engine(:cache, :http) = _engine;
     final (meta, inbox, timeoutMs) = (cache.meta, <Json>[], 3000 << min(_round, 3));
     // Send any pending logout of this device first. Sent later, it would end the new login.
-    if (!_engine.isLoggingOut) await _engine.logouts.send(life, http.preferred, _engine.isOwnLogout, isLastTry: true);
-    final token = await http.token(life);
+    if (!_engine.isLoggingOut) {
+      await _engine.logouts.send(scope, http.preferred, _engine.isOwnLogout, isLastAttempt: true);
+    }
+    final token = await http.token(scope);
     final connection = Connection(
-      await life.wait(http.upgrade(node, life), timeoutMs: timeoutMs),
-      life,
-      _allowance,
+      await scope.wait(http.upgrade(node, scope), timeoutMs: timeoutMs),
+      scope,
+      _timeoutExtension,
       onTime: (time) => meta.clockOffset = time - DateTime.now().millisecondsSinceEpoch,
       onPush: (push) {
-        if (push['items'] == null) return _engine.live.pushed(push);
+        if (push['items'] == null) return _engine.ephemeral.handlePush(push);
         inbox.add(push.object('items'));
         _engine.signal();
       },
@@ -127,28 +129,28 @@ final class Link {
     if (connected['user'] != meta.user) {
       throw RoostException('unauthorized', 'the token belongs to ${connected['user']}, not ${meta.user}');
     }
-    _connection = connection..watch();
+    _connection = connection..heartbeat();
     http.prefer(node);
     meta
       ..limits = connected.object('limits')
       ..logoutKey = connected['logout_key'] as String? ?? meta.logoutKey;
     final (after, isResumed) = (meta.after, connected.flag('resumed'));
     final isOnlyTrimmed = connected.integer('cursor') > 0 && !connected.flag('restored');
-    final canSkip = isOnlyTrimmed && cache.rows.values.every((row) => row.keptTo == 0);
+    final canSkip = isOnlyTrimmed && cache.conversations.values.every((conv) => conv.retainedUpTo == 0);
     if (cache.hasNewOwner(connected) || (after != null && !isResumed && !canSkip)) {
-      return Reader(cache, connection).startOver(connected, restores);
+      return Fetcher(cache, connection).fullResync(connected, restores);
     }
     if (after == null || !isResumed || meta.limits['window'] == 0 || connected.integer('tail') - after > _maxBacklog) {
       return cache.write(() => cache.skipAhead(connected));
     }
     await cache.write(() {
-      for (final row in cache.rows.values) {
-        if (row.applied > meta.applied) cache.stale(row.id);
-        row.hasCurrentReads = false;
+      for (final conv in cache.conversations.values) {
+        if (conv.applied > meta.applied) cache.markStale(conv.id);
+        conv.hasFreshReceipts = false;
       }
       meta.advance(after, connected);
     });
-    life.check();
+    scope.check();
     await _serve(node, Session(_engine, connection, inbox, connected, after));
   }
 
@@ -165,7 +167,7 @@ final class Link {
       'logout_key': true,
     });
     try {
-      return await connection.life.wait(response, timeoutMs: timeoutMs);
+      return await connection.scope.wait(response, timeoutMs: timeoutMs);
     } on RoostException catch (error) {
       if (error.code == 'connection_lost') _abandonedConnects++;
       rethrow;
@@ -173,21 +175,21 @@ final class Link {
   }
 
   Future<void> _serve(Uri node, Session started) async {
-    final (connection, stable) = (started.connection, Throttle()..hold(5000));
+    final (connection, stable) = (started.connection, Cooldown()..start(5000));
     session = started;
-    connection.life.onEnd((_) {
+    connection.scope.onEnd((_) {
       session = null;
       isCatchingUp.value = true;
     });
     _report(Status(Phase.online, node: node));
     final tasks = [
-      started.run().then((_) => connection.life.end(_finished)),
+      started.run().then((_) => connection.scope.end(_finished)),
       _engine.outbox.run(started),
-      _engine.live.run(connection),
-      connection.life.retry(() => _engine.sendLogouts(connection.life)),
+      _engine.ephemeral.run(connection),
+      connection.scope.retry(() => _engine.sendLogouts(connection.scope)),
     ];
-    await Future.wait(tasks.map(connection.life.supervise));
-    if (stable.isOpen) _failures = 0;
+    await Future.wait(tasks.map(connection.scope.supervise));
+    if (stable.hasElapsed) _failures = 0;
   }
 
   void _report(Status next) {

@@ -2,11 +2,11 @@ import Foundation
 
 /// Persists and retries the logouts that no node has confirmed, such as those made offline. Each is a file with a logout key, which can
 /// remove its device without a token. See "Logout" in docs/clients.md.
-@RoostActor final class Logouts {
+@RoostActor final class PendingLogouts {
     private let http: HTTP
     private let store: Store
     private let folder: URL
-    private let turns = Lanes()
+    private let flushLock = KeyedMutex()
     private var retries: Task<Void, Never>?
 
     init(http: HTTP, store: Store) {
@@ -44,10 +44,10 @@ import Foundation
 
     /// Tries each pending logout once, except that of the current login. Returns whether all succeeded.
     @discardableResult func flush() async -> Bool {
-        let result = try? await turns.run("") {
+        let result = try? await flushLock.run("") {
             var isComplete = true
-            for one in pending.reversed() where one.key != store.header.logoutKey {
-                if !(await send(one.key, recordedNodes: one.nodes)) { isComplete = false }
+            for logout in pending.reversed() where logout.key != store.header.logoutKey {
+                if !(await send(logout.key, recordedNodes: logout.nodes)) { isComplete = false }
             }
             return isComplete
         }
@@ -56,19 +56,19 @@ import Foundation
 
     /// Sends a logout key, and returns whether a node confirmed the device's removal.
     func send(_ key: String, recordedNodes: [String] = []) async -> Bool {
-        let own = http.nodes.map(\.absoluteString).shuffled()
-        for node in own + recordedNodes.filter({ !own.contains($0) }) where !Task.isCancelled {
+        let configured = http.nodes.map(\.absoluteString).shuffled()
+        for node in configured + recordedNodes.filter({ !configured.contains($0) }) where !Task.isCancelled {
             let response = try? await withTimeout(ms: 4_000) { try await self.http.post("\(node)/v1/logout", token: nil, ["key": key]) }
             // A captive portal also responds with 200, but not with JSON.
             guard let response, response.status == 200, response.json != .null else { continue }
-            forget(key)
+            removeRecord(key)
             return true
         }
         return false
     }
 
     /// Sends a pending logout of this device ID before connecting. Sent later, it would end the new login.
-    func endPredecessor() async {
+    func logOutPreviousLogin() async {
         guard store.header.logoutKey == nil, pending.contains(where: \.isOwn) else { return }
         _ = try? await withTimeout(ms: 5_000) { await self.flush() }
     }
@@ -77,11 +77,11 @@ import Foundation
     func reclaim(on connection: Connection) async throws {
         guard let key = store.header.logoutKey, pending.contains(where: { $0.key == key }) else { return }
         _ = try await connection.retrying("set_push")
-        forget(key)
+        removeRecord(key)
     }
 
-    private func forget(_ key: String) {
-        for one in pending where one.key == key { try? Disk.remove(one.file) }
+    private func removeRecord(_ key: String) {
+        for logout in pending where logout.key == key { try? Disk.remove(logout.file) }
     }
 
     private var pending: [(file: URL, key: String, isOwn: Bool, nodes: [String])] {

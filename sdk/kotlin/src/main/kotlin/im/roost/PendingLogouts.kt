@@ -17,7 +17,7 @@ internal const val LOGOUT_MS = 5_000L
  * Persists and retries the logouts that no node has confirmed, such as those made offline. Each is a file with a logout key, which can remove its
  * device without a token. See "Logout" in docs/clients.md.
  */
-internal class Logouts(parent: File?, private val client: OkHttpClient?) {
+internal class PendingLogouts(parent: File?, private val client: OkHttpClient?) {
     private val folder = parent?.resolve("roost-logouts")
 
     /** The file names of the saved logouts, newest first. */
@@ -27,28 +27,28 @@ internal class Logouts(parent: File?, private val client: OkHttpClient?) {
         val key = meta.logoutKey ?: return
         val logout = json("version" to 1, "key" to key, "user" to meta.user, "device" to meta.device, "nodes" to nodes.map { "$it" })
         unsaved[name] = logout
-        if (unsaved.size > KEPT) unsaved.remove(unsaved.keys.first())
+        if (unsaved.size > MAX_PENDING) unsaved.remove(unsaved.keys.first())
         (folder ?: return).mkdirs()
         try {
             if (read(name) == null) folder.resolve(name).writeSynced("$logout".byteInputStream())
             unsaved.remove(name)
-            (names - name).drop(KEPT - 1).forEach(::remove)
+            (names - name).drop(MAX_PENDING - 1).forEach(::remove)
         } catch (_: IOException) {
             // The logout stays in memory, so this process can still send it.
         }
     }
 
     /**
-     * Sends the logouts that [isChosen] selects, first to [nodes] and then to the nodes recorded with each. Returns whether all were confirmed, and
-     * throws a retryable error if one reached no node. With [isLastTry], a refused logout is dropped.
+     * Sends the logouts that [shouldSend] selects, first to [nodes] and then to the nodes recorded with each. Returns whether all were confirmed, and
+     * throws a retryable error if one reached no node. With [isLastAttempt], a refused logout is dropped.
      */
-    suspend fun send(nodes: List<HttpUrl>, isLastTry: Boolean = false, isChosen: (JSONObject) -> Boolean): Boolean = coroutineScope {
+    suspend fun send(nodes: List<HttpUrl>, isLastAttempt: Boolean = false, shouldSend: (JSONObject) -> Boolean): Boolean = coroutineScope {
         val results = (unsaved.keys + names).mapNotNull { name ->
-            val logout = (unsaved[name] ?: read(name))?.takeIf(isChosen) ?: return@mapNotNull null
+            val logout = (unsaved[name] ?: read(name))?.takeIf(shouldSend) ?: return@mapNotNull null
             val addresses = (nodes.map { "$it" } + logout.texts("nodes")).distinct()
-            async { post(addresses, logout.getString("key"))?.also { if (it || isLastTry) remove(name) } }
+            async { post(addresses, logout.getString("key"))?.also { if (it || isLastAttempt) remove(name) } }
         }.awaitAll()
-        if (null in results) throw lost("no node confirmed an earlier logout")
+        if (null in results) throw connectionLost("no node confirmed an earlier logout")
         false !in results
     }
 
@@ -78,7 +78,7 @@ internal class Logouts(parent: File?, private val client: OkHttpClient?) {
     }
 
     private companion object {
-        const val KEPT = 32
+        const val MAX_PENDING = 32
 
         /** The logouts that exist only in memory, because there is no folder or writing failed. */
         val unsaved: MutableMap<String, JSONObject> = ConcurrentSkipListMap()

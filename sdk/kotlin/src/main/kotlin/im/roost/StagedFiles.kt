@@ -18,7 +18,7 @@ internal fun File.writeSynced(source: InputStream) = outputStream().use { sink -
  * Private copies of the files attached to unsent messages, so that uploads do not depend on the originals. Each copy is named after its upload's
  * `client_id`.
  */
-internal class Copies(store: File?) {
+internal class StagedFiles(store: File?) {
     private val folder by lazy { store?.let { File("$it.files") } ?: File(System.getProperty("java.io.tmpdir"), "roost-${randomId()}") }
 
     fun fileOf(record: JSONObject) = File(folder, record.getString("client_id"))
@@ -30,7 +30,7 @@ internal class Copies(store: File?) {
     }
 
     /** Copies all files or none, and returns their metadata records. [used] is the size of the outbox's other files. Blocks the thread. */
-    fun add(files: List<LocalFile>, used: Long): List<JSONObject> = local {
+    fun add(files: List<LocalFile>, used: Long): List<JSONObject> = onDisk {
         val records = files.map(::record)
         if (used + sizeOf(records) > MAX_TOTAL_BYTES) throw RoostException("outbox_full", "the files in the outbox would exceed 256 MiB")
         // Restrict the folder to its owner.

@@ -9,17 +9,17 @@ import org.json.JSONObject
  * Ephemeral state that is never stored: typing indicators, presence, signals and the partial text of streamed replies. This class also subscribes to
  * profile changes.
  */
-internal class Live(private val engine: Engine) {
+internal class EphemeralState(private val engine: Engine) {
     private class Stream(var text: ByteArray) {
-        val asks = Throttle()
-        var isAsking = false
+        val fetchCooldown = Cooldown()
+        var isFetching = false
     }
 
     val typing = MutableStateFlow<Map<String, Set<String>>>(emptyMap())
     val presence = MutableStateFlow<Map<String, Set<String>>>(emptyMap())
     val watched = MutableStateFlow<Set<String>>(emptySet())
-    private val typists = HashMap<Pair<String, String>, Throttle>()
-    private val ownTyping = HashMap<String, Throttle>()
+    private val typingUsers = HashMap<Pair<String, String>, Cooldown>()
+    private val ownTyping = HashMap<String, Cooldown>()
     private val streams = HashMap<Pair<String, Long>, Stream>()
 
     /** Pushes received while a watch request is in flight. They are applied again afterwards, since the response may be older. */
@@ -33,10 +33,10 @@ internal class Live(private val engine: Engine) {
         }
     }
 
-    fun pushed(push: JSONObject) {
+    fun handlePush(push: JSONObject) {
         if (push.has("presence") || push.has("profile")) pushesDuringWatch?.add(push)
         push.optJSONObject("typing")?.let {
-            typists.getOrPut(it.getString("conversation") to it.getString("user"), ::Throttle).hold(5_000)
+            typingUsers.getOrPut(it.getString("conversation") to it.getString("user"), ::Cooldown).start(5_000)
             publishTyping()
         }
         push.optJSONObject("presence")?.let {
@@ -46,22 +46,22 @@ internal class Live(private val engine: Engine) {
         }
         push.optJSONObject("profile")?.let {
             val user = it.getString("user")
-            engine.cache.write { engine.cache.takeProfiles(listOf(user), json(user to it.getJSONObject("profile"))) }
+            engine.cache.write { engine.cache.mergeProfiles(listOf(user), json(user to it.getJSONObject("profile"))) }
         }
-        push.optJSONObject("signal")?.let { engine.announce(Event.Signaled(Signal.fromJson(it))) }
+        push.optJSONObject("signal")?.let { engine.dispatchEvent(Event.Signaled(Signal.fromJson(it))) }
         push.optJSONObject("piece")?.let { piece ->
             streams[piece.getString("conversation") to piece.getLong("seq")]?.let { append(it, piece.getInt("offset"), piece) }
         }
     }
 
     fun sendTyping(conversation: String) {
-        val connection = engine.link.session?.connection ?: return
-        ownTyping.getOrPut(conversation, ::Throttle).takeIf { it.isOpen }?.hold(3_000) ?: return
+        val connection = engine.connections.session?.connection ?: return
+        ownTyping.getOrPut(conversation, ::Cooldown).takeIf { it.hasElapsed }?.start(3_000) ?: return
         connection.post("typing", json("conversation" to conversation))
     }
 
     fun stopTyping(conversation: String, user: String) {
-        if (typists.remove(conversation to user) != null) publishTyping()
+        if (typingUsers.remove(conversation to user) != null) publishTyping()
     }
 
     /** A streaming message with its text so far. */
@@ -69,20 +69,20 @@ internal class Live(private val engine: Engine) {
         message.copy(body = streams.getOrPut(conversation to message.seq) { Stream(message.bytes) }.text.decodeToString())
 
     fun tick() {
-        if (typists.values.removeAll { it.isOpen }) publishTyping()
-        ownTyping.values.removeAll { it.isOpen }
+        if (typingUsers.values.removeAll { it.hasElapsed }) publishTyping()
+        ownTyping.values.removeAll { it.hasElapsed }
         val shown = engine.views.histories.map { it.timeline.value }
         streams.keys.retainAll { (id, seq) -> shown.any { one -> one.conversation == id && one.messages.any { it.seq == seq && it.streaming } } }
-        val session = engine.link.session ?: return
-        for ((key, stream) in streams.filterValues { it.asks.isOpen && !it.isAsking }) {
+        val session = engine.connections.session ?: return
+        for ((key, stream) in streams.filterValues { it.fetchCooldown.hasElapsed && !it.isFetching }) {
             session.scope.launch {
-                stream.isAsking = true
+                stream.isFetching = true
                 try {
                     append(stream, 0, session.connection.request("partial", json("conversation" to key.first, "seq" to key.second)))
                 } catch (_: RoostException) {
-                    stream.asks.hold(STREAM_QUIET_MS)
+                    stream.fetchCooldown.start(STREAM_QUIET_MS)
                 } finally {
-                    stream.isAsking = false
+                    stream.isFetching = false
                 }
             }
         }
@@ -95,15 +95,15 @@ internal class Live(private val engine: Engine) {
 
     private fun append(stream: Stream, offset: Int, piece: JSONObject) {
         val bytes = piece.getString("body").toByteArray()
-        val known = stream.text.size - offset
-        stream.asks.hold(if (known < 0) 0 else STREAM_QUIET_MS)
-        if (known !in bytes.indices) return
-        stream.text += bytes.copyOfRange(known, bytes.size)
+        val overlap = stream.text.size - offset
+        stream.fetchCooldown.start(if (overlap < 0) 0 else STREAM_QUIET_MS)
+        if (overlap !in bytes.indices) return
+        stream.text += bytes.copyOfRange(overlap, bytes.size)
         for (history in engine.views.histories) history.update(streams.keys.mapTo(HashSet()) { it.first })
     }
 
     private fun publishTyping() {
-        typing.value = typists.keys.groupBy({ it.first }, { it.second }).mapValues { it.value.toSet() }
+        typing.value = typingUsers.keys.groupBy({ it.first }, { it.second }).mapValues { it.value.toSet() }
     }
 
     private suspend fun watch(connection: Connection, users: Set<String>) {
@@ -111,13 +111,13 @@ internal class Live(private val engine: Engine) {
         val devices = HashMap<String, Set<String>>()
         val found = JSONObject()
         try {
-            // An empty list ends the earlier watches.
-            for (some in listOf(emptyList<String>()) + users.chunked(AT_A_TIME)) {
-                val online = connection.request("presence", json("users" to some))
-                val named = connection.request("profiles", json("users" to some, "watch" to true))
-                for (user in some) {
+            // An empty list cancels the previous subscriptions.
+            for (batch in listOf(emptyList<String>()) + users.chunked(BATCH_SIZE)) {
+                val online = connection.request("presence", json("users" to batch))
+                val fetchedProfiles = connection.request("profiles", json("users" to batch, "watch" to true))
+                for (user in batch) {
                     devices[user] = online.objects(user).map { it.getString("device") }.toSet()
-                    found.put(user, named.optJSONObject(user))
+                    found.put(user, fetchedProfiles.optJSONObject(user))
                 }
             }
         } finally {
@@ -125,11 +125,11 @@ internal class Live(private val engine: Engine) {
         }
         presence.value = devices
         with(engine.cache) {
-            profiles.keys.retainAll(users + rows.values.flatMap { it.people })
+            profiles.keys.retainAll(users + conversations.values.flatMap { it.displayedUsers })
             haveProfilesChanged = true
-            write { takeProfiles(users, found) }
+            write { mergeProfiles(users, found) }
         }
-        pushes.forEach(::pushed)
+        pushes.forEach(::handlePush)
     }
 
     private companion object {

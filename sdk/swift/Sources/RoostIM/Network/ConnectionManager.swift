@@ -4,17 +4,17 @@ import Foundation
 import FoundationNetworking
 #endif
 
-@RoostActor protocol LinkDelegate: AnyObject, Sendable {
+@RoostActor protocol ConnectionManagerDelegate: AnyObject, Sendable {
     func willConnect() async
-    /// Runs a session on a new connection. `hello` is the response to `connect`. Returning causes an immediate reconnect.
-    func serve(_ connection: Connection, hello: JSON) async throws
+    /// Runs a session on a new connection. `connected` is the response to `connect`. Returning causes an immediate reconnect.
+    func serve(_ connection: Connection, connected: JSON) async throws
 }
 
 /// The reconnect loop: keeps one connection to some node, with failover and backoff. See "Connecting" in docs/clients.md.
-@RoostActor final class Link {
+@RoostActor final class ConnectionManager {
     static let maxBacklog = 1_000
 
-    weak var delegate: (any LinkDelegate)?
+    weak var delegate: (any ConnectionManagerDelegate)?
     var lastError: RoostError?
     /// Whether the store has caught up, and its list has been current, on this connection.
     var isCurrent = false
@@ -30,11 +30,11 @@ import FoundationNetworking
     private var index: Int
     private var failures = 0
     /// How many `connect`s of this device may still arrive late, and replace the connection.
-    private var abandoned = 0
+    private var abandonedConnects = 0
     /// The age of the pending attempt, and whether it began on an earlier network.
     private var attemptMs: Int?
     private var isAttemptOutdated = false
-    private var allowanceMs = 0
+    private var timeoutExtensionMs = 0
 
     init(nodes: [URL], tokens: Tokens, store: Store, options: Roost.Options) {
         self.nodes = nodes
@@ -69,13 +69,13 @@ import FoundationNetworking
 
     /// Handles a possible network change: resets the backoff, and probes the open connection.
     func wake() {
-        (failures, allowanceMs, isReplaced) = (0, 0, false)
+        (failures, timeoutExtensionMs, isReplaced) = (0, 0, false)
         isAttemptOutdated = true
         guard attemptMs == nil else { return }
         if let connection, connection.ended == nil { connection.probe() } else { stop() }
     }
 
-    func expectLateConnect() { abandoned = min(abandoned + 1, 16) }
+    func expectLateConnect() { abandonedConnects = min(abandonedConnects + 1, 16) }
 
     func tick(hasBacklog: Bool) {
         attemptMs? += tickMs
@@ -84,8 +84,8 @@ import FoundationNetworking
             stop()
             tokens.abandonPending()
         }
-        if !hasBacklog, online?.mayDropAllowance == true { allowanceMs = 0 }
-        connection?.allowanceMs = allowanceMs
+        if !hasBacklog, online?.canResetExtension == true { timeoutExtensionMs = 0 }
+        connection?.timeoutExtensionMs = timeoutExtensionMs
         connection?.tick()
     }
 
@@ -99,21 +99,21 @@ import FoundationNetworking
     }
 
     private func run() async {
-        var repeats = 0
+        var reconnects = 0
         while !Task.isCancelled {
             do {
                 try await attempt()
-                repeats = isReady ? 0 : repeats + 1
-                if repeats > 2 { try await sleep(ms: backoffMs(repeats)) }
+                reconnects = isReady ? 0 : reconnects + 1
+                if reconnects > 2 { try await sleep(ms: backoffMs(reconnects)) }
             } catch {
                 guard !Task.isCancelled else { return }
                 let error = RoostError(error, otherwise: .connectionLost)
                 (lastError, attemptMs) = (error, nil)
                 store.monitor.signal()
                 if error.code == .replaced {
-                    isReplaced = abandoned == 0
+                    isReplaced = abandonedConnects == 0
                     if isReplaced { return stop() }
-                    abandoned -= 1
+                    abandonedConnects -= 1
                 }
                 index = (index + 1) % nodes.count
                 failures += 1
@@ -132,18 +132,18 @@ import FoundationNetworking
         let request = connection.start("connect", connectFields(token: token))
         do {
             let timeout = 3_000 << min(failures / nodes.count, 3)
-            let hello = try await withTimeout(ms: timeout, code: .connectionLost) { try await request.value() }
+            let connected = try await withTimeout(ms: timeout, code: .connectionLost) { try await request.value() }
             try connection.check()
             attemptMs = nil
-            guard store.user.isSame(as: hello.get("user")) else {
+            guard store.user.isSame(as: connected.get("user")) else {
                 throw RoostError(.unauthorized, "the token is not that of \(store.user)")
             }
-            try await delegate?.serve(connection, hello: hello)
+            try await delegate?.serve(connection, connected: connected)
             connection.end(RoostError(.connectionLost, "the client reconnects"))
         } catch {
             connection.end(error)
             if connection.hasSent, !connection.hasReceived { expectLateConnect() }
-            if connection.hasTimedOut { allowanceMs = [6_000, 40_000].first { $0 > allowanceMs } ?? 400_000 }
+            if connection.hasTimedOut { timeoutExtensionMs = [6_000, 40_000].first { $0 > timeoutExtensionMs } ?? 400_000 }
             if connection.ageMs >= 5_000 { failures = 0 }
             if connection.ended?.code == .unauthorized { tokens.reject(token) }
             throw connection.ended ?? error
