@@ -33,27 +33,27 @@ def p99_ms(cluster: Cluster, number: int, mib: int) -> tuple[float, float]:
     add(cluster, mib)
     os.sync()
     time.sleep(3)
-    ends = time.monotonic() + 15
-    usual = live_p99_ms(cluster, 12 * number, lambda: time.monotonic() < ends)
+    deadline = time.monotonic() + 15
+    baseline = live_p99_ms(cluster, 12 * number, lambda: time.monotonic() < deadline)
     node.run("files", "store", "after=0s")
     with ThreadPoolExecutor(1) as pool:
         moved = pool.submit(until, "files move", lambda: not status(node)["disk_bytes"])
-        return usual, live_p99_ms(cluster, 12 * number + 6, lambda: not moved.done())
+        return baseline, live_p99_ms(cluster, 12 * number + 6, lambda: not moved.done())
 
 
 def join_s(cluster: Cluster) -> float:
     """The seconds that a new node takes to become a voter. It is removed afterwards."""
-    first, began = cluster.nodes[0], time.monotonic()
+    first, started = cluster.nodes[0], time.monotonic()
     new = Node(first.binary, cluster.folder / f"new-{time.time_ns()}")
     new.start("join", first.run("node", "invite").split("roost join ")[1].split()[0])
     until("it votes", lambda: sum(it["voter"] for it in members(first)) == 4)
-    took = time.monotonic() - began
+    elapsed = time.monotonic() - started
     first.api.call(
         "DELETE",
         f"/v1/cluster/nodes/{max(map(int, first.api.call('GET', '/v1/cluster')['nodes']))}",
     )
     new.kill()
-    return took
+    return elapsed
 
 
 def mib_per_s(*request: str) -> float:
@@ -80,19 +80,21 @@ def measure(cluster: Cluster, bucket: Seaweed, mib: int) -> None:
     bucket.rclone("copyto", large, ":s3:chat/large")
     send(node, file := upload(node, large.read_bytes()))
     wait_moved(cluster)
-    through = (f"http://{node.address}/v1/files/{file}", "--oauth2-bearer", cluster.token)
+    via_node = (f"http://{node.address}/v1/files/{file}", "--oauth2-bearer", cluster.token)
     direct = f"http://{bucket.address}/chat/large"
     rates = alternate(
-        5, {"Roost": lambda: mib_per_s(*through), "direct": lambda: mib_per_s(direct)}
+        5, {"Roost": lambda: mib_per_s(*via_node), "direct": lambda: mib_per_s(direct)}
     )
     ratio = compare("Download, MiB/s", rates, "direct")["Roost"]
-    usual, moving = map(median, zip(*(p99_ms(cluster, n, mib // 3) for n in range(3)), strict=True))
+    baseline, moving = map(
+        median, zip(*(p99_ms(cluster, n, mib // 3) for n in range(3)), strict=True)
+    )
     stored = f"{share:.2%} of the moved bytes"
-    latency = f"{moving:.1f} ms, usually {usual:.1f} ms"
+    latency = f"{moving:.1f} ms, usually {baseline:.1f} ms"
     join = f"{joins[1]:.1f} s, with a tenth {joins[0]:.1f} s"
     verdict("on disk, with the messages", stored, "under 1%", met=share < 0.01)
     verdict("download", f"{ratio:.2f} of direct", "at least 0.5", met=ratio >= 0.5)
-    verdict("live p99", latency, "at most 1.5 times", met=moving <= 1.5 * usual)
+    verdict("live p99", latency, "at most 1.5 times", met=moving <= 1.5 * baseline)
     verdict("join", join, "at most 1.3 times", met=joins[1] <= 1.3 * joins[0])
 
 

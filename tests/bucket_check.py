@@ -17,7 +17,7 @@ from pathlib import Path
 from random import SystemRandom
 from unittest.mock import patch
 
-from buckets.files import MIB, refused, send, status, upload, wait_moved
+from buckets.files import MIB, assert_fails, send, status, upload, wait_moved
 from buckets.seaweed import Seaweed
 from launcher import HOST, Server, free_port, suspend
 from search.nodes import Cluster, Node, until
@@ -60,7 +60,7 @@ class Check:
         for node in nodes:
             status(node)
             for file, (digest, _) in self.files.items():
-                code, body = node.api.once("GET", f"/v1/files/{file}")
+                code, body = node.api.request_once("GET", f"/v1/files/{file}")
                 assert (code, sha256(body).digest()) == (200, digest), (file, body[:200])
 
     def recall(self, node: Node, files: list[str]) -> None:
@@ -68,7 +68,7 @@ class Check:
         for file in files:
             node.api.act("ann", "recall", client_id=f"r{file}", **self.files[file][1])
 
-    def warns(self, code: str) -> bool:
+    def has_warning(self, code: str) -> bool:
         """Whether the first node has a warning."""
         return code in json.dumps(self.node.api.call("GET", "/v1/cluster"))
 
@@ -78,7 +78,7 @@ class Check:
         with patch.dict(os.environ, variables):
             self.cluster.start()
 
-    def wrong_settings(self) -> None:
+    def invalid_settings(self) -> None:
         """Invalid settings are rejected with an error that names the node and the cause."""
         self.add(MARKED)
         for name, value, cause in [
@@ -88,14 +88,14 @@ class Check:
             ("AWS_ENDPOINT", f"http://{HOST}:{free_port()}", "refused"),
         ]:
             self.restart(**{name: value})
-            refused(self.node, STORE, "node 3", cause)
+            assert_fails(self.node, STORE, "node 3", cause)
         self.cluster.nodes[2].stop()
-        refused(self.node, STORE, "node 3 does not respond")
+        assert_fails(self.node, STORE, "node 3 does not respond")
         self.cluster.start()
-        refused(self.node, "files store to=s3://missing", "the bucket does not exist")
+        assert_fails(self.node, "files store to=s3://missing", "the bucket does not exist")
         assert (status(self.node)["to"], self.bucket.objects()) == ("disk", [])
 
-    def a_node_that_cannot_read(self) -> None:
+    def node_without_read_access(self) -> None:
         """Local copies stay until all nodes can read the bucket, and if the object has vanished."""
         self.node.run(*STORE.split(), "encrypt=yes")
         self.restart(AWS_ACCESS_KEY_ID="unknown")
@@ -169,7 +169,7 @@ class Check:
         assert self.node.api.metric("roost_files_bucket_bytes") == sent + len(MARKED)
         assert " 0 missing or corrupt, 0 orphans" in self.node.run("files", "check", "--read")
         if sent > DISK_MIB * MIB:
-            refused(
+            assert_fails(
                 self.node,
                 "files store to=disk",
                 str(sent + len(MARKED) + 4_096 * len(self.files)),
@@ -189,42 +189,42 @@ class Check:
             assert {it.result()[:2] for it in waiting} == {(503, "5")}
         self.bucket.kill()
         assert self.get(moved)[:2] == (503, "5")
-        until("an alert", lambda: self.warns("file_bucket_failing"))
+        until("an alert", lambda: self.has_warning("file_bucket_failing"))
         assert self.node.api.metric('roost_outbound_failing{caller="file_bucket",name=""}') == 1
         self.bucket.start()
         wait_moved(self.cluster)
-        until("it ends", lambda: not self.warns("file_bucket_failing"))
+        until("it ends", lambda: not self.has_warning("file_bucket_failing"))
 
-    def damage(self) -> None:
+    def corruption(self) -> None:
         """A missing or corrupt object gives an error, and the check names it."""
         file = self.add(content := os.urandom(2 * MIB + 9))
         wait_moved(self.cluster)
-        across = f"bytes={MIB + 5}-{2 * MIB + 3}"
-        assert self.get(file, Range=across) == (206, None, content[MIB + 5 : 2 * MIB + 4])
+        byte_range = f"bytes={MIB + 5}-{2 * MIB + 3}"
+        assert self.get(file, Range=byte_range) == (206, None, content[MIB + 5 : 2 * MIB + 4])
         first, second, _ = (name for name in self.bucket.objects() if file in name)
         saved, orphan = self.download(second), second.replace(file, "f" * 32)
         self.bucket.rclone("copyto", "--ignore-times", self.download(first), f":s3:chat/{second}")
-        refused(self.node, "files check --read", f"corrupt: s3://chat/{second}")
-        assert self.get(file, Range=across)[0] == 500
-        assert self.warns("file_objects_lost")
+        assert_fails(self.node, "files check --read", f"corrupt: s3://chat/{second}")
+        assert self.get(file, Range=byte_range)[0] == 500
+        assert self.has_warning("file_objects_lost")
         self.bucket.rclone("moveto", f":s3:chat/{second}", f":s3:chat/{orphan}")
-        refused(self.cluster.nodes[1], "files check", second, f"orphan: s3://chat/{orphan}")
+        assert_fails(self.cluster.nodes[1], "files check", second, f"orphan: s3://chat/{orphan}")
         self.bucket.rclone("deletefile", f":s3:chat/{orphan}")
         (huge := self.cluster.folder / "huge").write_bytes(bytes(9 * MIB))
         self.bucket.rclone("copyto", huge, f":s3:chat/{second}")
-        refused(self.cluster.nodes[2], "files check", second)
+        assert_fails(self.cluster.nodes[2], "files check", second)
         self.bucket.rclone("copyto", saved, f":s3:chat/{second}")
-        until("it is back", lambda: not self.warns("file_objects_lost"))
+        until("it is back", lambda: not self.has_warning("file_objects_lost"))
 
     def restores(self) -> None:
         """Restored clusters have every file, and delete none of this one's objects."""
         backup, objects = self.cluster.folder / "backup", self.bucket.objects()
-        refused(self.node, "backup s3://chat/saved", "plaintext", "--encrypt")
+        assert_fails(self.node, "backup s3://chat/saved", "plaintext", "--encrypt")
         self.node.run("backup", backup)
         assert not any(MARKER in part.read_bytes() for part in backup.glob("files-*/*"))
         if self.options.mib > DISK_MIB:
             small = Node(self.node.binary, self.cluster.folder / "small")
-            refused(small, f"restore {backup} --max-disk={DISK_MIB}MiB", "--files-to")
+            assert_fails(small, f"restore {backup} --max-disk={DISK_MIB}MiB", "--files-to")
         for flags in ([], ["--files-to=s3://chat/files"]):
             with Cluster(
                 self.node.binary, self.cluster.folder / f"new{len(flags)}", 1
@@ -245,7 +245,7 @@ class Check:
             ),
         )
 
-    def another_bucket(self) -> None:
+    def bucket_migration(self) -> None:
         """A move to another prefix survives a leader failure, and a backup repairs an object."""
         self.node.run("files", "store", "to=s3://chat/moved")
         self.cluster.nodes[self.cluster.leader(self.cluster.token)].kill()
@@ -305,19 +305,19 @@ def main() -> None:
         it = Check(cluster, Seaweed(Path(folder, "bucket")), options)
         cluster.bootstrap()
         for step in (
-            it.wrong_settings,
-            it.a_node_that_cannot_read,
+            it.invalid_settings,
+            it.node_without_read_access,
             it.uploads,
             it.outage,
-            it.damage,
+            it.corruption,
             it.restores,
-            it.another_bucket,
+            it.bucket_migration,
             it.return_to_disk,
             it.deletions,
         ):
-            began = time.monotonic()
+            started = time.monotonic()
             step()
-            print(f"ok in {time.monotonic() - began:.0f} s: {step.__doc__}", flush=True)
+            print(f"ok in {time.monotonic() - started:.0f} s: {step.__doc__}", flush=True)
         it.bucket.kill()
 
 

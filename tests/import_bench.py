@@ -1,7 +1,7 @@
 """Measures `roost import` on three nodes against its targets.
 
-- CPU: the nodes' time for each message, beside that of a backend's sends over HTTP.
-- Latency: the p99 of live sends while messages are loaded, beside that before.
+- CPU: the nodes' time for each message, compared with that of a backend's sends over HTTP.
+- Latency: the p99 of live sends while messages are loaded, compared with the p99 before.
 - Memory: the tool's peak, also for a larger input that comes through a pipe.
 """
 
@@ -38,15 +38,15 @@ def history(options: argparse.Namespace, messages: int) -> Iterator[Json]:
     """Interleaved groups, with the newest message first. Every twentieth is a reply."""
     rooms = options.conversations
     for n in reversed(range(messages)):
-        room, place = n % rooms, n // rooms
+        room, position = n % rooms, n // rooms
         yield {
             "message": {
                 "conversation": room,
                 "id": n + 1,
-                "sender": f"u{room + place % 10}",
+                "sender": f"u{room + position % 10}",
                 "at_ms": 1_500_000_000_000 + n,
                 "body": body(n),
-                "reply_to": n + 1 - rooms if place % 20 == 19 else None,
+                "reply_to": n + 1 - rooms if position % 20 == 19 else None,
             }
         }
     for room in range(rooms):
@@ -84,16 +84,16 @@ def sender(cluster: Cluster, name: int) -> Callable[[int], object]:
     )
 
 
-def live_p99_ms(cluster: Cluster, name: int, goes_on: Callable[[], bool]) -> float:
+def live_p99_ms(cluster: Cluster, name: int, should_continue: Callable[[], bool]) -> float:
     """The p99 latency at a fixed send rate, measured from each send's scheduled start."""
 
-    def run(lane: int) -> list[float]:
-        send, times = sender(cluster, name + lane), []
-        for due in itertools.count(time.monotonic() + lane / LIVE_PER_S, 6 / LIVE_PER_S):
+    def run(worker: int) -> list[float]:
+        send, times = sender(cluster, name + worker), []
+        for due in itertools.count(time.monotonic() + worker / LIVE_PER_S, 6 / LIVE_PER_S):
             time.sleep(max(0, due - time.monotonic()))
             send(round(due * 1_000))
             times.append(time.monotonic() - due)
-            if not goes_on():
+            if not should_continue():
                 break
         return times
 
@@ -105,7 +105,7 @@ def load(
     cluster: Cluster,
     lines: Iterator[Json],
     *flags: str,
-    beside: Callable[[Callable[[], bool]], object] | None = None,
+    concurrently: Callable[[Callable[[], bool]], object] | None = None,
 ) -> float:
     """Imports lines, and returns the tool's peak memory in MiB."""
     node = cluster.nodes[0]
@@ -119,12 +119,12 @@ def load(
         tool.stdin.writelines(json.dumps(line) + "\n" for line in lines)
         tool.stdin.close()
         assert tool.stdout.readline().startswith("read "), "the input was refused"
-        began, ended = time.monotonic(), pool.submit(os.wait4, tool.pid, 0)
-        if beside:
-            beside(lambda: not ended.done())
+        started, ended = time.monotonic(), pool.submit(os.wait4, tool.pid, 0)
+        if concurrently:
+            concurrently(lambda: not ended.done())
         _, tool.returncode, usage = ended.result()
     assert tool.returncode == 0, "the import failed"
-    print(f"loaded in {time.monotonic() - began:.1f} s", *flags, flush=True)
+    print(f"loaded in {time.monotonic() - started:.1f} s", *flags, flush=True)
     return usage.ru_maxrss / 1_024
 
 
@@ -140,15 +140,16 @@ def main() -> None:
     parser.add_argument("--times", type=int, default=10, help="the larger input's size; 0 for none")
     parser.add_argument("--rate", type=int, help="by default the tool's")
     options = parser.parse_args()
-    count, each = options.messages, options.sends // BACKEND_CONNECTIONS
+    count, sends_per_connection = options.messages, options.sends // BACKEND_CONNECTIONS
     flags = [] if options.rate is None else [f"--rate={options.rate}"]
 
     with new_cluster(options.binary) as cluster, ThreadPoolExecutor(BACKEND_CONNECTIONS) as pool:
         senders = [sender(cluster, name) for name in range(BACKEND_CONNECTIONS)]
         spent = cluster_cpu_s(
-            cluster, lambda: list(pool.map(lambda it: all(map(it, range(each))), senders))
+            cluster,
+            lambda: list(pool.map(lambda it: all(map(it, range(sends_per_connection))), senders)),
         )
-        send_us = spent / (each * BACKEND_CONNECTIONS) * 1e6
+        send_us = spent / (sends_per_connection * BACKEND_CONNECTIONS) * 1e6
     with new_cluster(options.binary) as cluster:
         import_us = (
             cluster_cpu_s(cluster, lambda: load(cluster, history(options, count), *flags))
@@ -156,13 +157,13 @@ def main() -> None:
             * 1e6
         )
     with new_cluster(options.binary) as cluster:
-        ends = time.monotonic() + options.seconds
-        p99 = [live_p99_ms(cluster, 0, lambda: time.monotonic() < ends)]
+        deadline = time.monotonic() + options.seconds
+        p99 = [live_p99_ms(cluster, 0, lambda: time.monotonic() < deadline)]
 
-        def live(goes_on: Callable[[], bool]) -> None:
-            p99.append(live_p99_ms(cluster, 6, goes_on))
+        def live(should_continue: Callable[[], bool]) -> None:
+            p99.append(live_p99_ms(cluster, 6, should_continue))
 
-        peaks = {count: load(cluster, history(options, count), *flags, beside=live)}
+        peaks = {count: load(cluster, history(options, count), *flags, concurrently=live)}
     if larger := count * options.times:
         with new_cluster(options.binary) as cluster:
             peaks[larger] = load(cluster, history(options, larger), "--rate=0")

@@ -23,7 +23,7 @@ from search.nodes import Cluster, Node
 
 TESTS = Path(__file__).resolve().parent
 #: How long the tool may take to read its input, in seconds.
-READING_S = 1_800
+READ_TIMEOUT_S = 1_800
 
 
 def import_with_kills(cluster: Cluster, kills: int, rate: int, *arguments: str | Path) -> None:
@@ -42,7 +42,7 @@ def import_with_kills(cluster: Cluster, kills: int, rate: int, *arguments: str |
             return int(node.api.call("GET", "/v1/cluster")["counts"]["messages"])
 
         before = stored()
-        until("more messages are imported", lambda: stored() > before, READING_S)
+        until("more messages are imported", lambda: stored() > before, READ_TIMEOUT_S)
 
     for _ in range(kills):
         command = [first.binary, "import", *arguments, f"--rate={rate}", f"--data={first.data}"]
@@ -58,7 +58,7 @@ def import_with_kills(cluster: Cluster, kills: int, rate: int, *arguments: str |
     print(first.run("import", *arguments), end="", flush=True)
 
 
-def lists_of(rooms: list[Room]) -> dict[int, list[Room]]:
+def rooms_by_user(rooms: list[Room]) -> dict[int, list[Room]]:
     """Each user's rooms, by activity."""
     lists = defaultdict(list)
     for room in sorted(rooms, key=lambda room: -room.messages[-1].sent_at_ms):
@@ -75,14 +75,16 @@ def compare(cluster: Cluster, rooms: list[Room], ids: dict[int, str]) -> None:
             for it in cluster.nodes[room.id % 3].api.history(ids[room.id], None)
         ]
         assert found == room.messages, f"room {room.id} differs"
-    for user, own in lists_of(rooms).items():
+    for user, user_rooms in rooms_by_user(rooms).items():
         path = f"/v1/users/{user}/conversations?order=activity&limit=500"
         page = cluster.nodes[user % 3].api.call("GET", path)
         listed = [(it["id"], it["unread"]) for it in page["conversations"]]
-        assert listed == [(ids[room.id], room.unread(user)) for room in own], f"{user}: {listed}"
+        assert listed == [(ids[room.id], room.unread(user)) for room in user_rooms], (
+            f"{user}: {listed}"
+        )
 
 
-def use(node: Node, room: Room, conversation: str) -> None:
+def exercise_message(node: Node, room: Room, conversation: str) -> None:
     """Searches, answers and recalls an imported message."""
     message = max(room.messages, key=lambda it: len(it.body))
     user, seq = str(message.sender_id), room.messages.index(message) + 1
@@ -93,11 +95,11 @@ def use(node: Node, room: Room, conversation: str) -> None:
         hits = node.api.call("POST", "/v1/search", query)["hits"]
         return seq in [hit["message"]["seq"] for hit in hits]
 
-    until(f"{word} is found", is_found, READING_S)
-    place = {"conversation": conversation}
-    sent = node.api.act(user, "send", **place, client_id="a", body="ok", reply_to=seq, thread=seq)
+    until(f"{word} is found", is_found, READ_TIMEOUT_S)
+    target = {"conversation": conversation}
+    sent = node.api.act(user, "send", **target, client_id="a", body="ok", reply_to=seq, thread=seq)
     assert sent["seq"] == len(room.messages) + 1
-    node.api.act(user, "recall", **place, client_id="b", seq=seq)
+    node.api.act(user, "recall", **target, client_id="b", seq=seq)
     assert not is_found()
 
 
@@ -107,9 +109,11 @@ def slack(node: Node, path: Path) -> None:
     with zipfile.ZipFile(path) as archive:
         for channel in json.loads(archive.read("channels.json")):
             days = [name for name in archive.namelist() if name.startswith(channel["name"] + "/2")]
-            due = sorted(entry["ts"] for day in days for entry in json.loads(archive.read(day)))
+            expected = sorted(
+                entry["ts"] for day in days for entry in json.loads(archive.read(day))
+            )
             (it,) = node.api.call("GET", f"/v1/conversations?key={channel['id']}")["conversations"]
-            assert [one["client_id"] for one in node.api.history(it["id"], None)] == due
+            assert [one["client_id"] for one in node.api.history(it["id"], None)] == expected
             # Slack lists nobody in an archived channel, which gets its creator.
             assert it["member_count"] == max(1, len(channel["members"]))
 
@@ -118,7 +122,7 @@ def migrate(
     cluster: Cluster, rooms: list[Room], options: argparse.Namespace, stack: ExitStack
 ) -> None:
     """Follows docs/import.md from the first check to the cutover."""
-    folder, node, lists = cluster.folder, cluster.nodes[0], lists_of(rooms)
+    folder, node, lists = cluster.folder, cluster.nodes[0], rooms_by_user(rooms)
     old, history, total = (
         OldSystem(folder, stack),
         folder / "history.jsonl",
@@ -164,7 +168,7 @@ def migrate(
     node.run("import", history, "--verify")
     print(f"0 differences in {total} messages and {len(lists)} lists, after {options.kills} kills")
     for room in rooms[0], rooms[-1]:
-        use(node, room, ids[room.id])
+        exercise_message(node, room, ids[room.id])
 
 
 def main() -> None:

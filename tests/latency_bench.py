@@ -39,7 +39,7 @@ class Device:
     """A user's connection, with any number of requests in flight."""
 
     def __init__(self, socket: ClientConnection) -> None:
-        self.socket, self.friend = socket, f"friend{next(NUMBERS)}"
+        self.socket, self.recipient = socket, f"friend{next(NUMBERS)}"
         self.waiting: dict[int, asyncio.Future[str]] = {}
         self.reading = asyncio.create_task(self._read())
 
@@ -52,7 +52,7 @@ class Device:
         for waiting in self.waiting.values():
             waiting.set_result("closed")
 
-    async def ask(self, operation: str, **fields: object) -> str:
+    async def request(self, operation: str, **fields: object) -> str:
         """Returns the response's error code, or ""."""
         number = next(NUMBERS)
         response = self.waiting[number] = asyncio.Future()
@@ -61,14 +61,16 @@ class Device:
 
     async def send(self, size: int = 200) -> str:
         """Sends a direct message."""
-        return await self.ask("send", to=self.friend, client_id=str(next(NUMBERS)), body="x" * size)
+        return await self.request(
+            "send", to=self.recipient, client_id=str(next(NUMBERS)), body="x" * size
+        )
 
 
 async def device(node: Node, keys: Path) -> Device:
     """Connects a new user, who has one conversation."""
     token = node.token(f"user{next(NUMBERS)}", "--keys", str(keys))
     user = Device(await connect(f"ws://{node.address}/v1/ws", proxy=None, ping_interval=None))
-    error = await user.ask("connect", token=token, device={"id": "d", "kind": "app"}, window=0)
+    error = await user.request("connect", token=token, device={"id": "d", "kind": "app"}, window=0)
     assert not (error := error or await user.send()), error
     return user
 
@@ -90,13 +92,13 @@ async def backend(node: Node, token: str) -> Send:
     return send
 
 
-class Tally:
+class Stats:
     """The latencies of successful sends, and the error codes of failed ones."""
 
     def __init__(self) -> None:
         self.times: list[float] = []
         self.errors: Counter[str] = Counter()
-        self.began = self.ended = monotonic()
+        self.started = self.ended = monotonic()
 
     async def time(self, send: Send, due: float) -> None:
         """Times a send from its scheduled start."""
@@ -114,30 +116,30 @@ class Tally:
             f"{ms:.1f}" + (f" ({ms / 1_000 / floor_s:.2f})" if floor_s else "")
             for ms in (percentile_ms(self.times, 50), percentile_ms(self.times, 99))
         ]
-        rate = f"{len(self.times) / (self.ended - self.began):.0f}"
+        rate = f"{len(self.times) / (self.ended - self.started):.0f}"
         table_row(name, *cells, rate, str(dict(self.errors) or ""))
 
 
-async def open_loop(send: Send, seconds: float) -> Tally:
+async def open_loop(send: Send, seconds: float) -> Stats:
     """Sends at random times, whether or not earlier sends were answered."""
-    tally, due, sends = Tally(), monotonic(), []
-    while (due := due + random.expovariate(RATE)) < tally.began + seconds:
+    stats, due, sends = Stats(), monotonic(), []
+    while (due := due + random.expovariate(RATE)) < stats.started + seconds:
         await asyncio.sleep(due - monotonic())
-        sends.append(asyncio.create_task(tally.time(send, due)))
+        sends.append(asyncio.create_task(stats.time(send, due)))
     await asyncio.gather(*sends)
-    return tally
+    return stats
 
 
-async def closed_loop(sends: Sequence[Send], seconds: float) -> Tally:
+async def closed_loop(sends: Sequence[Send], seconds: float) -> Stats:
     """Keeps one of each send in flight."""
-    tally = Tally()
+    stats = Stats()
 
-    async def repeat(send: Send) -> None:
-        while monotonic() < tally.began + seconds:
-            await tally.time(send, monotonic())
+    async def send_loop(send: Send) -> None:
+        while monotonic() < stats.started + seconds:
+            await stats.time(send, monotonic())
 
-    await asyncio.gather(*map(repeat, sends))
-    return tally
+    await asyncio.gather(*map(send_loop, sends))
+    return stats
 
 
 async def measure(cluster: Cluster[Node], rtt_s: float, sync_s: float, seconds: float) -> None:
@@ -147,24 +149,28 @@ async def measure(cluster: Cluster[Node], rtt_s: float, sync_s: float, seconds: 
     leader = cluster.leader(admin)
     nodes = cluster.nodes[leader:] + cluster.nodes[:leader]
     users = [await device(node, cluster.keys) for node in nodes]
-    near, far = rtt_s + sync_s, 2 * rtt_s + sync_s
+    leader_floor, follower_floor = rtt_s + sync_s, 2 * rtt_s + sync_s
     table_header("Sends", "Median, ms (floors)", "p99", "Per second", "Errors")
-    (await closed_loop([users[0].send], seconds)).show("Alone, at the leader", near)
+    (await closed_loop([users[0].send], seconds)).show("Alone, at the leader", leader_floor)
     busy = await asyncio.gather(*(open_loop(user.send, seconds) for user in users))
-    busy[0].show("Light traffic, at the leader", near)
-    busy[1].show("Light traffic, at a follower", far)
+    busy[0].show("Light traffic, at the leader", leader_floor)
+    busy[1].show("Light traffic, at a follower", follower_floor)
 
-    async def beside(name: str, flood: Sequence[Send]) -> None:
-        tallies = open_loop(users[1].send, seconds), closed_loop(flood, seconds)
-        quiet, heavy = await asyncio.gather(*tallies)
-        quiet.show(f"Beside {name}", far)
-        heavy.show("That load", far)
+    async def measure_under_load(name: str, flood: Sequence[Send]) -> None:
+        loads = open_loop(users[1].send, seconds), closed_loop(flood, seconds)
+        quiet, heavy = await asyncio.gather(*loads)
+        quiet.show(f"Beside {name}", follower_floor)
+        heavy.show("That load", follower_floor)
 
-    crowd = [await device(nodes[1], cluster.keys) for _ in range(8)]
-    await beside(f"{IN_FLIGHT} in flight", [user.send for user in crowd] * (IN_FLIGHT // 8))
-    await beside("a flood of 200 bytes", [crowd[0].send] * 1_000)
-    await beside("a flood of 16 kB", [partial(crowd[0].send, 16_000)] * 1_000)
-    await beside("a backend's flood", [await backend(nodes[1], admin) for _ in range(200)])
+    load_devices = [await device(nodes[1], cluster.keys) for _ in range(8)]
+    await measure_under_load(
+        f"{IN_FLIGHT} in flight", [user.send for user in load_devices] * (IN_FLIGHT // 8)
+    )
+    await measure_under_load("a flood of 200 bytes", [load_devices[0].send] * 1_000)
+    await measure_under_load("a flood of 16 kB", [partial(load_devices[0].send, 16_000)] * 1_000)
+    await measure_under_load(
+        "a backend's flood", [await backend(nodes[1], admin) for _ in range(200)]
+    )
     assert cluster.leader(admin) == leader, "the leader changed, so the floors are wrong"
 
 

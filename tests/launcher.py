@@ -49,33 +49,33 @@ BLOCKS = range(30_000, 32_700, 100)
 NODE_PORTS, RESERVATION, OTHER_PORTS = range(29), 29, range(30, 100)
 
 
-def until(what: str, look: Callable[[], T | None], seconds: float = DEADLINE_S) -> T:
-    """Polls `look` and returns its first truthy result. Fails after `seconds`."""
-    ends, pause = time.monotonic() + seconds, 0.01
-    while not (found := look()):
-        assert time.monotonic() < ends, f"not within {seconds} s: {what}"
-        time.sleep(pause := min(pause * 1.5, 0.1))
+def until(what: str, probe: Callable[[], T | None], seconds: float = DEADLINE_S) -> T:
+    """Polls `probe` and returns its first truthy result. Fails after `seconds`."""
+    deadline, interval = time.monotonic() + seconds, 0.01
+    while not (found := probe()):
+        assert time.monotonic() < deadline, f"not within {seconds} s: {what}"
+        time.sleep(interval := min(interval * 1.5, 0.1))
     return found
 
 
 async def eventually(
     check: Callable[[], Awaitable[None] | None], seconds: float = DEADLINE_S
 ) -> None:
-    """Repeats a check until its assertions hold, without blocking the event loop."""
-    ends, pause = time.monotonic() + seconds, 0.001
+    """Retries a check until its assertions hold, without blocking the event loop."""
+    deadline, interval = time.monotonic() + seconds, 0.001
     while True:
-        began = time.monotonic()
+        started = time.monotonic()
         try:
             if (pending := check()) is not None:
                 await pending
         except AssertionError:
-            if time.monotonic() > ends:
+            if time.monotonic() > deadline:
                 raise
         else:
             return
-        pause = min(pause * 1.5, 0.1)
+        interval = min(interval * 1.5, 0.1)
         # Poll an expensive check less often, so that it does not starve the work under test.
-        await asyncio.sleep(max(pause, min(5 * (time.monotonic() - began), 2)))
+        await asyncio.sleep(max(interval, min(5 * (time.monotonic() - started), 2)))
 
 
 def suspend(pid: int) -> None:
@@ -314,14 +314,14 @@ class Cluster(Generic[N]):
 
     def configure(self, relay: Callable[[str], str] = str) -> None:
         """Makes the nodes the members of a new cluster, and creates its keys if there are none."""
-        dialled = [relay(node.peer) for node in self.nodes]
-        if LAG_MS and len(dialled) > 1:
-            dialled = _delay(dialled)
+        peer_addresses = [relay(node.peer) for node in self.nodes]
+        if LAG_MS and len(peer_addresses) > 1:
+            peer_addresses = _delay(peer_addresses)
             for node in self.nodes:
                 node.env |= LONG_TIMEOUTS
             # Most tests read at the first node.
             self.nodes[0].env["ROOST_AVOID_LEADING"] = "true"
-        peers = ",".join(f"{number}={peer}" for number, peer in enumerate(dialled, 1))
+        peers = ",".join(f"{number}={peer}" for number, peer in enumerate(peer_addresses, 1))
         if not self.keys.exists():
             self.nodes[0].run("keys", "init", "--out", self.keys, "--nodes", peers)
         for number, node in enumerate(self.nodes, 1):
@@ -338,11 +338,13 @@ class Cluster(Generic[N]):
     def leader(self, admin_token: str) -> int:
         """Waits for a leader, and returns its index."""
 
-        def leads(node: N) -> bool:
+        def is_leader(node: N) -> bool:
             body = _probe(node.address, "/v1/cluster", admin_token)
             return body is not None and json.loads(body)["role"] == "leader"
 
-        return self.nodes.index(until("a leader", lambda: next(filter(leads, self.nodes), None)))
+        return self.nodes.index(
+            until("a leader", lambda: next(filter(is_leader, self.nodes), None))
+        )
 
     def wait_upgraded(self, admin_token: str) -> None:
         """Waits until the newest state machine version is active on all nodes."""

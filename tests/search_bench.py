@@ -1,4 +1,4 @@
-"""Measures search beside SQLite FTS5; docs/benchmarks.md has the method. Needs Linux.
+"""Measures search against SQLite FTS5; docs/benchmarks.md has the method. Needs Linux.
 
 The traces, in the format of `roost replay`, are repeated up to --messages. Without any, the text
 is generated. The part `index` loads them into one node, and `queries` includes `index`. `delay`
@@ -34,7 +34,7 @@ from benchmark import (
 from search import corpus
 from search.fts5 import Fts5, Message
 from search.nodes import Cluster, Node, until
-from search.scan import KINDS, draw, quoted, typed
+from search.scan import KINDS, quoted, random_terms, unquoted
 from search.wire import Json
 
 PARTS = ("index", "queries", "delay", "sends")
@@ -63,7 +63,7 @@ def prepare(cluster: Cluster, chats: list[corpus.Chat], messages: int) -> list[c
 def fill(cluster: Cluster, chats: list[corpus.Chat], count: int) -> list[Message]:
     """Loads a node, restarts it and reads all history, which also fills the store's caches."""
     node = cluster.nodes[0]
-    took = corpus.load(cluster, corpus.tokens_of(cluster, USERS), prepare(cluster, chats, count))
+    elapsed = corpus.load(cluster, corpus.tokens_of(cluster, USERS), prepare(cluster, chats, count))
     node.stop()
     node.start()
     node.wait()
@@ -74,21 +74,21 @@ def fill(cluster: Cluster, chats: list[corpus.Chat], count: int) -> list[Message
     )
     assert len(messages) == count
     size = sum(len(message[-1].encode()) for message in messages) / MIB
-    print(f"{count:,} messages with {size:.1f} MiB of text, loaded in {took:.0f} s", flush=True)
+    print(f"{count:,} messages with {size:.1f} MiB of text, loaded in {elapsed:.0f} s", flush=True)
     return messages
 
 
 def measure_index(cluster: Cluster, fts5: Fts5) -> None:
     """Turns search on, which builds the index."""
     node = cluster.nodes[0]
-    before, began = cpu_s(node), time.monotonic()
+    before, started = cpu_s(node), time.monotonic()
     cluster.set_search(enabled=True)
     until("the index is built", lambda: node.status()["state"] == "ready")
-    took = time.monotonic() - began
+    elapsed = time.monotonic() - started
     wait_idle(node)
     cpu = cpu_s(node) - before
     ratio = cpu / fts5.build_cpu_s
-    value = f"{cpu:.1f} s (ready after {took:.1f} s), FTS5 {fts5.build_cpu_s:.1f} s: {ratio:.2f}"
+    value = f"{cpu:.1f} s (ready after {elapsed:.1f} s), FTS5 {fts5.build_cpu_s:.1f} s: {ratio:.2f}"
     verdict("rebuild, CPU time", value, "at most 1.5", met=ratio <= 1.5)
     size = sum(file.stat().st_size for file in node.index.rglob("*") if file.is_file())
     ratio = size / fts5.bytes
@@ -101,8 +101,13 @@ def newest(node: Node, request: Json) -> list[tuple[str, int]]:
     hits: list[Json] = []
     page: Json = {"more": True}
     while page["more"] and len(hits) < 20:
-        wanted = {**request, "after": page.get("next"), "limit": 20 - len(hits), "local": True}
-        page = node.api.call("POST", "/v1/search", wanted)
+        page_request = {
+            **request,
+            "after": page.get("next"),
+            "limit": 20 - len(hits),
+            "local": True,
+        }
+        page = node.api.call("POST", "/v1/search", page_request)
         assert page["complete"]
         hits += page["hits"]
     return [(hit["conversation"], hit["message"]["seq"]) for hit in hits]
@@ -113,21 +118,21 @@ def measure_queries(node: Node, fts5: Fts5, messages: list[Message], count: int)
     rng, times = Random(1), defaultdict[str, list[tuple[float, ...]]](list)  # noqa: S311
     spent, exact = node.api.metric("roost_search_seconds_sum"), []
     for _, scope, kind in zip(range(count), itertools.cycle(SCOPES), itertools.cycle(KINDS)):
-        drawn = ((one, draw(one[-1], kind, rng)) for one in rng.choices(messages, k=1000))
+        drawn = ((one, random_terms(one[-1], kind, rng)) for one in rng.choices(messages, k=1000))
         if not (found := next((pair for pair in drawn if pair[1]), None)):
             continue  # the traces have no such text
         (_, conversation, _, user, _), terms = found
         filters = {} if scope == SCOPES[2] else {"user": user}
         filters |= {"conversation": conversation} if scope == SCOPES[1] else {}
-        began = time.perf_counter()
+        started = time.perf_counter()
         expected = fts5.newest(terms, filters)
         between = time.perf_counter()
-        newest(node, {"text": typed(terms), **filters})
+        newest(node, {"text": unquoted(terms), **filters})
         ended, before = time.perf_counter(), spent
         spent = node.api.metric("roost_search_seconds_sum")
         exact.append(({"text": quoted(terms), **filters}, expected))
         for group in ("all queries", f"in {scope}", kind):
-            times[group].append((spent - before, between - began, ended - between))
+            times[group].append((spent - before, between - started, ended - between))
     for group in ("all queries", *(f"in {scope}" for scope in SCOPES), *KINDS):
         if times[group]:
             roost, sqlite, whole = (
@@ -193,10 +198,10 @@ def saturate(
     """The figures of one round on one cluster."""
 
     def catch_up() -> float:
-        began = time.monotonic()
+        started = time.monotonic()
         for node in cluster.nodes if searches else ():
             node.wait_indexed()
-        return time.monotonic() - began
+        return time.monotonic() - started
 
     if searches:
         cluster.set_search(enabled=True)

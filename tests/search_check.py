@@ -19,7 +19,7 @@ from pathlib import Path
 from random import Random
 
 from search import corpus
-from search.changes import Changer
+from search.changes import Mutator
 from search.compare import Comparer
 from search.nodes import Cluster, Node, until
 from search.scan import Row, read_history, scan
@@ -28,7 +28,7 @@ USERS = [f"user-{number}" for number in range(16)]
 #: The users whose views are compared.
 READERS = USERS[:3]
 #: These are deleted, so they write only in the first part of the corpus.
-LEAVING = ["gone-1", "gone-2", "gone-3"]
+DELETED_USERS = ["gone-1", "gone-2", "gone-3"]
 #: With a short log, a node that was away needs a snapshot.
 SETTINGS = ("--log-keep-entries", "20")
 
@@ -40,29 +40,29 @@ class Check:
         self, cluster: Cluster, chats: list[corpus.Chat], queries: int, rng: Random
     ) -> None:
         self.cluster, self.queries, self.rng = cluster, queries, rng
-        self.tokens = corpus.tokens_of(cluster, USERS + LEAVING)
+        self.tokens = corpus.tokens_of(cluster, USERS + DELETED_USERS)
         self.comparer = Comparer(cluster, self.tokens, rng)
-        self.changer = Changer(self.comparer, rng, READERS)
-        self.changes = max(self.changer.kinds, queries // 3)
+        self.mutator = Mutator(self.comparer, rng, READERS)
+        self.changes = max(self.mutator.kinds, queries // 3)
         rng.shuffle(chats)
         # Three eighths are held back, for the steps that need new messages.
         self.later = [corpus.create(cluster, chats[part::8], USERS, rng) for part in range(3)]
         first = [chat for part in range(3, 8) for chat in chats[part::8]]
-        self.first = corpus.create(cluster, first, USERS + LEAVING, rng)
+        self.first = corpus.create(cluster, first, USERS + DELETED_USERS, rng)
 
     def compare(self) -> list[Row]:
         """Compares random queries, without waiting for any index. Returns all history."""
-        return self.comparer.views(READERS, self.queries, self.changer.lost)
+        return self.comparer.views(READERS, self.queries, self.mutator.stale_queries)
 
     @contextmanager
     def loading(self) -> Iterator[None]:
         """Sends part of the corpus slowly in the background, and its remainder on exit."""
-        sends, ends = self.later.pop(), threading.Event()
+        sends, stop_sending = self.later.pop(), threading.Event()
         batch = len(sends) // 200 + 1
 
         def trickle() -> None:
             with closing(corpus.Loader(self.cluster, self.tokens)) as loader:
-                while sends and not ends.wait(0.05):
+                while sends and not stop_sending.wait(0.05):
                     loader.send(sends[:batch])
                     del sends[:batch]
 
@@ -71,7 +71,7 @@ class Check:
             try:
                 yield
             finally:
-                ends.set()
+                stop_sending.set()
             sending.result()
         corpus.load(self.cluster, self.tokens, sends)
 
@@ -81,7 +81,7 @@ class Check:
         corpus.load(self.cluster, self.tokens, self.first[:half])
         self.cluster.set_search(enabled=True)
         corpus.load(self.cluster, self.tokens, self.first[half:])
-        rows = self.changer.rows = self.compare()
+        rows = self.mutator.rows = self.compare()
         stored = sorted(row.message["body"] for row in rows)
         assert stored == sorted(fields["body"] for _, fields in self.first), "history differs"
         self.comparer.with_fts5(rows, self.queries // 2)
@@ -92,27 +92,27 @@ class Check:
     def change(self) -> None:
         """Changes of every kind, while messages arrive."""
         with self.loading():
-            self.changer.change(self.changes)
-            self.changer.delete_user(LEAVING[0], "remove")
-            self.changer.delete_user(LEAVING[1], "keep")
+            self.mutator.change(self.changes)
+            self.mutator.delete_user(DELETED_USERS[0], "remove")
+            self.mutator.delete_user(DELETED_USERS[1], "keep")
         self.compare()
 
     def kill(self) -> None:
         """While messages arrive, one node is killed as it rebuilds its index, and then all."""
         nodes = self.cluster.nodes
         with self.loading():
-            self.changer.change(self.changes // 4)
+            self.mutator.change(self.changes // 4)
             node = self.rng.choice(nodes)
-            began = time.monotonic()
+            started = time.monotonic()
             node.api.call("POST", "/v1/search/rebuild")
             until("it is rebuilt", lambda: node.status()["state"] == "ready")
-            time_to_build = time.monotonic() - began
+            time_to_build = time.monotonic() - started
             node.api.call("POST", "/v1/search/rebuild")
             time.sleep(time_to_build * self.rng.uniform(0.1, 0.8))
             node.kill()
-            self.changer.change(self.changes // 4)
+            self.mutator.change(self.changes // 4)
             start([node])
-            self.changer.change(self.changes // 4)
+            self.mutator.change(self.changes // 4)
             for each in nodes:
                 each.kill()
             start(nodes)
@@ -132,44 +132,46 @@ class Check:
         shutil.rmtree(deleted.index)
         start(nodes)
         # Before history is read, so that large indexes are still being built.
-        self.changer.change(self.changes // 4)
+        self.mutator.change(self.changes // 4)
         self.compare()
         for node in (flipped, truncated):
             assert node.api.metric("roost_search_index_repairs_total") > 0, "it went unnoticed"
 
     def snapshot(self) -> None:
         """A node misses changes and messages, and catches up by a snapshot."""
-        away, *others = self.rng.sample(self.cluster.nodes, 3)
-        away.stop()
-        held = max(node.api.call("GET", "/v1/cluster")["last_log"] for node in others)
-        self.changer.change(self.changes // 2)
-        self.changer.delete_user(LEAVING[2], "remove")
+        lagging, *others = self.rng.sample(self.cluster.nodes, 3)
+        lagging.stop()
+        last_log_index = max(node.api.call("GET", "/v1/cluster")["last_log"] for node in others)
+        self.mutator.change(self.changes // 2)
+        self.mutator.delete_user(DELETED_USERS[2], "remove")
         corpus.load(self.cluster, self.tokens, self.later.pop())
         for number in range(50):
             others[0].api.act(USERS[0], "set_profile", name=f"Log entry {number}")
         # A shutdown writes a checkpoint, after which the log is purged.
         stop(others)
         start(others)
-        until("the logs are purged", lambda: all(purged(node) > held + 1 for node in others))
-        start([away])
+        until(
+            "the logs are purged", lambda: all(purged(node) > last_log_index + 1 for node in others)
+        )
+        start([lagging])
         self.compare()
 
     def restore(self) -> None:
         """A backup is restored beside an index of later changes, and two nodes join."""
         old, backup = self.cluster, self.cluster.folder / "backup"
         old.nodes[0].run("backup", backup)
-        saved, choices = read_history(old.nodes[0].api, None), self.changer.rows
-        self.changer.change(self.changes // 2)
+        saved, choices = read_history(old.nodes[0].api, None), self.mutator.rows
+        self.mutator.change(self.changes // 2)
         old.nodes[0].stop()
         for node in old.nodes:
             node.kill()
         self.cluster = Cluster(old.nodes[0].binary, old.folder / "restored", 3, *SETTINGS)
         with self.cluster.running():
             self.cluster.restore(backup, lambda new: shutil.copytree(old.nodes[0].index, new.index))
-            self.comparer.cluster, self.changer.rows = self.cluster, choices
+            self.comparer.cluster, self.mutator.rows = self.cluster, choices
             assert self.compare() == saved, "the restored history differs"
             # These reuse sequence numbers that the old index had.
-            self.changer.change(self.changes // 2)
+            self.mutator.change(self.changes // 2)
             rows = read_history(self.cluster.nodes[-1].api, None)
             self.comparer.with_fts5(rows, self.queries // 2)
 
@@ -215,12 +217,12 @@ def main() -> None:
         cluster.bootstrap()
         it = Check(cluster, chats, options.queries, rng)
         for step in (it.load, it.change, it.kill, it.damage, it.snapshot, it.restore):
-            began, before = time.monotonic(), it.comparer.counts.copy()
+            started, before = time.monotonic(), it.comparer.counts.copy()
             step()
             added = sorted((it.comparer.counts - before).items())
             counts = ", ".join(f"{count:,} {name}" for name, count in added)
-            took = time.monotonic() - began
-            print(f"ok: {step.__name__} in {took:.0f} s: {counts}", flush=True)
+            elapsed = time.monotonic() - started
+            print(f"ok: {step.__name__} in {elapsed:.0f} s: {counts}", flush=True)
     print("passed")
 
 

@@ -1,4 +1,4 @@
-"""Measures what a large store costs one node with 256 MiB of memory; see docs/benchmarks.md."""
+"""Measures a large store's resource use on a node with 256 MiB of RAM; see docs/benchmarks.md."""
 
 from __future__ import annotations
 
@@ -22,22 +22,22 @@ from search.corpus import generated
 from search.wire import Json
 from size.disks import allocated, copy, files, scratch
 from size.ledger import create_group, send
-from size.links import Newcomer, damage
+from size.links import JoiningReplica, corrupt_store
 from size.nodes import Cluster, Connection, Node
-from size.usage import drop_page_cache, settle, written
+from size.usage import bytes_written, drop_page_cache, wait_for_compaction
 
 PHASES = ["store", "restart", "writes", "delete", "recover", "restore", "pace"]
 MB = 1e6
 #: The maximum number of messages in one import.
 IMPORT_MESSAGES = 1_000_000
 #: Messages for each user, and for each group of ten, in the whole store.
-PER_USER, PER_GROUP = 50, 250
+MESSAGES_PER_USER, MESSAGES_PER_GROUP = 50, 250
 SENDS_PER_MINUTE = 300
 CONNECTIONS = 16
 FILE_BYTES = 2_000_000
 
 
-class Line(NamedTuple):
+class TraceMessage(NamedTuple):
     """A message of a trace."""
 
     day: str
@@ -46,16 +46,20 @@ class Line(NamedTuple):
     text: str
 
 
-def read_trace(path: Path | None, rng: Random) -> list[Line]:
+def read_trace(path: Path | None, rng: Random) -> list[TraceMessage]:
     """A trace in the format of `roost replay`, or seven generated messages a minute."""
     if not path:
         return [
-            Line(str(n // 1_000), str(n // 7), f"u{rng.randrange(80)}", text)
+            TraceMessage(str(n // 1_000), str(n // 7), f"u{rng.randrange(80)}", text)
             for n, (_, text) in enumerate(itertools.chain(*generated(100_000, rng)))
         ]
     data = gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes()
     rows = (line.decode().split("\t", 4) for line in data.splitlines())
-    return [Line(day, at, who, text) for day, at, kind, who, text in rows if kind == "say" and text]
+    return [
+        TraceMessage(day, at, sender, text)
+        for day, at, kind, sender, text in rows
+        if kind == "say" and text
+    ]
 
 
 def peak_bytes(folder: Path, work: Callable[[], object]) -> int:
@@ -65,20 +69,20 @@ def peak_bytes(folder: Path, work: Callable[[], object]) -> int:
     return max(sizes)
 
 
-def by_key(node: Node, key: str) -> str:
+def conversation_id(node: Node, key: str) -> str:
     """An imported group's ID."""
     return str(node.api.call("GET", f"/v1/conversations?key={key}")["conversations"][0]["id"])
 
 
 class Bench:
-    """The phases. Each but `pace` begins with a copy of the loaded store."""
+    """One method per `--phases` value. All but `pace` start from a copy of the loaded store."""
 
     def __init__(self, options: argparse.Namespace, folder: Path) -> None:
         self.options, self.folder, self.rng = options, folder, Random(1)  # noqa: S311
         self.trace = read_trace(options.trace, self.rng)
         self.texts = itertools.cycle(line.text for line in self.trace)
         self.imports: int = -(-options.messages // IMPORT_MESSAGES)
-        self.each: int = options.messages // self.imports
+        self.messages_per_import: int = options.messages // self.imports
         source = options.trace.name if options.trace else "generated"
         self.loaded: Path = (options.keep or folder) / f"{options.messages}-{source}"
         self.ids: dict[str, str] = {}
@@ -93,27 +97,32 @@ class Bench:
             if is_loaded:
                 copy(self.loaded, node.data)
             cluster.start_upgraded()
-            settle(node, self.options.quiet)
+            wait_for_compaction(node, self.options.quiet)
             yield node
         shutil.rmtree(cluster.folder)
 
-    def rest(self, node: Node) -> int:
+    def checkpoint_and_compact(self, node: Node) -> int:
         """Forces a checkpoint, and returns the store's size after the compactions that follow."""
         node.checkpoint()
-        return settle(node, self.options.quiet)
+        return wait_for_compaction(node, self.options.quiet)
 
     def user(self, part: int, number: int) -> str:
         """A user of one import. The imports' users alternate in key order."""
-        return f"u{number % (self.each // PER_USER) * self.imports + part:07}"
+        return (
+            f"u{number % (self.messages_per_import // MESSAGES_PER_USER) * self.imports + part:07}"
+        )
 
     def records(self, part: int) -> Iterator[Json]:
         """An import: 40 % direct messages, 40 % in groups of ten, and 20 % in one large group."""
-        plan = [(f"d{part}-{n}", [n, n + 7], 20) for n in range(self.each // PER_USER)]
+        plan = [
+            (f"d{part}-{n}", [n, n + 7], 20)
+            for n in range(self.messages_per_import // MESSAGES_PER_USER)
+        ]
         plan += [
             (f"g{part}-{n}", [*range(5 * n, 5 * n + 10)], 100)
-            for n in range(self.each // PER_GROUP)
+            for n in range(self.messages_per_import // MESSAGES_PER_GROUP)
         ]
-        plan.append((f"large{part}", [*range(10)], self.each // 5))
+        plan.append((f"large{part}", [*range(10)], self.messages_per_import // 5))
         for key, numbers, count in plan:
             users = [self.user(part, number) for number in numbers]
             if len(users) == 2:
@@ -134,7 +143,7 @@ class Bench:
                 with path.open("w") as file:
                     file.writelines(json.dumps(record) + "\n" for record in self.records(part))
                 node.run("import", path, "--rate=0")
-            self.rest(node)
+            self.checkpoint_and_compact(node)
             figure("import, CPU", cpu_s(node), "s")
             figure("import, peak memory", memory_mib(node, "peak"), "MiB")
             node.stop()
@@ -145,26 +154,29 @@ class Bench:
 
     def random_group(self, node: Node) -> tuple[str, str]:
         """A group of ten, and one of its members."""
-        part, n = self.rng.randrange(self.imports), self.rng.randrange(self.each // PER_GROUP)
+        part, n = (
+            self.rng.randrange(self.imports),
+            self.rng.randrange(self.messages_per_import // MESSAGES_PER_GROUP),
+        )
         if (key := f"g{part}-{n}") not in self.ids:
-            self.ids[key] = by_key(node, key)
+            self.ids[key] = conversation_id(node, key)
         return self.ids[key], self.user(part, 5 * n + self.rng.randrange(10))
 
-    def chat(self, node: Node, connections: int = CONNECTIONS) -> None:
+    def send_traffic(self, node: Node, connections: int = CONNECTIONS) -> None:
         """Sends one checkpoint interval of traffic at five sends a second, without pauses."""
         count = self.options.checkpoint_minutes * SENDS_PER_MINUTE
         sends = [(*self.random_group(node), next(self.texts)) for _ in range(count)]
 
-        def run(lane: int) -> None:
+        def run(worker: int) -> None:
             with closing(Connection(node)) as api:
-                for one in sends[lane::connections]:
-                    send(api, *one)
+                for arguments in sends[worker::connections]:
+                    send(api, *arguments)
 
         with ThreadPoolExecutor(connections) as pool:
             list(pool.map(run, range(connections)))
 
     def store(self) -> None:
-        """Size, memory and cold reads."""
+        """Measures disk size, memory and cold reads."""
         with self.node() as node:
             figure("store", allocated(node.engine) / MB, "MB")
             figure(
@@ -191,7 +203,7 @@ class Bench:
         """Measures a restart after a kill just before a checkpoint, the longest log replay."""
         with self.node() as node:
             # One log entry for each send, as at five a second.
-            self.chat(node, connections=1)
+            self.send_traffic(node, connections=1)
             status = node.status()
             node.crash()
             node.start()
@@ -201,15 +213,15 @@ class Bench:
             figure("restart after a kill, entries", status["applied"] - status["checkpoint"])
 
     def writes(self) -> None:
-        """What the engine writes at five sends a second."""
+        """Measures the storage engine's write volume at five sends a second."""
         minutes = self.options.checkpoint_minutes
         rounds = max(1, round(self.options.hours * 60 / minutes))
         with self.node() as node:
-            first = last = written(node)
+            first = last = bytes_written(node)
             for number in range(1, rounds + 1):
-                self.chat(node)
-                self.rest(node)
-                before, last = last, written(node)
+                self.send_traffic(node)
+                self.checkpoint_and_compact(node)
+                before, last = last, bytes_written(node)
                 parts = (f"{name} {(last[name] - before[name]) / MB:.1f} MB" for name in last)
                 print(f"  minute {number * minutes}:", ", ".join(parts), flush=True)
             days = rounds * minutes / 1_440
@@ -221,14 +233,21 @@ class Bench:
         """The extra disk space while a fifth of the messages is deleted."""
         with self.node() as node:
             store, before = allocated(node.engine), allocated(node.data)
-            left = node.status()["counts"]["messages"] - (self.each // 5 - 1) * self.imports
+            remaining = (
+                node.status()["counts"]["messages"]
+                - (self.messages_per_import // 5 - 1) * self.imports
+            )
 
             with sampling(lambda: allocated(node.data)) as sizes:
                 for part in range(self.imports):
-                    node.api.call("DELETE", f"/v1/conversations/{by_key(node, f'large{part}')}")
-                until("the deletion", lambda: node.status()["counts"]["messages"] <= left, 7_200)
+                    node.api.call(
+                        "DELETE", f"/v1/conversations/{conversation_id(node, f'large{part}')}"
+                    )
+                until(
+                    "the deletion", lambda: node.status()["counts"]["messages"] <= remaining, 7_200
+                )
                 node.checkpoint()
-                after = settle(node, 10 * self.options.quiet)
+                after = wait_for_compaction(node, 10 * self.options.quiet)
 
             peak = max(sizes)
             figure("deleting a fifth, extra disk", (peak - before) / MB, "MB")
@@ -250,8 +269,8 @@ class Bench:
             first.leave()
             shutil.rmtree(first.data)
             second = self.join(3, first.link.bytes)
-            self.absence(node, second)
-            damage(second)
+            self.measure_catch_up(node, second)
+            corrupt_store(second)
             before = allocated(second.data)
             second.settings.append(f"--max-disk={max(512, int(before / 0.85) >> 20)}MiB")
             second.start()
@@ -262,29 +281,29 @@ class Bench:
             )
             second.kill()
 
-    def join(self, number: int, broken_bytes: int) -> Newcomer:
-        """Adds a node, whose link breaks ten times within `broken_bytes`."""
-        new = Newcomer(self.cluster, number)
-        new.link.break_often(broken_bytes, 10 if broken_bytes else 0)
+    def join(self, number: int, disconnect_within_bytes: int) -> JoiningReplica:
+        """Adds a node, whose link breaks ten times within `disconnect_within_bytes`."""
+        new = JoiningReplica(self.cluster, number)
+        new.link.schedule_disconnects(disconnect_within_bytes, 10 if disconnect_within_bytes else 0)
         peak = max(peak_bytes(new.data, new.join), peak_bytes(new.data, new.wait))
-        name = f"join with {new.link.breaks} lost connections"
+        name = f"join with {new.link.disconnects} lost connections"
         figure(name, new.link.bytes / MB, "MB")
         figure(f"{name}, extra disk", (peak - allocated(new.data)) / MB, "MB")
         return new
 
-    def absence(self, node: Node, away: Newcomer) -> None:
+    def measure_catch_up(self, node: Node, lagging: JoiningReplica) -> None:
         """Stops a node while the store grows by 5 %."""
-        away.stop()
-        first = last = self.rest(node)
+        lagging.stop()
+        first = last = self.checkpoint_and_compact(node)
         while last < first * 1.05:
-            self.chat(node)
+            self.send_traffic(node)
             node.checkpoint()
-            last = settle(node, 1)
-        away.link.bytes = 0
-        away.start()
-        away.wait()
+            last = wait_for_compaction(node, 1)
+        lagging.link.bytes = 0
+        lagging.start()
+        lagging.wait()
         figure("absence, growth of the store", (last - first) / MB, "MB")
-        figure("absence, transferred", away.link.bytes / MB, "MB")
+        figure("absence, transferred", lagging.link.bytes / MB, "MB")
 
     def restore(self) -> None:
         """Times a restore up to the first send, without files and with files 10 times the store."""
@@ -301,28 +320,28 @@ class Bench:
             for backup in 2 * backups:
                 node.kill()
                 shutil.rmtree(node.data)
-                began = time.monotonic()
+                started = time.monotonic()
                 node.run("restore", backup, "--files-later", "--keys", self.cluster.keys)
                 node.start()
                 send(node.api, *sender, "restored")
-                figure(f"restore to the first send, {backup.name}", time.monotonic() - began, "s")
+                figure(f"restore to the first send, {backup.name}", time.monotonic() - started, "s")
 
     def pace(self) -> None:
         """Replays the trace's start, one group per day, with checkpoints on the trace's clock."""
         lines, members = self.trace[: self.options.pace_messages], defaultdict(set)
         for line in lines:
             members[line.day].add(line.sender)
-        for every in sorted({1, self.options.checkpoint_minutes}):
+        for interval in sorted({1, self.options.checkpoint_minutes}):
             with self.node(is_loaded=False) as node:
                 groups = {day: create_group(node.api, sorted(it)) for day, it in members.items()}
                 minutes = itertools.groupby(lines, lambda line: (line.day, line.minute))
                 for number, (_, minute) in enumerate(minutes, 1):
                     for line in minute:
                         send(node.api, groups[line.day], line.sender, line.text)
-                    if number % every == 0:
+                    if number % interval == 0:
                         node.checkpoint()
-                name = f"the trace with a checkpoint every {every} min"
-                figure(name, self.rest(node) / len(lines), "bytes a message")
+                name = f"the trace with a checkpoint every {interval} min"
+                figure(name, self.checkpoint_and_compact(node) / len(lines), "bytes a message")
                 figure(name, len(files(node.engine)), "files")
 
 

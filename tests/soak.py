@@ -21,16 +21,16 @@ from pathlib import Path
 from random import Random
 
 from launcher import execute
-from size.disks import MIB, fullness, mounted, scratch
+from size.disks import MIB, disk_usage_ratio, mounted, scratch
 from size.history import Client, History
 from size.ledger import LARGE_BYTES, Ledger, kept_from_ms
-from size.links import Newcomer, damage
+from size.links import JoiningReplica, corrupt_store
 from size.nodes import Cluster, Connection
 
 #: The disk usage above which writes slow down. Eviction begins at 85.5 %.
-FULL = 0.84
-#: The share of a disk that is written in a whole run at the slow pace, and at the fast one.
-SLOW, FAST = 0.3, 3.0
+FULL_RATIO = 0.84
+#: The share of a disk that is written in a whole run at the slow rate, and at the fast one.
+SLOW_WRITE_RATIO, FAST_WRITE_RATIO = 0.3, 3.0
 #: The groups of large messages.
 GROUPS = 8
 #: The history check interval. A later eviction would mask the loss of old messages.
@@ -52,43 +52,45 @@ class Soak:
         )
         self.kept_from_ms, self.is_deletion_due = 0, True
         #: Held for a kill, and for a large deletion, which cannot be retried.
-        self.killing = threading.Lock()
+        self.kill_lock = threading.Lock()
 
-    def fullest(self) -> float:
+    def max_disk_usage(self) -> float:
         """The used share of the fullest disk."""
-        return max(fullness(node.data) for node in self.cluster.nodes)
+        return max(disk_usage_ratio(node.data) for node in self.cluster.nodes)
 
     def fill(self) -> None:
         """Fills the disks at full speed. Clients run too, so some of their messages get evicted."""
         for _ in range(GROUPS):
             self.ledger.create(self.api)
-        while self.fullest() < FULL:
+        while self.max_disk_usage() < FULL_RATIO:
             self.ledger.send_to_all(self.api)
             self.rng.choice(self.clients).step()
         self.api.call("PUT", "/v1/disk", {"when_full": "evict"})
 
     def refill(self) -> float:
-        """Writes more, and deletes a group on full disks between evictions. Returns a pause."""
-        is_full = self.fullest() >= FULL
+        """Writes more, and deletes a group on full disks between evictions. Returns a delay."""
+        is_full = self.max_disk_usage() >= FULL_RATIO
         if (since := kept_from_ms(self.api)) > self.kept_from_ms:
             self.kept_from_ms = since
             self.counts["evictions"] += 1
         if not is_full:
             self.is_deletion_due = self.counts["large deletions"] <= self.counts["evictions"]
         elif self.is_deletion_due:
-            with self.killing:
+            with self.kill_lock:
                 self.ledger.delete_oldest(self.api)
             self.ledger.create(self.api)
             self.is_deletion_due = False
             self.counts["large deletions"] += 1
         self.ledger.send_to_all(self.api)
         share = GROUPS * LARGE_BYTES / (self.options.mib * MIB)
-        return float(self.options.seconds * share / (SLOW if is_full else FAST))
+        return float(
+            self.options.seconds * share / (SLOW_WRITE_RATIO if is_full else FAST_WRITE_RATIO)
+        )
 
     def kill(self) -> None:
         """Kills a node, or sometimes all, and starts it again."""
         nodes = self.cluster.nodes
-        with self.killing:
+        with self.kill_lock:
             for node in nodes if self.rng.random() < 0.1 else [self.rng.choice(nodes)]:
                 node.crash()
                 self.counts["kills"] += 1
@@ -97,14 +99,14 @@ class Soak:
 
     def recover(self) -> None:
         """Adds and removes a replica, and repairs a voter. Neither has space for two stores."""
-        new = Newcomer(self.cluster, 4 + self.counts["joins"])
+        new = JoiningReplica(self.cluster, 4 + self.counts["joins"])
         with mounted(new.data, self.options.mib * MIB):
             new.join()
             new.wait()
             new.assert_consistent()
             new.leave()
-        with self.killing:
-            damage(node := self.rng.choice(self.cluster.nodes))
+        with self.kill_lock:
+            corrupt_store(node := self.rng.choice(self.cluster.nodes))
             self.cluster.start()
         assert "has been repaired" in node.output()
         (node.data / "quarantine").rmdir()
@@ -112,11 +114,11 @@ class Soak:
         (node.data / "repairs.toml").unlink()
         self.counts.update(["joins", "repairs"])
 
-    def play(self, seconds: float) -> None:
+    def run_round(self, seconds: float) -> None:
         """Runs the clients and the faults."""
         ended, samples = threading.Event(), []
 
-        def repeat(step: Callable[[], float | None]) -> None:
+        def run_loop(step: Callable[[], float | None]) -> None:
             try:
                 while not ended.wait(step() or THINK_S):
                     pass
@@ -124,7 +126,7 @@ class Soak:
                 ended.set()
 
         def watch() -> None:
-            samples.append(self.fullest())
+            samples.append(self.max_disk_usage())
             for node in self.cluster.nodes:
                 node.assert_running()
 
@@ -132,11 +134,11 @@ class Soak:
         steps += [client.step for client in self.clients]
         end = time.monotonic() + seconds
         with ThreadPoolExecutor(len(steps)) as pool:
-            tasks = [pool.submit(repeat, step) for step in steps]
+            tasks = [pool.submit(run_loop, step) for step in steps]
             try:
                 self.recover()
-                while (left := end - time.monotonic()) > 0:
-                    if ended.wait(min(left, self.rng.uniform(0, 2 * self.options.kill_every))):
+                while (remaining := end - time.monotonic()) > 0:
+                    if ended.wait(min(remaining, self.rng.uniform(0, 2 * self.options.kill_every))):
                         break
                     self.kill()
             finally:
@@ -151,7 +153,7 @@ class Soak:
         )
 
     def check(self) -> None:
-        """Reads everything, and has the checker judge the history so far."""
+        """Reads everything, and runs the checker on the history so far."""
         self.cluster.assert_equal_states()
         file, length = self.options.out / "history.jsonl", len(self.history.events)
         self.clients[0].read_everything([group for it in self.clients for group in it.groups])
@@ -192,16 +194,18 @@ def main() -> None:
         first.run("backup", "schedule", f"to={backups}", "every=5m", "log=10s", "keep=1")
         rounds = math.ceil(options.seconds / ROUND_S)
         for _ in range(rounds):
-            soak.play(options.seconds / rounds)
+            soak.run_round(options.seconds / rounds)
             soak.check()
         for node in cluster.nodes:
-            kept = soak.ledger.verify(node.api) * LARGE_BYTES
+            retained_bytes = soak.ledger.verify(node.api) * LARGE_BYTES
             node.assert_consistent()
         first.run("backup", "schedule", "paused=yes")
         print(first.run("backup", "verify", backups), end="")
-        assert kept > options.mib * MIB / 3, f"eviction has left only {kept // MIB} MiB"
+        assert retained_bytes > options.mib * MIB / 3, (
+            f"eviction has left only {retained_bytes // MIB} MiB"
+        )
         assert all(soak.counts.values()), f"not everything happened: {dict(soak.counts)}"
-        print(f"no node stopped, and each has all {kept // MIB} MiB that were to be kept")
+        print(f"no node stopped, and each has all {retained_bytes // MIB} MiB that were to be kept")
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from platforms.support import PATIENCE, isolated, run
+from platforms.support import TIMEOUT_S, isolated, run
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 BUILD = "cargo install --locked --path .\n"
@@ -76,7 +76,7 @@ def follow(work: Path) -> None:
         (work / name).touch()
     environment = {"PATH": f"{home / 'bin'}:{os.environ['PATH']}", "HOME": str(home)}
     subprocess.run(
-        [*BASH, script], cwd=home / "clone", env=environment, check=True, timeout=PATIENCE
+        [*BASH, script], cwd=home / "clone", env=environment, check=True, timeout=TIMEOUT_S
     )
     for file, step in outputs.items():
         printed = file.read_text()

@@ -25,7 +25,7 @@ from pathlib import Path
 from random import Random
 
 from launcher import NETWORK_ERRORS, until
-from size.disks import MIB, allocated, copy, files, fullness, resize, scratch
+from size.disks import MIB, allocated, copy, disk_usage_ratio, files, resize, scratch
 from size.ledger import LARGE_BYTES, Ledger, create_group
 from size.nodes import Cluster, Node, Stopped
 
@@ -33,7 +33,7 @@ CASES = ["aged", "full-disk", "open-files", "rollback"]
 #: Above the nodes' open file limit.
 CHECKPOINTS = 320
 #: How long a migration, a crash or the return of space may take.
-WORK_S = 600
+STEP_TIMEOUT_S = 600
 SMALL_BYTES = 300
 
 
@@ -42,12 +42,12 @@ def blobs(node: Node) -> set[Path]:
     return {path for path in files(node.engine) if path.parent.name == "blobs"}
 
 
-def age(cluster: Cluster, ledger: Ledger, checkpoints: int, size: float) -> None:
+def age_store(cluster: Cluster, ledger: Ledger, checkpoints: int, size: float) -> None:
     """Spreads about this many bytes over all groups, and over checkpoints at every node."""
-    api, each = cluster.nodes[0].api, int(size / checkpoints / len(ledger.groups))
+    api, bytes_per_group = cluster.nodes[0].api, int(size / checkpoints / len(ledger.groups))
     for _ in range(checkpoints):
-        for left in range(each, 0, -LARGE_BYTES):
-            ledger.send_to_all(api, min(left, LARGE_BYTES))
+        for remaining in range(bytes_per_group, 0, -LARGE_BYTES):
+            ledger.send_to_all(api, min(remaining, LARGE_BYTES))
         for node in cluster.nodes:
             node.checkpoint()
 
@@ -59,7 +59,7 @@ def shrink_disk(node: Node, share: float) -> None:
     node.stop()
     node.start()
     node.wait()
-    until("the log is purged", lambda: len(list(log.glob("*.log"))) <= 2, WORK_S)
+    until("the log is purged", lambda: len(list(log.glob("*.log"))) <= 2, STEP_TIMEOUT_S)
     node.stop()
     for segment in log.glob("*.old"):
         segment.unlink()
@@ -79,7 +79,7 @@ def enter_crash_loop(node: Node, ledger: Ledger, cause: str) -> None:
         try:
             node.wait()
             with suppress(*NETWORK_ERRORS):
-                node.api.once("POST", path, json.dumps(message).encode())
+                node.api.request_once("POST", path, json.dumps(message).encode())
             node.checkpoint()
         except Stopped:
             return True
@@ -89,77 +89,80 @@ def enter_crash_loop(node: Node, ledger: Ledger, cause: str) -> None:
     for attempt in range(2):
         if attempt:
             node.start()
-        until("the old build stops", has_stopped, WORK_S)
+        until("the old build stops", has_stopped, STEP_TIMEOUT_S)
         until(f"it reports: {cause}", lambda: cause in node.output())
         node.kill()
-        print(f"  the old build stopped at {fullness(node.data):.0%}: {cause}", flush=True)
+        print(f"  the old build stopped at {disk_usage_ratio(node.data):.0%}: {cause}", flush=True)
 
 
-def prepare(case: str, cluster: Cluster, disk_bytes: int, kept: Path) -> None:
-    """Has the old build write a case's data directories, and copies them to `kept`."""
+def prepare(case: str, cluster: Cluster, disk_bytes: int, cache_dir: Path) -> None:
+    """Has the old build write a case's data directories, and copies them to `cache_dir`."""
     cluster.start_upgraded()
     node, ledger = cluster.nodes[0], Ledger()
     for _ in range(2 if case == "open-files" else 5):
         ledger.create(node.api)
     if case == "aged":
-        age(cluster, ledger, CHECKPOINTS, disk_bytes * 0.7)
+        age_store(cluster, ledger, CHECKPOINTS, disk_bytes * 0.7)
         shrink_disk(node, 0.75)
     elif case == "full-disk":
-        age(cluster, ledger, 20, disk_bytes * 0.6)
+        age_store(cluster, ledger, 20, disk_bytes * 0.6)
         shrink_disk(node, 0.7)
         enter_crash_loop(node, ledger, "No space left")
     elif case == "open-files":
-        age(cluster, ledger, CHECKPOINTS, disk_bytes * 0.1)
+        age_store(cluster, ledger, CHECKPOINTS, disk_bytes * 0.1)
         enter_crash_loop(node, ledger, "Too many open files")
     else:
-        age(cluster, ledger, 50, disk_bytes * 0.2)
+        age_store(cluster, ledger, 50, disk_bytes * 0.2)
     cluster.kill()
-    shutil.rmtree(kept, ignore_errors=True)
-    for one in cluster.nodes:
-        copy(one.data, kept / one.data.name)
-    state = {"ledger": asdict(ledger), "fullness": [fullness(it.data) for it in cluster.nodes]}
-    (kept / "state.json").write_text(json.dumps(state))
+    shutil.rmtree(cache_dir, ignore_errors=True)
+    for member in cluster.nodes:
+        copy(member.data, cache_dir / member.data.name)
+    state = {
+        "ledger": asdict(ledger),
+        "fullness": [disk_usage_ratio(it.data) for it in cluster.nodes],
+    }
+    (cache_dir / "state.json").write_text(json.dumps(state))
 
 
-def chat_until(what: str, node: Node, ledger: Ledger, is_done: Callable[[], bool]) -> None:
+def send_until(what: str, node: Node, ledger: Ledger, is_done: Callable[[], bool]) -> None:
     """Sends a few short messages each second, and forces no checkpoint."""
-    began, peak = time.monotonic(), fullness(node.data)
+    started, peak = time.monotonic(), disk_usage_ratio(node.data)
     while not is_done():
-        assert time.monotonic() < began + WORK_S, f"not within {WORK_S} s: {what}"
+        assert time.monotonic() < started + STEP_TIMEOUT_S, f"not within {STEP_TIMEOUT_S} s: {what}"
         ledger.send_to_all(node.api, SMALL_BYTES)
         for _ in range(20):
             time.sleep(0.05)
-            peak = max(peak, fullness(node.data))
-    print(f"  {what} after {time.monotonic() - began:.0f} s; disk peak {peak:.0%}", flush=True)
+            peak = max(peak, disk_usage_ratio(node.data))
+    print(f"  {what} after {time.monotonic() - started:.0f} s; disk peak {peak:.0%}", flush=True)
 
 
 def migrate(cluster: Cluster, ledger: Ledger, options: argparse.Namespace) -> None:
     """Runs the new build on a lone node."""
     (node,), rng = cluster.nodes, Random(options.seed)  # noqa: S311
-    left: list[int] = []
+    remaining: list[int] = []
     node.binary, total = options.new.resolve(), len(blobs(node))
-    while len(left) < options.kills and (before := len(blobs(node))):
+    while len(remaining) < options.kills and (before := len(blobs(node))):
         node.start()
         # Some kills hit the start. The others come sooner if the migration is fast.
-        end = time.monotonic() + rng.uniform(0, 8 if len(left) % 3 else 0.5)
-        enough = max(0, before - rng.uniform(0, total / options.kills))
-        while time.monotonic() < end and len(blobs(node)) > enough:
+        end = time.monotonic() + rng.uniform(0, 8 if len(remaining) % 3 else 0.5)
+        kill_threshold = max(0, before - rng.uniform(0, total / options.kills))
+        while time.monotonic() < end and len(blobs(node)) > kill_threshold:
             time.sleep(0.02)
         time.sleep(rng.uniform(0, 0.1))
         node.crash()
-        left.append(len(blobs(node)))
-    print(f"  blob files at the kills: {left}", flush=True)
-    assert any(left) or not options.kills, "no kill came during the migration; raise --mib"
+        remaining.append(len(blobs(node)))
+    print(f"  blob files at the kills: {remaining}", flush=True)
+    assert any(remaining) or not options.kills, "no kill came during the migration; raise --mib"
     cluster.start_upgraded()
-    chat_until("migrated", node, ledger, lambda: not blobs(node))
+    send_until("migrated", node, ledger, lambda: not blobs(node))
     if not ledger.deleted_bytes:
         ledger.verify(node.api)
         ledger.delete_oldest(node.api)
 
-    def is_space_back() -> bool:
+    def is_space_reclaimed() -> bool:
         return allocated(node.engine) < ledger.live_bytes() * 1.02 + ledger.deleted_bytes / 3
 
-    chat_until("the deleted space is back", node, ledger, is_space_back)
+    send_until("the deleted space is back", node, ledger, is_space_reclaimed)
     node.crash()
     cluster.start()
     verify(cluster, ledger, "after the migration")
@@ -170,17 +173,17 @@ def roll_back(cluster: Cluster, ledger: Ledger, options: argparse.Namespace) -> 
     cluster.start()
     node, other, _ = cluster.nodes
 
-    def switch(one: Node, binary: Path) -> None:
-        one.crash()
-        one.binary = binary.resolve()
-        one.start()
+    def switch(member: Node, binary: Path) -> None:
+        member.crash()
+        member.binary = binary.resolve()
+        member.start()
 
     def continue_on_old(when: str) -> None:
         switch(node, options.old)
         node.wait()
         ledger.delete_oldest(node.api)
         # Enough checkpoints for several compactions.
-        age(cluster, ledger, 12, 2 * MIB)
+        age_store(cluster, ledger, 12, 2 * MIB)
         verify(cluster, ledger, f"rolled back {when} the migration")
 
     def has_begun() -> bool:
@@ -193,25 +196,25 @@ def roll_back(cluster: Cluster, ledger: Ledger, options: argparse.Namespace) -> 
     ledger.send_to_all(other.api)
     original = blobs(node)
     switch(node, options.new)
-    until("the migration has begun", has_begun, WORK_S)
+    until("the migration has begun", has_begun, STEP_TIMEOUT_S)
     node.crash()
     assert blobs(node), "the migration ended before the rollback; raise --mib"
     print(f"  killed with {len(blobs(node))} of {len(original)} blob files left", flush=True)
     continue_on_old("during")
 
     switch(node, options.new)
-    chat_until("migrated", node, ledger, lambda: not blobs(node))
-    age(cluster, ledger, 6, MIB)
+    send_until("migrated", node, ledger, lambda: not blobs(node))
+    age_store(cluster, ledger, 6, MIB)
     verify(cluster, ledger, "with one node upgraded")
     ledger.send_to_all(node.api)
     node.stop()
     continue_on_old("after")
 
-    for one in cluster.nodes:
-        switch(one, options.new)
-        one.wait()
+    for member in cluster.nodes:
+        switch(member, options.new)
+        member.wait()
     cluster.start_upgraded()
-    chat_until("all migrated", node, ledger, lambda: not any(map(blobs, cluster.nodes)))
+    send_until("all migrated", node, ledger, lambda: not any(map(blobs, cluster.nodes)))
     verify(cluster, ledger, "with all nodes upgraded")
 
 
@@ -227,24 +230,24 @@ def verify(cluster: Cluster, ledger: Ledger, when: str) -> None:
 def describe(node: Node) -> str:
     """The size of a node's store."""
     store = f"{allocated(node.engine) // MIB} MiB in {len(files(node.engine))} files"
-    return f"{store}, disk {fullness(node.data):.0%} full"
+    return f"{store}, disk {disk_usage_ratio(node.data):.0%} full"
 
 
 def check(case: str, folder: Path, options: argparse.Namespace) -> None:
     """Prepares a case unless it was kept, and runs it on a copy."""
-    kept, disk_bytes = (options.keep or folder) / f"{case}-{options.mib}", options.mib * MIB
+    cache_dir, disk_bytes = (options.keep or folder) / f"{case}-{options.mib}", options.mib * MIB
     # A lone node has little log to purge for space. A cluster needs it, or would send snapshots.
     size, settings = (3, []) if case == "rollback" else (1, ["--log-keep-entries=10"])
     settings += ["--peer-latency", options.latency] if options.latency else []
-    if not (kept / "state.json").exists():
+    if not (cache_dir / "state.json").exists():
         with Cluster(options.old, folder / "old", size, *settings).running(2 * disk_bytes) as old:
-            prepare(case, old, disk_bytes, kept)
+            prepare(case, old, disk_bytes, cache_dir)
     if options.prepare_only:
         return
-    state = json.loads((kept / "state.json").read_text())
+    state = json.loads((cache_dir / "state.json").read_text())
     with Cluster(options.old, folder / "new", size, *settings).running(2 * disk_bytes) as cluster:
         for node, share in zip(cluster.nodes, state["fullness"], strict=True):
-            copy(kept / node.data.name, node.data)
+            copy(cache_dir / node.data.name, node.data)
             resize(node.data, share)
         assert blobs(cluster.nodes[0]), "the old build has written no blob files"
         print(f"  before: {describe(cluster.nodes[0])}", flush=True)

@@ -35,7 +35,7 @@ def wait_moved(cluster: Cluster) -> None:
     )
 
 
-def refused(node: Node, command: str, *words: str) -> None:
+def assert_fails(node: Node, command: str, *words: str) -> None:
     """Runs a command that must fail with these words."""
     done = execute(node.data.parent, node.binary, *command.split(), "--data", node.data)
     assert done.returncode != 0, done

@@ -23,10 +23,10 @@ class Seaweed:
         identities: list[object] = [
             {
                 "name": key,
-                "actions": may,
+                "actions": actions,
                 "credentials": [{"accessKey": key, "secretKey": "secret"}],
             }
-            for key, may in KEYS.items()
+            for key, actions in KEYS.items()
         ]
         identities.append({"name": "anonymous", "actions": ["Admin"]})
         (folder / "s3.json").write_text(json.dumps({"identities": identities}))
@@ -60,7 +60,7 @@ class Seaweed:
         with (self.folder / "log").open("ab") as log:
             self.process = subprocess.Popen(self.command, cwd=self.folder, stdout=log, stderr=log)
 
-        def stores() -> bool:
+        def accepts_writes() -> bool:
             with suppress(*NETWORK_ERRORS):
                 request(self.address, "PUT", "/chat")
                 return request(self.address, "PUT", "/chat/ready", "x" * 100_000)[0] == 200
@@ -68,7 +68,7 @@ class Seaweed:
 
         # A new server accepts its first write at once, but the second only after creating volumes.
         for _ in range(2):
-            until("SeaweedFS stores", stores)
+            until("SeaweedFS stores", accepts_writes)
         request(self.address, "DELETE", "/chat/ready")
 
     def kill(self) -> None:

@@ -5,24 +5,24 @@ from pathlib import Path
 
 import pytest
 
-from .support import Site, Start
+from .support import NodeFactory, SingleNode
 
 
 @pytest.fixture
-def start(tmp_path: Path) -> Iterator[Start]:
+def start(tmp_path: Path) -> Iterator[NodeFactory]:
     """A factory that starts a new cluster with the given flags."""
-    sites: list[Site] = []
+    nodes: list[SingleNode] = []
 
-    def one(*settings: str) -> Site:
-        sites.append(Site(tmp_path, *settings))
-        return sites[-1]
+    def start_node(*settings: str) -> SingleNode:
+        nodes.append(SingleNode(tmp_path, *settings))
+        return nodes[-1]
 
-    yield one
-    for site in sites:
-        site.kill()
+    yield start_node
+    for node in nodes:
+        node.kill()
 
 
 @pytest.fixture
-def site(start: Start) -> Site:
+def node(start: NodeFactory) -> SingleNode:
     """A new cluster."""
     return start()

@@ -47,20 +47,20 @@ class Room:
         return sum(it.id > self.reads[user] and it.sender_id != user for it in self.messages)
 
 
-def read_traces(paths: Sequence[Path], days: int | None, each: int | None) -> list[Room]:
-    """The first `each` messages of the first `days` of each trace."""
+def read_traces(paths: Sequence[Path], days: int | None, per_day: int | None) -> list[Room]:
+    """The first `per_day` messages of the first `days` of each trace."""
     rooms: list[Room] = []
     users: dict[str, int] = {}
     ids = itertools.count(1)
     for path in paths:
         with gzip.open(path, "rt", encoding="utf-8", newline="\n") as trace:
             rows = (line.removesuffix("\n").split("\t", 4) for line in trace)
-            said = itertools.groupby((row for row in rows if row[2] == "say"), lambda row: row[0])
-            for day, own in itertools.islice(said, days):
+            by_day = itertools.groupby((row for row in rows if row[2] == "say"), lambda row: row[0])
+            for day, day_rows in itertools.islice(by_day, days):
                 # Scramble the IDs, so that ID order and import order differ from activity order.
                 room = Room(len(rooms) * 7_919 % 10_007 + 1)
                 start = int(datetime.fromisoformat(f"{day}T08:00+00:00").timestamp()) * 1_000
-                for n, (*_, name, text) in enumerate(itertools.islice(own, each)):
+                for n, (*_, name, text) in enumerate(itertools.islice(day_rows, per_day)):
                     user = users.setdefault(name, len(users) + 1)
                     # Three messages share each time.
                     room.messages.append(Message(next(ids), user, start + n // 3 * 1_001, text))
@@ -138,9 +138,9 @@ class OldSystem:
                 _replace("messages", stored[: 1 - QUEUED]),
             ]
             # Some writers give IDs as text, since JavaScript rounds long numbers.
-            spell = str if room.id % 2 else int
+            id_type = str if room.id % 2 else int
             queue = [
-                json.dumps(it._asdict() | {"id": spell(it.id)}, ensure_ascii=False)
+                json.dumps(it._asdict() | {"id": id_type(it.id)}, ensure_ascii=False)
                 for it in messages[-QUEUED:]
             ]
             redis += [_command("RPUSH", f"queue:{room.id}", it) for it in reversed(queue)]

@@ -16,9 +16,9 @@ T0 = 1_600_000_000_000
 NUMBERS = itertools.count(1)
 
 
-def room(name: str, /, **more: object) -> Json:
+def room(name: str, /, **extra: object) -> Json:
     """A group's line."""
-    return {"conversation": {"id": name, "kind": "group", "name": name, **more}}
+    return {"conversation": {"id": name, "kind": "group", "name": name, **extra}}
 
 
 def direct(name: str, *users: str) -> Json:
@@ -26,25 +26,25 @@ def direct(name: str, *users: str) -> Json:
     return {"conversation": {"id": name, "kind": "direct", "users": users}}
 
 
-def member(conversation: str, user: str, **more: object) -> Json:
+def member(conversation: str, user: str, **extra: object) -> Json:
     """A member's line."""
-    return {"member": {"conversation": conversation, "user": user, **more}}
+    return {"member": {"conversation": conversation, "user": user, **extra}}
 
 
-def message(conversation: str, number: int, sender: str = "ann", **more: object) -> Json:
+def message(conversation: str, number: int, sender: str = "ann", **extra: object) -> Json:
     """The import line of a message sent `number` seconds after T0."""
     fields = {"id": number, "sender": sender, "at_ms": T0 + 1000 * number, "body": f"m{number}"}
-    return {"message": {"conversation": conversation, **fields, **more}}
+    return {"message": {"conversation": conversation, **fields, **extra}}
 
 
 class Result(NamedTuple):
     """Whether a command succeeded, and its combined output."""
 
     ok: bool
-    said: str
+    output: str
 
 
-class Site(Node):
+class SingleNode(Node):
     """A running cluster of one node."""
 
     def __init__(self, folder: Path, *settings: str) -> None:
@@ -64,7 +64,7 @@ class Site(Node):
         """Makes an admin HTTP request, and returns the JSON body, even of an error."""
         return dict(json.loads(request(self.address, method, path, body, self.admin)[1]))
 
-    def ask(self, actor: str, operation: str, /, **fields: object) -> Json:
+    def act(self, actor: str, operation: str, /, **fields: object) -> Json:
         """Runs a client protocol operation with `actor`'s permissions."""
         fields.setdefault("client_id", f"c{next(NUMBERS)}")
         return self.call("POST", f"/v1/users/{actor}/requests", {operation: fields})
@@ -95,28 +95,28 @@ class Site(Node):
             None if "--verify" in flags else self.command("import", "in.jsonl", *flags, "--check")
         )
         done = self.command("import", "in.jsonl", *flags)
-        assert done.ok == ok, done.said
+        assert done.ok == ok, done.output
         if checked:
-            assert checked.ok == ok, checked.said
-            unforeseen = set(done.said.splitlines()) - set(checked.said.splitlines())
+            assert checked.ok == ok, checked.output
+            unpredicted = set(done.output.splitlines()) - set(checked.output.splitlines())
             assert all(
-                line.startswith(("import", "held", "reading", "checking")) for line in unforeseen
-            ), unforeseen
-        return done.said
+                line.startswith(("import", "held", "reading", "checking")) for line in unpredicted
+            ), unpredicted
+        return done.output
 
-    def move_to(self, other: Site) -> None:
+    def export_to(self, other: SingleNode) -> None:
         """Exports everything, and imports it into `other`."""
         self.run("export", "--out", "all.jsonl")
         other.run("import", "all.jsonl")
 
     def listed(self, user: str) -> list[Json]:
         """A user's conversations."""
-        return list(self.ask(user, "conversations", limit=500).get("conversations", []))
+        return list(self.act(user, "conversations", limit=500).get("conversations", []))
 
     def history(self, user: str, conversation: Json) -> list[Json]:
         """The messages that a user sees."""
         return list(
-            self.ask(user, "history", conversation=conversation["id"], limit=500)["messages"]
+            self.act(user, "history", conversation=conversation["id"], limit=500)["messages"]
         )
 
     def texts(self, user: str) -> list[str]:
@@ -125,11 +125,11 @@ class Site(Node):
 
     def view(self, user: str) -> Json:
         """What a user sees, with client IDs in place of sequences, and names in place of IDs."""
-        relations = self.ask(user, "relations")
+        relations = self.act(user, "relations")
         return {
             "error": relations.get("error", {}).get("code"),
             "relations": relations.get("relations"),
-            "profile": self.ask(user, "profiles", users=[user]).get("profiles"),
+            "profile": self.act(user, "profiles", users=[user]).get("profiles"),
             **{title(chat): self._chat(user, chat) for chat in self.listed(user)},
         }
 
@@ -144,7 +144,7 @@ class Site(Node):
                 file["id"] = request(
                     self.address, "GET", f"/v1/files/{file['id']}", token=self.admin
                 )
-        members = self.ask(user, "members", conversation=chat["id"])["members"]
+        members = self.act(user, "members", conversation=chat["id"])["members"]
         numbered = {"id", "tail", "read", "last", "version", "cleared_to"}
         return {name: value for name, value in chat.items() if name not in numbered} | {
             "pins": [names[seq] for seq in chat.get("pins", []) if seq in names],
@@ -158,4 +158,4 @@ def title(chat: Json) -> str:
     return str(chat.get("with") or chat["name"])
 
 
-Start = Callable[..., Site]
+NodeFactory = Callable[..., SingleNode]

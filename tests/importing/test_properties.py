@@ -13,7 +13,7 @@ import jwt
 import pytest
 from websockets.sync.client import connect
 
-from .support import T0, Json, Site, Start, direct, member, message, room, title
+from .support import T0, Json, NodeFactory, SingleNode, direct, member, message, room, title
 
 FIRST_SEED = int(os.environ.get("ROOST_TEST_SEED", "1"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + (20 if os.environ.get("ROOST_TEST_ALL") else 2))
@@ -43,7 +43,7 @@ def choices(rng: Random, other: str, seq: int) -> list[tuple[str, Json]]:
         {"data": {"k": text}, "content_type": "x/y"},
     ]
     return [
-        *(("send", {"body": text, **more}) for more in extras),
+        *(("send", {"body": text, **extra}) for extra in extras),
         *(("arrange", {name: on}) for name in ("pinned", "hidden", "unread")),
         ("arrange", {"cleared_to": seq}),
         ("edit", {"seq": seq, "body": text}),
@@ -62,12 +62,12 @@ def choices(rng: Random, other: str, seq: int) -> list[tuple[str, Json]]:
     ]
 
 
-def use(site: Site, rng: Random) -> None:
+def run_random_operations(node: SingleNode, rng: Random) -> None:
     """Runs random operations as random users, until each kind has succeeded."""
     for number in range(4):
         owner, *members = rng.sample(USERS, 5)
         retention = {"ttl_ms": 9 * DAY_MS} if number == 1 else "forever"
-        site.ask(
+        node.act(
             owner,
             "create_conversation",
             kind="group" if number else "channel",
@@ -86,9 +86,9 @@ def use(site: Site, rng: Random) -> None:
         if step > 500 and not untried:
             return
         user, other = rng.sample(USERS, 2)
-        chats = site.listed(user)
+        chats = node.listed(user)
         if not chats or rng.random() < 0.02:
-            site.ask(user, "send", to=other, body="hello")
+            node.act(user, "send", to=other, body="hello")
             continue
         chat = rng.choice(chats)
         name, fields = rng.choice(
@@ -108,15 +108,15 @@ def use(site: Site, rng: Random) -> None:
             ]
         )
         if name == "file":
-            fields = {"files": [site.upload(user, rng.randbytes(9))]}
-        done = site.ask(
+            fields = {"files": [node.upload(user, rng.randbytes(9))]}
+        done = node.act(
             user, "send" if name in ("file", "stream") else name, conversation=chat["id"], **fields
         )
         if "error" in done:
             continue
         untried.discard(name)
         if name == "file":
-            site.ask(
+            node.act(
                 other,
                 "send",
                 to=user,
@@ -124,19 +124,19 @@ def use(site: Site, rng: Random) -> None:
             )
         elif name == "stream":
             end = {"body": "so far", **rng.choice([{}, {"interrupted": True}, {"final": True}])}
-            assert "error" not in site.call(
+            assert "error" not in node.call(
                 "PATCH", f"/v1/conversations/{chat['id']}/messages/{done['seq']}", end
             )
     pytest.fail(f"never succeeded: {untried}")
 
 
-def rights(site: Site) -> Json:
+def probe_permissions(node: SingleNode) -> Json:
     """Probes each user's permissions, and returns the outcomes. This modifies the cluster."""
     outcomes: Json = {}
     groups = sorted(
         (
             it
-            for it in site.call("GET", "/v1/conversations")["conversations"]
+            for it in node.call("GET", "/v1/conversations")["conversations"]
             if it["kind"] != "direct"
         ),
         key=title,
@@ -145,20 +145,20 @@ def rights(site: Site) -> Json:
     def attempt(user: str, where: str, operation: str, **fields: object) -> None:
         name = f"{user} {operation} {where}"
         outcomes[name] = (
-            site.ask(user, operation, client_id=name, **fields).get("error", {}).get("code")
+            node.act(user, operation, client_id=name, **fields).get("error", {}).get("code")
         )
 
     for user in USERS:
-        outcomes[f"{user} uploads"] = bool(site.upload(user, b"x"))
+        outcomes[f"{user} uploads"] = bool(node.upload(user, b"x"))
         for other in USERS:
             attempt(user, f"to {other}", "send", to=other, body="x")
         for group in groups:
             attempt(user, title(group), "join", conversation=group["id"])
             # Re-add the user to expose restrictions that outlast a membership.
-            site.call("PUT", f"/v1/conversations/{group['id']}/members/{user}")
-        outcomes[f"{user} sees"] = site.texts(user)
-        for chat in sorted(site.listed(user), key=title):
-            for it in site.history(user, chat):
+            node.call("PUT", f"/v1/conversations/{group['id']}/members/{user}")
+        outcomes[f"{user} sees"] = node.texts(user)
+        for chat in sorted(node.listed(user), key=title):
+            for it in node.history(user, chat):
                 if it["sender"] == user:
                     attempt(
                         user,
@@ -182,9 +182,9 @@ def rights(site: Site) -> Json:
     return outcomes
 
 
-def connects(site: Site, token: str, device: str) -> bool:
+def connects(node: SingleNode, token: str, device: str) -> bool:
     """Whether a token is accepted."""
-    with connect(f"ws://{site.address}/v1/ws", proxy=None) as socket:
+    with connect(f"ws://{node.address}/v1/ws", proxy=None) as socket:
         socket.send(
             json.dumps(
                 {"id": 1, "connect": {"token": token, "device": {"id": device, "kind": "app"}}}
@@ -193,37 +193,37 @@ def connects(site: Site, token: str, device: str) -> bool:
         return "ok" in json.loads(socket.recv())
 
 
-def assert_alike(one: Site, other: Site) -> None:
+def assert_equivalent(one: SingleNode, other: SingleNode) -> None:
     """Compares what users see, and then what they may do."""
     for user in USERS:
         assert one.view(user) == other.view(user), user
-    assert rights(one) == rights(other)
+    assert probe_permissions(one) == probe_permissions(other)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_cluster_equals_its_exported_copy(start: Start, tmp_path: Path, seed: int) -> None:
+def test_a_cluster_equals_its_exported_copy(start: NodeFactory, tmp_path: Path, seed: int) -> None:
     (tmp_path / "secret").write_text("s" * 64)
     old, new = (start("--token-secrets", str(tmp_path / "secret")) for _ in range(2))
-    use(old, rng := Random(seed))
+    run_random_operations(old, rng := Random(seed))
     times = {"iat": int(time.time()) - 1, "exp": int(time.time()) + 3600}
     tokens = [
         (jwt.encode({"sub": user, "device": device, **times}, "s" * 64), device)
         for user in USERS
         for device in ("phone", "web")
     ]
-    suspended, signed_out, robbed, limited, deleted = rng.sample(USERS, 5)
+    suspended, signed_out, device_revoked, limited, deleted = rng.sample(USERS, 5)
     old.run("user", "suspend", suspended)
     old.run("user", "sign-out", signed_out)
-    old.run("user", "sign-out", robbed, "--device=phone")
+    old.run("user", "sign-out", device_revoked, "--device=phone")
     old.run("user", "delete", deleted, "--messages", rng.choice(["keep", "remove"]))
     assert "error" not in old.call("PUT", f"/v1/users/{limited}/file-quota", {"quota_bytes": 1})
-    old.move_to(new)
+    old.export_to(new)
     new.run("import", "all.jsonl", "--verify")
     before, after = (
-        [connects(site, token, device) for token, device in tokens] for site in (old, new)
+        [connects(node, token, device) for token, device in tokens] for node in (old, new)
     )
     assert (after, before.count(False)) == (before, 7)
-    assert_alike(old, new)
+    assert_equivalent(old, new)
 
 
 def change(source: list[Json], rng: Random, number: int) -> None:
@@ -231,7 +231,7 @@ def change(source: list[Json], rng: Random, number: int) -> None:
     chat = rng.choice([it["conversation"] for it in source if "conversation" in it])
     user, earlier = rng.choice(chat.get("users", USERS)), rng.randrange(number)
     own = [it for it in source if it.get("message", {}).get("conversation") == chat["id"]]
-    place = member(chat["id"], user)["member"].items()
+    member_key = member(chat["id"], user)["member"].items()
     extras: list[Json] = [
         {},
         {"thread": earlier},
@@ -252,7 +252,7 @@ def change(source: list[Json], rng: Random, number: int) -> None:
         case 2 if own:
             rng.choice(own)["message"]["reactions"] = [{"reaction": "a", "user": user}]
         case 3 | 4:
-            source[:] = [it for it in source if not place <= it.get("member", {}).items()]
+            source[:] = [it for it in source if not member_key <= it.get("member", {}).items()]
             fields: list[Json] = [
                 {"read": earlier},
                 {"cleared_to": earlier},
@@ -270,7 +270,7 @@ def change(source: list[Json], rng: Random, number: int) -> None:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_a_hold_changes_and_a_cutover_equal_a_clean_import(start: Start, seed: int) -> None:
+def test_a_hold_changes_and_a_cutover_equal_a_clean_import(start: NodeFactory, seed: int) -> None:
     moved, clean, rng = start(), start(), Random(seed)
     (moved.folder / "a").write_text("a")
     source: list[Json] = [{"user": {"id": user}} for user in USERS]
@@ -285,4 +285,4 @@ def test_a_hold_changes_and_a_cutover_equal_a_clean_import(start: Start, seed: i
             moved.load(rng.sample(source, len(source)), *dumps[number])
     moved.load(source, "--verify")
     clean.load(source)
-    assert_alike(moved, clean)
+    assert_equivalent(moved, clean)

@@ -35,7 +35,7 @@ def check(work: Path) -> None:
         states = json.loads(run(native, "status", "--json", *at(second)))
         return [it["digest"] for it in states] == [states[0]["digest"]] * len(nodes)
 
-    def talk() -> None:
+    def send_and_verify() -> None:
         for node in nodes:
             node.wait()
         for node in nodes:
@@ -49,14 +49,14 @@ def check(work: Path) -> None:
     emulate(first)
     cluster.configure()
     cluster.start()
-    talk()
+    send_and_verify()
     run(native, "node", "lead", "1", *at(second))
-    talk()
+    send_and_verify()
     first.kill()
     second.stop()
     emulate(second)
     cluster.start()
-    talk()
+    send_and_verify()
 
 
 if __name__ == "__main__":

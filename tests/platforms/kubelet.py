@@ -46,15 +46,17 @@ def environment(pod: dict[str, Any]) -> dict[str, str]:
 class Pod:
     """A running pod."""
 
-    def __init__(self, spec: dict[str, Any], address: str, inside: list[str], log: Path) -> None:
+    def __init__(
+        self, spec: dict[str, Any], address: str, exec_prefix: list[str], log: Path
+    ) -> None:
         self.container = spec["containers"][0]
         self.address = address
-        self.inside = inside
-        self.process: subprocess.Popen[bytes] = start(log, *inside, *self.container["command"])
+        self.exec_prefix = exec_prefix
+        self.process: subprocess.Popen[bytes] = start(log, *exec_prefix, *self.container["command"])
 
     def exec(self, *command: str) -> str:
         """Runs a command in the pod, like `kubectl exec`."""
-        return run(*self.inside, *command)
+        return run(*self.exec_prefix, *command)
 
     def is_ready(self) -> bool:
         """The readiness probe."""
@@ -66,7 +68,7 @@ class Pod:
         """The liveness probe."""
         probe = self.container["livenessProbe"]
         limit = ("timeout", str(probe["timeoutSeconds"]))
-        return succeeds(*limit, *self.inside, *probe["exec"]["command"])
+        return succeeds(*limit, *self.exec_prefix, *probe["exec"]["command"])
 
 
 class Kubelet:
@@ -91,11 +93,11 @@ class Kubelet:
         address = self.connect(number, f"{spec['hostname']}.{spec['subdomain']}")
         root = self.make_root(number, name, spec)
         user = spec["securityContext"]
-        inside = ["nsenter", f"--net=/run/netns/pod{number}", "env", "-i"]
-        inside += [f"{key}={value}" for key, value in environment(pod).items()]
-        inside += ["/usr/sbin/chroot", f"--userspec={user['runAsUser']}:{user['runAsGroup']}"]
-        inside += [f"--groups={user['fsGroup']}", str(root)]
-        return Pod(spec, address, inside, self.work / f"{name}.log")
+        exec_prefix = ["nsenter", f"--net=/run/netns/pod{number}", "env", "-i"]
+        exec_prefix += [f"{key}={value}" for key, value in environment(pod).items()]
+        exec_prefix += ["/usr/sbin/chroot", f"--userspec={user['runAsUser']}:{user['runAsGroup']}"]
+        exec_prefix += [f"--groups={user['fsGroup']}", str(root)]
+        return Pod(spec, address, exec_prefix, self.work / f"{name}.log")
 
     def report_ready(self, name: str) -> None:
         """Tells the API server that a pod runs and is ready."""
@@ -105,14 +107,14 @@ class Kubelet:
 
     def connect(self, number: int, host: str) -> str:
         """Makes a network namespace on the bridge, and publishes its address under a name."""
-        space, address = f"pod{number}", f"10.78.0.{number}"
+        namespace, address = f"pod{number}", f"10.78.0.{number}"
         for command in (
-            f"ip netns add {space}",
-            f"ip link add v{number} type veth peer name eth0 netns {space}",
+            f"ip netns add {namespace}",
+            f"ip link add v{number} type veth peer name eth0 netns {namespace}",
             f"ip link set v{number} master pods up",
-            f"ip -n {space} address add {address}/24 dev eth0",
-            f"ip -n {space} link set eth0 up",
-            f"ip -n {space} link set lo up",
+            f"ip -n {namespace} address add {address}/24 dev eth0",
+            f"ip -n {namespace} link set eth0 up",
+            f"ip -n {namespace} link set lo up",
         ):
             run(*command.split())
         self.names[host] = address
@@ -125,9 +127,9 @@ class Kubelet:
         root, group = self.work / f"root-{number}", spec["securityContext"]["fsGroup"]
         (root / "etc").mkdir(parents=True)
         (root / "etc/nsswitch.conf").write_text("hosts: files\n")
-        for source, place in ((self.binary, "roost"), (self.hosts, "etc/hosts")):
-            (root / place).touch()
-            run("mount", "--bind", "-o", "ro", source, root / place)
+        for source, path in ((self.binary, "roost"), (self.hosts, "etc/hosts")):
+            (root / path).touch()
+            run("mount", "--bind", "-o", "ro", source, root / path)
         for folder in (folder for folder in SYSTEM_FOLDERS if Path("/", folder).exists()):
             (root / folder).mkdir()
             run("mount", "--bind", "-o", "ro", f"/{folder}", root / folder)

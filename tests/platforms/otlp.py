@@ -24,9 +24,9 @@ def trace_of_send() -> list[dict[str, Any]]:
     """The spans of the first send, once the receiver has those of the log and the store too."""
     spans = json.loads(run(*CURL, f"{RECEIVER}/v1/projects/default/spans?limit=1000"))["data"]
     for send in (span for span in spans if span["name"] == "send"):
-        below = [span for span in spans if span["parent_id"] == send["context"]["span_id"]]
-        if {span["name"] for span in below} == {"write log", "apply"}:
-            return [send, *below]
+        children = [span for span in spans if span["parent_id"] == send["context"]["span_id"]]
+        if {span["name"] for span in children} == {"write log", "apply"}:
+            return [send, *children]
     return []
 
 

@@ -15,12 +15,12 @@ from launcher import until
 T = TypeVar("T")
 
 #: The timeout of waits in seconds, long enough for a slow machine.
-PATIENCE = 180
+TIMEOUT_S = 180
 
 
 def run(*command: str | Path) -> str:
     """Runs a command that must succeed, and returns what it printed."""
-    done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE)
+    done = subprocess.run(command, capture_output=True, text=True, check=False, timeout=TIMEOUT_S)
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(map(str, command))}: {done.stdout}{done.stderr}")
     return done.stdout
@@ -28,7 +28,7 @@ def run(*command: str | Path) -> str:
 
 def succeeds(*command: str | Path) -> bool:
     """Whether a command exits with status 0."""
-    done = subprocess.run(command, capture_output=True, check=False, timeout=PATIENCE)
+    done = subprocess.run(command, capture_output=True, check=False, timeout=TIMEOUT_S)
     return done.returncode == 0
 
 
@@ -38,9 +38,9 @@ def start(log: Path, *command: str | Path) -> subprocess.Popen[bytes]:
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
 
 
-def eventually(what: str, look: Callable[[], T | None]) -> T:
-    """Polls `look` until it returns a truthy value."""
-    found = until(what, look, PATIENCE)
+def eventually(what: str, probe: Callable[[], T | None]) -> T:
+    """Polls `probe` until it returns a truthy value."""
+    found = until(what, probe, TIMEOUT_S)
     print(f"ok: {what}", flush=True)
     return found
 
@@ -51,9 +51,9 @@ def isolated(check: Callable[[Path], None]) -> None:
     This program runs again as their first process: no mount, process or packet gets out.
     """
     if os.getpid() != 1:
-        apart = "--net --pid --mount --fork --kill-child --mount-proc --propagation private"
+        namespaces = "--net --pid --mount --fork --kill-child --mount-proc --propagation private"
         with tempfile.TemporaryDirectory() as folder:
-            command = ["unshare", *apart.split(), sys.executable, "-B", *sys.argv, folder]
+            command = ["unshare", *namespaces.split(), sys.executable, "-B", *sys.argv, folder]
             sys.exit(subprocess.call(command))
     work = Path(sys.argv.pop())
     run("ip", "link", "set", "lo", "up")

@@ -29,15 +29,15 @@ PNG = b"\x89PNG\r\n\x1a\n"
 DENIED = error(403, "AccessDenied", "not now")
 
 
-class Site(Node):
+class SingleNode(Node):
     """A single node, and the files that it was sent."""
 
     def __init__(self, data: Path) -> None:
         super().__init__(default_binary(), data)
         self.files: dict[str, bytes] = {}
 
-    def serve(self) -> Site:
-        """Starts it."""
+    def serve(self) -> SingleNode:
+        """Starts the node, and connects as an administrator."""
         self.start()
         self.wait()
         until("it is described", (self.data / "node.toml").exists)
@@ -45,17 +45,17 @@ class Site(Node):
         self.api = Connection(self)
         return self
 
-    def fails(self, *arguments: str | Path) -> str:
+    def run_failing(self, *arguments: str | Path) -> str:
         """Runs a command that must fail, and returns its output."""
         done = execute(self.data.parent, self.binary, *arguments, "--data", self.data)
         assert done.returncode != 0, done
         return done.stdout + done.stderr
 
-    def unfinished(self, *arguments: str | Path) -> list[str]:
+    def resume_arguments(self, *arguments: str | Path) -> list[str]:
         """The arguments for resuming a restore whose backups have grown, from its error message."""
-        return self.fails("restore", *arguments).split("`")[1].split()
+        return self.run_failing("restore", *arguments).split("`")[1].split()
 
-    def say(self, **fields: object) -> Json:
+    def send(self, **fields: object) -> Json:
         """Sends a message."""
         return self.api.act("ann", "send", to="bob", client_id=str(time.time_ns()), **fields)
 
@@ -70,28 +70,29 @@ class Site(Node):
             response = connection.getresponse()
             return response.status, response.read()
 
-    def share(self, size: int = 2_000) -> Json:
+    def send_picture(self, size: int = 2_000) -> Json:
         """Sends a picture."""
         content = PNG + os.urandom(size)
         _, text = self.request("POST", "/v1/files?user=ann", content, {"Content-Type": "image/png"})
         self.files[file := json.loads(text)["file"]["id"]] = content
-        return self.say(files=[file])
+        return self.send(files=[file])
 
     def store(self) -> Json:
         """The file store's status."""
         return self.api.call("GET", "/v1/file-store")
 
-    def move(self, count: int, *settings: str, size: int = 2_000) -> None:
+    def move_to_bucket(self, count: int, *settings: str, size: int = 2_000) -> None:
         """Sends pictures, and waits until they are only in the bucket."""
         self.run("files", "store", "to=s3://chat/files", "after=0s", *settings)
         for _ in range(count):
-            self.share(size)
+            self.send_picture(size)
         until("they move", lambda: not self.store()["waiting_files"] + self.store()["disk_bytes"])
 
-    def has(self, files: dict[str, bytes]) -> bool:
+    def serves_files(self, files: dict[str, bytes]) -> bool:
         """Whether the node serves all of these files."""
         return all(
-            self.api.once("GET", f"/v1/files/{file}") == (200, it) for file, it in files.items()
+            self.api.request_once("GET", f"/v1/files/{file}") == (200, it)
+            for file, it in files.items()
         )
 
     def await_backups(self, state: str) -> None:
@@ -119,21 +120,23 @@ def s3() -> Iterator[Service]:
 
 
 @pytest.fixture
-def old(tmp_path: Path) -> Iterator[Site]:
+def old(tmp_path: Path) -> Iterator[SingleNode]:
     """A running node."""
-    yield (site := Site(tmp_path / "old").serve())
-    site.kill()
+    yield (node := SingleNode(tmp_path / "old").serve())
+    node.kill()
 
 
 @pytest.fixture
-def new(tmp_path: Path) -> Iterator[Site]:
+def new(tmp_path: Path) -> Iterator[SingleNode]:
     """A node without data."""
-    yield (site := Site(tmp_path / "new"))
-    site.kill()
+    yield (node := SingleNode(tmp_path / "new"))
+    node.kill()
 
 
-def test_the_log_is_saved_while_files_hang_or_fail(s3: Service, old: Site, new: Site) -> None:
-    old.move(3)
+def test_the_log_is_saved_while_files_hang_or_fail(
+    s3: Service, old: SingleNode, new: SingleNode
+) -> None:
+    old.move_to_bucket(3)
     released = threading.Event()
 
     def hang(request: Request) -> Response | None:
@@ -145,26 +148,30 @@ def test_the_log_is_saved_while_files_hang_or_fail(s3: Service, old: Site, new: 
     s3.fault = hang
     old.run("backup", "schedule", "to=s3://saved/roost", "log=10s")
     until("the state is saved", lambda: old.status()["backups"]["reason"])
-    old.say(body="text")
+    old.send(body="text")
     old.await_log()
-    assert "has its messages, but" in old.fails("status")
+    assert "has its messages, but" in old.run_failing("status")
     assert json.loads(old.run("backup", "list", "--json"))[0]["lacks_files"]
-    assert next(iter(old.files)) in old.fails("backup", "verify", "s3://saved/roost")
-    assert "3 uploaded files are missing" in new.fails("restore", "s3://saved/roost", "--check")
-    assert "has 4 messages" in new.fails("restore", "s3://saved/roost")
+    assert next(iter(old.files)) in old.run_failing("backup", "verify", "s3://saved/roost")
+    assert "3 uploaded files are missing" in new.run_failing(
+        "restore", "s3://saved/roost", "--check"
+    )
+    assert "has 4 messages" in new.run_failing("restore", "s3://saved/roost")
     old.kill()
     released.set()
     old.serve().await_backups("ok")
     old.await_log()
-    new.run("restore", *new.unfinished("s3://saved/roost"))
-    assert new.serve().has(old.files)
+    new.run("restore", *new.resume_arguments("s3://saved/roost"))
+    assert new.serve().serves_files(old.files)
 
 
-def test_a_failed_copy_says_why_and_resumes(s3: Service, old: Site, tmp_path: Path) -> None:
-    old.move(30)
+def test_a_failed_copy_reports_its_cause_and_resumes(
+    s3: Service, old: SingleNode, tmp_path: Path
+) -> None:
+    old.move_to_bucket(30)
     last = s3.keys("chat/")[-1]
     s3.fault = lambda it: error(403, "AccessDenied", "no kms:Decrypt") if it.key == last else None
-    assert "no kms:Decrypt" in old.fails("backup", tmp_path / "saved")
+    assert "no kms:Decrypt" in old.run_failing("backup", tmp_path / "saved")
     s3.fault, s3.requests = lambda _: None, []
     old.run("backup", tmp_path / "saved", "--since-last")
     assert s3.count("GET", "chat/") <= 16
@@ -172,80 +179,84 @@ def test_a_failed_copy_says_why_and_resumes(s3: Service, old: Site, tmp_path: Pa
 
 
 def test_a_recalled_file_leaves_no_gap_and_a_gap_is_refused(
-    old: Site, new: Site, tmp_path: Path
+    old: SingleNode, new: SingleNode, tmp_path: Path
 ) -> None:
-    def moment() -> str:
+    def timestamp() -> str:
         time.sleep(2)
         now = datetime.now(timezone.utc).strftime("%FT%TZ")
         time.sleep(1)
         return now
 
     old.run("backup", saved := tmp_path / "saved")
-    sent = old.share()
+    sent = old.send_picture()
     old.api.act("ann", "recall", client_id="r", conversation=sent["conversation"], seq=sent["seq"])
     until("it is deleted", lambda: not old.store()["disk_bytes"])
-    old.say(body="before")
-    covered = moment()
+    old.send(body="before")
+    covered = timestamp()
     assert ".log" in old.run("backup", saved, "--since-last")
-    old.say(body="in no log")
-    gap = moment()
+    old.send(body="in no log")
+    gap = timestamp()
     old.run("backup", saved)
-    assert "no saved log reaches" in new.fails("restore", saved, "--until", gap)
+    assert "no saved log reaches" in new.run_failing("restore", saved, "--until", gap)
     assert "has 2 messages" in new.run("restore", saved, "--until", covered)
 
 
-def test_a_restore_serves_first_and_then_needs_no_backup(s3: Service, old: Site, new: Site) -> None:
-    old.move(25)
+def test_a_restore_serves_first_and_then_needs_no_backup(
+    s3: Service, old: SingleNode, new: SingleNode
+) -> None:
+    old.move_to_bucket(25)
     old.run("files", "store", "after=7d")
-    old.share()
+    old.send_picture()
     old.run("backup", "s3://saved/roost")
     old.kill()
     s3.objects = {key: s3.objects[key] for key in s3.keys("saved/")}
     new.run("restore", "s3://saved/roost", "--files-later", "--files-to=s3://chat/files")
     assert s3.count("GET", "saved/roost/files-") == 0
     s3.fault = lambda it: error(403, "AccessDenied", "read-only") if it.method == "PUT" else None
-    new.serve().say(body="at once")
-    assert new.has(old.files)
+    new.serve().send(body="at once")
+    assert new.serves_files(old.files)
     until("it says so", lambda: "cannot restore all files" in json.dumps(new.status()))
     new.kill()
     s3.fault = lambda _: None
     new.serve()
     until("it is done", lambda: not (new.data / "restoring.json").exists())
     s3.objects = {key: s3.objects[key] for key in s3.keys("chat/")}
-    assert new.has(old.files)
+    assert new.serves_files(old.files)
 
 
-def test_an_archived_part_is_named_and_saved_again(s3: Service, old: Site, new: Site) -> None:
-    old.move(5)
+def test_an_archived_part_is_named_and_saved_again(
+    s3: Service, old: SingleNode, new: SingleNode
+) -> None:
+    old.move_to_bucket(5)
     old.run("backup", "s3://saved/roost")
     s3.archived = {s3.keys("saved/roost/files-")[0], s3.keys("chat/")[0]}
-    assert "in the archive" in old.fails("files", "check")
+    assert "in the archive" in old.run_failing("files", "check")
     restore = ("restore", "s3://saved/roost", "--files-to=s3://other/files")
-    assert "archived" in new.fails(*restore)
+    assert "archived" in new.run_failing(*restore)
     s3.archived.remove(s3.keys("chat/")[0])
     old.run("backup", "s3://saved/roost")
     assert not s3.archived
-    new.run("restore", *new.unfinished(*restore[1:]))
+    new.run("restore", *new.resume_arguments(*restore[1:]))
     assert s3.count("PUT", "other/files/objects") == 5
-    assert new.serve().has(old.files)
+    assert new.serve().serves_files(old.files)
 
 
-def test_a_restore_fails_without_its_lists(s3: Service, old: Site, new: Site) -> None:
-    old.share()
+def test_a_restore_fails_without_its_lists(s3: Service, old: SingleNode, new: SingleNode) -> None:
+    old.send_picture()
     name = old.run("backup", "s3://saved/roost").split()[0]
     s3.fault = lambda it: error(403, "AccessDenied", "no listing") if it.method == "LIST" else None
-    assert "no listing" in new.fails("restore", name, "--files-later")
+    assert "no listing" in new.run_failing("restore", name, "--files-later")
 
 
-def test_encrypted_files_stay_encrypted_and_come_back(s3: Service, old: Site) -> None:
-    old.move(3, "encrypt=yes")
-    assert "--encrypt" in old.fails("backup", "s3://saved/roost")
+def test_encrypted_files_stay_encrypted_and_come_back(s3: Service, old: SingleNode) -> None:
+    old.move_to_bucket(3, "encrypt=yes")
+    assert "--encrypt" in old.run_failing("backup", "s3://saved/roost")
     assert "encrypt=yes" in old.run("backup", "schedule", "to=s3://saved/roost")
     old.await_backups("ok")
-    assert "plaintext" in old.fails("backup", "schedule", "encrypt=no")
+    assert "plaintext" in old.run_failing("backup", "schedule", "encrypt=no")
     assert not any(PNG in it for it in list(s3.objects.values()))
     del s3.objects[lost := s3.keys("chat/")[0]]
-    assert old.has(old.files)
+    assert old.serves_files(old.files)
     until("it is repaired", lambda: lost in s3.objects)
     other = s3.keys("chat/")[1]
     s3.objects[other] = bytes(len(s3.objects[other]))
@@ -253,49 +264,51 @@ def test_encrypted_files_stay_encrypted_and_come_back(s3: Service, old: Site) ->
     old.run("files", "check", "--read")
 
 
-def test_files_move_to_another_provider(s3: Service, new: Site) -> None:
-    with Service() as far:
-        new.env = far.variables("FAR_")
-        new.serve().move(25)
+def test_files_move_to_another_provider(s3: Service, new: SingleNode) -> None:
+    with Service() as other_provider:
+        new.env = other_provider.variables("FAR_")
+        new.serve().move_to_bucket(25)
         del s3.objects[lost := s3.keys("chat/")[0]]
         new.run("files", "store", "to=s3://far@chat/files", "encrypt=yes")
         until("it waits", lambda: "in neither bucket" in str(new.store()["errors"]))
-        assert "still being copied" in new.fails("files", "store", "to=s3://third")
+        assert "still being copied" in new.run_failing("files", "store", "to=s3://third")
         del new.files[file := lost.rpartition("/")[2][:32]]
         new.api.call("DELETE", f"/v1/files/{file}")
         until("it ends", lambda: "previous_folder" not in new.store())
         s3.objects.clear()
-        assert new.has(new.files)
-        assert not any(PNG in it for it in list(far.objects.values()))
-        assert all("FAR_key" in it.headers["authorization"] for it in far.requests)
-        far.shutdown()
+        assert new.serves_files(new.files)
+        assert not any(PNG in it for it in list(other_provider.objects.values()))
+        assert all("FAR_key" in it.headers["authorization"] for it in other_provider.requests)
+        other_provider.shutdown()
 
 
-def test_a_wrong_endpoint_is_reported_and_gets_nothing(s3: Service, old: Site) -> None:
-    old.move(2)
+def test_a_wrong_endpoint_is_reported_and_gets_nothing(s3: Service, old: SingleNode) -> None:
+    old.move_to_bucket(2)
     old.stop()
-    kept, s3.objects = s3.objects, {}
-    old.serve().share()
+    original, s3.objects = s3.objects, {}
+    old.serve().send_picture()
     until("it refuses", lambda: "moving files: s3://chat" in str(old.store()["errors"]))
     assert not s3.objects
-    s3.objects = kept
+    s3.objects = original
     until("it recovers", lambda: len(s3.objects) == 3 and not old.store()["errors"])
 
 
-def test_one_buckets_host_serves_no_other_and_a_profile_is_reported(s3: Service, new: Site) -> None:
+def test_one_buckets_host_serves_no_other_and_a_profile_is_reported(
+    s3: Service, new: SingleNode
+) -> None:
     endpoint = f"{s3.variables()['AWS_ENDPOINT']}/chat"
     new.env = {
         "AWS_ENDPOINT": endpoint,
         "AWS_VIRTUAL_HOSTED_STYLE_REQUEST": "true",
         "AWS_PROFILE": "a",
     }
-    new.serve().move(1)
-    assert "own host" in new.fails("backup", "schedule", "to=s3://offsite/roost")
+    new.serve().move_to_bucket(1)
+    assert "own host" in new.run_failing("backup", "schedule", "to=s3://offsite/roost")
     assert "AWS_PROFILE is ignored" in new.output()
 
 
-def test_only_a_body_reads_the_bucket(s3: Service, old: Site) -> None:
-    old.move(1, size=3 * MIB)
+def test_head_and_not_modified_responses_skip_the_bucket(s3: Service, old: SingleNode) -> None:
+    old.move_to_bucket(1, size=3 * MIB)
     (file,), s3.requests = old.files, []
     assert old.request("GET", f"/v1/files/{file}", None, {"If-None-Match": f'"{file}"'})[0] == 304
     assert old.request("HEAD", f"/v1/files/{file}", None, {})[0] == 200
@@ -305,7 +318,7 @@ def test_only_a_body_reads_the_bucket(s3: Service, old: Site) -> None:
     assert s3.count("GET", "chat/") == 1 + 3
 
 
-def test_object_lock_and_an_error_with_status_200(s3: Service, old: Site) -> None:
+def test_object_lock_and_an_error_with_status_200(s3: Service, old: SingleNode) -> None:
     (ledger := Ledger()).create(old.api)
     while ledger.live_bytes() < 6 * MIB:
         ledger.send_to_all(old.api)
@@ -326,61 +339,65 @@ def test_object_lock_and_an_error_with_status_200(s3: Service, old: Site) -> Non
 
 def test_a_backup_leaves_the_space_for_sends(tmp_path: Path) -> None:
     with mounted(disk := tmp_path / "disk", 130 * MIB):
-        site = Site(disk / "data").serve()
-        site.run("backup", "schedule", f"to={disk}/saved", "log=10s")
-        site.await_backups("ok")
+        node = SingleNode(disk / "data").serve()
+        node.run("backup", "schedule", f"to={disk}/saved", "log=10s")
+        node.await_backups("ok")
         for _ in range(5):
-            site.move(1, size=12 * MIB)
-        site.await_backups("failing")
-        assert "shares the node's disk" in site.fails("status")
+            node.move_to_bucket(1, size=12 * MIB)
+        node.await_backups("failing")
+        assert "shares the node's disk" in node.run_failing("status")
         assert shutil.disk_usage(disk).free > 40 * MIB
-        site.say(body="text")
-        site.await_log()
-        assert "shares the node's disk" in site.fails("backup", "schedule", f"to={disk}/other")
-        site.kill()
+        node.send(body="text")
+        node.await_log()
+        assert "shares the node's disk" in node.run_failing(
+            "backup", "schedule", f"to={disk}/other"
+        )
+        node.kill()
 
 
-def test_a_second_restore_reads_the_first_clusters_files(s3: Service, old: Site, new: Site) -> None:
-    old.share()
+def test_a_second_restore_reads_the_first_clusters_files(
+    s3: Service, old: SingleNode, new: SingleNode
+) -> None:
+    old.send_picture()
     old.run("backup", "s3://saved/r")
     new.run("restore", "s3://saved/r")
     s3.fault = lambda it: DENIED if it.method == "PUT" and "/files-" in it.key else None
-    new.serve().fails("backup", "s3://saved/r")
+    new.serve().run_failing("backup", "s3://saved/r")
     new.kill()
     shutil.rmtree(new.data)
     new.run("restore", "s3://saved/r")
-    assert new.serve().has(old.files)
+    assert new.serve().serves_files(old.files)
 
 
-def test_a_repair_fills_the_disk_and_names_a_wrong_key(old: Site, tmp_path: Path) -> None:
-    old.share()
+def test_a_repair_fills_the_disk_and_names_a_wrong_key(old: SingleNode, tmp_path: Path) -> None:
+    old.send_picture()
     old.run("backup", saved := tmp_path / "saved", "--encrypt")
     next(old.data.glob("files/*/*/*")).unlink()
-    assert not old.has(old.files)
+    assert not old.serves_files(old.files)
     right = (key := next(old.data.rglob("backup.key"))).rename(tmp_path / "key")
-    old.fails("backup", tmp_path / "other", "--encrypt")
-    assert "another key" in old.fails("files", "repair", saved)
+    old.run_failing("backup", tmp_path / "other", "--encrypt")
+    assert "another key" in old.run_failing("files", "repair", saved)
     right.rename(key)
     assert "1 repaired" in old.run("files", "repair", saved)
-    assert old.has(old.files)
+    assert old.serves_files(old.files)
 
 
 def test_an_unfinished_restore_is_not_mistaken_or_removed(
-    s3: Service, old: Site, new: Site
+    s3: Service, old: SingleNode, new: SingleNode
 ) -> None:
-    old.share()
+    old.send_picture()
     old.run("backup", "s3://saved/r")
     s3.fault = lambda it: DENIED if it.method == "GET" and "/files-" in it.key else None
-    new.fails("restore", "s3://saved/r", *new.identity)
-    assert "resuming" in new.fails("restore", "s3://saved/r/")
-    old.say(body="later")
+    new.run_failing("restore", "s3://saved/r", *new.identity)
+    assert "resuming" in new.run_failing("restore", "s3://saved/r/")
+    old.send(body="later")
     old.run("backup", "s3://saved/r", "--since-last")
-    new.run("restore", *new.unfinished("s3://saved/r", "--files-later"), "--files-later")
-    assert "not now" in new.serve().fails("backup", "s3://saved/other")
+    new.run("restore", *new.resume_arguments("s3://saved/r", "--files-later"), "--files-later")
+    assert "not now" in new.serve().run_failing("backup", "s3://saved/other")
     until(
         "the refusal",
-        lambda: b"still restoring" in new.api.once("DELETE", "/v1/cluster/nodes/1")[1],
+        lambda: b"still restoring" in new.api.request_once("DELETE", "/v1/cluster/nodes/1")[1],
     )
     s3.fault = lambda _: None
     until("it is done", lambda: "files_restoring" not in json.dumps(new.status()))
-    assert new.has(old.files)
+    assert new.serves_files(old.files)

@@ -11,12 +11,12 @@ import pytest
 from launcher import default_binary, execute, until
 from size.disks import MIB, allocated, resize
 from size.ledger import Ledger, create_group, send
-from size.links import Link, damage
+from size.links import Link, corrupt_store
 from size.nodes import Cluster, Node
 
 #: Large enough for several snapshot chunks.
 STORE = 24 * MIB
-GIVES_UP = "deleting this node's store"
+STORE_DELETED_LOG = "deleting this node's store"
 
 
 class Rig:
@@ -27,7 +27,7 @@ class Rig:
         self.cluster = Cluster(
             default_binary(), folder, 3, "--peer-latency=200ms", relay=self._relay
         )
-        self.leader, self.other, self.away = self.cluster.nodes
+        self.leader, self.other, self.lagging = self.cluster.nodes
         self.ledger, self.group = Ledger(), ""
 
     def _relay(self, target: str) -> str:
@@ -45,11 +45,11 @@ class Rig:
         while self.ledger.live_bytes() < size:
             self.ledger.send_to_all(self.leader.api)
 
-    def leave_behind(self) -> None:
+    def fall_behind_log(self) -> None:
         """Stops a node, and makes the others purge the log entries that it is missing."""
-        self.away.wait()
-        last = self.away.status()["applied"]
-        self.away.stop()
+        self.lagging.wait()
+        last = self.lagging.status()["applied"]
+        self.lagging.stop()
         for _ in range(5):
             send(self.leader.api, self.group, "ann", "missed")
         self.leader.api.call("POST", "/v1/erasure")
@@ -58,13 +58,13 @@ class Rig:
     def restart_halfway(self, link: Link) -> None:
         """Starts the node, breaks its link five times, and kills it once."""
         link.rate = 8 * MIB
-        link.break_often(STORE, 5)
-        self.away.start()
+        link.schedule_disconnects(STORE, 5)
+        self.lagging.start()
         until("half has arrived", lambda: link.bytes > STORE / 2)
-        self.away.kill()
+        self.lagging.kill()
         assert "sending its state to node 3" in status(self.leader)
         self.cluster.start()
-        assert link.breaks == 5
+        assert link.disconnects == 5
         assert link.bytes < 1.35 * STORE
 
 
@@ -81,61 +81,61 @@ def rig(tmp_path: Path) -> Iterator[Rig]:
     with rig.cluster.running(1_024 * MIB):
         yield rig
         rig.cluster.assert_equal_states()
-        rig.ledger.verify(rig.away.api)
+        rig.ledger.verify(rig.lagging.api)
 
 
 def test_catching_up_a_repair_and_a_backup_resume(rig: Rig, tmp_path: Path) -> None:
     rig.start(STORE)
-    rig.leave_behind()
+    rig.fall_behind_log()
     rig.restart_halfway(rig.links[2])
-    damage(rig.away)
+    corrupt_store(rig.lagging)
     rig.restart_halfway(rig.links[0])
-    assert GIVES_UP not in rig.away.log.read_text()
+    assert STORE_DELETED_LOG not in rig.lagging.log.read_text()
 
-    (link := Link(rig.leader.address)).break_often(STORE, 5)
+    (link := Link(rig.leader.address)).schedule_disconnects(STORE, 5)
     rig.leader.run("backup", tmp_path / "backup", "--addr", link.address)
-    assert link.breaks == 5
+    assert link.disconnects == 5
     assert link.bytes < 1.35 * STORE
     rig.leader.run("backup", "verify", tmp_path / "backup")
 
 
 def test_a_nearly_full_voter_catches_up_and_stops_no_send(rig: Rig) -> None:
     rig.start(5 * STORE)
-    rig.leave_behind()
-    resize(rig.away.data, 0.85)
-    rig.away.start()
+    rig.fall_behind_log()
+    resize(rig.lagging.data, 0.85)
+    rig.lagging.start()
     with ThreadPoolExecutor(1) as pool:
-        ready = pool.submit(rig.away.wait)
+        ready = pool.submit(rig.lagging.wait)
         while not ready.done():
             body = b'{"sender": "ann", "body": "hi", "client_id": "%d"}' % time.time_ns()
-            code, text = rig.leader.api.once(
+            code, text = rig.leader.api.request_once(
                 "POST", f"/v1/conversations/{rig.group}/messages", body
             )
             assert code < 300, text
             time.sleep(0.1)
         ready.result()
-    assert GIVES_UP in rig.away.output()
-    assert rig.away.status()["node"] == 3
+    assert STORE_DELETED_LOG in rig.lagging.output()
+    assert rig.lagging.status()["node"] == 3
 
 
 def test_a_voter_keeps_its_store_while_the_majority_needs_it(rig: Rig) -> None:
     rig.start(2 * STORE)
-    damage(rig.away)
+    corrupt_store(rig.lagging)
     rig.other.stop()
-    resize(rig.away.data, 0.8)
-    before = allocated(rig.away.engine)
-    rig.away.start()
-    until("its disk is full", lambda: "not enough disk space" in rig.away.output())
-    assert allocated(rig.away.engine) >= before - MIB
+    resize(rig.lagging.data, 0.8)
+    before = allocated(rig.lagging.engine)
+    rig.lagging.start()
+    until("its disk is full", lambda: "not enough disk space" in rig.lagging.output())
+    assert allocated(rig.lagging.engine) >= before - MIB
     rig.cluster.start()
-    assert GIVES_UP in rig.away.output()
+    assert STORE_DELETED_LOG in rig.lagging.output()
 
 
 @pytest.mark.nightly
-def test_an_absence_costs_what_was_missed(rig: Rig) -> None:
+def test_catch_up_transfers_only_missed_entries(rig: Rig) -> None:
     rig.start(STORE)
-    rig.away.wait()
-    rig.away.stop()
+    rig.lagging.wait()
+    rig.lagging.stop()
     for _ in range(21_000):
         send(rig.leader.api, rig.group, "ann", "hi")
     # The next scheduled checkpoint may be an hour away. After a restart, any one allows a purge.

@@ -9,10 +9,10 @@ from roost_im import Client, MessageItem
 
 address, token, conversation = sys.argv[1:]
 with Client([address], token=token, device="python") as client:
-    for due, item in enumerate(client, start=1):
-        assert getattr(item, "seq", None) == due, f"{item}, not item {due}"
+    for expected_seq, item in enumerate(client, start=1):
+        assert getattr(item, "seq", None) == expected_seq, f"{item}, not item {expected_seq}"
         if isinstance(item, MessageItem) and item.message.text == "the end":
             break
     assert [one.name for one in client.conversations().items] == ["Lunch"]
     assert [message.text for message in client.history(conversation).items] == ["hey", "the end"]
-    print(f"Python: {due} items")
+    print(f"Python: {expected_seq} items")

@@ -33,7 +33,7 @@ class Node(launcher.Node):
         super().__init__(Path(sys.argv[1]), data, "--engine", engine, address=address, peer=peer)
         self.log, self.keys, self.admin_token = work / self.log.name, work / "keys", ""
 
-    def ask(self, path: str, body: object = None) -> Any:
+    def call(self, path: str, body: object = None) -> Any:
         """The response to an administrator's request."""
         method = "GET" if body is None else "POST"
         status, response = request(self.address, method, path, body, self.admin_token, 20)
@@ -45,11 +45,11 @@ class Node(launcher.Node):
         """Also waits for the release's state machine version."""
         super().wait()
         self.admin_token = self.token("--admin", f"--keys={self.keys}")
-        until("version 5", lambda: self.ask("/v1/cluster")["rules"] == 5)
+        until("version 5", lambda: self.call("/v1/cluster")["rules"] == 5)
 
     def as_ann(self, operation: str, **fields: object) -> Any:
         """Runs an operation as ann."""
-        return self.ask("/v1/users/ann/requests", {operation: fields})
+        return self.call("/v1/users/ann/requests", {operation: fields})
 
     def send(self, to: str, count: int) -> str:
         """Sends messages with 2 KiB of `data`, and returns their conversation's ID."""
@@ -95,12 +95,12 @@ def record(engine: str, work: Path) -> None:
     nodes[0].send("bob", 600)
     until(
         "all messages",
-        lambda: all(it.ask("/v1/cluster")["counts"]["messages"] == 600 for it in nodes),
+        lambda: all(it.call("/v1/cluster")["counts"]["messages"] == 600 for it in nodes),
     )
     # A backup begins with a checkpoint. All are asked at once, while they still have a majority.
     with ThreadPoolExecutor() as pool:
         for node in nodes:
-            pool.submit(node.ask, "/v1/backup")
+            pool.submit(node.call, "/v1/backup")
     for node in nodes:
         node.await_fault()
 

@@ -29,7 +29,7 @@ from search.wire import Api, Json
 HERE = Path(__file__).resolve().parent
 CONTENTS = ["node", "backups", "full.json", "latest.json", "bucket", "imports"]
 #: With the owner and the reader, just enough for a stream.
-CROWD = [f"m{number}" for number in range(5_000)]
+CHANNEL_MEMBERS = [f"m{number}" for number in range(5_000)]
 #: Two parts.
 FILE_BYTES = (1 << 20) + 5
 #: Encrypted objects do not compress.
@@ -113,8 +113,8 @@ def import_group(node: Node, key: str, *flags: str) -> list[str]:
         {"member": {"conversation": key, "user": "jon", "read": 1}},
     ]
     for number, fields in enumerate(messages, 1):
-        place = {"conversation": key, "id": number, "at_ms": 1_500_000_000_000 + number}
-        lines.append({"message": place | fields})
+        identity = {"conversation": key, "id": number, "at_ms": 1_500_000_000_000 + number}
+        lines.append({"message": identity | fields})
     file = node.data.parent / f"imports/{key}.jsonl"
     file.parent.mkdir(exist_ok=True)
     file.write_text("".join(json.dumps(line) + "\n" for line in lines))
@@ -143,8 +143,13 @@ def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
     api, file_bytes = node.api, ENCRYPTED_FILE_BYTES if encrypt else FILE_BYTES
     api.call("PUT", "/v1/file-store", {"to": "s3://chat/files", "after_ms": 0, "encrypt": encrypt})
     channel = create(api, "channel", "news", ["ann", "bob"])
-    for first in range(0, len(CROWD), 1_000):
-        api.act("ann", "add_members", conversation=channel, members=CROWD[first : first + 1_000])
+    for first in range(0, len(CHANNEL_MEMBERS), 1_000):
+        api.act(
+            "ann",
+            "add_members",
+            conversation=channel,
+            members=CHANNEL_MEMBERS[first : first + 1_000],
+        )
     paths = [
         f"/v1/conversations/{channel}/messages",
         f"/v1/conversations/{channel}/members?after=m990",
@@ -152,7 +157,7 @@ def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
         "/v1/users?name_prefix=ann",
         "/v1/users/bob/conversations",
         "/v1/users/cat/queue",
-        f"/v1/users/{CROWD[-1]}/queue",
+        f"/v1/users/{CHANNEL_MEMBERS[-1]}/queue",
         "/v1/reports",
         "/v1/imports",
         "/v1/users/jon/conversations",

@@ -9,19 +9,19 @@ import json
 import sys
 from collections import defaultdict
 
-wanted: defaultdict[tuple[str, str, str], set[str]] = defaultdict(set)
+features_by_dependency: defaultdict[tuple[str, str, str], set[str]] = defaultdict(set)
 for package in json.load(sys.stdin)["packages"]:
     for it in package["dependencies"]:
         if it["source"] and not it["name"].startswith("openraft"):
             table = "build-dependencies" if it["kind"] == "build" else "dependencies"
             target = f"target.'{it['target']}'." if it["target"] else ""
             features = it["features"] + ["default"] * it["uses_default_features"]
-            wanted[target + table, it["name"], it["req"]].update(features)
+            features_by_dependency[target + table, it["name"], it["req"]].update(features)
 
 print('[package]\nname = "today"\nversion.workspace = true\nedition.workspace = true')
 # A package may be wanted in several versions, but each version under only one name.
-for (table, name, version), chosen in wanted.items():
+for (table, name, version), enabled in features_by_dependency.items():
     alias = "".join(filter(str.isalnum, name + version))
     print(f'[{table}.{alias}]\npackage = "{name}"\nversion = "{version}"')
-    print(f"default-features = {json.dumps('default' in chosen)}")
-    print(f"features = {json.dumps(sorted(chosen - {'default'}))}")
+    print(f"default-features = {json.dumps('default' in enabled)}")
+    print(f"features = {json.dumps(sorted(enabled - {'default'}))}")

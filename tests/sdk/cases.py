@@ -25,7 +25,7 @@ import cases_phone
 import cases_store
 import cases_sync
 from cluster import Cluster
-from rig import Rig, rigged
+from rig import Rig, running_rig
 from run import HERE
 
 
@@ -40,24 +40,26 @@ def cases_of(adapter: str) -> dict[str, Callable[[Rig], Awaitable[None]]]:
         name: case
         for module in modules
         for name, case in inspect.getmembers(module)
-        if name.startswith("case_") and any(part in name for part in chosen.only)
+        if name.startswith("case_") and any(part in name for part in args.only)
     }
 
 
 async def main(cluster: Cluster, folder: Path) -> None:
     """Each case gets its own process and user."""
-    cases = [(case, one) for one in chosen.adapters for case in cases_of(one).values()]
+    cases = [(case, one) for one in args.adapters for case in cases_of(one).values()]
     failed = 0
     for number, (case, adapter) in enumerate(cases):
-        began, outcome = time.monotonic(), "ok"
+        started, outcome = time.monotonic(), "ok"
         try:
-            async with rigged(cluster, adapter, folder / str(number) / f"u{number}.store") as rig:
+            async with running_rig(
+                cluster, adapter, folder / str(number) / f"u{number}.store"
+            ) as rig:
                 await case(rig)
-        except Exception:  # noqa: BLE001 - the others go on
+        except Exception:  # noqa: BLE001 - the other cases still run
             traceback.print_exc()
             failed, outcome = failed + 1, "FAILED"
         print(
-            f"{adapter}: {case.__name__}: {outcome}, {time.monotonic() - began:.1f} s", flush=True
+            f"{adapter}: {case.__name__}: {outcome}, {time.monotonic() - started:.1f} s", flush=True
         )
     if failed or not cases:
         sys.exit(f"{failed} failed of {len(cases)}")
@@ -67,5 +69,5 @@ if __name__ == "__main__":
     options = argparse.ArgumentParser(description="Tests the Kotlin, Dart and Swift SDKs.")
     options.add_argument("adapters", nargs="+", choices=["kotlin", "dart", "swift"])
     options.add_argument("--only", nargs="+", default=[""], help="parts of the cases' names")
-    chosen = options.parse_args()
+    args = options.parse_args()
     on_cluster(main)

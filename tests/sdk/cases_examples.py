@@ -102,7 +102,7 @@ async def case_pasted_chat(rig: Rig) -> None:
             chat.kill()
     rig.store = rig.store.with_suffix(".db" if rig.adapter == "kotlin" else ".roost")
     await rig.open()
-    await rig.shows(bodies, [*"abc"])
+    await rig.expect_view(bodies, [*"abc"])
 
 
 async def case_tour(rig: Rig) -> None:
@@ -138,7 +138,7 @@ async def case_golden_store_2(rig: Rig) -> None:
     shutil.copytree(HERE / "golden" / f"{rig.adapter}-2", rig.store.parent, dirs_exist_ok=True)
     rig.store = rig.store.with_name("ann.store")
     await rig.open(offline=True, user="ann")
-    view = await rig.ask("view")
+    view = await rig.call("view")
     [row] = view["conversations"]
     assert (view["names"], row["reads"]) == ({"bob": "Bob Lee"}, {"bob": 41}), view
     assert (bodies(view), row["pending"]) == (["edited", *["你好 👋"] * 40], ["photo"]), view

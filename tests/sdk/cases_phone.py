@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 from cluster import eventually
 from device import Json
 from launcher import request
-from rig import Rig, errors, refused
-from stored import Client, bodies, hosting
+from rig import Rig, errors, expect_error
+from stored import Client, bodies, running_adapter
 
 
 def photo(rig: Rig, size: int, name: str = "照片.jpg") -> str:
@@ -31,35 +31,35 @@ async def case_local_file_limits(rig: Rig) -> None:
     """A refused, discarded or erased message leaves no copy, and a slow copy keeps its place."""
     await rig.open(offline=True)
     path = photo(rig, 1)
-    with refused("too_large"):
-        await rig.ask("accept", to=rig.peer, paths=[path] * 11)
-    with refused("storage"):
-        await rig.ask("accept", to=rig.peer, paths=[path, f"{path}.missing"])
+    with expect_error("too_large"):
+        await rig.call("accept", to=rig.peer, paths=[path] * 11)
+    with expect_error("storage"):
+        await rig.call("accept", to=rig.peer, paths=[path, f"{path}.missing"])
     os.truncate(path, (100 << 20) + 1)
-    with refused("too_large"):
-        await rig.ask("accept", to=rig.peer, paths=[path])
+    with expect_error("too_large"):
+        await rig.call("accept", to=rig.peer, paths=[path])
     os.truncate(path, 100 << 20)
     limits = resource.prlimit(rig.pid, resource.RLIMIT_FSIZE)
     resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, (1 << 20, limits[1]))
-    with refused("storage"):
-        await rig.ask("accept", to=rig.peer, paths=[path])
+    with expect_error("storage"):
+        await rig.call("accept", to=rig.peer, paths=[path])
     resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, limits)
     assert not copies(rig)
     video, _ = await asyncio.gather(
-        rig.ask("accept", to=rig.peer, body="video", paths=[path]),
-        rig.ask("accept", to=rig.peer, body="text"),
+        rig.call("accept", to=rig.peer, body="video", paths=[path]),
+        rig.call("accept", to=rig.peer, body="text"),
     )
-    await rig.shows(lambda view: [one["body"] for one in view["outbox"]], ["video", "text"])
-    with refused("outbox_full"):
-        await rig.ask("accept", to=rig.peer, paths=[path] * 2)
+    await rig.expect_view(lambda view: [one["body"] for one in view["outbox"]], ["video", "text"])
+    with expect_error("outbox_full"):
+        await rig.call("accept", to=rig.peer, paths=[path] * 2)
     [copy] = copies(rig)
     copy.with_name("interrupted").touch()
     await rig.reopen(offline=True)
     assert copies(rig) == [copy]
-    assert (await rig.ask("discard", **video))["done"]
+    assert (await rig.call("discard", **video))["done"]
     assert not copies(rig)
-    await rig.ask("accept", to=rig.peer, paths=[photo(rig, 1)])
-    await rig.ask("logout")
+    await rig.call("accept", to=rig.peer, paths=[photo(rig, 1)])
+    await rig.call("logout")
     assert not copies(rig)
 
 
@@ -67,80 +67,80 @@ async def case_expired_upload(rig: Rig) -> None:
     """A retry uploads again what the server has deleted. Its URL then needs no token."""
     conversation, path = await rig.begin(nodes=rig.cluster.addresses), photo(rig, 50_000)
     await rig.act(rig.peer, "set_relation", user=rig.user, blocked=True)
-    entry = await rig.ask("accept", to=rig.peer, paths=[path], thumbnail=photo(rig, 9, "small"))
-    await rig.shows(errors, ["blocked"])
+    entry = await rig.call("accept", to=rig.peer, paths=[path], thumbnail=photo(rig, 9, "small"))
+    await rig.expect_view(errors, ["blocked"])
     for file in rig.backend.request("GET", f"/v1/files?user={rig.user}")["files"]:
         request(
             rig.cluster.addresses[0], "DELETE", f"/v1/uploads/{file['file']['id']}", token=rig.token
         )
     await rig.act(rig.peer, "set_relation", user=rig.user, blocked=False)
-    await rig.ask("retry", **entry)
+    await rig.call("retry", **entry)
     [file] = (await rig.history(conversation))[1]["files"]
     assert (file["name"], file["thumbnail"]) == ("照片.jpg", True)
     url = urlsplit(
-        (await rig.ask("file_url", file=file["id"], conversation=conversation, seq=2))["url"]
+        (await rig.call("file_url", file=file["id"], conversation=conversation, seq=2))["url"]
     )
     assert (
         request(url.netloc, "GET", f"{url.path}?{url.query}")[1]
         == rig.store.with_name(file["name"]).read_bytes()
     )
-    with refused("not_found"):
-        await rig.ask("file_url", file=file["id"], conversation=conversation, seq=1)
+    with expect_error("not_found"):
+        await rig.call("file_url", file=file["id"], conversation=conversation, seq=1)
     await rig.until(lambda: not copies(rig))
 
 
 async def case_discard_during_upload(rig: Rig) -> None:
     """Discarding a message during its upload unblocks the next message."""
-    wire = await rig.wired()
+    wire = await rig.use_tcp_proxy()
     await rig.begin()
     wire.bytes_per_s, wire.attempts = 100_000, 0
-    entry = await rig.ask("accept", to=rig.peer, paths=[photo(rig, 30_000_000)])
-    await rig.ask("accept", to=rig.peer, body="next")
+    entry = await rig.call("accept", to=rig.peer, paths=[photo(rig, 30_000_000)])
+    await rig.call("accept", to=rig.peer, body="next")
     await rig.until(lambda: wire.attempts)
-    assert (await rig.ask("discard", **entry))["done"]
-    await rig.shows(bodies, ["first", "next"])
+    assert (await rig.call("discard", **entry))["done"]
+    await rig.expect_view(bodies, ["first", "next"])
 
 
 async def case_failed_change(rig: Rig) -> None:
     """A failed change is undone. Its error goes to the caller, or else stays in the outbox."""
-    place = {"conversation": await rig.begin(), "seq": 1}
+    ref = {"conversation": await rig.begin(), "seq": 1}
     await rig.act(rig.peer, "set_relation", user=rig.user, blocked=True)
-    with refused("blocked"):
-        await rig.ask("edit", **place, body="refused")
-    await rig.shows(lambda view: (bodies(view), errors(view)), (["first"], []))
+    with expect_error("blocked"):
+        await rig.call("edit", **ref, body="refused")
+    await rig.expect_view(lambda view: (bodies(view), errors(view)), (["first"], []))
     await rig.reopen(offline=True)
-    edit = asyncio.create_task(rig.ask("edit", **place, body="offline"))
-    await rig.shows(lambda view: view["conversations"][0]["last"]["body"], "offline")
+    edit = asyncio.create_task(rig.call("edit", **ref, body="offline"))
+    await rig.expect_view(lambda view: view["conversations"][0]["last"]["body"], "offline")
     await rig.reopen()
-    with refused("closed"):
+    with expect_error("closed"):
         await edit
-    await rig.shows(lambda view: (bodies(view), errors(view)), (["first"], ["blocked"]))
+    await rig.expect_view(lambda view: (bodies(view), errors(view)), (["first"], ["blocked"]))
     await rig.act(rig.peer, "set_relation", user=rig.user, blocked=False)
-    await rig.ask("retry", client_id=(await rig.ask("view"))["outbox"][0]["client_id"])
-    await rig.shows(lambda view: (bodies(view), errors(view)), (["offline"], []))
+    await rig.call("retry", client_id=(await rig.call("view"))["outbox"][0]["client_id"])
+    await rig.expect_view(lambda view: (bodies(view), errors(view)), (["offline"], []))
 
 
 async def case_repeated_leave(rig: Rig) -> None:
     """A retried `leave` succeeds when the first attempt's response was lost."""
     await rig.open()
-    group = await rig.ask("create", members=[rig.peer])
-    await rig.ask("sync")
+    group = await rig.call("create", members=[rig.peer])
+    await rig.call("sync")
     connects = rig.requests["connect"]
     rig.rewrite = lambda frame: [frame] if rig.requests["connect"] > connects else []
-    await rig.ask("leave", **group)
-    await rig.shows(itemgetter("conversations", "outbox"), ([], []))
+    await rig.call("leave", **group)
+    await rig.expect_view(itemgetter("conversations", "outbox"), ([], []))
 
 
 async def case_killed_download(rig: Rig) -> None:
     """A download resumes after a kill and a network change, and leaves no partial file."""
-    wire, target = await rig.wired(), rig.store.with_name("copy")
+    wire, target = await rig.use_tcp_proxy(), rig.store.with_name("copy")
     await rig.open()
-    sent = await rig.ask("send", to=rig.peer, paths=[photo(rig, 3_000_000, "video")])
+    sent = await rig.call("send", to=rig.peer, paths=[photo(rig, 3_000_000, "video")])
     [file] = (await rig.history(sent["conversation"]))[0]["files"]
 
     async def download_until(size: int) -> asyncio.Task[Json]:
-        wire.allowed = size + 200_000
-        task = asyncio.create_task(rig.ask("download", **sent, file=file["id"], path=str(target)))
+        wire.receive_limit = size + 200_000
+        task = asyncio.create_task(rig.call("download", **sent, file=file["id"], path=str(target)))
         await rig.until(
             lambda: any(one.stat().st_size > size for one in target.parent.glob("*.part"))
         )
@@ -149,12 +149,12 @@ async def case_killed_download(rig: Rig) -> None:
     first = await download_until(1_000_000)
     await rig.restart()
     await asyncio.gather(first, return_exceptions=True)
-    wire.move()
+    wire.switch_network()
     await rig.open()
     second = await download_until(2_000_000)
-    wire.move()
-    wire.allowed = 3_500_000
-    await rig.ask("foreground")
+    wire.switch_network()
+    wire.receive_limit = 3_500_000
+    await rig.call("foreground")
     # The stalled request would time out after 30 s.
     await asyncio.wait_for(second, 20)
     assert target.read_bytes() == target.with_name("video").read_bytes()
@@ -163,51 +163,53 @@ async def case_killed_download(rig: Rig) -> None:
 
 async def case_network_changes(rig: Rig) -> None:
     """Network changes are not mistaken for a slow link, which would raise timeouts to 400 s."""
-    wire = await rig.wired()
+    wire = await rig.use_tcp_proxy()
     await rig.begin()
-    await rig.ask("close")
+    await rig.call("close")
     await rig.fill(await rig.groups(1), 900, 1_000)
     wire.bytes_per_s = 30_000
     await rig.open()
     for _ in range(5):
         wire.received = 0
         await rig.until(lambda: wire.received > 20_000)
-        wire.move()
-        await rig.ask("foreground")
+        wire.switch_network()
+        await rig.call("foreground")
 
 
 async def case_turns(rig: Rig) -> None:
     """A push handler in another process and the application never lock each other out."""
-    wire = await rig.wired()
+    wire = await rig.use_tcp_proxy()
     await rig.begin()
-    await rig.shows(bodies, ["first"])
-    async with hosting(rig.adapter) as other:
+    await rig.expect_view(bodies, ["first"])
+    async with running_adapter(rig.adapter) as other:
         handler = Client(other, rig.backend, rig.cluster.addresses, rig.store)
         wire.offline()
         waiting = asyncio.create_task(
-            rig.ask("send", to=rig.peer, body="second", paths=[photo(rig, 9_000)])
+            rig.call("send", to=rig.peer, body="second", paths=[photo(rig, 9_000)])
         )
-        await rig.shows(errors, [None])
-        await rig.ask("background")
+        await rig.expect_view(errors, [None])
+        await rig.call("background")
         await handler.open(background=True)
-        await handler.ask("sync")
+        await handler.call("sync")
         await handler.reopen(offline=True, background=True)
-        await handler.ask("accept", to=rig.peer, body="third")
-        stuck = asyncio.create_task(handler.ask("sync", timeout_ms=600_000))
-        await handler.ask("view")
-        await rig.ask("foreground")
-        await rig.shows(lambda view: (bodies(view), errors(view)), (["first", "second"], [None]))
+        await handler.call("accept", to=rig.peer, body="third")
+        stuck = asyncio.create_task(handler.call("sync", timeout_ms=600_000))
+        await handler.call("view")
+        await rig.call("foreground")
+        await rig.expect_view(
+            lambda view: (bodies(view), errors(view)), (["first", "second"], [None])
+        )
         assert (await waiting)["seq"] == 2
-        with refused("store_locked"):
+        with expect_error("store_locked"):
             await stuck
-        wire.move()
-        await rig.ask("foreground")
-        await rig.shows(bodies, ["first", "second", "third"])
-        await rig.ask("logout")
-        with refused("closed"):
-            await handler.ask("accept", to=rig.peer, body="too late")
+        wire.switch_network()
+        await rig.call("foreground")
+        await rig.expect_view(bodies, ["first", "second", "third"])
+        await rig.call("logout")
+        with expect_error("closed"):
+            await handler.call("accept", to=rig.peer, body="too late")
     await rig.open(offline=True, user="next")
-    assert not (await rig.ask("view")).get("loss")
+    assert not (await rig.call("view")).get("loss")
 
 
 async def case_turns_in_a_race(rig: Rig) -> None:
@@ -215,17 +217,17 @@ async def case_turns_in_a_race(rig: Rig) -> None:
     conversation = await rig.begin(background=True)
     texts = [str(n) for n in range(40)]
 
-    async def write(client: Client, some: list[str]) -> None:
-        for text in some:
-            await client.ask("accept", to=rig.peer, body=text)
+    async def write(client: Client, batch: list[str]) -> None:
+        for text in batch:
+            await client.call("accept", to=rig.peer, body=text)
             await asyncio.sleep(0.05)
 
-    async with hosting(rig.adapter) as other:
+    async with running_adapter(rig.adapter) as other:
         handler = Client(other, rig.backend, rig.nodes, rig.store)
         await handler.open(background=True)
         await asyncio.gather(write(rig, texts[::2]), write(handler, texts[1::2]))
-    await rig.ask("foreground")
-    await rig.ask("sync")
+    await rig.call("foreground")
+    await rig.call("sync")
     await eventually(rig.compare)
     assert sorted((one["body"] for one in (await rig.history(conversation))[1:]), key=int) == texts
 
@@ -236,25 +238,25 @@ async def case_background_acknowledges_nothing(rig: Rig) -> None:
     groups = await rig.groups(1)
     for count in (700, 700, 1_500):
         await rig.fill(groups, count)
-        await rig.ask("sync")
-    await rig.shows(lambda view: view["conversations"][0]["unread"], 2_900)
+        await rig.call("sync")
+    await rig.expect_view(lambda view: view["conversations"][0]["unread"], 2_900)
     await rig.reopen(background=True)
     assert not rig.requests["ack"]
-    await rig.ask("foreground")
+    await rig.call("foreground")
     await rig.until(lambda: rig.backend.devices(rig.user)[0].cursor > 2_900)
 
 
 async def case_login_after_logout(rig: Rig) -> None:
     """An offline logout ends its device, but not a new login with the same device ID."""
-    await rig.wired()
+    await rig.use_tcp_proxy()
     await rig.begin(device="old")
     for device in ("old", "new"):
         await rig.reopen(offline=True)
-        assert not (await rig.ask("logout"))["done"]
+        assert not (await rig.call("logout"))["done"]
         await rig.open(device=device)
-        await rig.ask("set_push", token=device, service="fcm")
+        await rig.call("set_push", token=device, service="fcm")
         await rig.reopen()
-        await rig.ask("sync")
+        await rig.call("sync")
         [known] = rig.backend.request("GET", f"/v1/users/{rig.user}/devices")["devices"]
         assert (known["id"], bool(known.get("push"))) == (device, True)
         assert not list(rig.store.parent.glob("roost-logouts/*"))

@@ -13,9 +13,9 @@ from itertools import product
 from cluster import eventually
 from device import Json
 from launcher import request
-from rig import Rig, errors, refused
+from rig import Rig, errors, expect_error
 from run import HERE
-from stored import Client, bodies, hosting
+from stored import Client, bodies, running_adapter
 
 
 async def case_golden_store(rig: Rig) -> None:
@@ -23,27 +23,27 @@ async def case_golden_store(rig: Rig) -> None:
     shutil.copy(HERE / "golden" / f"{rig.adapter}-1.store", rig.store)
     for added in range(2):
         await rig.open(offline=True, user="ann")
-        view = await rig.ask("view")
+        view = await rig.call("view")
         [row] = view["conversations"]
         assert (row["with"], row["tail"], row["read"]) == ("bob", 3, 3), row
         assert (bodies(view), row["pending"]) == (["你好 👋", "unread"], ["waiting"]), view
         assert errors(view) == ["not_found", None] + [None] * added, view
-        await rig.ask("accept", to="cleo", body="new")
-        await rig.ask("close")
+        await rig.call("accept", to="cleo", body="new")
+        await rig.call("close")
     await rig.open(user="ann", token=rig.cluster.token_of("ann")())
-    await rig.shows(errors, ["not_found"])
-    await rig.shows(lambda view: "waiting" in bodies(view), expected=True)
+    await rig.expect_view(errors, ["not_found"])
+    await rig.expect_view(lambda view: "waiting" in bodies(view), expected=True)
 
 
 async def case_refused_stores(rig: Rig) -> None:
     """A locked, foreign or newer store is refused with its own error code, and left unchanged."""
     await rig.open(offline=True)
-    with refused("store_locked"):
+    with expect_error("store_locked"):
         await rig.open()
-    async with hosting(rig.adapter) as other:
-        with refused("store_locked"):
+    async with running_adapter(rig.adapter) as other:
+        with expect_error("store_locked"):
             await Client(other, rig.backend, rig.nodes, rig.store).open()
-    with refused(f"store_wrong_user: the store belongs to {rig.user}, not eve"):
+    with expect_error(f"store_wrong_user: the store belongs to {rig.user}, not eve"):
         await rig.reopen(user="eve")
     if rig.adapter == "dart":
         frame = b"\0\0\0\x09roost 3 0"
@@ -54,7 +54,7 @@ async def case_refused_stores(rig: Rig) -> None:
         with closing(sqlite3.connect(rig.store)) as database, database:
             database.execute("REPLACE INTO records VALUES (0, 0, ?, ?)", (meta, checksum))
     before = rig.store.read_bytes()
-    with refused("store_too_new: the store has version 3"):
+    with expect_error("store_too_new: the store has version 3"):
         await rig.open()
     assert rig.store.read_bytes() == before
 
@@ -63,8 +63,8 @@ async def case_corrupt_store(rig: Rig) -> None:
     """A corrupt store is moved aside and reported, and the client syncs again."""
     await rig.begin()
     await rig.receive("second")
-    await rig.shows(bodies, ["first", "second"])
-    await rig.ask("close")
+    await rig.expect_view(bodies, ["first", "second"])
+    await rig.call("close")
     good = rig.store.read_bytes()
     flipped = [good.replace(word, word.title()) for word in (b"first", b"second", b"version")]
     if rig.adapter == "kotlin":
@@ -73,16 +73,16 @@ async def case_corrupt_store(rig: Rig) -> None:
     for bad in [*flipped, b"garbage" * 999, good[: len(good) // 2], good[:200] + bytes(9_000), b""]:
         rig.store.write_bytes(bad)
         await rig.open()
-        await rig.shows(bodies, ["first", "second"])
-        assert "may be lost" in (await rig.ask("view"))["loss"]
-        await rig.ask("close")
+        await rig.expect_view(bodies, ["first", "second"])
+        assert "may be lost" in (await rig.call("view"))["loss"]
+        await rig.call("close")
         rig.store.with_suffix(".store.corrupt").unlink()
     # This is what an interrupted write leaves.
     rig.store.write_bytes(good + b"\0\0\0\1\0\0\1\0torn")
     await rig.open(offline=True)
-    await rig.ask("accept", to=rig.peer, body="after")
+    await rig.call("accept", to=rig.peer, body="after")
     await rig.reopen(offline=True)
-    await rig.shows(lambda view: (view.get("loss"), errors(view)), (None, [None]))
+    await rig.expect_view(lambda view: (view.get("loss"), errors(view)), (None, [None]))
 
 
 async def case_full_store(rig: Rig) -> None:
@@ -91,16 +91,16 @@ async def case_full_store(rig: Rig) -> None:
     tail = rig.backend.queue(rig.user).tail
     limits = resource.prlimit(rig.pid, resource.RLIMIT_FSIZE)
     resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, (1, limits[1]))
-    with refused("storage"):
-        await rig.ask("accept", to=rig.peer, body="refused")
+    with expect_error("storage"):
+        await rig.call("accept", to=rig.peer, body="refused")
     await rig.receive("second")
-    await rig.shows(lambda view: str(view.get("error")).split(":")[0], "storage")
+    await rig.expect_view(lambda view: str(view.get("error")).split(":")[0], "storage")
     await asyncio.sleep(2)
     assert rig.backend.devices(rig.user)[0].cursor <= tail
     resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, limits)
-    await rig.ask("sync")
+    await rig.call("sync")
     await rig.reopen(offline=True)
-    await rig.shows(lambda view: (bodies(view), errors(view)), (["first", "second"], []))
+    await rig.expect_view(lambda view: (bodies(view), errors(view)), (["first", "second"], []))
 
 
 async def case_store_reuses_space(rig: Rig) -> None:
@@ -108,8 +108,8 @@ async def case_store_reuses_space(rig: Rig) -> None:
     await rig.begin()
     await rig.reopen(offline=True)
     for _ in range(100):
-        entry = await rig.ask("accept", to=rig.peer, body="x" * 60_000)
-        assert (await rig.ask("discard", **entry))["done"]
+        entry = await rig.call("accept", to=rig.peer, body="x" * 60_000)
+        assert (await rig.call("discard", **entry))["done"]
     await rig.reopen(offline=True)
     assert rig.store.stat().st_size < 1 << 20
     await rig.compare()
@@ -122,12 +122,12 @@ async def case_limits(rig: Rig) -> None:
     large += [{"content_type": "x" * 129}, {"mentions": ["a"] * 51}, {"data": {"k": "v" * 2_048}}]
     invalid: list[Json] = [{"to": ""}, {"to": "x" * 65}, {"ttl_ms": 10**12}]
     for fields in large + invalid:
-        with refused("too_large" if fields in large else "bad_request"):
-            await rig.ask("accept", **{"to": rig.peer} | fields)
-    with refused("too_large"):
-        await rig.ask("call", name="ping", fields={"x": "x" * 2**20})
-    await rig.shows(errors, [])
-    await rig.ask(
+        with expect_error("too_large" if fields in large else "bad_request"):
+            await rig.call("accept", **{"to": rig.peer} | fields)
+    with expect_error("too_large"):
+        await rig.call("call", name="ping", fields={"x": "x" * 2**20})
+    await rig.expect_view(errors, [])
+    await rig.call(
         "accept",
         to=rig.peer,
         body="\0" * 65_536,
@@ -135,44 +135,44 @@ async def case_limits(rig: Rig) -> None:
         mentions=[f"{n:064}" for n in range(50)],
         data={"k": "v" * 2_047},
     )
-    await rig.ask("accept", to=rig.peer, body="half \ud83d")
-    await rig.ask("accept", to=rig.peer, body_base64="/wD+")
+    await rig.call("accept", to=rig.peer, body="half \ud83d")
+    await rig.call("accept", to=rig.peer, body_base64="/wD+")
     await rig.reopen()
-    await rig.shows(bodies, ["\0" * 65_536, "half \ufffd", None])
-    await rig.shows(lambda view: view["conversations"][0]["last"]["body_base64"], "/wD+")
+    await rig.expect_view(bodies, ["\0" * 65_536, "half \ufffd", None])
+    await rig.expect_view(lambda view: view["conversations"][0]["last"]["body_base64"], "/wD+")
 
 
 async def case_full_outbox(rig: Rig) -> None:
     """The outbox holds at most 1,000 messages."""
     await rig.open(offline=True)
-    await asyncio.gather(*(rig.ask("accept", to=rig.peer, body=str(n)) for n in range(1_000)))
-    with refused("outbox_full"):
-        await rig.ask("accept", to=rig.peer, body="one more")
+    await asyncio.gather(*(rig.call("accept", to=rig.peer, body=str(n)) for n in range(1_000)))
+    with expect_error("outbox_full"):
+        await rig.call("accept", to=rig.peer, body="one more")
 
 
 async def case_refused_send(rig: Rig) -> None:
     """A refused send survives a restart, blocks no other message, and can be retried."""
     await rig.begin()
     await rig.act(rig.peer, "set_relation", user=rig.user, blocked=True)
-    with refused("blocked"):
-        await rig.ask("send", to=rig.peer, body="late")
+    with expect_error("blocked"):
+        await rig.call("send", to=rig.peer, body="late")
     await rig.act(rig.peer, "set_relation", user=rig.user, blocked=False)
     await rig.reopen()
-    await rig.ask("send", to=rig.peer, body="second")
-    await rig.shows(errors, ["blocked"])
-    await rig.ask("retry", client_id=(await rig.ask("view"))["outbox"][0]["client_id"])
-    await rig.shows(bodies, ["first", "second", "late"])
+    await rig.call("send", to=rig.peer, body="second")
+    await rig.expect_view(errors, ["blocked"])
+    await rig.call("retry", client_id=(await rig.call("view"))["outbox"][0]["client_id"])
+    await rig.expect_view(bodies, ["first", "second", "late"])
 
 
 async def case_unknown_outcome(rig: Rig) -> None:
     """Past the deduplication window, a send is found or unconfirmed, and never repeated."""
     conversation = await rig.begin()
     rig.rewrite = lambda _: []
-    await rig.ask("accept", to=rig.peer, body="stored")
-    await rig.ask("accept", to=f"{rig.peer}-2", body="expired", ttl_ms=1)
+    await rig.call("accept", to=rig.peer, body="stored")
+    await rig.call("accept", to=f"{rig.peer}-2", body="expired", ttl_ms=1)
     await rig.until(lambda: rig.requests["send"] == 3)
     await rig.reopen(offline=True)
-    await rig.ask("accept", to=rig.peer, body="never tried")
+    await rig.call("accept", to=rig.peer, body="never tried")
 
     def later(frame: Json) -> list[Json]:
         if "server_time_ms" in frame.get("ok", {}):
@@ -183,7 +183,7 @@ async def case_unknown_outcome(rig: Rig) -> None:
 
     rig.rewrite = later
     await rig.reopen()
-    await rig.shows(errors, ["unconfirmed"])
+    await rig.expect_view(errors, ["unconfirmed"])
     assert rig.requests["send"] == 4
     assert [one["body"] for one in await rig.history(conversation)] == [
         "first",
@@ -194,18 +194,18 @@ async def case_unknown_outcome(rig: Rig) -> None:
 
 async def case_logout(rig: Rig) -> None:
     """A logout removes the device and the store. Offline, it reports that the device remains."""
-    await rig.wired()
+    await rig.use_tcp_proxy()
     await rig.begin()
-    await rig.ask("set_push", token="push-token", service="fcm")  # noqa: S106 - made up
+    await rig.call("set_push", token="push-token", service="fcm")  # noqa: S106 - made up
     route = f"/v1/users/{rig.user}/devices"
     assert rig.backend.request("GET", route)["devices"][0].get("push")
-    assert (await rig.ask("logout"))["done"]
+    assert (await rig.call("logout"))["done"]
     assert not rig.backend.devices(rig.user)
-    await rig.shows(bodies, [])
-    with refused("closed"):
-        await rig.ask("send", to=rig.peer, body="too late")
+    await rig.expect_view(bodies, [])
+    with expect_error("closed"):
+        await rig.call("send", to=rig.peer, body="too late")
     await rig.open(offline=True, user="next")
-    assert not (await rig.ask("logout"))["done"]
+    assert not (await rig.call("logout"))["done"]
     assert not any(path.stat().st_size for path in rig.store.parent.rglob("*") if path.is_file())
 
 
@@ -228,14 +228,14 @@ async def case_until_delivered(rig: Rig) -> None:
         message = {"client_id": f"{rig.user}-{text}", "body": text, "system": True, "notify": True}
         rig.backend.request("POST", f"/v1/conversations/{conversation}/messages", message)
     await rig.open()
-    await until_released(rig, {"conversation": conversation})
-    await rig.ask("close")
+    await wait_until_purged(rig, {"conversation": conversation})
+    await rig.call("close")
     for text in "abc":
         await rig.receive(text)
     await trim_queue(rig)
     await rig.open()
-    await rig.ask("sync")
-    view = await rig.ask("view", older=500)
+    await rig.call("sync")
+    view = await rig.call("view", older=500)
     assert bodies(view) == [*"abc", *texts], view
     assert [(row["unread"], row["last"]["body"]) for row in view["conversations"]] == [
         (3, "c"),
@@ -248,24 +248,24 @@ async def case_until_delivered_later(rig: Rig) -> None:
     await rig.open()
     texts: list[str] = []
     for text in ("resumed", "trimmed"):
-        group = await rig.ask("create", members=[])
-        await rig.ask("send", **group, body=text)
+        group = await rig.call("create", members=[])
+        await rig.call("send", **group, body=text)
         texts.insert(0, text)
-        await rig.shows(bodies, texts)
-        await rig.ask("sync")
-        await rig.ask("background")
-        await rig.shows(lambda view: view["status"], "suspended")
+        await rig.expect_view(bodies, texts)
+        await rig.call("sync")
+        await rig.call("background")
+        await rig.expect_view(lambda view: view["status"], "suspended")
         await rig.act(rig.user, "set_retention", **group, retention="until_delivered")
         if text == "trimmed":
             await rig.act(rig.user, "arrange", **group, pinned=True)
             await trim_queue(rig)
-        await until_released(rig, group)
-        await rig.ask("foreground")
-        await rig.ask("sync")
-        assert bodies(await rig.ask("view", older=50)) == texts
+        await wait_until_purged(rig, group)
+        await rig.call("foreground")
+        await rig.call("sync")
+        assert bodies(await rig.call("view", older=50)) == texts
 
 
-async def until_released(rig: Rig, group: Json) -> None:
+async def wait_until_purged(rig: Rig, group: Json) -> None:
     """Waits until the server has none of a group's messages."""
 
     async def check() -> None:
@@ -279,14 +279,14 @@ async def case_until_delivered_meanwhile(rig: Rig) -> None:
     await rig.open(cache_bytes=1)
     texts: list[str] = []
     for text in ("resumed", "skipped", "trimmed"):
-        group = await rig.ask("create", members=[])
-        await rig.ask("send", **group, body=text)
-        await rig.ask("sync")
-        await rig.shows(bodies, [text, *texts])
-        await rig.ask("background")
-        await rig.shows(lambda view: view["status"], "suspended")
+        group = await rig.call("create", members=[])
+        await rig.call("send", **group, body=text)
+        await rig.call("sync")
+        await rig.expect_view(bodies, [text, *texts])
+        await rig.call("background")
+        await rig.expect_view(lambda view: view["status"], "suspended")
         await rig.act(rig.user, "set_retention", **group, retention="until_delivered")
-        await until_released(rig, group)
+        await wait_until_purged(rig, group)
         await rig.act(rig.user, "set_retention", **group, retention="forever")
         await rig.act(rig.user, "send", **group, body="later")
         if text == "skipped":
@@ -295,53 +295,53 @@ async def case_until_delivered_meanwhile(rig: Rig) -> None:
             await rig.act(rig.user, "leave", conversation=noise)
         if text == "trimmed":
             await trim_queue(rig)
-        await rig.ask("foreground")
-        await rig.ask("sync")
+        await rig.call("foreground")
+        await rig.call("sync")
         texts = [text, "later", *texts]
-        await rig.shows(bodies, texts)
+        await rig.expect_view(bodies, texts)
     await rig.reopen(offline=True)
-    await rig.shows(bodies, texts)
+    await rig.expect_view(bodies, texts)
 
 
 async def case_until_delivered_unread(rig: Rig) -> None:
     """Messages that the server deleted on delivery still count as unread, however many."""
     await rig.open()
-    await rig.ask("sync")
+    await rig.call("sync")
     [conversation] = await rig.groups(1)
     group = {"conversation": conversation}
     await rig.act(rig.peer, "set_retention", **group, retention="until_delivered")
     await rig.fill([conversation], 1_250, 1)
     await rig.act(rig.peer, "leave", **group)
-    await until_released(rig, group)
+    await wait_until_purged(rig, group)
     await rig.act(rig.user, "read", **group, seq=10)
-    await rig.shows(lambda view: [row["unread"] for row in view["conversations"]], [1_240])
+    await rig.expect_view(lambda view: [row["unread"] for row in view["conversations"]], [1_240])
 
 
 async def case_send_then_leave(rig: Rig) -> None:
     """Leaving waits for the accepted messages, but not for a refused one."""
     await rig.open()
-    group = await rig.ask("create", members=[rig.peer])
+    group = await rig.call("create", members=[rig.peer])
     await rig.reopen(offline=True)
-    await rig.ask("accept", **group, body="refused", thread=99)
+    await rig.call("accept", **group, body="refused", thread=99)
     for text in "bye":
-        await rig.ask("accept", **group, body=text)
+        await rig.call("accept", **group, body=text)
     await rig.reopen()
-    await rig.ask("leave", **group)
+    await rig.call("leave", **group)
     page = await rig.act(rig.peer, "history", **group)
     assert [one["body"] for one in page["messages"]] == [*"bye"]
-    await rig.shows(lambda view: [one["body"] for one in view["outbox"]], ["refused"])
+    await rig.expect_view(lambda view: [one["body"] for one in view["outbox"]], ["refused"])
 
 
 async def case_reused_name(rig: Rig) -> None:
     """A deleted user's outbox is not sent as the name's next owner, unless that user retries."""
     await rig.begin()
     await rig.reopen(offline=True)
-    entry = await rig.ask("accept", to=rig.peer, body="unsent")
+    entry = await rig.call("accept", to=rig.peer, body="unsent")
     await reuse_name(rig)
     await rig.reopen()
-    await rig.shows(lambda view: (bodies(view), errors(view)), ([], ["unknown_device"]))
-    await rig.ask("retry", **entry)
-    await rig.shows(bodies, ["unsent"])
+    await rig.expect_view(lambda view: (bodies(view), errors(view)), ([], ["unknown_device"]))
+    await rig.call("retry", **entry)
+    await rig.expect_view(bodies, ["unsent"])
 
 
 async def reuse_name(rig: Rig) -> None:
@@ -368,11 +368,11 @@ async def case_reused_name_copies(rig: Rig) -> None:
         await reuse_name(rig)
         rig.rewrite, rig.store = node, rig.store.with_suffix(f".{number}")
         await rig.open()
-        group = await rig.ask("create", members=[])
+        group = await rig.call("create", members=[])
         await rig.act(rig.user, "set_retention", **group, retention="until_delivered")
-        await rig.ask("send", **group, body="secret")
-        await until_released(rig, group)
-        await rig.ask("close")
+        await rig.call("send", **group, body="secret")
+        await wait_until_purged(rig, group)
+        await rig.call("close")
         await rig.act(rig.user, "add_members", **group, members=[rig.peer])
         if is_reused:
             await reuse_name(rig)
@@ -385,22 +385,22 @@ async def case_reused_name_copies(rig: Rig) -> None:
         await rig.act(rig.peer, "send", **group, body="hello")
         rig.rewrite = current_node
         await rig.open()
-        await rig.ask("view")
-        await rig.ask("sync")
-        await rig.shows(bodies, ["hello"] if is_reused else ["secret", "hello"])
-        await rig.ask("close")
+        await rig.call("view")
+        await rig.call("sync")
+        await rig.expect_view(bodies, ["hello"] if is_reused else ["secret", "hello"])
+        await rig.call("close")
 
 
 async def case_malformed_ids(rig: Rig) -> None:
     """An ID with a lone surrogate reaches neither another user nor an endlessly retried request."""
     await rig.begin()
-    with refused("bad_request"):
-        await rig.ask("accept", to="x\ud83d")
-    with refused("bad_request"):
-        await rig.ask("create", members=["x\ud83d"])
-    with refused("Invalid argument"):
-        await rig.ask("read", conversation="x\ud83d", seq=1)
-    with refused("Invalid argument"):
-        await rig.ask("watch", users=["x\ud83d"])
-    await rig.ask("send", to="x😀", body="whole")
+    with expect_error("bad_request"):
+        await rig.call("accept", to="x\ud83d")
+    with expect_error("bad_request"):
+        await rig.call("create", members=["x\ud83d"])
+    with expect_error("Invalid argument"):
+        await rig.call("read", conversation="x\ud83d", seq=1)
+    with expect_error("Invalid argument"):
+        await rig.call("watch", users=["x\ud83d"])
+    await rig.call("send", to="x😀", body="whole")
     await eventually(rig.compare)

@@ -7,10 +7,10 @@ import shutil
 from operator import itemgetter
 from pathlib import Path
 
-from cases_cache import seqs
+from cases_cache import expect_timeline
 from cases_examples import output
 from cluster import eventually
-from rig import Rig, errors, refused
+from rig import Rig, errors, expect_error
 from run import HERE, SDK
 from stored import bodies
 
@@ -33,7 +33,7 @@ async def case_readme(rig: Rig) -> None:
 async def case_tour(rig: Rig) -> None:
     """The typed methods, the JSON parser and cancellation."""
     tokens = {user: rig.cluster.token_of(user)() for user in ("sam", "sue")}
-    await rig.ask("tour", nodes=rig.cluster.addresses, tokens=tokens, folder=str(rig.store.parent))
+    await rig.call("tour", nodes=rig.cluster.addresses, tokens=tokens, folder=str(rig.store.parent))
     assert "00abff" in str(rig.backend.request("GET", "/v1/users/sam/devices"))
     reports = rig.backend.request("GET", "/v1/reports")["reports"]
     assert [one["user"] for one in reports if one["reporter"] == "sue"] == ["sam"] * 2
@@ -43,7 +43,7 @@ async def case_url_session(rig: Rig) -> None:
     """The shipped socket, with the short messages that Linux's implementation can carry."""
     await rig.begin(url_session=True, nodes=rig.cluster.addresses)
     await rig.receive("你好")
-    await rig.shows(bodies, ["first", "你好"])
+    await rig.expect_view(bodies, ["first", "你好"])
 
 
 async def case_golden_store(rig: Rig) -> None:
@@ -51,7 +51,7 @@ async def case_golden_store(rig: Rig) -> None:
     shutil.copytree(HERE / "golden/swift-1", rig.store.parent, dirs_exist_ok=True)
     rig.store = rig.store.with_name("ann.store")
     await rig.open(offline=True, user="ann")
-    view = await rig.ask("view")
+    view = await rig.call("view")
     [row], [copy] = view["conversations"], rig.store.parent.glob("*/*")
     assert (row["with"], row["tail"], row["read"]) == ("bob", 3, 3), row
     assert (view["names"], row["reads"]) == ({"bob": "Bob Lee"}, {"bob": 3}), view
@@ -63,36 +63,36 @@ async def case_golden_store(rig: Rig) -> None:
 async def case_no_lock_while_suspended(rig: Rig) -> None:
     """A background client holds file locks only while the system grants it time."""
     state = itemgetter("status", "activities")
-    wire = await rig.wired()
+    wire = await rig.use_tcp_proxy()
     await rig.begin()
-    await rig.shows(state, ("online", 0))
+    await rig.expect_view(state, ("online", 0))
     assert locks(rig)
-    await rig.ask("background")
-    await rig.shows(state, ("suspended", 0))
+    await rig.call("background")
+    await rig.expect_view(state, ("suspended", 0))
     assert not locks(rig)
     wire.offline()
-    sync = asyncio.create_task(rig.ask("sync", timeout_ms=600_000))
-    await rig.ask("accept", to=rig.peer, body="second")
-    await rig.shows(state, ("connecting", 1))
+    sync = asyncio.create_task(rig.call("sync", timeout_ms=600_000))
+    await rig.call("accept", to=rig.peer, body="second")
+    await rig.expect_view(state, ("connecting", 1))
     assert locks(rig)
-    await rig.ask("expire")
+    await rig.call("expire")
     assert not locks(rig)
-    with refused("timeout"):
+    with expect_error("timeout"):
         await sync
-    await rig.ask("accept", to=rig.peer, body="third")
-    await rig.shows(state, ("suspended", 0))
+    await rig.call("accept", to=rig.peer, body="third")
+    await rig.expect_view(state, ("suspended", 0))
     assert not locks(rig)
-    wire.move()
-    await rig.ask("foreground")
-    await rig.shows(bodies, ["first", "second", "third"])
+    wire.switch_network()
+    await rig.call("foreground")
+    await rig.expect_view(bodies, ["first", "second", "third"])
 
 
 async def case_stalled_background(rig: Rig) -> None:
     """An offline background client releases its locks by itself, and keeps the message."""
     await rig.open(offline=True, background=True)
-    await rig.ask("accept", to=rig.peer, body="waiting")
+    await rig.call("accept", to=rig.peer, body="waiting")
     assert locks(rig)
-    await rig.shows(lambda view: (view["status"], errors(view)), ("suspended", [None]))
+    await rig.expect_view(lambda view: (view["status"], errors(view)), ("suspended", [None]))
     assert not locks(rig)
 
 
@@ -101,17 +101,17 @@ async def case_malformed_ids(rig: Rig) -> None:
     composed, decomposed = f"{rig.user}\u00e9", f"{rig.user}e\u0301"
     rig.user, rig.peer, rig.token = composed, decomposed, rig.cluster.token_of(composed)()
     conversation = await rig.begin()
-    await rig.ask("send", to=rig.user, body="note")
-    await rig.ask("sync")
+    await rig.call("send", to=rig.user, body="note")
+    await rig.call("sync")
     await rig.receive("unread")
     for user in (composed, decomposed):
         await rig.act(user, "react", conversation=conversation, seq=1, reaction=user)
     await eventually(rig.compare)
-    with refused("bad_request"):
-        await rig.ask("read", conversation="x" * 65, seq=1)
-    with refused("bad_request"):
-        await rig.ask("watch", users=[""])
-    with refused("store_wrong_user"):
+    with expect_error("bad_request"):
+        await rig.call("read", conversation="x" * 65, seq=1)
+    with expect_error("bad_request"):
+        await rig.call("watch", users=[""])
+    with expect_error("store_wrong_user"):
         await rig.reopen(user=decomposed)
 
 
@@ -120,23 +120,27 @@ async def case_timeline_around(rig: Rig) -> None:
     [group] = await rig.groups(1)
     await rig.fill([group], 400)
     await rig.open()
-    await rig.ask("sync")
-    shown = await seqs(rig, "hit", range(75, 125), conversation=group, around=100, max_length=80)
+    await rig.call("sync")
+    shown = await expect_timeline(
+        rig, "hit", range(75, 125), conversation=group, around=100, max_length=80
+    )
     assert (shown["has_older"], shown["has_newer"], rig.requests["history"]) == (True, True, 2)
-    await seqs(rig, "hit", range(25, 105), older=50)
+    await expect_timeline(rig, "hit", range(25, 105), older=50)
     await rig.act(rig.peer, "recall", conversation=group, seq=104)
-    await seqs(rig, "hit", range(24, 104))
-    await seqs(rig, "hit", [*range(74, 104), *range(105, 155)], newer=50)
+    await expect_timeline(rig, "hit", range(24, 104))
+    await expect_timeline(rig, "hit", [*range(74, 104), *range(105, 155)], newer=50)
     for end in range(205, 400, 50):
-        await seqs(rig, "hit", range(end - 80, end), newer=50)
-    assert not (await seqs(rig, "hit", range(321, 401), newer=50))["has_newer"]
+        await expect_timeline(rig, "hit", range(end - 80, end), newer=50)
+    assert not (await expect_timeline(rig, "hit", range(321, 401), newer=50))["has_newer"]
     await rig.fill([group], 20)
-    await seqs(rig, "hit", range(341, 421))
+    await expect_timeline(rig, "hit", range(341, 421))
     await rig.reopen(offline=True)
-    await seqs(rig, "newest", range(400, 421), conversation=group, older=100)
-    await seqs(rig, "stored", range(405, 415), conversation=group, around=410, max_length=10)
+    await expect_timeline(rig, "newest", range(400, 421), conversation=group, older=100)
+    await expect_timeline(
+        rig, "stored", range(405, 415), conversation=group, around=410, max_length=10
+    )
     await rig.reopen()
-    await seqs(rig, "first", range(1, 26), conversation=group, around=1)
+    await expect_timeline(rig, "first", range(1, 26), conversation=group, around=1)
     await eventually(rig.compare)
 
 
@@ -144,10 +148,10 @@ async def case_slow_listener(rig: Rig) -> None:
     """A slow listener gets every item: its backlog stays on the server while the list updates."""
     groups = await rig.groups(1)
     await rig.open()
-    await rig.ask("sync")
-    await rig.ask("take_events", count=0)
+    await rig.call("sync")
+    await rig.call("take_events", count=0)
     for total in range(500, 5_001, 500):
         await rig.fill(groups, 500)
-        await rig.shows(lambda view: view["conversations"][0]["unread"], total)
+        await rig.expect_view(lambda view: view["conversations"][0]["unread"], total)
     assert rig.backend.devices(rig.user)[0].cursor < 3_000
-    assert (await rig.ask("take_events", count=5_000))["seqs"] == [*range(1, 5_001)]
+    assert (await rig.call("take_events", count=5_000))["seqs"] == [*range(1, 5_001)]

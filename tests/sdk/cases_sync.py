@@ -9,10 +9,10 @@ from contextlib import suppress
 from operator import itemgetter
 
 from cluster import eventually
-from device import Gone, Json
+from device import AdapterExited, Json
 from launcher import request
 from relay import Relay
-from rig import Rig, errors, refused
+from rig import Rig, errors, expect_error
 from run import SDK
 from stored import bodies
 
@@ -34,8 +34,8 @@ async def case_unknown_input(rig: Rig) -> None:
     connects = rig.requests["connect"]
     await rig.receive("hologram")
     await rig.receive("third")
-    await rig.shows(bodies, ["first", "third"])
-    await rig.shows(lambda view: view["conversations"][0]["role"], "unknown")
+    await rig.expect_view(bodies, ["first", "third"])
+    await rig.expect_view(lambda view: view["conversations"][0]["role"], "unknown")
     await rig.until(
         lambda: rig.backend.devices(rig.user)[0].cursor == rig.backend.queue(rig.user).tail
     )
@@ -58,16 +58,18 @@ async def case_golden_frames(rig: Rig) -> None:
     example: Json = {}
 
     def replace(frame: Json) -> list[Json]:
-        is_asked = frame.get("error", {}).get("code") in ("bad_request", "too_large")
+        is_target = frame.get("error", {}).get("code") in ("bad_request", "too_large")
         extra, pushes[:] = pushes[:], []
-        return [*extra, example | {"id": frame["id"]} if is_asked else frame]
+        return [*extra, example | {"id": frame["id"]} if is_target else frame]
 
     rig.rewrite = replace
     for operation in ("history", "members", "search"):
         for name in filter(lambda name: name.startswith(f"reply_{operation}"), frames):
             example = frames[name]
-            assert await rig.ask(operation, conversation=conversation * 9, text="x" * 9_999)
-    await rig.shows(itemgetter("typing"), {"g-0-1": [frames["push_typing"]["typing"]["user"]]})
+            assert await rig.call(operation, conversation=conversation * 9, text="x" * 9_999)
+    await rig.expect_view(
+        itemgetter("typing"), {"g-0-1": [frames["push_typing"]["typing"]["user"]]}
+    )
     assert rig.requests["connect"] == connects
 
 
@@ -85,7 +87,7 @@ async def case_bad_frames(rig: Rig) -> None:
         connects = rig.requests["connect"]
         waiting.append(frame)
         await rig.receive("more")
-        await rig.ask("sync")
+        await rig.call("sync")
         await eventually(rig.compare)
         assert rig.requests["connect"] > connects
 
@@ -93,7 +95,7 @@ async def case_bad_frames(rig: Rig) -> None:
 async def case_few_reads(rig: Rig) -> None:
     """Plain messages cause no reads, and a mixed backlog a few."""
     conversation = await rig.begin()
-    await rig.shows(bodies, ["first"])
+    await rig.expect_view(bodies, ["first"])
     rig.requests.clear()
 
     def reads() -> int:
@@ -101,9 +103,9 @@ async def case_few_reads(rig: Rig) -> None:
 
     for n in range(150):
         await rig.receive(str(n))
-    await rig.ask("sync")
+    await rig.call("sync")
     assert reads() == 0, rig.requests
-    await rig.ask("close")
+    await rig.call("close")
     for seq in range(2, 150):
         await rig.act(
             rig.peer,
@@ -114,7 +116,7 @@ async def case_few_reads(rig: Rig) -> None:
             reaction="+",
         )
     await rig.open()
-    await rig.ask("sync")
+    await rig.call("sync")
     assert reads() <= 10, rig.requests
     await rig.compare()
 
@@ -126,19 +128,19 @@ async def case_many_conversations(rig: Rig) -> None:
         group = await rig.act(rig.peer, "create_conversation", kind="group", members=[rig.user])
     await eventually(rig.compare)
     rig.backend.request("DELETE", f"/v1/conversations/{group['conversation']}")
-    await rig.shows(lambda view: len(view["conversations"]), 210)
+    await rig.expect_view(lambda view: len(view["conversations"]), 210)
 
 
 async def case_restore(rig: Rig) -> None:
     """After a restore, pending writes that refer to a message fail, and a plain send succeeds."""
     conversation = await rig.begin()
     await rig.reopen(offline=True)
-    await rig.ask("accept", conversation=conversation, body="quote", reply_to=1)
-    await rig.ask("accept", conversation=conversation, body="plain")
+    await rig.call("accept", conversation=conversation, body="quote", reply_to=1)
+    await rig.call("accept", conversation=conversation, body="plain")
     rig.rewrite = lambda _: []
     await rig.reopen()
-    recall = asyncio.create_task(rig.ask("recall", conversation=conversation, seq=1))
-    await rig.ask("view")
+    recall = asyncio.create_task(rig.call("recall", conversation=conversation, seq=1))
+    await rig.call("view")
     once = [{"resumed": False, "restored": True}]
 
     def restored(frame: Json) -> list[Json]:
@@ -146,20 +148,22 @@ async def case_restore(rig: Rig) -> None:
             frame["ok"] |= once.pop()
         return [frame]
 
-    await rig.ask("view")
+    await rig.call("view")
     rig.rewrite = restored
-    with refused("restored"):
+    with expect_error("restored"):
         await recall
-    await rig.shows(lambda view: (bodies(view), errors(view)), (["first", "plain"], ["restored"]))
+    await rig.expect_view(
+        lambda view: (bodies(view), errors(view)), (["first", "plain"], ["restored"])
+    )
 
 
 async def case_expiry_offline(rig: Rig) -> None:
     """An expired message disappears while offline."""
     await rig.begin()
     await rig.receive("brief", ttl_ms=3_000)
-    await rig.ask("sync")
+    await rig.call("sync")
     await rig.reopen(offline=True)
-    await rig.shows(lambda view: "brief" in json.dumps(view), expected=False)
+    await rig.expect_view(lambda view: "brief" in json.dumps(view), expected=False)
 
 
 async def case_wrong_clock(rig: Rig) -> None:
@@ -173,33 +177,33 @@ async def case_wrong_clock(rig: Rig) -> None:
 
     await rig.begin()
     await rig.receive("for a day", ttl_ms=86_400_000)
-    await rig.ask("sync")
-    await rig.ask("close")
+    await rig.call("sync")
+    await rig.call("close")
     rig.rewrite = ahead
     await rig.open()
-    await rig.shows(status, "online")
+    await rig.expect_view(status, "online")
     await rig.reopen(background=True)
-    await rig.shows(bodies, ["first"])
+    await rig.expect_view(bodies, ["first"])
     rig.rewrite = lambda frame: [frame]
-    await rig.ask("foreground")
+    await rig.call("foreground")
     await eventually(rig.compare)
 
 
 async def case_background(rig: Rig) -> None:
     """A background client connects only to send, to mark as read and to sync."""
     conversation = await rig.begin(background=True)
-    await rig.shows(status, "suspended")
+    await rig.expect_view(status, "suspended")
     await rig.until(
         lambda: not rig.backend.request("GET", f"/v1/users/{rig.user}/presence")["online"]
     )
     await rig.receive("second")
-    assert bodies(await rig.ask("view")) == ["first"]
-    await rig.ask("sync")
-    await rig.ask("read", conversation=conversation, seq=2)
-    await rig.shows(status, "suspended")
+    assert bodies(await rig.call("view")) == ["first"]
+    await rig.call("sync")
+    await rig.call("read", conversation=conversation, seq=2)
+    await rig.expect_view(status, "suspended")
     await eventually(rig.compare)
-    await rig.ask("foreground")
-    await rig.shows(status, "online")
+    await rig.call("foreground")
+    await rig.expect_view(status, "online")
 
 
 async def case_tokens(rig: Rig) -> None:
@@ -209,7 +213,7 @@ async def case_tokens(rig: Rig) -> None:
     rig.host.token = tokens.pop
     conversation = await rig.begin(token=None)
     await rig.until(lambda: not tokens)
-    await rig.ask("send", to=rig.peer, body="second")
+    await rig.call("send", to=rig.peer, body="second")
     assert [one["sender"] for one in await rig.history(conversation)] == [rig.user] * 2
 
 
@@ -218,30 +222,30 @@ async def case_replaced(rig: Rig) -> None:
     await rig.begin(device="same")
     twin = rig.other(f"{rig.user}.twin")
     await twin.open(device="same")
-    await twin.ask("sync")
-    await rig.shows(status, "replaced")
-    with refused("replaced"):
-        await rig.ask("sync")
-    await rig.ask("foreground")
-    await twin.shows(status, "replaced")
+    await twin.call("sync")
+    await rig.expect_view(status, "replaced")
+    with expect_error("replaced"):
+        await rig.call("sync")
+    await rig.call("foreground")
+    await twin.expect_view(status, "replaced")
 
 
 async def case_people(rig: Rig) -> None:
     """Typing, presence and profiles are live, also on the next connection."""
     conversation = await rig.begin()
-    await rig.ask("watch", users=[rig.peer])
-    await rig.ask("background")
-    await rig.shows(status, "suspended")
-    await rig.ask("foreground")
+    await rig.call("watch", users=[rig.peer])
+    await rig.call("background")
+    await rig.expect_view(status, "suspended")
+    await rig.call("foreground")
     peer = rig.other(f"{rig.peer}.store")
     await peer.open(device="tablet")
-    await rig.shows(itemgetter("presence"), {rig.peer: ["tablet"]})
-    await peer.ask("set_profile", name="李雷")
-    await rig.shows(itemgetter("names"), {rig.peer: "李雷"})
-    await peer.ask("typing", conversation=conversation)
-    await rig.shows(itemgetter("typing"), {conversation: [rig.peer]})
-    await peer.ask("close")
-    await rig.shows(itemgetter("typing", "presence"), ({}, {rig.peer: []}))
+    await rig.expect_view(itemgetter("presence"), {rig.peer: ["tablet"]})
+    await peer.call("set_profile", name="李雷")
+    await rig.expect_view(itemgetter("names"), {rig.peer: "李雷"})
+    await peer.call("typing", conversation=conversation)
+    await rig.expect_view(itemgetter("typing"), {conversation: [rig.peer]})
+    await peer.call("close")
+    await rig.expect_view(itemgetter("typing", "presence"), ({}, {rig.peer: []}))
 
 
 async def case_operations(rig: Rig) -> None:
@@ -254,37 +258,37 @@ async def case_operations(rig: Rig) -> None:
         rig.cluster.admin_token,
     )
     await rig.open()
-    group = await rig.ask("create", members=["a"])
-    await rig.ask("add_members", **group, members=["b"])
-    await rig.ask("remove_members", **group, members=["a"])
-    assert (await rig.ask("members", **group))["users"] == ["b", rig.user]
+    group = await rig.call("create", members=["a"])
+    await rig.call("add_members", **group, members=["b"])
+    await rig.call("remove_members", **group, members=["a"])
+    assert (await rig.call("members", **group))["users"] == ["b", rig.user]
     root = await rig.act("b", "send", **group, body="lunch?")
-    reply = await rig.ask("send", **group, body="noodles", thread=root["seq"])
-    await rig.ask("react", **reply, reaction="👍")
-    [found] = (await rig.ask("thread", **group, seq=root["seq"]))["messages"]
+    reply = await rig.call("send", **group, body="noodles", thread=root["seq"])
+    await rig.call("react", **reply, reaction="👍")
+    [found] = (await rig.call("thread", **group, seq=root["seq"]))["messages"]
     assert found["reactions"] == [{"text": "👍", "count": 1, "mine": True}]
-    await rig.shows(lambda view: [row["unread"] for row in view["conversations"]], [1])
+    await rig.expect_view(lambda view: [row["unread"] for row in view["conversations"]], [1])
 
     async def indexed() -> None:
-        assert (await rig.ask("search", text="noodles"))["messages"] == [found]
+        assert (await rig.call("search", text="noodles"))["messages"] == [found]
 
     await eventually(indexed)
-    await rig.ask("leave", **group)
-    await rig.shows(itemgetter("conversations"), [])
+    await rig.call("leave", **group)
+    await rig.expect_view(itemgetter("conversations"), [])
 
 
 async def case_streamed_reply(rig: Rig) -> None:
-    """Offsets count bytes, a lost piece is fetched, and the reader can stop it."""
-    place = {"conversation": await rig.begin(), "seq": 2}
+    """Offsets count bytes, a lost chunk is fetched, and the reader can stop it."""
+    ref = {"conversation": await rig.begin(), "seq": 2}
     rig.rewrite = lambda frame: [] if frame.get("piece", {}).get("body") == "丢" else [frame]
     await rig.receive(text := "你", streaming=True)
-    for piece in ("好😀", "é", "丢", "!"):
-        await rig.act(rig.peer, "append", **place, offset=len(text.encode()), body=piece)
-        text += piece
-        if piece != "丢":
-            await rig.shows(bodies, ["first", text])
-    await rig.ask("stop", **place)
-    await rig.shows(lambda view: view["conversations"][0]["last"]["body"], text)
+    for chunk in ("好😀", "é", "丢", "!"):
+        await rig.act(rig.peer, "append", **ref, offset=len(text.encode()), body=chunk)
+        text += chunk
+        if chunk != "丢":
+            await rig.expect_view(bodies, ["first", text])
+    await rig.call("stop", **ref)
+    await rig.expect_view(lambda view: view["conversations"][0]["last"]["body"], text)
 
 
 async def case_files(rig: Rig) -> None:
@@ -295,39 +299,39 @@ async def case_files(rig: Rig) -> None:
     relay.limit(8_000)
     rig.nodes = relay.addresses
     await rig.open()
-    upload = asyncio.create_task(rig.ask("upload", path=str(source), client_id="photo"))
+    upload = asyncio.create_task(rig.call("upload", path=str(source), client_id="photo"))
     await rig.host.until_seen("progress", lambda seen: len(seen) >= 2, 60)
     await rig.host.crash()
-    with suppress(Gone):
+    with suppress(AdapterExited):
         await upload
     reached = rig.host.seen[-1]["sent"]
     rig.host.seen.clear()
     await rig.host.launch()
     await rig.open()
-    upload = asyncio.create_task(rig.ask("upload", path=str(source), client_id="photo"))
+    upload = asyncio.create_task(rig.call("upload", path=str(source), client_id="photo"))
     await rig.host.until_seen("progress", bool, 60)
     assert rig.host.seen[0]["sent"] >= reached
     rig.cluster.kill(2)
     file = await upload
-    sent = await rig.ask("send", to=rig.peer, files=[file])
+    sent = await rig.call("send", to=rig.peer, files=[file])
     assert (await rig.history(sent["conversation"]))[0]["files"] == [file]
-    download = asyncio.create_task(rig.ask("download", **sent, file=file["id"], path=str(target)))
+    download = asyncio.create_task(rig.call("download", **sent, file=file["id"], path=str(target)))
     await rig.until(
         lambda: download.done() or any(one.stat().st_size for one in target.parent.glob("*.part"))
     )
     rig.cluster.kill(2)
     await download
     assert target.read_bytes() == content
-    await rig.ask("recall", **sent)
-    with refused("not_found"):
-        await rig.ask("download", **sent, file=file["id"], path=str(target))
-    with refused("storage"):
-        await rig.ask("upload", path=f"{source}.missing", client_id="missing")
+    await rig.call("recall", **sent)
+    with expect_error("not_found"):
+        await rig.call("download", **sent, file=file["id"], path=str(target))
+    with expect_error("storage"):
+        await rig.call("upload", path=f"{source}.missing", client_id="missing")
     os.truncate(source, 200 << 20)
-    with refused("too_large"):
-        await rig.ask("upload", path=str(source), client_id="large")
+    with expect_error("too_large"):
+        await rig.call("upload", path=str(source), client_id="large")
     os.truncate(source, 0)
-    assert (await rig.ask("upload", path=str(source), client_id="empty"))["size"] == 0
+    assert (await rig.call("upload", path=str(source), client_id="empty"))["size"] == 0
     await relay.close()
     rig.cluster.wait_ready()
 
@@ -335,9 +339,9 @@ async def case_files(rig: Rig) -> None:
 async def case_deleted_peer(rig: Rig) -> None:
     """A history that was opened by the user's name stays, and shows a refused message."""
     await rig.begin()
-    await rig.shows(bodies, ["first"])
+    await rig.expect_view(bodies, ["first"])
     await rig.delete(rig.peer)
-    await rig.shows(lambda view: view["conversations"][0]["with"][:8], "deleted-")
-    await rig.ask("accept", to=rig.peer, body="hello?")
+    await rig.expect_view(lambda view: view["conversations"][0]["with"][:8], "deleted-")
+    await rig.call("accept", to=rig.peer, body="hello?")
     await eventually(rig.compare)
-    await rig.shows(lambda view: view["conversations"][0]["pending"], ["hello?"])
+    await rig.expect_view(lambda view: view["conversations"][0]["pending"], ["hello?"])

@@ -22,8 +22,8 @@ from run import command_of
 
 # isort: split
 from cluster import Cluster
-from load import many, messages
-from stored import Client, hosting, on_cluster
+from load import messages, request_many
+from stored import Client, on_cluster, running_adapter
 
 GROUPS = 20
 PYTHON = """
@@ -50,15 +50,15 @@ async def catch_up(cluster: Cluster, adapter: str, store: Path, items: int) -> f
         process = await asyncio.create_subprocess_exec(sys.executable, "-c", PYTHON, *arguments)
         assert await process.wait() == 0
     else:
-        async with hosting(
+        async with running_adapter(
             shlex.join(word for word in command_of(adapter) if not word.startswith("-XX"))
         ) as host:
             client = Client(host, cluster.backend, cluster.addresses, store)
             await client.open(listen=True)
-            await client.ask("sync", timeout_ms=120_000)
+            await client.call("sync", timeout_ms=120_000)
             await host.until_seen("all", lambda seen: len(seen) == items, 60)
             assert (
-                sum(row["unread"] for row in (await client.ask("view"))["conversations"]) == items
+                sum(row["unread"] for row in (await client.call("view"))["conversations"]) == items
             )
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
@@ -71,16 +71,16 @@ async def main(cluster: Cluster, folder: Path) -> None:
         for _ in range(GROUPS)
     )
     groups = [ok["conversation"] for ok in created]
-    times: dict[str, list[float]] = {name: [] for name in ["python", *chosen.adapters]}
-    turns = [(name, folder / f"reader.{n}") for n, name in enumerate([*times] * chosen.rounds)]
+    times: dict[str, list[float]] = {name: [] for name in ["python", *args.adapters]}
+    turns = [(name, folder / f"reader.{n}") for n, name in enumerate([*times] * args.rounds)]
     for name, store in turns:
         # Connect once beforehand, since these SDKs start a new device at the queue's tail.
         if name != "python":
             await catch_up(cluster, name, store, 0)
-    sends = messages(groups, chosen.items // GROUPS + 1)[: chosen.items]
-    await many(cluster.addresses[0], cluster.token_of("writer")(), "send", sends)
+    sends = messages(groups, args.items // GROUPS + 1)[: args.items]
+    await request_many(cluster.addresses[0], cluster.token_of("writer")(), "send", sends)
     for name, store in turns:
-        times[name].append(await catch_up(cluster, name, store, chosen.items))
+        times[name].append(await catch_up(cluster, name, store, args.items))
     ratios = {
         name: statistics.median(times[name]) / statistics.median(times["python"]) for name in times
     }
@@ -96,5 +96,5 @@ if __name__ == "__main__":
     options.add_argument("adapters", nargs="+", help="names, or commands in quotes")
     options.add_argument("--items", type=int, default=100_000)
     options.add_argument("--rounds", type=int, default=3)
-    chosen = options.parse_args()
+    args = options.parse_args()
     on_cluster(main)

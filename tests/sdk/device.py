@@ -11,7 +11,7 @@ import signal
 from collections.abc import Callable
 from typing import Any
 
-from wire import Wire
+from wire import TcpProxy
 
 Json = dict[str, Any]
 # The limit on one line of the adapter's output, far above any real one.
@@ -22,7 +22,7 @@ class Refused(Exception):
     """The SDK raised an error for a request."""
 
 
-class Gone(Exception):
+class AdapterExited(Exception):
     """The process ended before it answered: whether the request was carried out is unknown."""
 
 
@@ -30,7 +30,7 @@ class Device:
     """One device ID, used by successive adapter processes."""
 
     def __init__(
-        self, command: list[str], user: str, name: str, token: Callable[[], str], wire: Wire
+        self, command: list[str], user: str, name: str, token: Callable[[], str], wire: TcpProxy
     ) -> None:
         self.user = user
         self.wire = wire
@@ -41,9 +41,9 @@ class Device:
         self._name = name
         self.token = token
         self._numbers = itertools.count(1)
-        self._answers: dict[int, asyncio.Future[Json]] = {}
+        self._responses: dict[int, asyncio.Future[Json]] = {}
         self._online = asyncio.Event()
-        self._news = asyncio.Condition()
+        self._seen_changed = asyncio.Condition()
         self._process: asyncio.subprocess.Process | None = None
 
     async def launch(self) -> int:
@@ -59,7 +59,7 @@ class Device:
         """Starts the program, and by default waits until it is connected."""
         await self.launch()
         fields = {"nodes": self.wire.addresses, "user": self.user, "device": self._name}
-        self._tell(start=fields | options)
+        self._write_line(start=fields | options)
         if not wait:
             return
         online = asyncio.create_task(self._online.wait())
@@ -68,7 +68,7 @@ class Device:
             online.cancel()
             raise AssertionError(f"the adapter ended at its start: {self._command}")
 
-    def _tell(self, **line: Any) -> None:
+    def _write_line(self, **line: Any) -> None:
         assert self._process is not None
         assert self._process.stdin is not None
         self._process.stdin.write(json.dumps(line).encode() + b"\n")
@@ -80,38 +80,40 @@ class Device:
                 break  # it was killed while writing
             line = json.loads(text)
             if "id" in line:
-                self._answers.pop(line["id"]).set_result(line)
+                self._responses.pop(line["id"]).set_result(line)
             elif "token" in line:
-                self._tell(token=await asyncio.to_thread(self.token))
+                self._write_line(token=await asyncio.to_thread(self.token))
             elif "online" in line:
                 self._online.set()
             else:
-                async with self._news:
+                async with self._seen_changed:
                     self.seen.append(line["seen"])
-                    self._news.notify_all()
-        answers, self._answers = self._answers, {}
-        for answer in answers.values():
-            answer.set_exception(Gone(f"{self.user} ended"))
+                    self._seen_changed.notify_all()
+        responses, self._responses = self._responses, {}
+        for response in responses.values():
+            response.set_exception(AdapterExited(f"{self.user} ended"))
 
-    async def ask(self, operation: str, **fields: Any) -> Json:
-        """Has the SDK do something, and waits until it is done."""
+    async def call(self, operation: str, **fields: Any) -> Json:
+        """Calls an SDK operation through the adapter, and returns its result."""
         if self._reading.done():
-            raise Gone(f"{self.user} does not run")
+            raise AdapterExited(f"{self.user} does not run")
         number = next(self._numbers)
-        answer = self._answers[number] = asyncio.get_running_loop().create_future()
-        self._tell(id=number, **{operation: fields})
-        line = await asyncio.shield(answer)
+        response = self._responses[number] = asyncio.get_running_loop().create_future()
+        self._write_line(id=number, **{operation: fields})
+        line = await asyncio.shield(response)
         if "error" in line:
             raise Refused(f"{self.user}: {operation} {fields}: {line['error']}")
         return dict(line["ok"])
 
     async def until_seen(
-        self, what: str, look: Callable[[list[Json]], bool], seconds: float
+        self, what: str, predicate: Callable[[list[Json]], bool], seconds: float
     ) -> None:
-        """Waits until the reported events satisfy `look`."""
+        """Waits until the reported events satisfy `predicate`."""
         try:
-            async with self._news:
-                await asyncio.wait_for(self._news.wait_for(lambda: look(self.seen)), seconds)
+            async with self._seen_changed:
+                await asyncio.wait_for(
+                    self._seen_changed.wait_for(lambda: predicate(self.seen)), seconds
+                )
         except asyncio.TimeoutError:
             raise AssertionError(
                 f"{self.user} did not see {what} within {seconds} s, but last {self.seen[-5:]}"

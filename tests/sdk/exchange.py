@@ -18,7 +18,7 @@ from run import command_of
 from cluster import DEADLINE_S, Cluster
 from device import Device, Json
 from stored import on_cluster
-from wire import Wire
+from wire import TcpProxy
 
 EDGE_CASES = [
     "😀" * 16_384,
@@ -35,7 +35,7 @@ async def transfer(sender: Device, receiver: Device, groups: list[str], texts: l
     """Each text arrives once, where its send's response says."""
     receiver.seen.clear()
     sends = (
-        sender.ask("send", conversation=groups[n % GROUPS], body=text)
+        sender.call("send", conversation=groups[n % GROUPS], body=text)
         for n, text in enumerate(texts)
     )
     sent = await asyncio.wait_for(asyncio.gather(*sends), DEADLINE_S)
@@ -55,7 +55,7 @@ async def transfer(sender: Device, receiver: Device, groups: list[str], texts: l
 
 async def main(cluster: Cluster, folder: Path) -> None:
     """Tests the adapters in turn."""
-    direct = Wire()
+    direct = TcpProxy()
     direct.addresses = cluster.addresses
     for number, adapter in enumerate(sys.argv[2:]):
         ours, theirs = (
@@ -65,7 +65,7 @@ async def main(cluster: Cluster, folder: Path) -> None:
         try:
             await asyncio.gather(ours.start(store=str(folder / ours.user)), theirs.start())
             groups = [
-                (await ours.ask("create", members=[theirs.user]))["conversation"]
+                (await ours.call("create", members=[theirs.user]))["conversation"]
                 for _ in range(GROUPS)
             ]
             for at in range(0, len(trace), BATCH):

@@ -18,11 +18,11 @@ from contextlib import suppress
 from pathlib import Path
 
 # First, since it makes `cluster` importable.
-from stored import SEED, Client, bodies, host_of, hosting, on_cluster
+from stored import SEED, Client, adapter_process, bodies, on_cluster, running_adapter
 
 # isort: split
 from cluster import Cluster, eventually
-from device import Gone
+from device import AdapterExited
 from launcher import request
 
 from roost_im import MessageItem
@@ -35,8 +35,8 @@ NOISE = "x" * 2_000
 class Victim:
     """A client that sends and receives, and another process that inspects its store."""
 
-    def __init__(self, client: Client, inspector: Client, dice: random.Random) -> None:
-        self.client, self.inspector, self.dice = client, inspector, dice
+    def __init__(self, client: Client, inspector: Client, rng: random.Random) -> None:
+        self.client, self.inspector, self.rng = client, inspector, rng
         self.peer = f"{client.user}-peer"
         self.numbers = itertools.count()
         self.accepted: list[str] = []
@@ -46,34 +46,34 @@ class Victim:
 
     async def send(self) -> None:
         """Sends messages until the process is killed."""
-        with suppress(Gone):
+        with suppress(AdapterExited):
             while True:
                 body = f"out {next(self.numbers)}"
                 paths = []
-                if self.dice.random() < 0.2:
+                if self.rng.random() < 0.2:
                     body += " with a file"
                     paths = [self.client.store.with_suffix(".photo")]
                     paths[0].write_text(body * 2_000)
-                await self.client.ask("accept", to=self.peer, body=body, paths=[*map(str, paths)])
+                await self.client.call("accept", to=self.peer, body=body, paths=[*map(str, paths)])
                 self.accepted.append(body)
-                await asyncio.sleep(self.dice.uniform(0, 0.06))
+                await asyncio.sleep(self.rng.uniform(0, 0.06))
 
-    async def live(self) -> None:
+    async def run_until_killed(self) -> None:
         """One process. One in five is killed while it starts, and the others once connected."""
-        client, dice = self.client, self.dice
+        client, rng = self.client, self.rng
         await client.host.launch()
         work = asyncio.create_task(client.open())
-        if dice.random() < 0.8:
+        if rng.random() < 0.8:
             await work
-            await client.ask("call", name="ping", fields={})
+            await client.call("call", name="ping", fields={})
             work = asyncio.create_task(self.send())
-        doom = asyncio.create_task(self.kill_after(dice.expovariate(4)))
-        while not doom.done():
+        kill_task = asyncio.create_task(self.kill_after(rng.expovariate(4)))
+        while not kill_task.done():
             await client.act(self.peer, "send", to=client.user, body=f"in {next(self.numbers)}")
             if self.group:
                 await client.act(self.peer, "send", conversation=self.group, body=NOISE)
             await asyncio.sleep(0.02)
-        with suppress(Gone):
+        with suppress(AdapterExited):
             await work
 
     async def kill_after(self, seconds: float) -> None:
@@ -92,8 +92,8 @@ class Victim:
                 if isinstance(item, MessageItem) and item.message.text != NOISE:
                     self.acknowledged.add(item.message.text)
         await self.inspector.open(offline=True)
-        view = await self.inspector.ask("view", older=100_000)
-        await self.inspector.ask("close")
+        view = await self.inspector.call("view", older=100_000)
+        await self.inspector.call("close")
         assert not view.get("loss"), view["loss"]
         stored, waiting = set(bodies(view)), {one["body"] for one in view["outbox"]}
         assert not (lost := self.acknowledged - stored), f"acknowledged, but lost: {lost}"
@@ -101,33 +101,35 @@ class Victim:
 
     async def run(self, kills: int, *, evicts: bool) -> None:
         """In the end the server has each accepted send once, in order."""
-        last = self.inspector
-        await last.open()
-        sent = await last.ask("send", to=self.peer, body="first")
-        place = {"conversation": sent["conversation"]}
+        inspector = self.inspector
+        await inspector.open()
+        sent = await inspector.call("send", to=self.peer, body="first")
+        ref = {"conversation": sent["conversation"]}
         if evicts:
-            last.options = self.client.options = {"cache_bytes": CACHE_BYTES}
-            self.group = (await last.ask("create", members=[self.peer]))["conversation"]
-            await last.act(self.peer, "set_retention", **place, retention="until_delivered")
-        await last.ask("sync")
-        await last.ask("close")
+            inspector.options = self.client.options = {"cache_bytes": CACHE_BYTES}
+            self.group = (await inspector.call("create", members=[self.peer]))["conversation"]
+            await inspector.act(self.peer, "set_retention", **ref, retention="until_delivered")
+        await inspector.call("sync")
+        await inspector.call("close")
         for _ in range(kills):
-            await self.live()
+            await self.run_until_killed()
             await self.inspect()
-        await last.open()
-        await last.ask("sync", timeout_ms=100_000)
-        await last.reopen(offline=True)
-        cached = bodies(await last.ask("view", older=100_000)).count(NOISE)
+        await inspector.open()
+        await inspector.call("sync", timeout_ms=100_000)
+        await inspector.reopen(offline=True)
+        cached = bodies(await inspector.call("view", older=100_000)).count(NOISE)
         assert cached * len(NOISE) <= CACHE_BYTES, f"{cached} messages were not evicted"
-        await last.reopen()
-        await eventually(last.compare)
-        await last.ask("close")
-        assert not list(last.store.parent.glob(f"{last.store.name}*/*")), "copies were left"
-        history = await last.history(**place)
+        await inspector.reopen()
+        await eventually(inspector.compare)
+        await inspector.call("close")
+        assert not list(inspector.store.parent.glob(f"{inspector.store.name}*/*")), (
+            "copies were left"
+        )
+        history = await inspector.history(**ref)
         for one in (one for one in history if one["body"].endswith("file")):
             [file] = one["files"]
             path = f"/v1/files/{file['id']}?conversation={sent['conversation']}&seq={one['seq']}"
-            content = request(last.nodes[0], "GET", path, token=last.token)[1]
+            content = request(inspector.nodes[0], "GET", path, token=inspector.token)[1]
             assert content.decode() == one["body"] * 2_000, "a file has other content"
         texts = [one["body"] for one in history]
         assert len(set(texts)) == len(texts), "a send was doubled"
@@ -136,24 +138,32 @@ class Victim:
 
 async def main(cluster: Cluster, folder: Path) -> None:
     """Tests the adapters in turn."""
-    dice = random.Random(SEED)  # noqa: S311 - guards nothing
-    for number, adapter in enumerate(chosen.adapters):
+    rng = random.Random(SEED)  # noqa: S311 - not used for security
+    for number, adapter in enumerate(args.adapters):
         sends = items = 0
-        async with hosting(adapter) as inspector:
-            for done in range(0, chosen.kills, KILLS_PER_STORE):
-                place = (cluster.backend, cluster.addresses, folder / f"u{number}-{done}.store")
-                victim = Victim(Client(host_of(adapter), *place), Client(inspector, *place), dice)
+        async with running_adapter(adapter) as inspector:
+            for done in range(0, args.kills, KILLS_PER_STORE):
+                client_args = (
+                    cluster.backend,
+                    cluster.addresses,
+                    folder / f"u{number}-{done}.store",
+                )
+                victim = Victim(
+                    Client(adapter_process(adapter), *client_args),
+                    Client(inspector, *client_args),
+                    rng,
+                )
                 await victim.run(
-                    min(KILLS_PER_STORE, chosen.kills - done),
+                    min(KILLS_PER_STORE, args.kills - done),
                     evicts=done // KILLS_PER_STORE % 2 == 0,
                 )
                 sends, items = sends + len(victim.accepted), items + len(victim.acknowledged)
-        print(f"{adapter}: {chosen.kills} kills kept {sends} sends and {items} items", flush=True)
+        print(f"{adapter}: {args.kills} kills kept {sends} sends and {items} items", flush=True)
 
 
 if __name__ == "__main__":
     options = argparse.ArgumentParser(description="Kills clients at random points.")
     options.add_argument("adapters", nargs="+", help="names, or commands in quotes")
     options.add_argument("--kills", type=int, default=200)
-    chosen = options.parse_args()
+    args = options.parse_args()
     on_cluster(main)

@@ -15,7 +15,9 @@ from websockets.asyncio.client import connect
 BATCH = 250
 
 
-async def many(node: str, token: str, operation: str, requests: Iterable[Json]) -> list[Json]:
+async def request_many(
+    node: str, token: str, operation: str, requests: Iterable[Json]
+) -> list[Json]:
     """Returns their responses. Each gets a `client_id`, and is retried."""
     unsent = {n: one | {"client_id": uuid.uuid4().hex} for n, one in enumerate(requests)}
     results: list[Json] = [{}] * len(unsent)
@@ -51,10 +53,10 @@ async def attempt(
                     assert response["error"]["retry"], response
 
 
-def messages(conversations: list[str], each: int, size: int = 100) -> list[Json]:
-    """The fields of so many sends to each conversation."""
+def messages(conversations: list[str], per_conversation: int, size: int = 100) -> list[Json]:
+    """The fields of this many sends to each conversation."""
     return [
         {"conversation": one, "body": f"{n} ".ljust(size, "x")}
-        for n in range(each)
+        for n in range(per_conversation)
         for one in conversations
     ]

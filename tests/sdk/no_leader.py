@@ -28,7 +28,7 @@ from roost_im import Backend
 # Well below the minute for which the backends wait on the feed.
 LEAVE_S = 25.0
 DONE_S = 60.0
-# The outage goes on for so long after all have left. Without backoff they would connect hundreds
+# The outage goes on this long after all have left. Without backoff they would connect hundreds
 # of times.
 OUTAGE_S = 4.0
 MAX_CONNECTIONS = 60
@@ -73,11 +73,13 @@ class Outage:
         await asyncio.wait_for(device.start(), DONE_S)
         return device
 
-    async def until_all(self, what: str, look: Callable[[list[int]], bool]) -> None:
-        """Waits until every client's connection attempts satisfy `look`."""
+    async def until_all(self, what: str, predicate: Callable[[list[int]], bool]) -> None:
+        """Waits until every client's connection attempts satisfy `predicate`."""
 
         def check() -> None:
-            late = [name for name, relay in self.relays.items() if not look(relay.visits)]
+            late = [
+                name for name, relay in self.relays.items() if not predicate(relay.connected_nodes)
+            ]
             assert not late, f"{late} did not {what}"
 
         await eventually(check, LEAVE_S)
@@ -97,19 +99,21 @@ class Outage:
         await self.until_all("connect", bool)
 
         def send(body: str) -> list[asyncio.Task[Json]]:
-            calls = (sender.ask("send", to=idle.user, body=body) for sender, idle in pairs)
+            calls = (sender.call("send", to=idle.user, body=body) for sender, idle in pairs)
             return list(map(asyncio.create_task, calls))
 
         with cluster.frozen(1), cluster.frozen(2):
             for relay in self.relays.values():
-                relay.visits.clear()
+                relay.connected_nodes.clear()
             sends = send(BODIES[0]) + send(BODIES[1])
-            await self.until_all("try the other nodes", lambda visits: len(set(visits)) >= 2)
+            await self.until_all(
+                "try the other nodes", lambda connected_nodes: len(set(connected_nodes)) >= 2
+            )
             sends += send(BODIES[2])
             await asyncio.sleep(OUTAGE_S)
             for name, relay in self.relays.items():
-                print(f"{name}: {len(relay.visits)} connections without a leader")
-                assert len(relay.visits) <= MAX_CONNECTIONS, f"{name} does not back off"
+                print(f"{name}: {len(relay.connected_nodes)} connections without a leader")
+                assert len(relay.connected_nodes) <= MAX_CONNECTIONS, f"{name} does not back off"
                 relay.nodes = cluster.addresses
 
         sent = await asyncio.wait_for(asyncio.gather(*sends), DONE_S)

@@ -14,19 +14,19 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from cluster import Cluster
-from device import Device, Gone, Json
-from wire import Wire
+from device import AdapterExited, Device, Json
+from wire import TcpProxy
 
 from roost_im import MessageItem
 
-SECONDS = 30.0
+TIMEOUT_S = 30.0
 # The pause between a writer's messages. The faults in between matter, not the throughput.
-PACE_S = 0.01
+SEND_INTERVAL_S = 0.01
 
 
 @dataclass
-class Written:
-    """A message that a device was asked to send; `seq` once that was answered."""
+class SendRecord:
+    """A send by a device. `seq` is set once it is acknowledged."""
 
     device: Device
     body: str
@@ -36,7 +36,7 @@ class Written:
 
 
 @dataclass
-class Play:
+class ScriptRunner:
     """One run of a script. Its names are mapped to user IDs that are unique to the run."""
 
     cluster: Cluster
@@ -44,10 +44,10 @@ class Play:
     suffix: str
     devices: dict[str, Device] = field(default_factory=dict)
     groups: dict[str, str] = field(default_factory=dict)
-    written: list[Written] = field(default_factory=list)
+    written: list[SendRecord] = field(default_factory=list)
     #: The bodies that users without an adapter sent.
     others: set[str] = field(default_factory=set)
-    named: dict[str, Written] = field(default_factory=dict)
+    named: dict[str, SendRecord] = field(default_factory=dict)
     frozen: dict[str, ExitStack] = field(default_factory=dict)
     writing: list[asyncio.Task[None]] = field(default_factory=list)
     stop_writing: asyncio.Event = field(default_factory=asyncio.Event)
@@ -78,7 +78,7 @@ class Play:
                 raise result
 
     def user(self, name: str) -> str:
-        """Whose device it is: `ann/tablet` is Ann's."""
+        """The user ID for a device name, such as `ann/tablet`."""
         return f"{name.partition('/')[0]}-{self.suffix}"
 
     def target(self, to: str) -> Json:
@@ -92,13 +92,13 @@ class Play:
 
     async def do_connect(self, name: str) -> None:
         """A device starts; after a crash, again."""
-        await asyncio.wait_for((await self.device(name)).start(), SECONDS)
+        await asyncio.wait_for((await self.device(name)).start(), TIMEOUT_S)
 
     async def device(self, name: str) -> Device:
         """The device with this name, created on first use."""
         if name not in self.devices:
             user = self.user(name)
-            wire = await Wire.to(self.cluster.addresses)
+            wire = await TcpProxy.to(self.cluster.addresses)
             device = name.partition("/")[2] or "phone"
             token = self.cluster.token_of(user)
             self.devices[name] = Device(self.command, user, device, token, wire)
@@ -111,11 +111,11 @@ class Play:
     async def do_group(self, name: str, by: str, members: list[str]) -> None:
         """A device makes a group."""
         users = [self.user(member) for member in members]
-        self.groups[name] = (await self.devices[by].ask("create", members=users))["conversation"]
+        self.groups[name] = (await self.devices[by].call("create", members=users))["conversation"]
 
     async def do_send(self, name: str, to: str, body: str, known_as: str = "") -> None:
         """A device sends one message, and waits until it is stored."""
-        written = Written(self.devices[name], body)
+        written = SendRecord(self.devices[name], body)
         if known_as:
             self.named[known_as] = written
         await self._write(written, to)
@@ -129,53 +129,55 @@ class Play:
 
         async def write() -> None:
             number = 0
-            written = Written(device, "")
+            written = SendRecord(device, "")
             while not written.unknown and (
                 number < count or not (count or self.stop_writing.is_set())
             ):
                 number += 1
-                written = Written(device, f"{name} to {to}, {number}")
+                written = SendRecord(device, f"{name} to {to}, {number}")
                 await self._write(written, to)
-                await asyncio.sleep(PACE_S)
+                await asyncio.sleep(SEND_INTERVAL_S)
 
         if at_once:
             bodies = [f"{name} to {to}, {number}" for number in range(1, count + 1)]
-            writes = [self._write(Written(device, body), to) for body in bodies]
+            writes = [self._write(SendRecord(device, body), to) for body in bodies]
             self.writing += [asyncio.create_task(each) for each in writes]
         else:
             self.writing.append(asyncio.create_task(write()))
 
-    async def _write(self, written: Written, to: str) -> None:
+    async def _write(self, written: SendRecord, to: str) -> None:
         self.written.append(written)
         try:
-            stored = await written.device.ask("send", body=written.body, **self.target(to))
+            stored = await written.device.call("send", body=written.body, **self.target(to))
             written.conversation, written.seq = stored["conversation"], stored["seq"]
-        except Gone:
+        except AdapterExited:
             written.unknown = True
 
     async def do_edit(self, known_as: str, by: str, body: str) -> None:
-        """A device gives a message another body."""
-        await self.devices[by].ask("edit", body=body, **self._place(known_as))
+        """A device edits a message."""
+        await self.devices[by].call("edit", body=body, **self._message_ref(known_as))
 
     async def do_recall(self, known_as: str, by: str) -> None:
-        """A device takes a message back."""
-        await self.devices[by].ask("recall", **self._place(known_as))
+        """A device recalls a message."""
+        await self.devices[by].call("recall", **self._message_ref(known_as))
 
     async def do_read(self, known_as: str, by: str) -> None:
         """A device's user has read up to a message."""
-        await self.devices[by].ask("read", **self._place(known_as))
+        await self.devices[by].call("read", **self._message_ref(known_as))
 
-    def _place(self, known_as: str) -> Json:
+    def _message_ref(self, known_as: str) -> Json:
         written = self.named[known_as]
         return {"conversation": written.conversation, "seq": written.seq}
 
     async def do_sees(self, name: str, kind: str, of: str, **more: str) -> None:
         """A device shows, or has shown, something about a message."""
-        wanted: Json = {"kind": kind, **self._place(of), **more}
-        if "user" in wanted:
-            wanted["user"] = self.user(wanted["user"])
+        expected: Json = {"kind": kind, **self._message_ref(of), **more}
+        if "user" in expected:
+            expected["user"] = self.user(expected["user"])
         await self.devices[name].until_seen(
-            f"{wanted}", lambda seen: any(wanted.items() <= one.items() for one in seen), SECONDS
+            f"{expected}",
+            lambda seen: any(expected.items() <= one.items() for one in seen),
+            TIMEOUT_S,
         )
 
     async def do_offline(self, name: str) -> None:
@@ -224,7 +226,7 @@ class Play:
     async def settle(self) -> None:
         """Waits until all is sent and seen, and compares."""
         self.stop_writing.set()
-        await asyncio.wait_for(asyncio.gather(*self.writing), SECONDS)
+        await asyncio.wait_for(asyncio.gather(*self.writing), TIMEOUT_S)
         stored = await asyncio.to_thread(self._stored)
         self._compare_with_written(stored)
         for name, device in self.devices.items():
@@ -257,10 +259,10 @@ class Play:
 
     def _compare_with_written(self, stored: list[Json]) -> None:
         changed = {(one.conversation, one.seq) for one in self.named.values()}
-        places = {(one["conversation"], one["seq"]): one for one in stored}
+        by_ref = {(one["conversation"], one["seq"]): one for one in stored}
         for one in self.written:
             if one.seq is not None and (one.conversation, one.seq) not in changed:
-                found = places.get((one.conversation, one.seq))
+                found = by_ref.get((one.conversation, one.seq))
                 assert found is not None, f"lost: {one.body!r}"
                 assert found["body"] == one.body, f"{one.body!r} is stored as {found}"
         bodies = [one["body"] for one in stored if (one["conversation"], one["seq"]) not in changed]
@@ -273,14 +275,14 @@ class Play:
         last: dict[tuple[Device, str | None], int] = {}
         for one in self.written:
             if one.seq is not None:
-                lane = (one.device, one.conversation)
-                assert last.get(lane, 0) < one.seq, f"out of order: {one.body!r}"
-                last[lane] = one.seq
+                key = (one.device, one.conversation)
+                assert last.get(key, 0) < one.seq, f"out of order: {one.body!r}"
+                last[key] = one.seq
 
     async def _compare_with_seen(self, name: str, device: Device, stored: list[Json]) -> None:
         changed = {(one.conversation, one.seq) for one in self.named.values()}
-        theirs = [one for one in stored if device.user in one["places"]]
-        theirs.sort(key=lambda one: one["places"][device.user])
+        received = [one for one in stored if device.user in one["places"]]
+        received.sort(key=lambda one: one["places"][device.user])
 
         def shown(seen: list[Json]) -> list[Any]:
             return [
@@ -291,20 +293,22 @@ class Play:
                 and (one["conversation"], one["seq"]) not in changed
             ]
 
-        right = [
+        expected = [
             (one["conversation"], one["seq"], one["body"])
-            for one in theirs
+            for one in received
             if one["sender"] != device.user and (one["conversation"], one["seq"]) not in changed
         ]
         try:
-            await device.until_seen("all", lambda seen: set(shown(seen)) >= set(right), SECONDS)
+            await device.until_seen(
+                "all", lambda seen: set(shown(seen)) >= set(expected), TIMEOUT_S
+            )
         except AssertionError:
-            missing = [one for one in right if one not in shown(device.seen)]
+            missing = [one for one in expected if one not in shown(device.seen)]
             raise AssertionError(
-                f"{name} misses {len(missing)} of {len(right)} messages, such as {missing[:3]}"
+                f"{name} misses {len(missing)} of {len(expected)} messages, such as {missing[:3]}"
             ) from None
         found = shown(device.seen)
         if device.crashed:
             # After a crash, items that were in progress may be redelivered, in order.
             found = list(dict.fromkeys(found))
-        assert found == right, f"{name} did not see what is stored, once and in order"
+        assert found == expected, f"{name} did not see what is stored, once and in order"

@@ -12,15 +12,15 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from cluster import HOST, eventually, free_port
-from device import Gone, Json, Refused
+from device import AdapterExited, Json, Refused
 from launcher import request
-from load import many, messages
-from play import SECONDS, Play, Written
+from load import messages, request_many
+from play import TIMEOUT_S, ScriptRunner, SendRecord
 
 from roost_im import Backend
 
 
-class PhonePlay(Play):
+class PhoneScriptRunner(ScriptRunner):
     """A script run with persistent stores and a push notification receiver."""
 
     async def run(self, steps: list[Json]) -> None:
@@ -45,11 +45,11 @@ class PhonePlay(Play):
         writer.write(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
         writer.close()
 
-    async def _ask(self, name: str, operation: str, **fields: Any) -> Json:
-        return await asyncio.wait_for(self.devices[name].ask(operation, **fields), SECONDS)
+    async def _call(self, name: str, operation: str, **fields: Any) -> Json:
+        return await asyncio.wait_for(self.devices[name].call(operation, **fields), TIMEOUT_S)
 
     async def do_connect(self, name: str, background: bool = False, nodes: int = 3) -> None:
-        """A device starts with its store, and knows so many nodes."""
+        """A device starts with its store, and knows this many nodes."""
         device = await self.device(name)
         started = device.start(
             wait=device.wire.is_online and not background,
@@ -57,26 +57,26 @@ class PhonePlay(Play):
             background=background,
             nodes=device.wire.addresses[:nodes],
         )
-        await asyncio.wait_for(started, SECONDS)
+        await asyncio.wait_for(started, TIMEOUT_S)
 
     async def do_accept(self, name: str, to: str, body: str, file_bytes: int = 0) -> None:
         """A message enters the outbox, perhaps with a file that is then deleted."""
-        self.written.append(Written(self.devices[name], body))
+        self.written.append(SendRecord(self.devices[name], body))
         path, fields = self.folder / "photo.bin", self.target(to)
         if file_bytes:
             path.write_bytes(self.files.setdefault(body, os.urandom(file_bytes)))
             fields["paths"] = [str(path)]
-        await self._ask(name, "accept", body=body, **fields)
+        await self._call(name, "accept", body=body, **fields)
         path.unlink(missing_ok=True)
 
     async def do_begin(self, operation: str, of: str, by: str, **fields: str) -> None:
         """A device changes a message, and nobody waits for that."""
 
-        async def ask() -> None:
-            with suppress(Gone):
-                await self.devices[by].ask(operation, **self._place(of), **fields)
+        async def call() -> None:
+            with suppress(AdapterExited):
+                await self.devices[by].call(operation, **self._message_ref(of), **fields)
 
-        self.writing.append(asyncio.create_task(ask()))
+        self.writing.append(asyncio.create_task(call()))
         await asyncio.sleep(0)
 
     async def do_fill(self, to: str, by: str, count: int = 1, body: str = "") -> None:
@@ -84,7 +84,9 @@ class PhonePlay(Play):
         texts = [body or one["body"] for one in messages([to], count)]
         self.others.update(texts)
         sends = (self.target(to) | {"body": text} for text in texts)
-        await many(self.cluster.addresses[0], self.cluster.token_of(self.user(by))(), "send", sends)
+        await request_many(
+            self.cluster.addresses[0], self.cluster.token_of(self.user(by))(), "send", sends
+        )
 
     async def do_profile(self, user: str, name: str) -> None:
         """A user gets a name."""
@@ -93,7 +95,7 @@ class PhonePlay(Play):
     async def do_sync(self, name: str, times_out: bool = False) -> None:
         """The SDK's `sync`."""
         try:
-            await self._ask(name, "sync", **({"timeout_ms": 500} if times_out else {}))
+            await self._call(name, "sync", **({"timeout_ms": 500} if times_out else {}))
         except Refused as error:
             if not times_out or "timeout" not in str(error).partition("}")[2]:
                 raise
@@ -102,28 +104,28 @@ class PhonePlay(Play):
 
     async def do_foreground(self, name: str) -> None:
         """The SDK's `foreground`."""
-        await self._ask(name, "foreground")
+        await self._call(name, "foreground")
 
     async def do_push(self, name: str) -> None:
         """A device registers the phone's push token."""
-        await self._ask(name, "set_push", token=f"phone-{self.suffix}", service="test")
+        await self._call(name, "set_push", token=f"phone-{self.suffix}", service="test")
 
     async def do_logout(self, name: str, done: bool) -> None:
         """A device logs out, and its program ends."""
-        assert (await self._ask(name, "logout"))["done"] == done
+        assert (await self._call(name, "logout"))["done"] == done
         await self.devices.pop(name).close()
 
     async def do_move(self, name: str) -> None:
         """A device is on another network."""
-        self.devices[name].wire.move()
+        self.devices[name].wire.switch_network()
 
     async def do_allow(self, name: str, **limit: int) -> None:
-        """A device receives only so many more `bytes`, or any number again."""
+        """A device receives only this many more `bytes`, or any number again."""
         wire = self.devices[name].wire
-        wire.allowed = wire.received + limit.get("bytes", math.inf)
+        wire.receive_limit = wire.received + limit.get("bytes", math.inf)
 
-    async def do_attempts(self, name: str, count: int, seconds: float = 4 * SECONDS) -> None:
-        """Waits until a device has opened so many sockets since its network last changed."""
+    async def do_attempts(self, name: str, count: int, seconds: float = 4 * TIMEOUT_S) -> None:
+        """Waits until a device has opened this many sockets since its network last changed."""
 
         def check() -> None:
             assert self.devices[name].wire.attempts >= count, "it does not connect"
@@ -134,7 +136,7 @@ class PhonePlay(Play):
         """Waits for the first conversation's `last`, `messages` or `pending`, or for a `name`."""
 
         async def check() -> None:
-            view = await self._ask(device, "view")
+            view = await self._call(device, "view")
             assert view["conversations"], view
             row = view["conversations"][0]
             shown = {
@@ -145,7 +147,7 @@ class PhonePlay(Play):
             }
             assert expected.items() <= shown.items(), f"{shown!r:.1000} instead of {expected}"
 
-        await eventually(check, SECONDS)
+        await eventually(check, TIMEOUT_S)
 
     async def do_stored(self, name: str, messages: list[str]) -> None:
         """A user's only conversation has these bodies with their reactions, and intact files."""
@@ -171,10 +173,10 @@ class PhonePlay(Play):
             found = [one["preview"] for one in self.pushes if one["user"] == self.user(name)]
             assert found == previews, found
 
-        await eventually(check, SECONDS)
+        await eventually(check, TIMEOUT_S)
 
     async def do_devices(self, name: str, count: int) -> None:
-        """The cluster knows so many devices of a user."""
+        """The cluster knows this many devices of a user."""
         assert len(self.cluster.backend.devices(self.user(name))) == count
 
     async def do_settle(self, _: bool) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Coroutine
 from contextlib import suppress
 from typing import Any
 
-from wire import HOST, Wire
+from wire import HOST, TcpProxy
 
 # The packets and buffers of a real link, not those of loopback.
 PACKET_BYTES = 1_400
@@ -37,16 +37,16 @@ class Direction:
         return delay
 
 
-class Relay(Wire):
+class Relay(TcpProxy):
     """Listens on TCP and UDP for each node."""
 
     def __init__(self, nodes: list[str]) -> None:
         super().__init__()
         # Where new connections lead, and at which of the addresses each one came in.
         self.nodes = nodes
-        self.visits: list[int] = []
+        self.connected_nodes: list[int] = []
         # Set these to act like TLS, which yields only whole records, or like a proxy.
-        self.piece_bytes = PACKET_BYTES
+        self.chunk_bytes = PACKET_BYTES
         self.buffer_bytes = BUFFER_BYTES
         self._up, self._down = Direction(), Direction()
         self._loop = asyncio.get_running_loop()
@@ -64,10 +64,10 @@ class Relay(Wire):
     async def close(self) -> None:
         """Closes the relay's sockets."""
         await super().close()
-        for one in self._sockets:
-            if one.fileno() >= 0:
-                self._loop.remove_reader(one)
-                one.close()
+        for sock in self._sockets:
+            if sock.fileno() >= 0:
+                self._loop.remove_reader(sock)
+                sock.close()
 
     def _start(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = asyncio.create_task(work)
@@ -76,14 +76,14 @@ class Relay(Wire):
         return task
 
     def _socket(self, kind: socket.SocketKind) -> socket.socket:
-        one = socket.socket(type=kind)
-        one.setblocking(False)
+        sock = socket.socket(type=kind)
+        sock.setblocking(False)
         if kind == socket.SOCK_STREAM:
-            one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            one.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, PACKET_BYTES)
-            one.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, self.buffer_bytes)
-        self._sockets.append(one)
-        return one
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, PACKET_BYTES)
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, self.buffer_bytes)
+        self._sockets.append(sock)
+        return sock
 
     def _bind(self) -> tuple[socket.socket, socket.socket]:
         while True:
@@ -94,51 +94,53 @@ class Relay(Wire):
                 tcp.listen()
                 return tcp, udp
 
-    def _visit(self, number: int) -> tuple[str, int]:
-        self.visits.append(number)
+    def _record_connection(self, number: int) -> tuple[str, int]:
+        self.connected_nodes.append(number)
         host, port = self.nodes[number].split(":")
         return host, int(port)
 
     async def _accept(self, number: int, listener: socket.socket) -> None:
         while True:
             device, _ = await self._loop.sock_accept(listener)
-            self._start(self._connection(device, self._visit(number)))
+            self._start(self._connection(device, self._record_connection(number)))
 
     async def _connection(self, device: socket.socket, address: tuple[str, int]) -> None:
         with device, self._socket(socket.SOCK_STREAM) as node, suppress(OSError):
             await self._loop.sock_connect(node, address)
             await asyncio.gather(
-                self._carry(device, node, self._up), self._carry(node, device, self._down)
+                self._throttle(device, node, self._up), self._throttle(node, device, self._down)
             )
 
-    async def _carry(self, source: socket.socket, sink: socket.socket, way: Direction) -> None:
+    async def _throttle(
+        self, source: socket.socket, sink: socket.socket, direction: Direction
+    ) -> None:
         with suppress(OSError):
-            while data := await self._loop.sock_recv(source, self.piece_bytes):
+            while data := await self._loop.sock_recv(source, self.chunk_bytes):
                 await self._network_up.wait()
                 for at in range(0, len(data), PACKET_BYTES):
-                    await asyncio.sleep(way.reserve(min(PACKET_BYTES, len(data) - at)))
+                    await asyncio.sleep(direction.reserve(min(PACKET_BYTES, len(data) - at)))
                 await self._loop.sock_sendall(sink, data)
         with suppress(OSError):
             sink.shutdown(socket.SHUT_WR)
 
     def _from_device(
-        self, number: int, udp: socket.socket, known: dict[Any, socket.socket]
+        self, number: int, udp: socket.socket, upstreams: dict[Any, socket.socket]
     ) -> None:
         data, device = udp.recvfrom(65_536)
-        if device not in known:
-            node = known[device] = self._socket(socket.SOCK_DGRAM)
-            node.connect(self._visit(number))
+        if device not in upstreams:
+            node = upstreams[device] = self._socket(socket.SOCK_DGRAM)
+            node.connect(self._record_connection(number))
             self._loop.add_reader(node, self._from_node, node, udp, device)
-        self._queue(self._up, data, known[device], known[device].getpeername())
+        self._queue(self._up, data, upstreams[device], upstreams[device].getpeername())
 
     def _from_node(self, node: socket.socket, udp: socket.socket, device: Any) -> None:
         with suppress(OSError):
             self._queue(self._down, node.recv(65_536), udp, device)
 
-    def _queue(self, way: Direction, data: bytes, sink: socket.socket, to: Any) -> None:
+    def _queue(self, direction: Direction, data: bytes, sink: socket.socket, to: Any) -> None:
         def send() -> None:
             with suppress(OSError):
                 sink.sendto(data, to)
 
-        if self._network_up.is_set() and way.backlog_s() < QUEUE_S:
-            self._loop.call_later(way.reserve(len(data)), send)
+        if self._network_up.is_set() and direction.backlog_s() < QUEUE_S:
+            self._loop.call_later(direction.reserve(len(data)), send)

@@ -14,13 +14,13 @@ from typing import Any
 
 from cluster import HOST, Cluster, eventually, free_port
 from device import Json, Refused
-from load import many, messages
+from load import messages, request_many
 from run import command_of
-from stored import Client, host_of
+from stored import Client, adapter_process
 from websockets import ConnectionClosed, Subprotocol
 from websockets.asyncio.client import connect
 from websockets.asyncio.server import ServerConnection, serve
-from wire import Wire
+from wire import TcpProxy
 
 
 class Rig(Client):
@@ -28,11 +28,11 @@ class Rig(Client):
 
     def __init__(self, cluster: Cluster, adapter: str, store: Path, port: int) -> None:
         # So that a limit on the size of files acts like a full disk.
-        host = host_of(shlex.join(["env", "--ignore-signal=XFSZ", *command_of(adapter)]))
+        host = adapter_process(shlex.join(["env", "--ignore-signal=XFSZ", *command_of(adapter)]))
         super().__init__(host, cluster.backend, [f"{HOST}:{port}"], store)
         self.cluster, self.adapter, self.peer = cluster, adapter, f"{self.user}-peer"
         self.pid = 0
-        self.wire = Wire()
+        self.wire = TcpProxy()
         self.requests: Counter[str] = Counter()
         #: The frames that the client gets in place of a node's.
         self.rewrite: Callable[[Json], list[Json]] = lambda frame: [frame]
@@ -58,17 +58,17 @@ class Rig(Client):
     async def begin(self, **options: Any) -> str:
         """Opens the client, and returns its conversation with the peer, which has "first"."""
         await self.open(**options)
-        sent = await self.ask("send", to=self.peer, body="first")
-        await self.ask("sync")
+        sent = await self.call("send", to=self.peer, body="first")
+        await self.call("sync")
         return str(sent["conversation"])
 
     async def receive(self, body: str, **fields: Any) -> Json:
         """The peer sends a message."""
         return await self.act(self.peer, "send", to=self.user, body=body, **fields)
 
-    async def wired(self) -> Wire:
+    async def use_tcp_proxy(self) -> TcpProxy:
         """Replaces the proxy with a network that also carries HTTP."""
-        self.wire = await Wire.to(self.cluster.addresses[:1])
+        self.wire = await TcpProxy.to(self.cluster.addresses[:1])
         self.nodes = self.wire.addresses
         return self.wire
 
@@ -77,15 +77,17 @@ class Rig(Client):
         fields = [
             {"kind": "group", "name": f"Group {n}", "members": [self.user]} for n in range(count)
         ]
-        return [one["conversation"] for one in await self._many("create_conversation", fields)]
+        return [
+            one["conversation"] for one in await self._request_many("create_conversation", fields)
+        ]
 
-    async def fill(self, conversations: list[str], each: int, size: int = 100) -> None:
+    async def fill(self, conversations: list[str], per_conversation: int, size: int = 100) -> None:
         """The peer sends many messages."""
-        await self._many("send", messages(conversations, each, size))
+        await self._request_many("send", messages(conversations, per_conversation, size))
 
-    async def _many(self, operation: str, requests: list[Json]) -> list[Json]:
+    async def _request_many(self, operation: str, requests: list[Json]) -> list[Json]:
         token = self.cluster.token_of(self.peer)()
-        return await many(self.cluster.addresses[0], token, operation, requests)
+        return await request_many(self.cluster.addresses[0], token, operation, requests)
 
     async def restart(self) -> None:
         """Kills the process, and starts another without a client."""
@@ -93,7 +95,7 @@ class Rig(Client):
         self.pid = await self.host.launch()
 
     def counter(self, file: str, name: str) -> int:
-        """A number that /proc has about the process."""
+        """Reads one of the process's counters from /proc."""
         return int(Path(f"/proc/{self.pid}/{file}").read_text().split(f"{name}:")[1].split()[0])
 
     def cpu_ms(self) -> float:
@@ -120,7 +122,7 @@ class Rig(Client):
 
 
 @asynccontextmanager
-async def rigged(cluster: Cluster, adapter: str, store: Path) -> AsyncIterator[Rig]:
+async def running_rig(cluster: Cluster, adapter: str, store: Path) -> AsyncIterator[Rig]:
     """Runs the adapter and the proxy."""
     store.parent.mkdir()
     port = free_port()
@@ -135,7 +137,7 @@ async def rigged(cluster: Cluster, adapter: str, store: Path) -> AsyncIterator[R
 
 
 @contextmanager
-def refused(text: str) -> Iterator[None]:
+def expect_error(text: str) -> Iterator[None]:
     """Asserts that the SDK raises an error that starts with `text`."""
     try:
         yield

@@ -27,8 +27,8 @@ sys.path.insert(0, str(HERE.parent.parent / "sdk" / "python" / "tests"))
 from cluster import Cluster  # noqa: E402
 from device import Json  # noqa: E402
 from invent import invent  # noqa: E402
-from play import Play  # noqa: E402
-from play_phone import PhonePlay  # noqa: E402
+from play import ScriptRunner  # noqa: E402
+from play_phone import PhoneScriptRunner  # noqa: E402
 
 SDK = HERE.resolve().parent.parent / "sdk"
 KOTLIN_RUN = os.environ.get("ROOST_KOTLIN_RUN") or str(SDK / "kotlin/build/run")
@@ -57,23 +57,23 @@ def main() -> int:
     options.add_argument("--rules", action="store_true", help="commands play scripts/rules too")
     first = os.environ.get("ROOST_TEST_SEED") or "1"
     options.add_argument("--seed", type=int, default=first, help="of the first")
-    chosen = options.parse_args()
+    args = options.parse_args()
     paths = sorted((HERE / "scripts").glob("**/*.jsonl"))
-    paths = [path for path in paths if chosen.all or path.parent.name != "long"]
-    scripts = {path.stem: read(path) for path in paths if chosen.only in path.stem}
-    for seed in range(chosen.seed, chosen.seed + chosen.invent):
+    paths = [path for path in paths if args.all or path.parent.name != "long"]
+    scripts = {path.stem: read(path) for path in paths if args.only in path.stem}
+    for seed in range(args.seed, args.seed + args.invent):
         scripts[f"--invent 1 --seed {seed}"] = invent(seed)
     plays = [
         (adapter, name)
-        for adapter, name in itertools.product(chosen.adapters, scripts)
-        if adapter in PHONES or chosen.rules or not name.startswith("rule")
+        for adapter, name in itertools.product(args.adapters, scripts)
+        if adapter in PHONES or args.rules or not name.startswith("rule")
     ]
     failed = 0
     with tempfile.TemporaryDirectory() as folder:
         cluster = Cluster(Path(folder))
         try:
             for number, (adapter, name) in enumerate(plays):
-                failed += not passes(cluster, adapter, name, scripts[name], number)
+                failed += not run_and_report(cluster, adapter, name, scripts[name], number)
         finally:
             cluster.close()
     print(f"{len(plays) - failed} passed, {failed} failed")
@@ -90,19 +90,23 @@ def read(script: Path) -> list[Json]:
     return [json.loads(line) for line in script.read_text().splitlines() if line.strip()]
 
 
-def passes(cluster: Cluster, adapter: str, name: str, steps: list[Json], number: int) -> bool:
-    """Plays one script with one adapter, and says how it went."""
+def run_and_report(
+    cluster: Cluster, adapter: str, name: str, steps: list[Json], number: int
+) -> bool:
+    """Plays one script with one adapter, and prints the outcome."""
     command = command_of(adapter)
-    began = time.monotonic()
+    started = time.monotonic()
     cluster.wait_ready()
-    play = (PhonePlay if name.startswith("rule") else Play)(cluster, command, str(number))
+    play = (PhoneScriptRunner if name.startswith("rule") else ScriptRunner)(
+        cluster, command, str(number)
+    )
     try:
         asyncio.run(play.run(steps))
     except Exception:  # noqa: BLE001 - whatever went wrong, the others are played
         traceback.print_exc()
         print(f"{adapter}: {name}: FAILED", flush=True)
         return False
-    print(f"{adapter}: {name}: ok, {time.monotonic() - began:.1f} s", flush=True)
+    print(f"{adapter}: {name}: ok, {time.monotonic() - started:.1f} s", flush=True)
     return True
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every SDK makes progress on a slow link. All cases run side by side, and mostly wait.
+"""Every SDK makes progress on a slow link. All cases run concurrently, and mostly wait.
 
 ROOST_BINARY=target/release/roost tests/sdk/slow_links.py python javascript
 """
@@ -36,7 +36,7 @@ class Case:
     count: int
     size: int
     kbit: int = 30
-    piece_bytes: int = PACKET_BYTES
+    chunk_bytes: int = PACKET_BYTES
     buffer_bytes: int = BUFFER_BYTES
 
     def timeout_s(self) -> float:
@@ -53,7 +53,7 @@ LONG_CASES = {
     "backlog at 200 kbit/s": Case("pushes", 300, 4_000, kbit=200),
     "long backlog": Case("pushes", 150, 4_000),
     "backlog in a proxy": Case("pushes", 150, 4_000, buffer_bytes=200_000),
-    "backlog in TLS records": Case("pushes", 50, 4_000, piece_bytes=16_384, buffer_bytes=32_768),
+    "backlog in TLS records": Case("pushes", 50, 4_000, chunk_bytes=16_384, buffer_bytes=32_768),
     "longest messages in": Case("pushes", 6, MAX_BODY),
     "longest messages out": Case("sends", 3, MAX_BODY),
     "longest page": Case("page", 15, MAX_BODY),
@@ -66,14 +66,14 @@ class Trial:
     def __init__(self, cluster: Cluster, adapter: str, case: Case, user: str) -> None:
         self.case, self.backend, self.other = case, cluster.backend, f"friend-of-{user}"
         self.relay = Relay(cluster.addresses)
-        self.relay.piece_bytes, self.relay.buffer_bytes = case.piece_bytes, case.buffer_bytes
+        self.relay.chunk_bytes, self.relay.buffer_bytes = case.chunk_bytes, case.buffer_bytes
         self.device = Device(command_of(adapter), user, "phone", cluster.token_of(user), self.relay)
         self.bodies = [f"{number} ".ljust(case.size, "x") for number in range(case.count)]
 
     async def prepare(self) -> None:
         """Connects at full speed, and begins the conversation."""
         await self.device.start()
-        sent = await self.device.ask("send", to=self.other, body="hello")
+        sent = await self.device.call("send", to=self.other, body="hello")
         self.conversation = sent["conversation"]
 
     async def pushes(self) -> None:
@@ -82,10 +82,10 @@ class Trial:
         await asyncio.to_thread(self._write)
         self.relay.limit(self.case.kbit)
         self.relay.online()
-        # Large pieces also hide from the Rust client what it would see below real TLS, so its call
+        # Large chunks also hide from the Rust client what it would see below real TLS, so its call
         # might time out while it adapts.
-        if self.case.piece_bytes == PACKET_BYTES:
-            await self.device.ask("send", to=self.other, body="back again")
+        if self.case.chunk_bytes == PACKET_BYTES:
+            await self.device.call("send", to=self.other, body="back again")
         await self._received()
 
     async def page(self) -> None:
@@ -93,14 +93,14 @@ class Trial:
         await asyncio.to_thread(self._write)
         await self._received()
         self.relay.limit(self.case.kbit)
-        page = await self.device.ask("history", conversation=self.conversation)
+        page = await self.device.call("history", conversation=self.conversation)
         assert page["count"] == 1 + self.case.count, page
 
     async def sends(self) -> None:
         """Each message is stored once."""
         self.relay.limit(self.case.kbit)
         for seq, body in enumerate(self.bodies, start=2):
-            sent = await self.device.ask("send", to=self.other, body=body)
+            sent = await self.device.call("send", to=self.other, body=body)
             assert sent["seq"] == seq, sent
 
     def _write(self) -> None:
@@ -116,19 +116,19 @@ class Trial:
         assert bodies(self.device.seen) == self.bodies, "not once each and in order"
 
 
-async def passes(name: str, trial: Trial, starting: asyncio.Semaphore) -> bool:
-    """Runs a trial, and says how it went."""
-    began, outcome = time.monotonic(), "ok"
+async def run_and_report(name: str, trial: Trial, starting: asyncio.Semaphore) -> bool:
+    """Runs a trial, and prints the outcome."""
+    started, outcome = time.monotonic(), "ok"
     try:
         async with starting:
             await asyncio.wait_for(trial.prepare(), 60)
-        began = time.monotonic()
-        trial.relay.visits.clear()
+        started = time.monotonic()
+        trial.relay.connected_nodes.clear()
         await asyncio.wait_for(getattr(trial, trial.case.kind)(), trial.case.timeout_s())
-    except Exception as error:  # noqa: BLE001 - the others go on
+    except Exception as error:  # noqa: BLE001 - the other cases still run
         outcome = f"FAILED after {len(trial.device.seen)} items: {repr(error)[-200:]}"
-    took, reconnects = time.monotonic() - began, len(trial.relay.visits)
-    print(f"{name}: {outcome}, {took:.0f} s, {reconnects} reconnects", flush=True)
+    elapsed, reconnects = time.monotonic() - started, len(trial.relay.connected_nodes)
+    print(f"{name}: {outcome}, {elapsed:.0f} s, {reconnects} reconnects", flush=True)
     await trial.device.crash()
     await trial.device.close()
     return outcome == "ok"
@@ -138,7 +138,9 @@ async def run(cluster: Cluster, adapters: list[str], cases: dict[str, Case]) -> 
     """All cases with all adapters."""
     starting = asyncio.Semaphore(4)
     trials = [
-        passes(f"{adapter}: {name}", Trial(cluster, adapter, cases[name], f"ann-{n}"), starting)
+        run_and_report(
+            f"{adapter}: {name}", Trial(cluster, adapter, cases[name], f"ann-{n}"), starting
+        )
         for n, (name, adapter) in enumerate(itertools.product(cases, adapters))
     ]
     return await asyncio.gather(*trials)
@@ -150,13 +152,13 @@ def main() -> int:
     options.add_argument("adapters", nargs="+", help="names, or commands in quotes")
     options.add_argument("--all", action="store_true", help="also the cases that take minutes")
     options.add_argument("--only", default="", help="the cases with this in their names")
-    chosen = options.parse_args()
-    offered = CASES | LONG_CASES if chosen.all else CASES
-    cases = {name: case for name, case in offered.items() if chosen.only in name}
+    args = options.parse_args()
+    offered = CASES | LONG_CASES if args.all else CASES
+    cases = {name: case for name, case in offered.items() if args.only in name}
     with tempfile.TemporaryDirectory() as folder:
         cluster = Cluster(Path(folder))
         try:
-            results = asyncio.run(run(cluster, chosen.adapters, cases))
+            results = asyncio.run(run(cluster, args.adapters, cases))
         finally:
             cluster.close()
     print(f"{results.count(True)} passed, {results.count(False)} failed")

@@ -18,14 +18,24 @@ from run import command_of
 # isort: split
 from cluster import DEADLINE_S, HOST, Cluster, eventually
 from device import Device, Json
-from wire import Wire
+from wire import TcpProxy
 
 from roost_im import Backend
 
 SEED = int(os.environ.get("ROOST_TEST_SEED") or 1)
-ROW = ("id", "name", "role", "with", "tail", "read", "unread", "mentions", "member_count")
-ARRANGED = ("cleared_to", "pinned", "pins", "marked_unread")
-MESSAGE = ("seq", "sender", "body", "client_id", "thread", "expires_at_ms", "reply_count")
+CONVERSATION_FIELDS = (
+    "id",
+    "name",
+    "role",
+    "with",
+    "tail",
+    "read",
+    "unread",
+    "mentions",
+    "member_count",
+)
+ARRANGEMENT_FIELDS = ("cleared_to", "pinned", "pins", "marked_unread")
+MESSAGE_FIELDS = ("seq", "sender", "body", "client_id", "thread", "expires_at_ms", "reply_count")
 
 
 def on_cluster(main: Callable[[Cluster, Path], Awaitable[None]]) -> None:
@@ -46,15 +56,15 @@ def unreachable() -> socket.socket:
     return held
 
 
-def host_of(adapter: str) -> Device:
+def adapter_process(adapter: str) -> Device:
     """An adapter's process for clients that bring their own nodes and tokens."""
-    return Device(command_of(adapter), adapter, "", str, Wire())
+    return Device(command_of(adapter), adapter, "", str, TcpProxy())
 
 
 @asynccontextmanager
-async def hosting(adapter: str) -> AsyncIterator[Device]:
+async def running_adapter(adapter: str) -> AsyncIterator[Device]:
     """Runs such an adapter process for the duration of the context."""
-    host = host_of(adapter)
+    host = adapter_process(adapter)
     await host.launch()
     try:
         yield host
@@ -72,34 +82,34 @@ class Client:
         self.options: Json = {}
         self.token = backend.create_token(self.user, ttl_s=86_400).token
 
-    async def ask(self, operation: str, **fields: Any) -> Json:
-        """Has the SDK do something."""
+    async def call(self, operation: str, **fields: Any) -> Json:
+        """Calls an SDK operation on this client."""
         if operation == "sync":
             fields.setdefault("timeout_ms", int(1_500 * DEADLINE_S))
-        asked = self.host.ask(operation, client=str(self.store), **fields)
-        return await asyncio.wait_for(asked, 2 * DEADLINE_S)
+        pending = self.host.call(operation, client=str(self.store), **fields)
+        return await asyncio.wait_for(pending, 2 * DEADLINE_S)
 
     async def open(self, *, offline: bool = False, **options: Any) -> None:
         """Opens the store. Offline, its only node refuses connections."""
         nodes = [f"{HOST}:{unreachable().getsockname()[1]}"] if offline else self.nodes
         fields = {"nodes": nodes, "user": self.user, "token": self.token, "store": str(self.store)}
-        await self.ask("open", **fields | self.options | options)
+        await self.call("open", **fields | self.options | options)
 
     async def reopen(self, **options: Any) -> None:
         """Restarts the client."""
-        await self.ask("close")
+        await self.call("close")
         await self.open(**options)
 
     async def act(self, user: str, operation: Any, /, **fields: Any) -> Json:
-        """Has the backend do something as a user."""
+        """Runs an operation as a user through the backend API."""
         return dict(await asyncio.to_thread(self.backend.act, user, operation, **fields))
 
-    async def shows(self, look: Callable[[Json], object], expected: object) -> None:
+    async def expect_view(self, select: Callable[[Json], object], expected: object) -> None:
         """Waits until part of the view has a value."""
 
         async def check() -> None:
-            view = await self.ask("view")
-            assert look(view) == expected, f"not {expected!r:.300} in {view!r:.2000}"
+            view = await self.call("view")
+            assert select(view) == expected, f"not {expected!r:.300} in {view!r:.2000}"
 
         await eventually(check)
 
@@ -117,20 +127,24 @@ class Client:
 
     async def compare(self) -> None:
         """Asserts that the list, its order and every history equal the server's."""
-        view = await self.ask("view", older=100_000)
+        view = await self.call("view", older=100_000)
         assert all(one.get("error") for one in view["outbox"]), f"unsent: {view['outbox']}"
         listed = await self.act(self.user, "conversations", order="activity", limit=500)
         rows = [row for row in listed["conversations"] if not row.get("hidden")]
         rows.sort(key=lambda row: not row.get("pinned"))
         shown = view["conversations"]
-        same("order", [row["id"] for row in shown], [row["id"] for row in rows])
+        assert_same("order", [row["id"] for row in shown], [row["id"] for row in rows])
         for ours, theirs in zip(shown, rows, strict=True):
-            same("row", [plain_row(ours)], [plain_row(theirs)])
+            assert_same("row", [normalize_conversation(ours)], [normalize_conversation(theirs)])
             history = await self.history(theirs["id"])
-            same(ours["id"], [*map(plain, ours["messages"])], [*map(plain, history)])
+            assert_same(
+                ours["id"],
+                [*map(normalize_message, ours["messages"])],
+                [*map(normalize_message, history)],
+            )
 
 
-def same(what: str, device: list[Any], server: list[Any]) -> None:
+def assert_same(what: str, device: list[Any], server: list[Any]) -> None:
     """Asserts equality, and reports only the differences."""
     assert device == server, (
         f"{what}:\n device {[one for one in device if one not in server] or device!r:.1500}"
@@ -138,19 +152,19 @@ def same(what: str, device: list[Any], server: list[Any]) -> None:
     )
 
 
-def plain(message: Json) -> Json:
+def normalize_message(message: Json) -> Json:
     """A message without defaults."""
     reactions = {
         one["text"]: (one["count"], bool(one.get("mine"))) for one in message.get("reactions", [])
     }
     files = {one["id"]: (one["name"], one["size"]) for one in message.get("files", [])}
-    return {key: message[key] for key in MESSAGE if message.get(key)} | reactions | files
+    return {key: message[key] for key in MESSAGE_FIELDS if message.get(key)} | reactions | files
 
 
-def plain_row(row: Json) -> Json:
+def normalize_conversation(row: Json) -> Json:
     """A conversation without defaults."""
-    return {key: row[key] for key in ROW + ARRANGED if row.get(key)} | {
-        "last": plain(row.get("last") or {})
+    return {key: row[key] for key in CONVERSATION_FIELDS + ARRANGEMENT_FIELDS if row.get(key)} | {
+        "last": normalize_message(row.get("last") or {})
     }
 
 

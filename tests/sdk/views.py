@@ -3,7 +3,7 @@
 
     ROOST_BINARY=target/release/roost tests/sdk/views.py kotlin dart --runs 500
 
-A seed fixes the choice of steps, not their timing. Runs go side by side on three nodes.
+A seed fixes the choice of steps, not their timing. Runs execute concurrently on three nodes.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 # First, since it makes `launcher` importable.
-from stored import SEED, Client, bodies, hosting, plain, same
+from stored import SEED, Client, assert_same, bodies, normalize_message, running_adapter
 
 # isort: split
 from device import Json
 from launcher import Node, default_binary, eventually, until
-from load import many, messages
+from load import messages, request_many
 
 from roost_im import Backend, Refused
 
-SIDE_BY_SIDE = 50
+CONCURRENCY = 50
 LONGEST_TTL_MS = 3_000
 
 
@@ -37,7 +37,7 @@ class Run:
 
     def __init__(self, client: Client, seed: int) -> None:
         self.client, self.user = client, client.user
-        self.dice = random.Random(seed)  # noqa: S311 - guards nothing
+        self.rng = random.Random(seed)  # noqa: S311 - not used for security
         self.owner, self.third = f"{self.user}-owner", f"{self.user}-third"
         self.users = [self.user, self.owner, self.third]
         self.groups: list[str] = []
@@ -47,7 +47,7 @@ class Run:
         self.timelines: dict[str, Json] = {}
         self.changes: list[asyncio.Future[Any]] = []
         self.with_file: set[str] = set()
-        client.options = self.dice.choice([{}, {"cache_bytes": 1}, {"cache_bytes": 2_000}])
+        client.options = self.rng.choice([{}, {"cache_bytes": 1}, {"cache_bytes": 2_000}])
 
     async def act(self, user: str, operation: str, /, **fields: Any) -> Json:
         """Acts as a user. Refusals are ignored, since many random steps are invalid."""
@@ -58,9 +58,9 @@ class Run:
         return ok
 
     async def begin(self) -> None:
-        """The device joins conversations that have a past, sometimes of several pages."""
+        """The device joins conversations that have history, sometimes of several pages."""
         await self.create()
-        for _ in range(self.dice.choice([0, 3, 3, 10, 70])):
+        for _ in range(self.rng.choice([0, 3, 3, 10, 70])):
             await self.send()
         await self.restart(online=True)
 
@@ -68,14 +68,14 @@ class Run:
         """Random steps, and perhaps a comparison."""
         steps = [self.create, self.send, self.change, self.manage, self.on_device, self.restart]
         steps += [self.change_on_device, self.scroll]
-        for step in self.dice.choices(steps, [1, 12, 10, 6, 7, 2, 2, 3], k=count):
+        for step in self.rng.choices(steps, [1, 12, 10, 6, 7, 2, 2, 3], k=count):
             await step()
-        if self.dice.random() < 0.5:
+        if self.rng.random() < 0.5:
             await self.compare()
 
     async def create(self) -> None:
         """A new group."""
-        terms = self.dice.choice([{}, {"history": "joined"}])
+        terms = self.rng.choice([{}, {"history": "joined"}])
         name = f"group {len(self.log)}"
         ok = await self.act(
             self.owner,
@@ -89,63 +89,63 @@ class Run:
 
     def message(self, sender: str) -> Json:
         """The fields of a send."""
-        dice = self.dice
-        fields: Json = {"conversation": dice.choice(self.groups)}
-        if dice.random() < 0.25:
-            fields = {"to": dice.choice(self.users) if sender == self.user else self.user}
-        elif self.messages and dice.random() < 0.2:
-            _, place = dice.choice(self.messages[-10:])
-            fields = {"conversation": place["conversation"], "thread": place["seq"]}
+        rng = self.rng
+        fields: Json = {"conversation": rng.choice(self.groups)}
+        if rng.random() < 0.25:
+            fields = {"to": rng.choice(self.users) if sender == self.user else self.user}
+        elif self.messages and rng.random() < 0.2:
+            _, ref = rng.choice(self.messages[-10:])
+            fields = {"conversation": ref["conversation"], "thread": ref["seq"]}
         extras = {
-            "ttl_ms": dice.randint(1, LONGEST_TTL_MS),
+            "ttl_ms": rng.randint(1, LONGEST_TTL_MS),
             "silent": True,
             "mentions": [self.user],
         }
-        fields |= {key: value for key, value in extras.items() if dice.random() < 0.15}
+        fields |= {key: value for key, value in extras.items() if rng.random() < 0.15}
         return fields | {"body": f"消息 {len(self.log)}"}
 
     async def send(self) -> None:
         """A message from anybody, including the user's other device."""
-        sender = self.dice.choices(self.users, [1, 3, 3])[0]
+        sender = self.rng.choices(self.users, [1, 3, 3])[0]
         if ok := await self.act(sender, "send", **self.message(sender)):
             self.messages.append((sender, {key: ok[key] for key in ("conversation", "seq")}))
 
     async def change(self) -> None:
-        """Something happens to a message."""
+        """Applies a random operation to a message."""
         if not self.messages:
             return
-        dice = self.dice
-        sender, place = dice.choice(self.messages[-dice.choice([2, 10, 100]) :])
+        rng = self.rng
+        sender, ref = rng.choice(self.messages[-rng.choice([2, 10, 100]) :])
         changes: list[tuple[str, str, Json]] = [
             (sender, "recall", {}),
             (sender, "edit", {"body": f"edit {len(self.log)}"}),
             (
-                dice.choice(self.users),
+                rng.choice(self.users),
                 "react",
-                {"reaction": dice.choice("👍❤"), "on": dice.random() < 0.8},
+                {"reaction": rng.choice("👍❤"), "on": rng.random() < 0.8},
             ),
-            (dice.choice(self.users), "read", {}),
+            (rng.choice(self.users), "read", {}),
             (self.owner, "pin", {}),
-            (self.user, "arrange", {"cleared_to": place["seq"]}),
+            (self.user, "arrange", {"cleared_to": ref["seq"]}),
         ]
-        user, operation, fields = dice.choices(changes, [5, 4, 5, 4, 1, 1])[0]
-        await self.act(user, operation, **place, **fields)
+        user, operation, fields = rng.choices(changes, [5, 4, 5, 4, 1, 1])[0]
+        await self.act(user, operation, **ref, **fields)
 
     async def manage(self) -> None:
-        """Something happens to a group."""
-        dice = self.dice
-        member = {"members": [dice.choice([self.user, self.third])]}
+        """Applies a random operation to a group."""
+        rng = self.rng
+        member = {"members": [rng.choice([self.user, self.third])]}
         changes: list[tuple[str, str, Json]] = [
             (self.owner, "add_members", {"members": self.users}),
             (self.owner, "remove_members", member),
             (self.user, "leave", {}),
             (self.owner, "change_conversation", {"name": f"name {len(self.log)}"}),
-            (self.owner, "set_role", {"user": self.user, "role": dice.choice(["admin", "member"])}),
+            (self.owner, "set_role", {"user": self.user, "role": rng.choice(["admin", "member"])}),
             (
                 self.owner,
                 "set_retention",
                 {
-                    "retention": dice.choice(
+                    "retention": rng.choice(
                         ["forever", {"ttl_ms": LONGEST_TTL_MS}, {"ttl_ms": 10**8}]
                     )
                 },
@@ -153,82 +153,82 @@ class Run:
             (
                 self.user,
                 "arrange",
-                {dice.choice(["pinned", "hidden", "unread"]): dice.random() < 0.7},
+                {rng.choice(["pinned", "hidden", "unread"]): rng.random() < 0.7},
             ),
         ]
-        user, operation, fields = dice.choices(changes, [7, 3, 1, 1, 1, 2, 4])[0]
-        await self.act(user, operation, conversation=dice.choice(self.groups), **fields)
+        user, operation, fields = rng.choices(changes, [7, 3, 1, 1, 1, 2, 4])[0]
+        await self.act(user, operation, conversation=rng.choice(self.groups), **fields)
 
     async def on_device(self) -> None:
         """A random device action that works both online and offline."""
         steps = [("accept", self.message(self.user))] * 4
         steps += [(name, {}) for name in ("view", "background", "foreground")]
-        steps += [("read", place) for _, place in self.messages[-2:]]
-        operation, fields = self.dice.choice(steps)
-        if operation == "accept" and self.dice.random() < 0.3:
+        steps += [("read", ref) for _, ref in self.messages[-2:]]
+        operation, fields = self.rng.choice(steps)
+        if operation == "accept" and self.rng.random() < 0.3:
             path = self.client.store.with_suffix(".photo")
             path.write_text(fields["body"])
             self.with_file.add(fields["body"])
             fields = fields | {"paths": [str(path)]}
         self.log.append(f"device: {operation} {fields}")
-        await self.client.ask(operation, **fields)
+        await self.client.call(operation, **fields)
 
     async def change_on_device(self) -> None:
         """The device changes a message. The change may be refused, or outlive the client."""
         if self.messages:
-            sender, place = self.dice.choice(self.messages[-10:])
-            operation = self.dice.choice(["edit", "recall"]) if sender == self.user else "react"
-            self.log.append(f"device: {operation} {place}")
-            asked = self.client.ask(operation, **place, body=f"own {len(self.log)}", reaction="👍")
-            self.changes.append(asyncio.gather(asked, return_exceptions=True))
-            await self.client.ask("view", timelines=False)
+            sender, ref = self.rng.choice(self.messages[-10:])
+            operation = self.rng.choice(["edit", "recall"]) if sender == self.user else "react"
+            self.log.append(f"device: {operation} {ref}")
+            pending = self.client.call(operation, **ref, body=f"own {len(self.log)}", reaction="👍")
+            self.changes.append(asyncio.gather(pending, return_exceptions=True))
+            await self.client.call("view", timelines=False)
 
     async def scroll(self) -> None:
         """Opens or extends a short timeline around a message, or on its thread."""
         if self.messages:
-            name, (_, place) = self.dice.choice("ab"), self.dice.choice(self.messages)
-            start = {self.dice.choice(["around", "around", "thread"]): place["seq"]}
-            start |= {"conversation": place["conversation"], "max_length": 6}
-            fields = self.timelines.setdefault(name, start) | self.dice.choice(
+            name, (_, ref) = self.rng.choice("ab"), self.rng.choice(self.messages)
+            start = {self.rng.choice(["around", "around", "thread"]): ref["seq"]}
+            start |= {"conversation": ref["conversation"], "max_length": 6}
+            fields = self.timelines.setdefault(name, start) | self.rng.choice(
                 [{}, {"older": 3}, {"newer": 3}]
             )
             self.log.append(f"device: timeline {name} {fields}")
-            await self.client.ask("timeline", name=name, **fields)
+            await self.client.call("timeline", name=name, **fields)
 
     async def fall_behind(self) -> None:
         """One device in five must skip ahead."""
-        if self.dice.random() < 0.2:
+        if self.rng.random() < 0.2:
             await self.restart(online=False)
             ok = await self.act(
                 self.owner, "create_conversation", kind="group", members=[self.user]
             )
             token = self.client.backend.create_token(self.owner).token
-            await many(
+            await request_many(
                 self.client.nodes[0], token, "send", messages([ok["conversation"]], 1_001, 1)
             )
             await self.act(self.user, "leave", conversation=ok["conversation"])
-            for step in self.dice.choices([self.send, self.change, self.manage], k=10):
+            for step in self.rng.choices([self.send, self.change, self.manage], k=10):
                 await step()
 
     async def compare_timelines(self) -> None:
         """Each timeline is a contiguous part of the history, and knows whether more exists."""
         for name, start in self.timelines.items():
-            shown, history = await self.client.ask("timeline", name=name), []
+            shown, history = await self.client.call("timeline", name=name), []
             with suppress(Refused):
                 history = await self.client.history(start["conversation"])
             seqs = [one["seq"] for one in shown["messages"]] or [0]
             expected = [
-                plain(one)
+                normalize_message(one)
                 for one in history
                 if start.get("thread") in (None, one.get("thread"))
                 and (one["seq"] >= seqs[0] > 0 or not shown["has_older"])
                 and (one["seq"] <= seqs[-1] or not shown["has_newer"])
             ]
-            same(f"timeline {name}", [*map(plain, shown["messages"])], expected)
+            assert_same(f"timeline {name}", [*map(normalize_message, shown["messages"])], expected)
 
     async def restart(self, *, online: bool | None = None) -> None:
         """The client starts again, perhaps without a network."""
-        self.is_online = self.dice.random() < 0.5 if online is None else online
+        self.is_online = self.rng.random() < 0.5 if online is None else online
         self.timelines.clear()
         self.log.append(f"device: starts, online: {self.is_online}")
         await (self.client.reopen if self.is_open else self.client.open)(offline=not self.is_online)
@@ -239,8 +239,8 @@ class Run:
         if not self.is_online:
             await self.restart(online=True)
         self.log.append("compare")
-        await self.client.ask("foreground")
-        await self.client.ask("sync")
+        await self.client.call("foreground")
+        await self.client.call("sync")
 
         async def check() -> None:
             try:
@@ -253,7 +253,7 @@ class Run:
 
     async def during_outage(self) -> None:
         """A plain send must outlast the restore."""
-        await self.client.ask("accept", to=f"{self.user}-witness", body="during the outage")
+        await self.client.call("accept", to=f"{self.user}-witness", body="during the outage")
         await self.on_device()
 
     async def end(self) -> None:
@@ -264,7 +264,7 @@ class Run:
         await self.client.reopen(offline=True)
         await eventually(self.client.compare)
         await asyncio.gather(*self.changes)
-        view = await self.client.ask("view", older=1_000)
+        view = await self.client.call("view", older=1_000)
         for one in (one for row in view["conversations"] for one in row["messages"]):
             if one["body"] in self.with_file:
                 assert [file["size"] for file in one["files"]] == [len(one["body"].encode())], one
@@ -273,7 +273,7 @@ class Run:
         assert len(set(texts)) == len(texts), f"a send was doubled: {texts}"
 
 
-def form(nodes: list[Node]) -> None:
+def form_cluster(nodes: list[Node]) -> None:
     """Starts the first node, and has the others join it."""
     first, *others = nodes
     first.start()
@@ -290,7 +290,7 @@ def form(nodes: list[Node]) -> None:
             )
 
 
-async def failures(adapters: list[str], seeds: range, folder: Path) -> int:
+async def run_seeds(adapters: list[str], seeds: range, folder: Path) -> int:
     """Plays these seeds with each adapter, on one cluster."""
     nodes = [Node(default_binary(), folder / f"node-{n}") for n in range(3)]
     restored = [
@@ -300,7 +300,7 @@ async def failures(adapters: list[str], seeds: range, folder: Path) -> int:
     addresses = [node.address for node in nodes]
     runs: dict[str, Run] = {}
 
-    async def each(phase: Callable[[Run], Awaitable[None]]) -> None:
+    async def run_phase(phase: Callable[[Run], Awaitable[None]]) -> None:
         results = await asyncio.gather(*map(phase, runs.values()), return_exceptions=True)
         for name, error in zip(list(runs), results, strict=True):
             if error:
@@ -314,27 +314,27 @@ async def failures(adapters: list[str], seeds: range, folder: Path) -> int:
     async with AsyncExitStack() as stack:
         for node in nodes + restored:
             stack.callback(node.kill)
-        form(nodes)
+        form_cluster(nodes)
         backend = stack.enter_context(Backend(addresses, token=nodes[0].token("shop", "--backend")))
         for number, adapter in enumerate(adapters):
-            host = await stack.enter_async_context(hosting(adapter))
+            host = await stack.enter_async_context(running_adapter(adapter))
             for seed in seeds:
                 client = Client(host, backend, addresses, folder / f"u{number}-{seed}.store")
                 runs[f"{adapter} --runs 1 --seed {seed}"] = Run(client, seed)
-        await each(Run.begin)
-        await each(lambda run: run.steps(20))
-        await each(Run.fall_behind)
-        await each(lambda run: run.steps(20))
+        await run_phase(Run.begin)
+        await run_phase(lambda run: run.steps(20))
+        await run_phase(Run.fall_behind)
+        await run_phase(lambda run: run.steps(20))
         nodes[0].run("backup", folder / "backup")
         nodes[seeds[0] % 3].kill()
-        await each(lambda run: run.steps(15))
+        await run_phase(lambda run: run.steps(15))
         for node in nodes:
             node.kill()
-        await each(Run.during_outage)
+        await run_phase(Run.during_outage)
         restored[0].run("restore", folder / "backup", *restored[0].identity)
-        form(restored)
-        await each(lambda run: run.steps(25))
-        await each(Run.end)
+        form_cluster(restored)
+        await run_phase(lambda run: run.steps(25))
+        await run_phase(Run.end)
     return len(adapters) * len(seeds) - len(runs)
 
 
@@ -344,13 +344,13 @@ def main() -> int:
     options.add_argument("adapters", nargs="+", help="names, or commands in quotes")
     options.add_argument("--runs", type=int, default=500, help="for each adapter")
     options.add_argument("--seed", type=int, default=SEED, help="of the first")
-    chosen = options.parse_args()
-    seeds, failed = range(chosen.seed, chosen.seed + chosen.runs), 0
-    for at in range(0, chosen.runs, SIDE_BY_SIDE):
-        some = seeds[at : at + SIDE_BY_SIDE]
+    args = options.parse_args()
+    seeds, failed = range(args.seed, args.seed + args.runs), 0
+    for at in range(0, args.runs, CONCURRENCY):
+        batch = seeds[at : at + CONCURRENCY]
         with TemporaryDirectory() as folder:
-            failed += asyncio.run(failures(chosen.adapters, some, Path(folder)))
-        print(f"{at + len(some)} runs of each adapter, {failed} failed", flush=True)
+            failed += asyncio.run(run_seeds(args.adapters, batch, Path(folder)))
+        print(f"{at + len(batch)} runs of each adapter, {failed} failed", flush=True)
     return 1 if failed else 0
 
 

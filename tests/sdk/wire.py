@@ -19,7 +19,7 @@ CHUNK = 65_536
 Accept = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 
-class Wire:
+class TcpProxy:
     """Listens on one port for each node, and forwards its traffic."""
 
     def __init__(self) -> None:
@@ -30,7 +30,7 @@ class Wire:
         self.attempts = 0
         # The bytes that reached the device, and the count at which they are held back.
         self.received = 0
-        self.allowed = math.inf
+        self.receive_limit = math.inf
         self.bytes_per_s = math.inf
         self._servers: list[asyncio.Server] = []
         self._network_up = asyncio.Event()
@@ -39,13 +39,13 @@ class Wire:
         self._tasks: set[asyncio.Task[None]] = set()
 
     @classmethod
-    async def to(cls, nodes: list[str]) -> Wire:
+    async def to(cls, nodes: list[str]) -> TcpProxy:
         """Starts a proxy for these nodes."""
         self = cls()
         for node in nodes:
             port = free_port()
             self._servers.append(
-                await asyncio.start_server(self._join(len(self.addresses), node), HOST, port)
+                await asyncio.start_server(self._acceptor(len(self.addresses), node), HOST, port)
             )
             self.addresses.append(f"{HOST}:{port}")
         return self
@@ -55,7 +55,7 @@ class Wire:
         """Whether anything gets through."""
         return self._network_up.is_set()
 
-    def move(self) -> None:
+    def switch_network(self) -> None:
         """Changes to another network: the earlier sockets stay silent for good."""
         self.offline()
         self._network_up = asyncio.Event()
@@ -84,7 +84,7 @@ class Wire:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    def _join(self, number: int, node: str) -> Accept:
+    def _acceptor(self, number: int, node: str) -> Accept:
         async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             task = asyncio.current_task()
             assert task is not None
@@ -99,15 +99,15 @@ class Wire:
                 self._streams |= {writer, node_writer}
                 self.newest = number
                 await asyncio.gather(
-                    self._pass(reader, node_writer, network_up, down=False),
-                    self._pass(node_reader, writer, network_up, down=True),
+                    self._forward(reader, node_writer, network_up, down=False),
+                    self._forward(node_reader, writer, network_up, down=True),
                 )
                 self._streams -= {writer, node_writer}
             writer.transport.abort()
 
         return accept
 
-    async def _pass(
+    async def _forward(
         self,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
@@ -118,7 +118,7 @@ class Wire:
         try:
             while data := await reader.read(int(min(CHUNK, self.bytes_per_s / 20))):
                 await asyncio.sleep(len(data) / self.bytes_per_s)
-                while down and self.received + len(data) > self.allowed:  # noqa: ASYNC110
+                while down and self.received + len(data) > self.receive_limit:  # noqa: ASYNC110
                     await asyncio.sleep(0.05)
                 await network_up.wait()
                 self.received += len(data) * down

@@ -8,11 +8,11 @@ from urllib.parse import quote
 
 from search.compare import Comparer, backend
 from search.nodes import until
-from search.scan import Row, draw, quoted, read_history, scan, texts
+from search.scan import Row, quoted, random_terms, read_history, scan, texts
 from search.wire import Api, Json
 
 
-class Changer:
+class Mutator:
     """Changes random messages and conversations at random nodes."""
 
     def __init__(self, comparer: Comparer, rng: Random, readers: list[str]) -> None:
@@ -20,7 +20,7 @@ class Changer:
         #: Messages to choose from. Nothing else may write to their conversations.
         self.rows: list[Row] = []
         #: Queries from the text that was changed.
-        self.lost: list[list[str]] = []
+        self.stale_queries: list[list[str]] = []
         self._kinds = [self.edit, self.recall, self.leave, self.clear, self.join, self.expire]
         self._kinds += [self.retain, self.attach, self.edit, self.recall, self.delete]
 
@@ -41,7 +41,7 @@ class Changer:
             # A read barrier: the store then has the change, but the index probably does not yet.
             node.api.call("GET", "/v1/conversations?limit=1")
             request = {"text": quoted(terms), "user": user, "local": True, "limit": 100}
-            request |= {"from_ms": row.place[0] - 1, "to_ms": row.place[0] + 1}
+            request |= {"from_ms": row.sort_key[0] - 1, "to_ms": row.sort_key[0] + 1}
             stale = backend(node)(request)
             after = read_history(node.api, user, row.conversation)
             shown = [one.message for one in scan(after, terms, request)]
@@ -50,11 +50,11 @@ class Changer:
                 assert is_shown, f"after {kind.__name__}, {request} shows {hit}"
             if after:
                 new = self._new_terms(after, before)
-                for wanted in [terms, *new]:
+                for query in [terms, *new]:
                     self._comparer.query(
-                        after, wanted, {"user": user, "conversation": row.conversation}
+                        after, query, {"user": user, "conversation": row.conversation}
                     )
-            self.lost.append(terms)
+            self.stale_queries.append(terms)
             self._comparer.counts["changes"] += 1
 
     def _choose(self, api: Api) -> tuple[list[Row], list[str]]:
@@ -62,7 +62,7 @@ class Changer:
         while True:
             conversation = self._rng.choice(self.rows).conversation
             rows = read(api, conversation)
-            if sum(bool(row.reduced.strip("| ")) for row in rows) > 1:
+            if sum(bool(row.normalized.strip("| ")) for row in rows) > 1:
                 found = api.call("GET", f"/v1/conversations/{conversation}")["members"]
                 if len(found) > 1:
                     return rows, [member["user"] for member in found]
@@ -70,9 +70,11 @@ class Changer:
 
     def _new_terms(self, after: list[Row], before: list[Row]) -> list[list[str]]:
         """A query from each text that has changed."""
-        old = {row.place: row.reduced for row in before}
-        new = [row for row in after if old.get(row.place) != row.reduced]
-        drawn = (draw(text, "as typed", self._rng) for row in new for text in texts(row.message))
+        old = {row.sort_key: row.normalized for row in before}
+        new = [row for row in after if old.get(row.sort_key) != row.normalized]
+        drawn = (
+            random_terms(text, "as typed", self._rng) for row in new for text in texts(row.message)
+        )
         return [terms for terms in drawn if terms]
 
     def _key(self) -> str:
@@ -143,13 +145,13 @@ class Changer:
         """Deletes a user, and searches by its name and by its placeholder."""
         api = next(node.api for node in self._comparer.cluster.nodes if node.process)
         own = [row for row in self.rows if row.message["sender"] == user]
-        own = [row for row in own if row.reduced.strip("| ")]
+        own = [row for row in own if row.normalized.strip("| ")]
         assert own, f"{user} has written nothing: load more messages"
         successor = api.call("DELETE", f"/v1/users/{user}?messages={messages}")["successor"]
         until("it is deleted", lambda: api.call("GET", f"/v1/users/{user}/deletion")["done"])
         for _ in range(3):
             row, terms = self._comparer.terms(own)
-            self.lost.append(terms)
+            self.stale_queries.append(terms)
             self._comparer.query([], terms, {"sender": user})
             if rows := read(api, row.conversation):
                 self._comparer.query(rows, terms, {"conversation": row.conversation})

@@ -17,22 +17,22 @@ from search.scan import (
     RUN,
     Row,
     check_highlights,
-    draw,
     quoted,
+    random_terms,
     read_history,
     scan,
     texts,
-    typed,
+    unquoted,
 )
-from search.wire import PATIENCE, Device, Json
+from search.wire import TIMEOUT_S, Device, Json
 
-#: Asks for one page.
-Ask = Callable[[Json], Json]
+#: Fetches one page of search results.
+FetchPage = Callable[[Json], Json]
 #: A query with more matches is usually narrowed to a range of time.
-MANY = 300
+MAX_MATCHES = 300
 
 
-def backend(node: Node) -> Ask:
+def backend(node: Node) -> FetchPage:
     """Searches at a node by HTTP."""
     return functools.partial(node.api.call, "POST", "/v1/search")
 
@@ -44,17 +44,17 @@ class Comparer:
         self.cluster, self._tokens, self._rng = cluster, tokens, rng
         self.counts: Counter[str] = Counter()
 
-    def walk(
-        self, asks: Sequence[Ask], request: Json, expected: list[Row]
+    def read_all_pages(
+        self, fetchers: Sequence[FetchPage], request: Json, expected: list[Row]
     ) -> tuple[list[Json], bool]:
-        """Pages through a search, using `asks` in turn. Returns the hits and their completeness.
+        """Pages through a search, using `fetchers` in turn. Returns the hits and completeness.
 
         Even incomplete results must be expected, ordered, and equal to those in `history`.
         """
         hits: list[Json] = []
         is_complete, after = True, None
-        for ask in itertools.cycle(asks):
-            page = ask({**request, "after": after})
+        for fetch in itertools.cycle(fetchers):
+            page = fetch({**request, "after": after})
             self.counts["pages" if page["complete"] else "incomplete pages"] += 1
             assert len(page["hits"]) <= request.get("limit", 20), request
             hits += page["hits"]
@@ -73,14 +73,14 @@ class Comparer:
 
     def require(
         self,
-        asks: Sequence[Ask],
+        fetchers: Sequence[FetchPage],
         request: Json,
         expected: list[Row],
         among: list[Row] | None = None,
     ) -> list[Json]:
         """Retries until complete. Requires the expected rows, and allows others from `among`."""
-        deadline = time.monotonic() + PATIENCE
-        while not (result := self.walk(asks, request, among or expected))[1]:
+        deadline = time.monotonic() + TIMEOUT_S
+        while not (result := self.read_all_pages(fetchers, request, among or expected))[1]:
             assert time.monotonic() < deadline, f"{request} stays incomplete"
             time.sleep(0.1)
         found = {(hit["conversation"], hit["message"]["seq"]) for hit in result[0]}
@@ -93,16 +93,18 @@ class Comparer:
         expected = scan(rows, terms, request)
         limit = min(100, len(expected) // self._rng.randint(1, 4) + self._rng.randint(0, 1) or 1)
         request = {**request, "text": quoted(terms), "limit": limit}
-        asks = [backend(node) for node in self.cluster.nodes if node.process]
-        results = [self.require([ask], request, expected) for ask in asks]
+        fetchers = [backend(node) for node in self.cluster.nodes if node.process]
+        results = [self.require([fetch], request, expected) for fetch in fetchers]
         if len(expected) > limit:
-            results.append(self.require(self._rng.sample(asks, len(asks)), request, expected))
+            results.append(
+                self.require(self._rng.sample(fetchers, len(fetchers)), request, expected)
+            )
         assert all(result == results[0] for result in results), f"{request}: the nodes differ"
         for hit in results[0][:20]:
             check_highlights(hit, terms)
         # Without quotes it finds at least as much, and nothing that is hidden.
-        loose = {**request, "text": typed(terms), "limit": 100}
-        self.require(asks, loose, expected, scan(rows, [], request))
+        loose = {**request, "text": unquoted(terms), "limit": 100}
+        self.require(fetchers, loose, expected, scan(rows, [], request))
         self.counts["queries"] += 1
         return expected
 
@@ -110,19 +112,19 @@ class Comparer:
         """Checks a query's results over the client protocol."""
         node = self._rng.choice(self.cluster.nodes)
         expected = scan(rows, terms, {})
-        since = expected[:MANY][-1].message["at_ms"] if expected else 0
+        since = expected[:MAX_MATCHES][-1].message["at_ms"] if expected else 0
         applied = backend(node)({"text": "probe"})["applied"]
         request = {"text": quoted(terms), "from_ms": since, "limit": 100, "applied": applied}
         with closing(Device(node.port, self._tokens[user], "searcher")) as device:
-            ask = functools.partial(device.call, "search")
-            self.require([ask], request, scan(expected, terms, request))
+            fetch = functools.partial(device.call, "search")
+            self.require([fetch], request, scan(expected, terms, request))
 
     def terms(self, rows: list[Row]) -> tuple[Row, list[str]]:
         """A random message, and a query of a random kind from it."""
         for _ in range(100):
             kind = self._rng.choice([*KINDS, "as typed", "as typed"])
             for row in self._rng.choices(rows, k=50):
-                if terms := draw(self._rng.choice(texts(row.message)), kind, self._rng):
+                if terms := random_terms(self._rng.choice(texts(row.message)), kind, self._rng):
                     return row, terms
         raise AssertionError("the messages have no text")
 
@@ -131,15 +133,15 @@ class Comparer:
         filters = {"conversation": row.conversation, "sender": row.message["sender"]}
         filters = {name: value for name, value in filters.items() if self._rng.random() < 0.2}
         matches = scan(rows, terms, filters)
-        if len(matches) > MANY or (matches and self._rng.random() < 0.2):
-            part = matches[self._rng.randrange(len(matches)) :][: self._rng.randint(1, MANY)]
+        if len(matches) > MAX_MATCHES or (matches and self._rng.random() < 0.2):
+            part = matches[self._rng.randrange(len(matches)) :][: self._rng.randint(1, MAX_MATCHES)]
             filters |= {"from_ms": part[-1].message["at_ms"], "to_ms": part[0].message["at_ms"]}
         return filters
 
-    def views(self, users: list[str], queries: int, lost: list[list[str]]) -> list[Row]:
+    def views(self, users: list[str], queries: int, stale_queries: list[list[str]]) -> list[Row]:
         """Compares queries of everything, and as these users. Returns all history.
 
-        `lost` are queries from text that was changed or removed.
+        `stale_queries` are queries from text that was changed or removed.
         """
         everything = read_history(self._rng.choice(self.cluster.nodes).api, None)
         views = {
@@ -150,7 +152,7 @@ class Comparer:
             rows = views[user] if user else everything
             # Some come from conversations that the user cannot read.
             row, terms = self.terms(rows if rows and number % 8 != 7 else everything)
-            terms = lost.pop() if lost and number % 3 == 2 else terms
+            terms = stale_queries.pop() if stale_queries and number % 3 == 2 else terms
             filters = self.filters(rows, row, terms)
             if user and not any(one.conversation == row.conversation for one in rows):
                 filters.pop("conversation", None)
@@ -159,8 +161,8 @@ class Comparer:
                 # Whatever the rules for tokens, a run of characters is found wherever it occurs.
                 plain = [one for one in rows if terms[0] in one.message["body"]]
                 plain = [one for one in plain if texts(one.message)[0]]
-                places = {one.place for one in found}
-                assert all(one.place in places for one in scan(plain, [], filters)), terms
+                sort_keys = {one.sort_key for one in found}
+                assert all(one.sort_key in sort_keys for one in scan(plain, [], filters)), terms
             if user and number % 10 == 1:
                 self.on_a_device(rows, terms, user)
         return everything
@@ -170,8 +172,8 @@ class Comparer:
         english = [row for row in rows if texts(row.message)[0].isascii()]
         english = [row for row in english if not row.message.get("files")]
         # FTS5 reads C# as C.
-        english = [row for row in english if not set("#+") & set(row.reduced)]
-        places = {row.place for row in english}
+        english = [row for row in english if not set("#+") & set(row.normalized)]
+        sort_keys = {row.sort_key for row in english}
         with closing(sqlite3.connect(":memory:")) as database:
             database.execute("CREATE VIRTUAL TABLE chat USING fts5(body, content='')")
             bodies = enumerate(texts(row.message)[0] for row in english)
@@ -183,5 +185,5 @@ class Comparer:
                 match = " ".join(f'"{term}"' + "*" * term.endswith("*") for term in terms)
                 ids = database.execute("SELECT rowid FROM chat(?) ORDER BY rowid", [match])
                 expected = scan([english[number] for (number,) in ids], [], filters)
-                assert [row for row in found if row.place in places] == expected, terms
+                assert [row for row in found if row.sort_key in sort_keys] == expected, terms
                 self.counts["with FTS5"] += 1

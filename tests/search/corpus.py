@@ -14,7 +14,7 @@ from pathlib import Path
 from random import Random
 
 from search.nodes import Cluster
-from search.wire import PATIENCE, Api, Device, Json, check_retry
+from search.wire import TIMEOUT_S, Api, Device, Json, check_retry
 
 #: A conversation's messages, each with its speaker.
 Chat = list[tuple[str, str]]
@@ -81,10 +81,12 @@ def create(cluster: Cluster, chats: list[Chat], users: list[str], rng: Random) -
     """Creates a group of random users for each chat, and returns the sends that fill them."""
     groups = [(rng.sample(users, MEMBERS), f"{rng.getrandbits(48):x}") for _ in chats]
 
-    def create_some(part: list[tuple[list[str], str]]) -> list[str]:
+    def create_batch(part: list[tuple[list[str], str]]) -> list[str]:
         api = Api(cluster.nodes[0].port, cluster.token)
-        wishes = ({"kind": "group", "members": them, "client_id": key} for them, key in part)
-        created = [api.call("POST", "/v1/conversations", one)["conversation"] for one in wishes]
+        requests = (
+            {"kind": "group", "members": members, "client_id": key} for members, key in part
+        )
+        created = [api.call("POST", "/v1/conversations", one)["conversation"] for one in requests]
         api.close()
         return created
 
@@ -95,16 +97,16 @@ def create(cluster: Cluster, chats: list[Chat], users: list[str], rng: Random) -
             yield members[zlib.crc32(speaker.encode()) % MEMBERS], fields
 
     with ThreadPoolExecutor(16) as threads:
-        parts = threads.map(create_some, (groups[at : at + 8] for at in range(0, len(groups), 8)))
+        parts = threads.map(create_batch, (groups[at : at + 8] for at in range(0, len(groups), 8)))
         ids = list(itertools.chain.from_iterable(parts))
     waiting = map(sends_of, range(len(chats)))
     active, sends = list(itertools.islice(waiting, ACTIVE)), []
     while active:
-        for place in reversed(range(len(active))):
-            if send := next(active[place], None):
+        for slot in reversed(range(len(active))):
+            if send := next(active[slot], None):
                 sends.append(send)
             else:
-                active[place : place + 1] = itertools.islice(waiting, 1)
+                active[slot : slot + 1] = itertools.islice(waiting, 1)
     return sends
 
 
@@ -125,7 +127,7 @@ class Loader:
 
     def send(self, sends: list[Send]) -> None:
         """Sends these all at once, and retries until all are acknowledged."""
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + TIMEOUT_S
         while sends:
             assert time.monotonic() < deadline, "messages are not acknowledged"
             try:
@@ -142,13 +144,13 @@ class Loader:
             by_sender[sender].append(fields)
         for sender, requests in by_sender.items():
             self.device(sender).write("send", requests)
-        again, wait = [], 0.0
+        to_retry, wait = [], 0.0
         for sender, requests in by_sender.items():
             for _ in requests:
                 if "error" in (response := self._devices[sender].read()):
                     wait = check_retry("send", response["error"])
-                    again.append((sender, requests[response["id"]]))
-        return again, wait
+                    to_retry.append((sender, requests[response["id"]]))
+        return to_retry, wait
 
     def device(self, user: str) -> Device:
         """A user's connection, to the first node that accepts it."""
@@ -186,6 +188,6 @@ def load(cluster: Cluster, tokens: dict[str, str], sends: list[Send]) -> float:
     senders = {sender for sender, _ in sends}
     with ThreadPoolExecutor() as threads:
         list(threads.map(lambda loader: list(map(loader.device, senders)), loaders))
-        began = time.monotonic()
+        started = time.monotonic()
         list(threads.map(work, loaders))
-    return time.monotonic() - began
+    return time.monotonic() - started

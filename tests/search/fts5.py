@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterable
 from pathlib import Path
 
-from search.scan import RUN, reduced
+from search.scan import RUN, normalized
 
 #: A message's time, conversation, sequence number, sender and body.
 Message = tuple[int, str, int, str, str]
@@ -27,10 +27,10 @@ CREATE VIRTUAL TABLE search.chat USING fts5(tokens, content='', columnsize=0, to
 """
 
 
-def in_order(text: str) -> list[str]:
+def ordered_tokens(text: str) -> list[str]:
     """A text's words, and the adjacent pairs of each run of unspaced characters."""
     found = []
-    for token in reduced(text).split():
+    for token in normalized(text).split():
         is_run = len(token) > 1 and RUN.match(token)
         found += [token[at : at + 2] for at in range(len(token) - 1)] if is_run else [token]
     return found
@@ -39,8 +39,8 @@ def in_order(text: str) -> list[str]:
 @functools.cache
 def tokens(text: str) -> str:
     """The tokens that Roost indexes. Single characters come last, so that a run is a phrase."""
-    characters = "".join(run for run in RUN.findall(reduced(text)) if len(run) > 1)
-    return " ".join([*in_order(text), *characters])
+    characters = "".join(run for run in RUN.findall(normalized(text)) if len(run) > 1)
+    return " ".join([*ordered_tokens(text), *characters])
 
 
 class Fts5:
@@ -58,10 +58,10 @@ class Fts5:
             database.executemany("INSERT INTO members VALUES (?, ?)", members)
             prepared = ([tokens(message[-1])] for message in messages)
             database.executemany("INSERT INTO prepared VALUES (NULL, ?)", prepared)
-        began = time.process_time()
+        started = time.process_time()
         with database:
             database.execute("INSERT INTO chat(rowid, tokens) SELECT id, tokens FROM prepared")
-        self.build_cpu_s = time.process_time() - began
+        self.build_cpu_s = time.process_time() - started
         with database:
             database.execute("INSERT INTO chat(chat) VALUES ('optimize')")
         database.execute("VACUUM search")
@@ -73,7 +73,9 @@ class Fts5:
 
     def newest(self, terms: list[str], scope: dict[str, str]) -> list[tuple[str, int]]:
         """The newest 20 hits of a `user`, in a `conversation`, or of all."""
-        phrases = (f'"{" ".join(in_order(term))}"' + "*" * term.endswith("*") for term in terms)
+        phrases = (
+            f'"{" ".join(ordered_tokens(term))}"' + "*" * term.endswith("*") for term in terms
+        )
         if "conversation" in scope:
             condition = "conversation = :conversation"
         elif "user" in scope:

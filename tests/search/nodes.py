@@ -9,9 +9,9 @@ from pathlib import Path
 
 import launcher
 
-from search.wire import PATIENCE, Api, Json
+from search.wire import TIMEOUT_S, Api, Json
 
-until = partial(launcher.until, seconds=PATIENCE)
+until = partial(launcher.until, seconds=TIMEOUT_S)
 
 
 class Node(launcher.Node):

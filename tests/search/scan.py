@@ -1,6 +1,6 @@
 """A reference implementation of quoted search: the rules of docs/search.md, without an index.
 
-A text is reduced to its tokens with spaces between them, so that a term is a substring. The rules
+A text is normalized to its tokens separated by spaces, so that a term is a substring. The rules
 cover the scripts and emoji of the corpora; the `search` crate's tests cover the rest of Unicode.
 """
 
@@ -52,7 +52,7 @@ def fold(character: str) -> str:
 
 
 @functools.cache
-def reduced(text: str) -> str:
+def normalized(text: str) -> str:
     """A text's words, emoji and runs of unspaced characters, each between spaces."""
     folded = text.lower() if text.isascii() else "".join(map(fold, text))
     # A zero-width space ends a word, but no run.
@@ -61,13 +61,13 @@ def reduced(text: str) -> str:
 
 
 def needle(term: str) -> str:
-    """The substring of a reduced text that matches a term. Unspaced runs match at any position."""
-    found = reduced(term)
+    """The substring of a normalized text that matches a term. Unspaced runs match anywhere."""
+    found = normalized(term)
     start = 1 if RUN.match(found[1]) else 0
     return found[start : -1 if term.endswith("*") or RUN.match(found[-2]) else None]
 
 
-def typed(terms: Iterable[str]) -> str:
+def unquoted(terms: Iterable[str]) -> str:
     """The query with these terms."""
     return " ".join(f'"{term}"' if " " in term else term for term in terms)
 
@@ -77,7 +77,7 @@ def quoted(terms: Iterable[str]) -> str:
     return " ".join(f'"{term}"' for term in terms)
 
 
-def draw(text: str, kind: str, rng: Random) -> list[str]:
+def random_terms(text: str, kind: str, rng: Random) -> list[str]:
     """Random query terms of this kind from a text; empty if the text has none."""
     words, runs = re.findall("[A-Za-z0-9]+", text), RUN.findall(text)
     if kind in KINDS[4:]:
@@ -94,8 +94,8 @@ def draw(text: str, kind: str, rng: Random) -> list[str]:
         found = words
     else:
         # Whatever stands between spaces: punctuation, emoji, several scripts.
-        found = [piece[:20] for piece in re.split(r'[\s"“”«»「」*\uff02\u201f]', text)]
-        found = [piece for piece in found if reduced(piece).strip()]
+        found = [fragment[:20] for fragment in re.split(r'[\s"“”«»「」*\uff02\u201f]', text)]
+        found = [fragment for fragment in found if normalized(fragment).strip()]
     return [rng.choice(found)] if found else []
 
 
@@ -112,10 +112,10 @@ class Row:
 
     conversation: str
     message: Json
-    reduced: str
+    normalized: str
 
     @property
-    def place(self) -> tuple[int, str, int]:
+    def sort_key(self) -> tuple[int, str, int]:
         """The sort key. Results are in descending order."""
         return self.message["at_ms"], self.conversation, self.message["seq"]
 
@@ -124,21 +124,21 @@ def read_history(api: Api, user: str | None, only: str | None = None) -> list[Ro
     """All that a user or a backend can read, or one conversation of it, the newest first."""
     try:
         rows = [
-            Row(conversation, message, "|".join(map(reduced, texts(message))))
+            Row(conversation, message, "|".join(map(normalized, texts(message))))
             for conversation in ([only] if only else api.conversations(user))
             for message in api.history(conversation, user)
         ]
-    except Refused as refusal:
-        if only and refusal.code in ("not_found", "not_a_member"):
+    except Refused as error:
+        if only and error.code in ("not_found", "not_a_member"):
             return []
         raise
-    return sorted(rows, key=lambda row: row.place, reverse=True)
+    return sorted(rows, key=lambda row: row.sort_key, reverse=True)
 
 
 def scan(rows: list[Row], terms: list[str], request: Json) -> list[Row]:
     """The rows that have all terms and pass the request's filters."""
-    for wanted in map(needle, terms):
-        rows = [row for row in rows if wanted in row.reduced]
+    for query in map(needle, terms):
+        rows = [row for row in rows if query in row.normalized]
     return [
         row
         for row in rows
@@ -157,11 +157,11 @@ def check_highlights(hit: Json, terms: list[str]) -> None:
         edges = [edge for pair in (ranges | {0: hit["ranges"]}).get(number, ()) for edge in pair]
         assert edges == sorted(set(edges)), hit
         bounds = zip([0, *edges], [*edges, len(encoded)], strict=True)
-        pieces = [reduced(encoded[start:end].decode()) for start, end in bounds]
-        inside += pieces[1::2]
+        fragments = [normalized(encoded[start:end].decode()) for start, end in bounds]
+        inside += fragments[1::2]
         # A text has at most 100 highlights.
-        outside += pieces[::2] if len(edges) < 200 else []
+        outside += fragments[::2] if len(edges) < 200 else []
     needles = list(map(needle, terms))
-    assert all(any(one in piece for piece in inside) for one in needles), (terms, hit)
-    assert all(any(one in piece for one in needles) for piece in inside), (terms, hit)
-    assert not any(one in piece for one in needles for piece in outside), (terms, hit)
+    assert all(any(one in fragment for fragment in inside) for one in needles), (terms, hit)
+    assert all(any(one in fragment for one in needles) for fragment in inside), (terms, hit)
+    assert not any(one in fragment for one in needles for fragment in outside), (terms, hit)

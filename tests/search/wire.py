@@ -14,7 +14,7 @@ from typing import Any
 from launcher import HOST, NETWORK_ERRORS
 
 #: The timeout of requests and waits in seconds, long enough for a slow machine.
-PATIENCE = 180
+TIMEOUT_S = 180
 
 Json = dict[str, Any]
 
@@ -38,14 +38,14 @@ class Api:
     """A connection to one node's HTTP API, for one thread."""
 
     def __init__(self, port: int, token: str) -> None:
-        self._connection = http.client.HTTPConnection(HOST, port, timeout=PATIENCE)
+        self._connection = http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_S)
         self._token = token
 
     def close(self) -> None:
         """Closes the connection. The next call opens another."""
         self._connection.close()
 
-    def once(self, method: str, path: str, body: bytes | None = None) -> tuple[int, bytes]:
+    def request_once(self, method: str, path: str, body: bytes | None = None) -> tuple[int, bytes]:
         """The status and body of one attempt."""
         headers = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
         try:
@@ -59,10 +59,10 @@ class Api:
     def call(self, method: str, path: str, body: Json | bytes | None = None) -> Json:
         """The response, after any retries."""
         encoded = json.dumps(body).encode() if isinstance(body, dict) else body
-        deadline, failure = time.monotonic() + PATIENCE, ""
+        deadline, failure = time.monotonic() + TIMEOUT_S, ""
         while time.monotonic() < deadline:
             try:
-                status, text = self.once(method, path, encoded)
+                status, text = self.request_once(method, path, encoded)
             except NETWORK_ERRORS as error:
                 failure, wait = repr(error), 0.05
             else:
@@ -79,7 +79,7 @@ class Api:
 
     def metric(self, name: str) -> float:
         """A metric without labels."""
-        text = self.once("GET", "/metrics")[1].decode()
+        text = self.request_once("GET", "/metrics")[1].decode()
         return float(text.split(f"\n{name} ")[1].split()[0])
 
     def conversations(self, user: str | None) -> Iterator[str]:
@@ -110,7 +110,7 @@ class Device:
     """A user's WebSocket, without pushes. It writes many requests at once, to load a node fast."""
 
     def __init__(self, port: int, token: str, name: str) -> None:
-        self._socket = socket.create_connection((HOST, port), PATIENCE)
+        self._socket = socket.create_connection((HOST, port), TIMEOUT_S)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._input = self._socket.makefile("rb")
         self._socket.sendall(
@@ -151,7 +151,7 @@ class Device:
 
     def call(self, operation: str, fields: Json) -> Json:
         """The `ok` of one request, after any retries."""
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + TIMEOUT_S
         while time.monotonic() < deadline:
             self.write(operation, [fields])
             if "ok" in (response := self.read()):

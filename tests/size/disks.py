@@ -41,7 +41,7 @@ def mounted(folder: Path, size: int) -> Iterator[None]:
         run("umount", "--lazy", folder)
 
 
-def fullness(folder: Path) -> float:
+def disk_usage_ratio(folder: Path) -> float:
     """The used share of a folder's file system."""
     usage = shutil.disk_usage(folder)
     return usage.used / usage.total

@@ -12,7 +12,7 @@ from pathlib import Path
 from random import Random
 
 from launcher import NETWORK_ERRORS
-from search.wire import PATIENCE, Json, check_retry
+from search.wire import TIMEOUT_S, Json, check_retry
 
 from size.nodes import Cluster, Connection
 
@@ -20,7 +20,7 @@ USERS = [f"user-{number}" for number in range(4)]
 #: The groups that each client has at a time.
 GROUPS = 3
 #: How far a message's time may be behind the start of its send.
-STAMP_MARGIN_MS = 2_000
+TIMESTAMP_MARGIN_MS = 2_000
 
 
 class History:
@@ -29,18 +29,18 @@ class History:
     def __init__(self) -> None:
         self.events: list[Json] = []
         self.calls = itertools.count(1)
-        self._began_ns, self._lock = time.time_ns(), threading.Lock()
+        self._started_ns, self._lock = time.time_ns(), threading.Lock()
 
     def add(self, event: Json) -> None:
         """Appends an event."""
         with self._lock:
-            self.events.append({"time_ns": time.time_ns() - self._began_ns, **event})
+            self.events.append({"time_ns": time.time_ns() - self._started_ns, **event})
 
     def write(self, file: Path, kept_from_ms: int) -> None:
         """Writes the history, with an eviction event that covers messages before `kept_from_ms`."""
         events = self.events.copy()
         if kept_from_ms:
-            end_ns = (kept_from_ms + STAMP_MARGIN_MS) * 1_000_000 - self._began_ns
+            end_ns = (kept_from_ms + TIMESTAMP_MARGIN_MS) * 1_000_000 - self._started_ns
             end = bisect.bisect(events, end_ns, key=lambda event: event["time_ns"])
             call = {"process": 0, "call": 0}
             done = {"f": "done", "applied": 0}
@@ -63,7 +63,7 @@ class Client:
     def step(self) -> None:
         """Makes one random call."""
         rng = self._rng
-        self._node, user, draw = rng.randrange(len(self._apis)), rng.choice(USERS), rng.random()
+        self._node, user, roll = rng.randrange(len(self._apis)), rng.choice(USERS), rng.random()
         if len(self.groups) < GROUPS:
             fields: Json = {"members": USERS, "client_id": uuid.uuid4().hex}
             request = {"create_conversation": {"kind": "group", **fields}}
@@ -72,16 +72,16 @@ class Client:
             self.groups[created["conversation"]] = []
             return
         group, sent = rng.choice(list(self.groups.items()))
-        if draw < 0.005:
+        if roll < 0.005:
             del self.groups[group]
             op = {"f": "delete_conversation", "conversation": group}
             self._call(op, "done", "DELETE", f"/v1/conversations/{group}")
-        elif draw < 0.1 and sent:
+        elif roll < 0.1 and sent:
             sender, seq = sent.pop(rng.randrange(len(sent)))
             self._act(sender, "recall", "done", conversation=group, seq=seq)
-        elif draw < 0.2:
+        elif roll < 0.2:
             self._read_history(group, sent[-20:][0][1] if sent else 0, last=False)
-        elif draw < 0.4:
+        elif roll < 0.4:
             self._pulled[user] = self._read_queue(user, self._pulled[user], last=False)
         else:
             body = rng.randbytes(rng.randint(8, 200)).hex()
@@ -115,16 +115,18 @@ class Client:
             if not page["more"]:
                 return after
 
-    def _act(self, user: str, operation: str, answer: str, **fields: object) -> Json:
+    def _act(self, user: str, operation: str, result_kind: str, **fields: object) -> Json:
         fields["client_id"] = uuid.uuid4().hex
         op = {"f": operation, "user": user, **fields}
-        return self._call(op, answer, "POST", f"/v1/users/{user}/requests", {operation: fields})
+        return self._call(
+            op, result_kind, "POST", f"/v1/users/{user}/requests", {operation: fields}
+        )
 
     def _call(
-        self, op: Json, answer: str, method: str, path: str, body: Json | None = None
+        self, op: Json, result_kind: str, method: str, path: str, body: Json | None = None
     ) -> Json:
         """Records each attempt as a call of its own, and retries at the next node."""
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + TIMEOUT_S
         while True:
             call = {
                 "process": self._number,
@@ -134,16 +136,18 @@ class Client:
             self._history.add({**call, "type": "invoke", "op": op})
             try:
                 encoded = json.dumps(body).encode() if body else None
-                response: Json = json.loads(self._apis[self._node].once(method, path, encoded)[1])
+                response: Json = json.loads(
+                    self._apis[self._node].request_once(method, path, encoded)[1]
+                )
             except NETWORK_ERRORS as failure:
                 response = {"error": {"code": repr(failure), "retry": True}}
             if not (error := response.get("error")):
-                ok = {"f": answer, "applied": 0, **response}
+                ok = {"f": result_kind, "applied": 0, **response}
                 self._history.add({**call, "type": "ok", "answer": ok})
                 return response
             self._history.add({**call, "type": "unknown", "error": error["code"]})
             # The message was evicted, or an earlier attempt has deleted the group.
-            if answer == "done" and error["code"] == "not_found":
+            if result_kind == "done" and error["code"] == "not_found":
                 return response
             assert time.monotonic() < deadline, f"{method} {path}: {error}"
             time.sleep(max(0.2, check_retry(path, error)))

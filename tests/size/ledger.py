@@ -66,8 +66,10 @@ class Ledger:
                 for it in api.history(group, None)
             ]
             since, shown = kept_from_ms(api), {it[0] for it in found}
-            due = [it for it in messages if it[1] >= since or it[0] in shown]
-            assert found == due, f"{group} differs: {len(found)} messages, {len(due)} expected"
+            expected = [it for it in messages if it[1] >= since or it[0] in shown]
+            assert found == expected, (
+                f"{group} differs: {len(found)} messages, {len(expected)} expected"
+            )
             count += len(found)
         return count
 

@@ -16,20 +16,20 @@ class Link:
     """Relays connections to a port on loopback."""
 
     def __init__(self, target: str) -> None:
-        self.bytes, self.breaks = 0, 0
+        self.bytes, self.disconnects = 0, 0
         #: Bytes a second on each connection.
         self.rate = float("inf")
         #: The counts of `bytes` at which the busy connection is dropped.
-        self.break_at: list[int] = []
+        self.disconnect_at: list[int] = []
         self._target = (HOST, int(target.rpartition(":")[2]))
         self._listener = socket.create_server((HOST, port := free_port()))
         self.address = f"{HOST}:{port}"
         threading.Thread(target=self._accept, daemon=True).start()
 
-    def break_often(self, total: int, times: int) -> None:
+    def schedule_disconnects(self, total: int, times: int) -> None:
         """Resets the byte count, and schedules `times` disconnects within `total` bytes."""
-        self.bytes, self.breaks = 0, 0
-        self.break_at = [total * n // (times + 1) for n in range(1, times + 1)]
+        self.bytes, self.disconnects = 0, 0
+        self.disconnect_at = [total * n // (times + 1) for n in range(1, times + 1)]
 
     def _accept(self) -> None:
         while True:
@@ -37,19 +37,19 @@ class Link:
                 target=self._relay, args=self._listener.accept()[:1], daemon=True
             ).start()
 
-    def _relay(self, near: socket.socket) -> None:
-        with near, suppress(OSError), socket.create_connection(self._target) as far:
-            threading.Thread(target=self._copy, args=(near, far), daemon=True).start()
-            self._copy(far, near)
+    def _relay(self, client: socket.socket) -> None:
+        with client, suppress(OSError), socket.create_connection(self._target) as upstream:
+            threading.Thread(target=self._copy, args=(client, upstream), daemon=True).start()
+            self._copy(upstream, client)
 
     def _copy(self, source: socket.socket, sink: socket.socket) -> None:
         with suppress(OSError):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while data := source.recv(1 << 16):
                 self.bytes += len(data)
-                if self.break_at and self.bytes > self.break_at[0] and len(data) > 4_096:
-                    del self.break_at[0]
-                    self.breaks += 1
+                if self.disconnect_at and self.bytes > self.disconnect_at[0] and len(data) > 4_096:
+                    del self.disconnect_at[0]
+                    self.disconnects += 1
                     break
                 time.sleep(len(data) / self.rate)
                 sink.sendall(data)
@@ -58,7 +58,7 @@ class Link:
                 end.shutdown(socket.SHUT_RDWR)
 
 
-class Newcomer(Node):
+class JoiningReplica(Node):
     """A replica that its peers reach through a `link`."""
 
     def __init__(self, cluster: Cluster, number: int) -> None:
@@ -66,8 +66,8 @@ class Newcomer(Node):
         super().__init__(self.first.binary, cluster.folder / f"node-{number}")
         self.link, self.admin_token = Link(self.peer), self.first.admin_token
         self.api, self.settings = Connection(self), list(self.first.settings)
-        founders = self.first.identity[self.first.identity.index("--peers") + 1]
-        peers = f"{founders},{number}={self.link.address}"
+        initial_peers = self.first.identity[self.first.identity.index("--peers") + 1]
+        peers = f"{initial_peers},{number}={self.link.address}"
         self.identity += ["--node-id", str(number), "--peers", peers, "--keys", cluster.keys]
 
     def join(self) -> None:
@@ -83,7 +83,7 @@ class Newcomer(Node):
         self.kill()
 
 
-def damage(node: Node) -> None:
+def corrupt_store(node: Node) -> None:
     """Stops a node, and removes the largest table that its store uses."""
     node.checkpoint()
     until("it knows its peers", (node.data / "neighbours.toml").exists)

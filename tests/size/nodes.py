@@ -9,13 +9,13 @@ from pathlib import Path
 
 import launcher
 from search.nodes import until
-from search.wire import PATIENCE, Api, Json
+from search.wire import TIMEOUT_S, Api, Json
 
 from size.disks import mounted
 
 OPEN_FILES = 256
 #: What a node logs when it stops serving, even if its process goes on.
-STOPS = ("the store is stopping", "the node stopped", "The node restarts")
+STOP_MESSAGES = ("the store is stopping", "the node stopped", "The node restarts")
 #: Printed after each start, including in-process restarts.
 READY = " is ready: node "
 
@@ -31,10 +31,10 @@ class Connection(Api):
         super().__init__(node.port, node.admin_token)
         self._node = node
 
-    def once(self, method: str, path: str, body: bytes | None = None) -> tuple[int, bytes]:
+    def request_once(self, method: str, path: str, body: bytes | None = None) -> tuple[int, bytes]:
         """The status and body of one attempt."""
         try:
-            return super().once(method, path, body)
+            return super().request_once(method, path, body)
         except launcher.NETWORK_ERRORS:
             self._node.assert_running()
             raise
@@ -64,7 +64,7 @@ class Node(launcher.Node):
         if not (process := self.process):
             return
         code, output = process.poll(), self.output()
-        reasons = [line for line in output.splitlines() if any(it in line for it in STOPS)]
+        reasons = [line for line in output.splitlines() if any(it in line for it in STOP_MESSAGES)]
         if (code is not None or reasons or output.count(READY) > 1) and process is self.process:
             raise Stopped(f"{self.data.name}: {reasons[0] if reasons else self.tail()}")
 
@@ -73,7 +73,7 @@ class Node(launcher.Node):
 
         def is_ready() -> bool:
             with suppress(*launcher.NETWORK_ERRORS):
-                return self.api.once("GET", "/readyz")[0] == 200
+                return self.api.request_once("GET", "/readyz")[0] == 200
             return False
 
         until(f"{self.data.name} is ready", is_ready)
@@ -93,7 +93,7 @@ class Node(launcher.Node):
         def has_started() -> bool:
             self.assert_running()
             headers = {"Authorization": f"Bearer {self.admin_token}"}
-            connection = http.client.HTTPConnection(self.address, timeout=PATIENCE)
+            connection = http.client.HTTPConnection(self.address, timeout=TIMEOUT_S)
             with closing(connection), suppress(*launcher.NETWORK_ERRORS):
                 connection.request("GET", "/v1/backup", headers=headers)
                 with connection.getresponse() as response:
@@ -109,8 +109,8 @@ class Node(launcher.Node):
             report = self.api.call("GET", "/v1/check")
             return report if report["done"] else None
 
-        wrong = until("the store is checked", finished).get("wrong")
-        assert not wrong, f"{self.data.name}: {wrong}"
+        violations = until("the store is checked", finished).get("wrong")
+        assert not violations, f"{self.data.name}: {violations}"
         assert not (self.data / "quarantine").exists(), f"{self.data.name} has replaced its store"
         self.assert_running()
 
@@ -166,7 +166,7 @@ class Cluster(launcher.Cluster[Node]):
 
         def digests() -> set[str] | None:
             found = [node.status()["digest"] for node in self.nodes]
-            is_level = len({it["applied"] for it in found}) == 1
-            return {it["value"] for it in found} if is_level else None
+            is_same_index = len({it["applied"] for it in found}) == 1
+            return {it["value"] for it in found} if is_same_index else None
 
         assert len(until("all nodes are at one position", digests)) == 1, "the digests differ"

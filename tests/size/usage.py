@@ -13,7 +13,7 @@ from size.disks import files
 from size.nodes import Node
 
 
-def written(node: Node) -> Counter[str]:
+def bytes_written(node: Node) -> Counter[str]:
     """The bytes that `compaction` and `checkpoints` have written.
 
     Checkpoint threads are short-lived, so their share is the total minus that of the other threads.
@@ -28,7 +28,7 @@ def written(node: Node) -> Counter[str]:
     )
 
 
-def settle(node: Node, quiet_s: float) -> int:
+def wait_for_compaction(node: Node, quiet_s: float) -> int:
     """Waits until the engine's files have not changed for this long, and returns their size."""
     found, since = files(node.engine), time.monotonic()
     while time.monotonic() < since + quiet_s:

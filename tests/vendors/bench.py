@@ -1,4 +1,4 @@
-"""Benchmarks of the push senders and the WeChat bridge, each beside its alternative.
+"""Benchmarks of the push senders and the WeChat bridge, each against its alternative.
 
 Every part starts three nodes, and measures in the order A B B A, so that drift cancels out.
 """
@@ -33,7 +33,7 @@ WEB_PUSH = "web-push@4.0.0"
 #: Requests a second, and as many users.
 RATE = 200
 #: Requests that a sender has in flight.
-AT_ONCE = 128
+CONCURRENCY = 128
 TEXT = "知道呀，是一部改编于美国小说家尼古拉斯·斯帕克斯的同名小说的电影。"
 #: The production default, which overrides the longer timers of test nodes.
 DEFAULT_TIMERS = ("--peer-latency", "70ms")
@@ -58,18 +58,18 @@ class Counter(WebPush):
         return self.accepted
 
 
-async def offer(cluster: Cluster, posts: Iterable[Post]) -> list[float]:
+async def post_open_loop(cluster: Cluster, posts: Iterable[Post]) -> list[float]:
     """Posts round-robin, open-loop. Returns latencies from the scheduled start times."""
-    connections, began = Connections(), time.monotonic()
+    connections, started = Connections(), time.monotonic()
 
     async def post(port: int, request: Post, due: float) -> float:
-        answer = await connections.post(port, *request, seconds=60)
-        assert 200 <= answer.status < 300, answer
+        response = await connections.post(port, *request, seconds=60)
+        assert 200 <= response.status < 300, response
         return time.monotonic() - due
 
     tasks = []
     for number, request in enumerate(posts):
-        await wait_until(due := began + number / RATE)
+        await wait_until(due := started + number / RATE)
         tasks.append(asyncio.create_task(post(cluster.ports[number % 3], request, due)))
     with closing(connections):
         return await asyncio.gather(*tasks)
@@ -85,9 +85,9 @@ def sends(cluster: Cluster, pairs: list[tuple[str, str]]) -> Iterator[Post]:
     headers = {"authorization": f"Bearer {cluster.backend_token}"}
     headers["content-type"] = "application/json"
 
-    def post(place: int) -> Post:
-        message = {"sender": pairs[place][0], "client_id": unique("c"), "body": TEXT}
-        return paths[place], json.dumps(message, ensure_ascii=False).encode(), headers
+    def post(index: int) -> Post:
+        message = {"sender": pairs[index][0], "client_id": unique("c"), "body": TEXT}
+        return paths[index], json.dumps(message, ensure_ascii=False).encode(), headers
 
     return map(post, itertools.cycle(range(len(pairs))))
 
@@ -97,18 +97,18 @@ def web_push_rate(cluster: Cluster, seconds: int) -> None:
     installed = cluster.folder / "node"
     npm = ["npm", "install", "--silent", "--no-audit", "--prefix", str(installed), WEB_PUSH]
     subprocess.run(npm, check=True)
-    each = min(4 * seconds, 45)
+    per_device = min(4 * seconds, 45)
     with closing(Counter(cluster)) as mock:
         assert mock.set().status == 200
         devices = [mock.device() for _ in range(RATE)]
         # Notifications of one conversation would be merged.
         members = ["ann", *(it.user for it in devices)]
-        groups = [cluster.backend.create_conversation(members) for _ in range(each)]
+        groups = [cluster.backend.create_conversation(members) for _ in range(per_device)]
 
         def rate() -> float:
-            until("all are sent", lambda: len(mock.times) >= each * RATE, 300)
+            until("all are sent", lambda: len(mock.times) >= per_device * RATE, 300)
             times, mock.times = mock.times, []
-            assert len(times) == each * RATE, "some were repeated: has the leader changed?"
+            assert len(times) == per_device * RATE, "some were repeated: has the leader changed?"
             return (len(times) - 1) / (times[-1] - times[0])
 
         def built_in() -> float:
@@ -130,10 +130,10 @@ def web_push_rate(cluster: Cluster, seconds: int) -> None:
                     "privateKey": scalar,
                 },
                 "subscriptions": [json.loads(mock.token(device)) for device in devices],
-                "each": each,
+                "each": per_device,
                 # As long as Roost's, to which the encryption has added 103 bytes.
                 "payload": "x" * (mock.size - 103),
-                "atOnce": AT_ONCE,
+                "atOnce": CONCURRENCY,
             }
             script = ["node", str(Path(__file__).with_name("web-push.mjs"))]
             subprocess.run(script, input=json.dumps(job), text=True, check=True)
@@ -157,7 +157,7 @@ def send_rate(cluster: Cluster, seconds: int) -> None:
                 asyncio.to_thread(cluster.command, *bench, "--seconds", str(seconds))
             )
             meanwhile = itertools.takewhile(lambda _: not running.done(), load)
-            notifying = asyncio.create_task(offer(cluster, meanwhile))
+            notifying = asyncio.create_task(post_open_loop(cluster, meanwhile))
             printed, ended = await running, time.monotonic()
             await notifying
             notified = sum(ended - seconds <= at < ended for at in mock.times)
@@ -189,12 +189,12 @@ def callback_latency(cluster: Cluster, seconds: int) -> None:
         load = sends(cluster, [(unique("user"), "desk") for _ in range(RATE)])
 
         def callback(follower: Follower) -> Post:
-            query, body = bridge.wechat.seal(xml(follower.does("text", Content=TEXT)))
+            query, body = bridge.wechat.encrypt(xml(follower.build_callback("text", Content=TEXT)))
             return f"{bridge.path}?{urlencode(query)}", body, {"content-type": "text/xml"}
 
         def p99_ms(posts: list[Post]) -> float:
             # The first second is a warm-up.
-            return percentile_ms(run(offer(cluster, posts))[RATE:], 99)
+            return percentile_ms(run(post_open_loop(cluster, posts))[RATE:], 99)
 
         variants = {
             "callback": lambda: p99_ms([callback(it) for it in followers * (seconds + 1)]),

@@ -44,7 +44,7 @@ def cluster(running: Cluster) -> Iterator[Cluster]:
 
 
 @pytest.fixture
-def unset_bridge(cluster: Cluster) -> Iterator[Bridge]:
+def unconfigured_bridge(cluster: Cluster) -> Iterator[Bridge]:
     """An official account that the cluster does not know yet."""
     with closing(Bridge(cluster)) as bridge:
         yield bridge
@@ -52,11 +52,11 @@ def unset_bridge(cluster: Cluster) -> Iterator[Bridge]:
 
 
 @pytest.fixture
-def bridge(unset_bridge: Bridge) -> Bridge:
+def bridge(unconfigured_bridge: Bridge) -> Bridge:
     """A configured bridge."""
-    answer = unset_bridge.set()
-    assert (answer.status, answer.json().get("unchecked")) == (200, None), answer
-    return unset_bridge
+    response = unconfigured_bridge.set()
+    assert (response.status, response.json().get("unchecked")) == (200, None), response
+    return unconfigured_bridge
 
 
 @pytest.fixture
@@ -93,6 +93,6 @@ def fcm(cluster: Cluster) -> Iterator[Fcm]:
 def senders(web: WebPush, apns: Apns, fcm: Fcm) -> list[Sender]:
     """All three senders, configured. Testing them together shares the notification delay."""
     for sender in (web, apns, fcm):
-        answer = sender.set()
-        assert (answer.status, answer.json().get("unchecked")) == (200, None), answer
+        response = sender.set()
+        assert (response.status, response.json().get("unchecked")) == (200, None), response
     return [web, apns, fcm]

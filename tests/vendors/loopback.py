@@ -53,21 +53,23 @@ class Authority:
     """A CA, and the certificate that it has issued for this machine."""
 
     def __init__(self, folder: Path) -> None:
-        own, server = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
+        ca_key, server = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
         now, day = datetime.datetime.now(datetime.timezone.utc), datetime.timedelta(days=1)
 
-        def issue(name: str, key: ec.EllipticCurvePrivateKey, use: x509.ExtensionType) -> bytes:
+        def issue(
+            name: str, key: ec.EllipticCurvePrivateKey, extension: x509.ExtensionType
+        ) -> bytes:
             names = [x509.Name.from_rfc4514_string(f"CN={it}") for it in ("Test CA", name)]
             builder = x509.CertificateBuilder(
                 names[0], names[1], key.public_key(), x509.random_serial_number()
             )
             builder = builder.not_valid_before(now - day).not_valid_after(now + day)
-            signed = builder.add_extension(use, critical=False).sign(own, hashes.SHA256())
+            signed = builder.add_extension(extension, critical=False).sign(ca_key, hashes.SHA256())
             return signed.public_bytes(serialization.Encoding.PEM)
 
         hosts = [x509.DNSName("localhost"), x509.IPAddress(ipaddress.ip_address(HOST))]
         self.file, self._server = folder / "ca.pem", folder / "server.pem"
-        self.file.write_bytes(issue("Test CA", own, x509.BasicConstraints(True, None)))
+        self.file.write_bytes(issue("Test CA", ca_key, x509.BasicConstraints(True, None)))
         certificate = issue("mock", server, x509.SubjectAlternativeName(hosts))
         self._server.write_bytes(certificate + pem(server).encode())
 
@@ -151,7 +153,7 @@ class Server:
         def accept() -> asyncio.Protocol:
             self.connections += 1
             return asyncio.StreamReaderProtocol(
-                asyncio.StreamReader(), lambda *ends: self._spawn(self._serve(*ends))
+                asyncio.StreamReader(), lambda *streams: self._spawn(self._serve(*streams))
             )
 
         self._server = run(_loop().create_server(accept, HOST, self.port, ssl=tls, backlog=1024))
@@ -177,7 +179,7 @@ class Server:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _answer(self, request: Request) -> Response:
+    async def _respond(self, request: Request) -> Response:
         try:
             return await (self.intercept or self.handle)(request)
         except Exception as fault:  # noqa: BLE001 - `close` raises it
@@ -201,7 +203,7 @@ class Server:
         """Serves a connection that did not choose HTTP/2."""
         while True:
             (method, target, _), headers, body = await _read(reader)
-            response = await self._answer(Request(method, target, headers, body, writer))
+            response = await self._respond(Request(method, target, headers, body, writer))
             data = _encode(f"HTTP/1.1 {response.status} -", response.headers, response.body)
             if method == "HEAD":
                 data = data.removesuffix(response.body)
@@ -219,7 +221,7 @@ class Server:
         requests: dict[int, Request] = {}
 
         async def respond(stream: int, request: Request) -> None:
-            response = await self._answer(request)
+            response = await self._respond(request)
             # The client may have given up.
             with suppress(ProtocolError):
                 status = (":status", str(response.status))
@@ -246,14 +248,14 @@ class Gate:
     """Blocks a mock's responses while closed."""
 
     def __init__(self) -> None:
-        self.is_shut = False
+        self.is_closed = False
         #: The number of requests that arrived while the gate was closed.
         self.held = 0
 
-    async def passed(self) -> None:
+    async def wait_open(self) -> None:
         """Waits until the gate is open."""
-        self.held += self.is_shut
-        while self.is_shut:  # noqa: ASYNC110 - another thread opens it
+        self.held += self.is_closed
+        while self.is_closed:  # noqa: ASYNC110 - another thread opens it
             await asyncio.sleep(0.05)
 
 
@@ -277,9 +279,9 @@ class Proxy(Server):
 
         (_, target, _), _, _ = await _read(reader)
         self.tunnels.append(self._ports[target])
-        back, on = await asyncio.open_connection(HOST, self._ports[target])
+        upstream_reader, upstream_writer = await asyncio.open_connection(HOST, self._ports[target])
         writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
-        await asyncio.gather(copy(reader, on), copy(back, writer))
+        await asyncio.gather(copy(reader, upstream_writer), copy(upstream_reader, writer))
 
 
 class Connections:

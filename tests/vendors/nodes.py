@@ -35,7 +35,7 @@ def secret(text: str) -> str:
     return text
 
 
-class Part(Protocol):
+class Integration(Protocol):
     """A WeChat bridge or a push sender."""
 
     cluster: Cluster
@@ -62,7 +62,7 @@ class Cluster:
         self.addresses = [node.address for node in self._nodes]
         self._keys = ["--keys", str(self._cluster.keys)]
         self._http = urllib3.PoolManager(retries=False, maxsize=8, timeout=DEADLINE_S)
-        self._said: list[str] = []
+        self._captured: list[str] = []
         self._checked = dict.fromkeys(self.nodes, 0)
         if backup:
             first = self._nodes[0]
@@ -86,7 +86,7 @@ class Cluster:
 
     def _execute(self, *arguments: str | Path, **env: str) -> subprocess.CompletedProcess[str]:
         done = execute(self.folder, default_binary(), *arguments, env=env, timeout=5 * DEADLINE_S)
-        self._said.append(done.stdout + done.stderr)
+        self._captured.append(done.stdout + done.stderr)
         return done
 
     def _run(self, *arguments: str | Path) -> str:
@@ -126,7 +126,7 @@ class Cluster:
         self.start()
 
     def leader(self) -> int:
-        """The node that leads. Its status is checked for secrets too."""
+        """The leader's index. Its status is checked for secrets too."""
         leader = self._cluster.leader(self.admin_token)
         self.call("GET", "/v1/cluster", node=leader)
         return leader
@@ -139,7 +139,7 @@ class Cluster:
         self.check_secrets()
 
     @contextmanager
-    def restored(self, backup: Path, *parts: Part) -> Iterator[Cluster]:
+    def restored(self, backup: Path, *parts: Integration) -> Iterator[Cluster]:
         """A cluster restored from a backup. The given bridges or senders use it until exit."""
         other = Cluster(self.folder / unique("restored"), self.authority, backup=backup)
         try:
@@ -163,9 +163,9 @@ class Cluster:
         url = f"http://{self.addresses[node]}{target}"
         # A keep-alive connection would break when its node is killed.
         headers = {"connection": "close", **(headers or {})}
-        answer = self._http.request(method, url, body=body, headers=headers)
-        self._said.append(f"{answer.headers} {answer.data.decode(errors='replace')}")
-        return Response(answer.status, answer.data, dict(answer.headers))
+        response = self._http.request(method, url, body=body, headers=headers)
+        self._captured.append(f"{response.headers} {response.data.decode(errors='replace')}")
+        return Response(response.status, response.data, dict(response.headers))
 
     def call(
         self, method: str, target: str, body: Json | None = None, *, node: int = -1, token: str = ""
@@ -203,7 +203,7 @@ class Cluster:
         for node in self.nodes:
             new = self._nodes[node].log.read_bytes()[self._checked[node] :]
             self._checked[node] += len(new)
-            self._said.append(new.decode(errors="replace"))
-        text, self._said = "\n".join(self._said), []
+            self._captured.append(new.decode(errors="replace"))
+        text, self._captured = "\n".join(self._captured), []
         for word in filter(text.__contains__, ["panicked at", *SECRETS]):
             raise AssertionError(next(line for line in text.splitlines() if word in line))

@@ -70,7 +70,7 @@ class Device:
         self.accepted: list[Notification] = []
         #: Scripted responses to the next attempts, and the default after those; `None` accepts.
         self.script: deque[Response] = deque()
-        self.answer: Response | None = None
+        self.response: Response | None = None
         self.gate = Gate()
         sender.devices[self.address] = self
 
@@ -104,13 +104,13 @@ class Device:
         """The bodies of the visible notifications."""
         return [it.alert["body"] for it in self.alerts()]
 
-    def gets(self, *bodies: str) -> list[Notification]:
+    def expect_alerts(self, *bodies: str) -> list[Notification]:
         """Waits until the device has received exactly these notifications in total."""
         until(f"{self.user} gets {bodies}", lambda: len(self.alerts()) >= len(bodies))
         assert self.bodies() == list(bodies), f"{self.sender.name} has sent {self.bodies()}"
         return self.alerts()
 
-    def is_tried(self, times: int = 1) -> None:
+    def expect_attempts(self, times: int = 1) -> None:
         """Waits for this many delivery attempts."""
         until(f"{self.user} is tried {times} times", lambda: len(self.attempts) >= times)
 
@@ -153,15 +153,15 @@ class Sender(Server):
             return read
         device, notification = read
         self.authorizations.add(request.headers["authorization"])
-        answer = device.script.popleft() if device.script else device.answer
+        response = device.script.popleft() if device.script else device.response
         device.attempts.append(notification)
-        if device.gate.is_shut:
+        if device.gate.is_closed:
             # It counts as accepted only if the sender is still waiting, which is unknown here.
-            await device.gate.passed()
-            return answer or Response(503)
-        if answer is None:
+            await device.gate.wait_open()
+            return response or Response(503)
+        if response is None:
             device.accepted.append(notification)
-        return answer or self.accepted
+        return response or self.accepted
 
     def set(self, **changes: object) -> Response:
         """Configures the sender over HTTP, by default with previews."""
@@ -190,7 +190,7 @@ class Sender(Server):
         listed = self.cluster.call("GET", "/v1/push", node=self.cluster.leader()).json()
         return dict(next(it for it in listed["senders"] if it["name"] == self.name))
 
-    def reaches(self, **expected: object) -> None:
+    def expect_status(self, **expected: object) -> None:
         """Waits until the status has these values."""
         until(f"{self.name} has {expected}", lambda: expected.items() <= self.status().items())
 

@@ -19,7 +19,7 @@ from push import Apns, Fcm, Sender, WebPush
 from services import Acme, Bucket, Provider, Receiver
 from wechat import PICTURES, Bridge, Follower
 
-LASTING = "refusing_all", "refusing_half", "stalling", "slow", "throttling"
+PERSISTENT_FAILURES = "refusing_all", "refusing_half", "stalling", "slow", "throttling"
 RETRY_AFTER_S = 7
 #: Covers the longest backoff, which is ACME's third.
 RECOVERY_S = 300
@@ -39,24 +39,24 @@ class Caller:
     devices: Sequence[str] = ()
     failure: str = ""
     #: When each device, or the one destination, was tried during the failure.
-    tried: dict[int, list[float]] = field(default_factory=dict)
+    attempt_times: dict[int, list[float]] = field(default_factory=dict)
     stalled: set[object] = field(default_factory=set)
 
     def fail(self, failure: str) -> Caller:
         """Starts injecting a failure."""
-        self.failure, self.mock.intercept = failure, self._answer
+        self.failure, self.mock.intercept = failure, self._respond
         return self
 
-    async def _answer(self, request: Request) -> Response:
+    async def _respond(self, request: Request) -> Response:
         text = request.target + request.body.decode(errors="replace")
-        device = next((place for place, it in enumerate(self.devices) if it in text), -1)
+        device = next((index for index, it in enumerate(self.devices) if it in text), -1)
         if self.failure == "stalling" or request.connection in self.stalled:
             # Only a new connection recovers.
             self.stalled.add(request.connection)
             await asyncio.Future()
         if not self.failure or (self.devices and device < 0):
             return await self.mock.handle(request)
-        (times := self.tried.setdefault(device, [])).append(time.monotonic())
+        (times := self.attempt_times.setdefault(device, [])).append(time.monotonic())
         if self.failure == "slow":
             await asyncio.sleep(1)
             return replace(await self.mock.handle(request), seconds=12)
@@ -97,14 +97,14 @@ def replies(bridge: Bridge, failure: str) -> Caller:
         [it.openid for it in followers],
     ).fail(failure)
     for follower in followers:
-        follower.says("你好")
+        follower.send_text("你好")
         follower.reply("一")
     return caller
 
 
 def downloads(bridge: Bridge, failure: str) -> Caller:
     assert bridge.set().status == 200
-    media = [bridge.wechat.keep(PICTURES["png"] * 9, "image/png") for _ in range(6)]
+    media = [bridge.wechat.store_media(PICTURES["png"] * 9, "image/png") for _ in range(6)]
     caller = Caller(
         "wechat",
         bridge.name,
@@ -114,20 +114,22 @@ def downloads(bridge: Bridge, failure: str) -> Caller:
     ).fail(failure)
     for media_id in media:
         follower = Follower(bridge)
-        follower.deliver(follower.does("image", MediaId=media_id))
+        follower.deliver(follower.build_callback("image", MediaId=media_id))
     return caller
 
 
-def endure(node: Cluster, table: list[Caller], failure: str, sent: list[bytes]) -> None:
+def run_through_failure(
+    node: Cluster, table: list[Caller], failure: str, sent: list[bytes]
+) -> None:
     """Keeps messages flowing while the services fail, and then while they work."""
 
-    def each(
-        what: str, callers: list[Caller], holds: Callable[[Caller], object], seconds: int
+    def wait_for_all(
+        what: str, callers: list[Caller], predicate: Callable[[Caller], object], seconds: int
     ) -> None:
-        ends = time.monotonic() + seconds
-        while callers := [it for it in callers if not holds(it)]:
+        deadline = time.monotonic() + seconds
+        while callers := [it for it in callers if not predicate(it)]:
             late = [(it.kind, it.name) for it in callers]
-            assert time.monotonic() < ends, f"not {what}: {late}; {node.warnings()}"
+            assert time.monotonic() < deadline, f"not {what}: {late}; {node.warnings()}"
             text = unique("text") + "."
             node.backend.send(text, sender="ann", to="bot")
             sent.append(text.encode())
@@ -143,35 +145,38 @@ def endure(node: Cluster, table: list[Caller], failure: str, sent: list[bytes]) 
         return bool(is_failing(caller)) and warning in node.warnings() and line in node.log()
 
     if failure == "slow":
-        each("done", table, lambda it: sent and it.is_done(), RECOVERY_S)
+        wait_for_all("done", table, lambda it: sent and it.is_done(), RECOVERY_S)
         assert "keep failing" not in node.log()
         return
     if failure == "brief":
-        each("recovered", table, lambda it: sent and it.tried and it.is_done(), RECOVERY_S)
+        wait_for_all(
+            "recovered", table, lambda it: sent and it.attempt_times and it.is_done(), RECOVERY_S
+        )
         return
     # A JWKS fetch that succeeds at the second attempt is not a persistent failure.
-    lasting = [it for it in table if (it.kind, failure) != ("jwks", "refusing_half")]
-    each("reported", lasting, is_reported, 120)
+    persistent = [it for it in table if (it.kind, failure) != ("jwks", "refusing_half")]
+    wait_for_all("reported", persistent, is_reported, 120)
     for caller in table:
         caller.failure = ""
-    each("recovered", table, lambda it: it.is_done() and not is_failing(it), RECOVERY_S)
+    wait_for_all("recovered", table, lambda it: it.is_done() and not is_failing(it), RECOVERY_S)
     # The filter is asked once about each message.
     for caller in (it for it in table if failure == "throttling" and it.kind != "filter"):
-        pauses = [b - a for times in caller.tried.values() for a, b in pairwise(times)]
+        pauses = [b - a for times in caller.attempt_times.values() for a, b in pairwise(times)]
         assert min(pauses) >= RETRY_AFTER_S, caller.kind
 
 
 @pytest.mark.parametrize(
-    "failure", ["brief", *(pytest.param(it, marks=pytest.mark.nightly) for it in LASTING)]
+    "failure",
+    ["brief", *(pytest.param(it, marks=pytest.mark.nightly) for it in PERSISTENT_FAILURES)],
 )
 def test_every_caller_through_a_failure(
     tmp_path: Path, authority: Authority, monkeypatch: pytest.MonkeyPatch, failure: str
 ) -> None:
     with ExitStack() as stack:
-        keep = stack.enter_context
-        hook, bot, moderator, collector = (keep(closing(Receiver(authority))) for _ in range(4))
-        bucket, acme = keep(closing(Bucket(authority))), keep(closing(Acme(authority)))
-        provider = keep(closing(Provider(authority)))
+        enter = stack.enter_context
+        hook, bot, moderator, collector = (enter(closing(Receiver(authority))) for _ in range(4))
+        bucket, acme = enter(closing(Bucket(authority))), enter(closing(Acme(authority)))
+        provider = enter(closing(Provider(authority)))
         aws = {"ENDPOINT": bucket.url, "ACCESS_KEY_ID": "id", "SECRET_ACCESS_KEY": "key"}
         for name, value in aws.items():
             monkeypatch.setenv(f"AWS_{name}", value)
@@ -188,11 +193,11 @@ def test_every_caller_through_a_failure(
         settings = ["--acme-domains=chat.example", f"--acme-directory={acme.url}"]
         settings += [f"--token-jwks={provider.url}", f"--token-issuers={provider.url}"]
         settings += [f"--otlp-endpoint={collector.url}"]
-        node = keep(closing(Cluster(tmp_path, authority, *settings, nodes=1)))
+        node = enter(closing(Cluster(tmp_path, authority, *settings, nodes=1)))
         node.command("backup", "schedule", "to=s3://chat/p", "log=10s")
         until("the first backup", lambda: "created the backup" in node.log())
-        table += [notifications(keep(closing(it(node))), failure) for it in (WebPush, Apns, Fcm)]
-        table += [it(keep(closing(Bridge(node))), failure) for it in (replies, downloads)]
+        table += [notifications(enter(closing(it(node))), failure) for it in (WebPush, Apns, Fcm)]
+        table += [it(enter(closing(Bridge(node))), failure) for it in (replies, downloads)]
         node.admin.set_webhook("feed", hook.url)
         node.admin.set_webhook("bot", bot.url, user="bot")
         node.admin.request(
@@ -206,7 +211,7 @@ def test_every_caller_through_a_failure(
             Caller("filter", "", moderator, lambda: sent[-1] in moderator.bodies),
             Caller("bucket", "", bucket, lambda: len(bucket.objects) > saved + 1),
         ]
-        endure(node, table + [it.fail(failure) for it in rest], failure, sent)
+        run_through_failure(node, table + [it.fail(failure) for it in rest], failure, sent)
 
 
 def test_a_bucket_follows_the_client_variables(tmp_path: Path, authority: Authority) -> None:
@@ -226,9 +231,9 @@ def test_a_bucket_follows_the_client_variables(tmp_path: Path, authority: Author
     with closing(Server(authority.context("h2", "http/1.1"))) as bucket:
         bucket.intercept = listing
         for more in ({}, {"HTTP1_ONLY": "false"}, {"HTTP2_ONLY": "true"}):
-            said = run(USER_AGENT="shop/1", **more)
+            output = run(USER_AGENT="shop/1", **more)
             found = {(it.headers["user-agent"], ":path" in it.headers) for it in seen}
-            assert found == {("shop/1", bool(more))}, said
+            assert found == {("shop/1", bool(more))}, output
         for name in ("CONNECT_TIMEOUT", "POOL_IDLE_TIMEOUT", "POOL_MAX_IDLE_PER_HOST"):
             assert f"AWS_{name}" in run(**{name: "some"})
 

@@ -18,7 +18,7 @@ from push import MAX_PAYLOAD_BYTES, Apns, Device, Fcm, Notification, Sender, Web
 WEEK_S = 7 * 24 * 3600
 
 
-def by_firebase_admin(device: Device, sent: Notification, badge: int) -> Json:
+def firebase_admin_payload(device: Device, sent: Notification, badge: int) -> Json:
     """The payload that firebase-admin builds for the same notification or badge update."""
     expiration = sent.payload["apns"]["headers"]["apns-expiration"]
     assert int(expiration) == pytest.approx(time.time() + WEEK_S, abs=120)
@@ -43,12 +43,12 @@ def by_firebase_admin(device: Device, sent: Notification, badge: int) -> Json:
 def check_sdk_recipes(apns: Json, fcm: Json, fcm_update: Json) -> None:
     """Checks the SDK guides' claims about notification handlers against real payloads."""
     wakes_ios = "content-available" in apns["aps"] | fcm["apns"]["payload"]["aps"]
-    has_place = {"conversation", "seq"} <= fcm["data"].keys()
+    has_message_ref = {"conversation", "seq"} <= fcm["data"].keys()
     claims = [
         ("kotlin/README.md", "does not call `onMessageReceived`", "notification" in fcm),
         ("kotlin/README.md", "only badge updates reach it", "notification" not in fcm_update),
-        ("kotlin/README.md", "`conversation` and `seq` as string extras", has_place),
-        ("dart/README.md", "`data` has `conversation` and `seq`", has_place),
+        ("kotlin/README.md", "`conversation` and `seq` as string extras", has_message_ref),
+        ("dart/README.md", "`data` has `conversation` and `seq`", has_message_ref),
         ("dart/README.md", "no `content-available`", not wakes_ios),
         ("js/platforms.md", "no `content-available`", not wakes_ios),
         ("swift/README.md", "UNNotificationServiceExtension", "mutable-content" in apns["aps"]),
@@ -75,7 +75,7 @@ def test_each_service_gets_notifications_and_badges(
     backend.send("hi", sender=ann, to=bob)
 
     for device in devices:
-        device.is_tried(3)
+        device.expect_attempts(3)
         # A notification of another conversation may overtake the second one.
         first, second, direct = sorted(device.alerts(), key=lambda it: it.alert["body"] == "hi")
         bodies = [it.alert["body"] for it in (first, second, direct)]
@@ -95,7 +95,7 @@ def test_each_service_gets_notifications_and_badges(
         "thread-id": lunch,
         "mutable-content": 1,
     }
-    assert all(it.payload == by_firebase_admin(android, it, 3) for it in android.accepted)
+    assert all(it.payload == firebase_admin_payload(android, it, 3) for it in android.accepted)
 
     backend.act(bob, "read", conversation=lunch, seq=sent.seq + 1)
     until("the badges fall", lambda: len(iphone.accepted) == len(android.accepted) == 4)
@@ -103,7 +103,7 @@ def test_each_service_gets_notifications_and_badges(
     update = android.accepted[3]
     assert (update.alert, update.fields["badge"]) == ({}, "1")
     assert update.fields["withdrawn"] == str(sent.seq + 1)
-    assert update.payload == by_firebase_admin(android, update, 1)
+    assert update.payload == firebase_admin_payload(android, update, 1)
     assert len(browser.attempts) == 3
     check_sdk_recipes(iphone.accepted[0].payload, android.accepted[0].payload, update.payload)
 
@@ -123,7 +123,7 @@ def test_previews_and_names_are_opt_in(senders: list[Sender], settings: Json, al
     for device in devices:
         device.write("confidential")
     for device in devices:
-        (notification,) = device.gets(alert["body"])
+        (notification,) = device.expect_alerts(alert["body"])
         assert notification.alert == alert
         assert "confidential" not in json.dumps(notification.payload)
 
@@ -152,7 +152,7 @@ def test_a_notification_does_not_outlive_its_message(senders: list[Sender]) -> N
         device.write("expired", ttl_ms=1_000)
         device.write("short-lived", ttl_ms=600_000)
     for device in devices:
-        assert 500 < device.gets("short-lived")[0].ttl_s <= 595
+        assert 500 < device.expect_alerts("short-lived")[0].ttl_s <= 595
 
 
 @pytest.mark.nightly
@@ -178,9 +178,9 @@ def test_who_is_not_notified(cluster: Cluster, apns: Apns) -> None:
                 app.next(0.2)
             except TimeoutError:
                 continue
-    away.gets("hi", "last")
+    away.expect_alerts("hi", "last")
     assert away.accepted[0].at - time.monotonic() + time.time() > sent.at_ms / 1000 + 4.9
-    apns.reaches(waiting=0)
+    apns.expect_status(waiting=0)
     assert [device.attempts for device in (online, *others)] == [[]] * 6
 
 
@@ -207,7 +207,7 @@ def test_webhooks_get_only_the_other_devices(cluster: Cluster, web: WebPush, fcm
         fcm.device(browser.user, "huawei")
         for text in ("一", "二"):
             browser.write(text)
-        browser.gets("一", "二")
+        browser.expect_alerts("一", "二")
         until("the webhook is called", lambda: gateway.devices.count("huawei") == 2)
         assert [it.id for it in cluster.admin.webhooks()] == ["gateway"]
         cluster.admin.remove_webhook("gateway")

@@ -27,28 +27,28 @@ def write_to_all(cluster: Cluster, devices: list[Device], *texts: str) -> str:
     return group
 
 
-def test_each_device_fails_alone(cluster: Cluster, senders: list[Sender]) -> None:
+def test_device_failures_are_isolated(cluster: Cluster, senders: list[Sender]) -> None:
     hanging, failing, dead, healthy = ([it.device() for it in senders] for _ in range(4))
     for device in hanging:
-        device.gate.is_shut = True
+        device.gate.is_closed = True
     for device in failing:
         device.script.append(Response(429, headers={"retry-after": "2"}))
     for device in dead:
-        device.answer = device.sender.dead
+        device.response = device.sender.dead
     write_to_all(cluster, [*hanging, *failing, *dead, *healthy], "一", "二")
 
     for device in healthy:
-        device.gets("一", "二")
+        device.expect_alerts("一", "二")
     for device in hanging:
-        device.is_tried()
+        device.expect_attempts()
         assert len(device.attempts) == 1, "the others have waited for its timeout"
-        device.gate.is_shut = False
+        device.gate.is_closed = False
     for device in [*hanging, *failing]:
-        device.gets("一", "二")
+        device.expect_alerts("一", "二")
     assert all(it.attempts[1].at - it.attempts[0].at >= 2 for it in failing)
     assert [(it.stored_token(), len(it.attempts)) for it in dead] == [(None, 1)] * 3
     for sender in senders:
-        sender.reaches(delivered=6, failed=2, removed=1, dropped=0, waiting=0)
+        sender.expect_status(delivered=6, failed=2, removed=1, dropped=0, waiting=0)
 
 
 class Http1WebPush(WebPush):
@@ -66,21 +66,21 @@ def test_more_hanging_devices_than_requests_at_a_time(cluster: Cluster) -> None:
             hanging = list(threads.map(web.device, users * 50, map(str, range(150))))
         for device in hanging:
             # At a byte a second the request never times out, so it keeps its concurrency slot.
-            device.answer = Response(201, bytes(3600), seconds=3600)
+            device.response = Response(201, bytes(3600), seconds=3600)
         healthy = web.device()
         write_to_all(cluster, hanging[:3], "一")
         healthy.write("二")
-        healthy.gets("二")
+        healthy.expect_alerts("二")
         for device in hanging:
-            device.is_tried()
-        web.reaches(delivered=1, waiting=150)
+            device.expect_attempts()
+        web.expect_status(delivered=1, waiting=150)
 
 
 @pytest.mark.nightly
-def test_pauses_between_attempts(cluster: Cluster, senders: list[Sender]) -> None:
+def test_backoff_between_attempts(cluster: Cluster, senders: list[Sender]) -> None:
     silent, failing, dated = ([it.device() for it in senders] for _ in range(3))
     for device in silent:
-        device.gate.is_shut = True
+        device.gate.is_closed = True
     for device in failing:
         device.script.extend([Response(500), Response(429), Response(502, b"<html>")])
     later_s = int(time.time()) + 20
@@ -89,18 +89,18 @@ def test_pauses_between_attempts(cluster: Cluster, senders: list[Sender]) -> Non
     write_to_all(cluster, [*silent, *failing, *dated], "一")
 
     for device in silent:
-        device.is_tried()
+        device.expect_attempts()
     for device in silent:
-        device.is_tried(2)
+        device.expect_attempts(2)
         assert device.attempts[1].at - device.attempts[0].at >= 10
     for device in failing:
         until("it is accepted", device.alerts, 150)
-        device.gets("一")
+        device.expect_alerts("一")
         pauses = [second.at - first.at for first, second in pairwise(device.attempts)]
         assert all(pause >= least for pause, least in zip(pauses, (1, 2, 4), strict=True))
         assert pauses[1] >= 60 or device.sender.kind != "fcm"
     for device in dated:
-        assert device.gets("一")[0].at - time.monotonic() + time.time() >= later_s - 0.1
+        assert device.expect_alerts("一")[0].at - time.monotonic() + time.time() >= later_s - 0.1
 
 
 @pytest.mark.nightly
@@ -109,15 +109,15 @@ def test_a_dead_token_that_was_replaced_meanwhile_stays(
 ) -> None:
     devices = [sender.device() for sender in senders]
     for device in devices:
-        device.gate.is_shut, device.answer = True, device.sender.dead
+        device.gate.is_closed, device.response = True, device.sender.dead
     write_to_all(cluster, devices, "一")
     renewed = []
     for old in devices:
-        old.is_tried()
+        old.expect_attempts()
         new = Device(old.sender, old.user, old.name)
         registration = {"token": old.sender.token(new), "service": old.sender.name}
         cluster.backend.request("PUT", f"/v1/users/{old.user}/devices/phone/push", registration)
-        old.gate.is_shut = False
+        old.gate.is_closed = False
         renewed.append(new)
     write_to_all(cluster, renewed, "二")
     for new in renewed:
@@ -129,7 +129,7 @@ def test_a_dead_token_that_was_replaced_meanwhile_stays(
 def test_only_a_dead_token_is_removed(
     cluster: Cluster, senders: list[Sender], web: WebPush, apns: Apns, fcm: Fcm
 ) -> None:
-    refusals = [
+    rejections = [
         (web, Response(400)),
         (web, Response(413)),
         (apns, Response.of(400, {"reason": "BadDeviceToken"})),
@@ -138,13 +138,13 @@ def test_only_a_dead_token_is_removed(
         (fcm, fcm_error(403, "PERMISSION_DENIED", "SENDER_ID_MISMATCH")),
         (fcm, fcm_error(404, "NOT_FOUND")),
     ]
-    devices, gone = [sender.device() for sender, _ in refusals], web.device()
-    for device, (_, answer) in zip(devices, refusals, strict=True):
-        device.script.append(answer)
-    gone.answer = Response(404)
+    devices, gone = [sender.device() for sender, _ in rejections], web.device()
+    for device, (_, response) in zip(devices, rejections, strict=True):
+        device.script.append(response)
+    gone.response = Response(404)
     write_to_all(cluster, [*devices, gone], "dropped", "next")
     for device in devices:
-        device.gets("next")
+        device.expect_alerts("next")
         assert device.stored_token() == device.sender.token(device)
     until("the token is removed", lambda: gone.stored_token() is None)
     assert [sender.status()["dropped"] for sender in senders] == [2, 2, 3]
@@ -157,23 +157,25 @@ def test_rejected_credentials_are_reported_and_remove_nothing(
     # Use several devices, since one failure could be a stale subscription.
     devices = [sender.device() for sender in senders * 2]
     for device in devices:
-        device.answer = device.sender.rejected
+        device.response = device.sender.rejected
     write_to_all(cluster, devices, "一")
     for device in devices:
         sender = device.sender
-        sender.reaches(credentials_rejected=True, waiting=2, removed=0, dropped=0)
+        sender.expect_status(credentials_rejected=True, waiting=2, removed=0, dropped=0)
         assert f"`{sender.name}` are rejected" in cluster.attempt("status").stderr
         assert cluster.metric("push_credentials_rejected", name=sender.name) == 1
         assert device.stored_token() == sender.token(device)
     for device in devices:
-        device.answer = None
+        device.response = None
     for device in devices:
-        device.gets("一")
-        device.sender.reaches(credentials_rejected=False)
+        device.expect_alerts("一")
+        device.sender.expect_status(credentials_rejected=False)
 
 
 @pytest.mark.nightly
-def test_what_waits_is_sent_with_corrected_credentials(web: WebPush, apns: Apns) -> None:
+def test_pending_notifications_are_sent_with_corrected_credentials(
+    web: WebPush, apns: Apns
+) -> None:
     web.key, apns.key = apns.key, web.key
     assert [web.set().status, apns.set().status] == [200, 200]
     web.key, apns.key = apns.key, web.key
@@ -182,10 +184,10 @@ def test_what_waits_is_sent_with_corrected_credentials(web: WebPush, apns: Apns)
     for device in devices:
         device.write("一")
     for sender in (web, apns):
-        sender.reaches(credentials_rejected=True)
+        sender.expect_status(credentials_rejected=True)
         assert sender.set().status == 200
     for device in devices:
-        device.gets("一")
+        device.expect_alerts("一")
 
 
 @pytest.mark.nightly
@@ -194,14 +196,14 @@ def test_expired_tokens_of_the_sender_are_renewed(apns: Apns, fcm: Fcm) -> None:
     iphone, android = apns.device(), fcm.device()
     for device in (iphone, android):
         device.write("一")
-    iphone.gets("一")
-    android.gets("一")
+    iphone.expect_alerts("一")
+    android.expect_alerts("一")
     iphone.script.append(Response.of(403, {"reason": "ExpiredProviderToken"}))
     fcm.access_tokens.clear()
     for device in (iphone, android):
         device.write("二")
     for device in (iphone, android):
-        first, second = device.gets("一", "二")
+        first, second = device.expect_alerts("一", "二")
         assert first.headers["authorization"] != second.headers["authorization"]
     assert (fcm.status()["failed"], len(fcm.access_tokens)) == (0, 1)
 
@@ -212,10 +214,10 @@ def test_the_message_is_read_again_before_a_retry(cluster: Cluster, web: WebPush
     backend, devices = cluster.backend, [web.device() for _ in range(4)]
     recalled, read, edited, expired = devices
     for device in devices:
-        device.gate.is_shut = True
+        device.gate.is_closed = True
     sent = [it.write("一", 12_000 if it is expired else None) for it in devices]
     for device in devices:
-        device.is_tried()
+        device.expect_attempts()
     backend.recall(sent[0].conversation, sent[0].seq)
     backend.act(read.user, "read", conversation=sent[1].conversation, seq=sent[1].seq)
     backend.edit_message(sent[2].conversation, sent[2].seq, body="edited")
@@ -223,47 +225,47 @@ def test_the_message_is_read_again_before_a_retry(cluster: Cluster, web: WebPush
         device.write("二")
     time.sleep(max(0, sent[3].at_ms / 1000 + 12 - time.time()))
     for device in devices:
-        device.gate.is_shut = False
-    edited.gets("edited", "二")
+        device.gate.is_closed = False
+    edited.expect_alerts("edited", "二")
     for device in (recalled, read, expired):
-        device.gets("二")
+        device.expect_alerts("二")
 
 
 @pytest.mark.nightly
 def test_a_failing_device_gets_only_the_newest_of_a_burst(cluster: Cluster, web: WebPush) -> None:
     assert web.set().status == 200
     device = web.device()
-    device.answer = FAILURE
+    device.response = FAILURE
     group = write_to_all(cluster, [device], "0")
-    device.is_tried()
+    device.expect_attempts()
     for number in range(1, 31):
         cluster.backend.send(str(number), sender="ann", conversation=group)
     until("the newest is tried", lambda: device.attempts[-1].alert["body"] == "30")
-    device.answer = None
-    web.reaches(waiting=0)
-    device.gets("30")
+    device.response = None
+    web.expect_status(waiting=0)
+    device.expect_alerts("30")
     assert cluster.metric("push_notifications_total", name=web.name, outcome="collapsed") == 30
 
 
 def test_a_killed_leader_loses_no_notification(cluster: Cluster, senders: list[Sender]) -> None:
     done, failing, hanging, due = ([it.device() for it in senders] for _ in range(4))
     for device in failing:
-        device.answer = FAILURE
+        device.response = FAILURE
     for device in hanging:
-        device.gate.is_shut = True
+        device.gate.is_closed = True
     write_to_all(cluster, [*done, *failing, *hanging], "一", "二")
     for device in done:
-        device.gets("一", "二")
+        device.expect_alerts("一", "二")
     for device in failing:
         # By the third attempt, the leader has committed its progress.
-        device.is_tried(3)
+        device.expect_attempts(3)
     write_to_all(cluster, due, "一", "二")
 
     cluster.kill(cluster.leader())
     for device in [*failing, *hanging]:
-        device.answer, device.gate.is_shut = None, False
+        device.response, device.gate.is_closed = None, False
     for device in [*failing, *hanging, *due, *done]:
-        device.gets("一", "二")
+        device.expect_alerts("一", "二")
 
 
 @pytest.mark.nightly
@@ -291,13 +293,13 @@ def test_a_message_kept_until_delivered_waits_for_its_notification(
 ) -> None:
     assert web.set().status == 200
     device = web.device()
-    device.answer = FAILURE
+    device.response = FAILURE
     group = write_to_all(cluster, [device])
     cluster.backend.set_retention(group, "until_delivered")
     cluster.backend.send("一", sender="ann", conversation=group)
-    device.is_tried(3)
-    device.answer = None
-    device.gets("一")
+    device.expect_attempts(3)
+    device.response = None
+    device.expect_alerts("一")
 
 
 @pytest.mark.nightly
@@ -309,7 +311,7 @@ def test_a_paused_sender_catches_up(cluster: Cluster, web: WebPush) -> None:
     time.sleep(GRACE_S + 2)
     assert web.connections == 0
     cluster.command("push", "resume", web.name)
-    device.gets("一")
+    device.expect_alerts("一")
 
 
 @pytest.mark.nightly
@@ -318,14 +320,14 @@ def test_a_restore_pauses_the_senders(
 ) -> None:
     devices = [sender.device() for sender in senders]
     for device in devices:
-        device.answer = FAILURE
+        device.response = FAILURE
     write_to_all(cluster, devices, "before")
     cluster.command("backup", tmp_path)
     for sender in senders:
         cluster.command("push", "remove", sender.name)
     with cluster.restored(tmp_path, *senders) as restored:
         for device in devices:
-            device.answer = None
+            device.response = None
         write_to_all(restored, devices, "after")
         # A node that has just started gives clients ten seconds to come back.
         time.sleep(12)
@@ -334,28 +336,28 @@ def test_a_restore_pauses_the_senders(
         for sender in senders:
             restored.command("push", "resume", sender.name)
         for device in devices:
-            device.gets("before", "after")
+            device.expect_alerts("before", "after")
 
 
 @pytest.mark.nightly
-def test_each_vendors_own_rules(cluster: Cluster, web: WebPush, apns: Apns) -> None:
+def test_vendor_specific_error_handling(cluster: Cluster, web: WebPush, apns: Apns) -> None:
     assert [web.set().status, apns.set().status] == [200, 200]
     edge, stale, back, down, late = (it.device() for it in (web, web, apns, apns, apns))
     edge.script.append(Response(406, headers={"retry-after": "3"}))
-    stale.answer = web.rejected
+    stale.response = web.rejected
     before_ms = int(time.time() - 3600) * 1000
     back.script.append(Response.of(410, {"reason": "Unregistered", "timestamp": before_ms}))
     down.script.append(Response.of(503, {"reason": "ServiceUnavailable"}))
-    late.answer = Response.of(403, {"reason": "ExpiredProviderToken"})
+    late.response = Response.of(403, {"reason": "ExpiredProviderToken"})
     for device in (edge, stale, back, down, late):
         device.write("一")
-    assert edge.gets("一")[0].at - edge.attempts[0].at >= 3
-    stale.is_tried(6)
+    assert edge.expect_alerts("一")[0].at - edge.attempts[0].at >= 3
+    stale.expect_attempts(6)
     assert f"`{web.name}`" not in cluster.warnings()
     assert (len(apns.authorizations), len(down.attempts)) == (2, 1)
     for device in (back, down):
         device.write("二")
-        device.gets("二")
+        device.expect_alerts("二")
 
 
 @pytest.mark.nightly
@@ -363,8 +365,8 @@ def test_a_warning_names_the_remedy(cluster: Cluster, apns: Apns, fcm: Fcm) -> N
     assert [apns.set().status, fcm.set().status] == [200, 200]
     sandboxed, (iphone, *androids) = ([it.device() for _ in range(4)] for it in (apns, fcm))
     for device in sandboxed:
-        device.answer = Response.of(400, {"reason": "BadDeviceToken"})
-    iphone.answer = fcm_error(401, "UNAUTHENTICATED", "THIRD_PARTY_AUTH_ERROR")
+        device.response = Response.of(400, {"reason": "BadDeviceToken"})
+    iphone.response = fcm_error(401, "UNAUTHENTICATED", "THIRD_PARTY_AUTH_ERROR")
     write_to_all(cluster, [*sandboxed, iphone, *androids], "一")
     words = "4 of 4 recent devices", "--sandbox", "1 of 4 recent devices", "APNs or Web Push key"
     until("both are reported", lambda: all(map(cluster.warnings().__contains__, words)))

@@ -28,7 +28,7 @@ def test_the_command_line(
         assert printed.strip() == (web.public_key if sender is web else "")
         phone = sender.device()
         tablet = sender.device(phone.user, "tablet")
-        tablet.answer = sender.dead
+        tablet.response = sender.dead
         tested = cluster.attempt("push", "test", sender.name, "--user", phone.user)
         accepted, refused = tested.stdout.splitlines()
         assert (tested.returncode != 0, accepted) == (True, "phone  accepted")
@@ -36,7 +36,7 @@ def test_the_command_line(
         assert tablet.stored_token() == sender.token(tablet)
         by_token = cluster.command("push", "test", sender.name, "--push-token", sender.token(phone))
         assert by_token == "accepted\n"
-        phone.gets(TEST, TEST)
+        phone.expect_alerts(TEST, TEST)
     status = cluster.command("push", "status")
     assert all(f"{it.name}  {it.kind}  running" in status for it in (web, apns, fcm))
     listed = json.loads(cluster.command("push", "status", "--json"))
@@ -57,7 +57,7 @@ def test_a_vapid_key_is_generated_and_kept(cluster: Cluster, web: WebPush) -> No
         assert cluster.http(node, "GET", f"{web.path}/key").json() == {"public_key": web.public_key}
     device = web.device()
     cluster.command("push", "test", web.name, "--user", device.user, "--device", device.name)
-    device.gets(TEST)
+    device.expect_alerts(TEST)
     scalar = encode(web.key.private_numbers().private_value.to_bytes(32, "big"))
     assert web.set(key=scalar).json()["public_key"] == imported
     cluster.command("push", "remove", web.name)
@@ -96,9 +96,9 @@ def test_bad_credentials_are_refused_by_name(
         (apns, "url", "", apns.url.replace("https", "ftp")),
     ]
     for sender, name, part, value in cases:
-        answer = sender.set(**{name: value})
-        assert answer.status in (400, 413), (sender.kind, name, answer)
-        assert f"`{name}{part}`" in answer.body.decode(), (sender.kind, answer)
+        response = sender.set(**{name: value})
+        assert response.status in (400, 413), (sender.kind, name, response)
+        assert f"`{name}{part}`" in response.body.decode(), (sender.kind, response)
     assert cluster.command("push", "status") == ""
 
 
@@ -112,7 +112,7 @@ def test_a_service_account_that_cannot_be_checked_is_stored(fcm: Fcm) -> None:
     device.write("一")
     until("an attempt fails", lambda: fcm.status()["failed"])
     fcm.outage = None
-    device.gets("一")
+    device.expect_alerts("一")
 
 
 @pytest.mark.nightly
@@ -134,7 +134,7 @@ def test_set_push_refuses_what_a_sender_cannot_use(
     device = Device(web, "mallory", "browser")
     good = json.loads(web.token(device))
 
-    def is_refused(sender: Sender, token: str, why: str) -> None:
+    def assert_rejected(sender: Sender, token: str, why: str) -> None:
         with pytest.raises(BadRequest, match=why):
             app.set_push(token, service=sender.name)
         path, registration = "/v1/users/mallory/devices/browser/push", {"service": sender.name}
@@ -150,17 +150,17 @@ def test_set_push_refuses_what_a_sender_cannot_use(
             f"https://{HOST}:{web.port}@{HOST}:{other.port}",
             f"https://{HOST}:{other.port}/{HOST}:{web.port}",
         ]:
-            is_refused(web, web.token(device, origin), "`endpoint`")
+            assert_rejected(web, web.token(device, origin), "`endpoint`")
         for name, value in [("p256dh", encode(b"\4" + bytes(64))), ("auth", encode(bytes(15)))]:
-            is_refused(web, json.dumps(good | {"keys": good["keys"] | {name: value}}), name)
-        is_refused(web, good["endpoint"], "PushSubscription")
-        is_refused(apns, "../not-hexadecimal", "hexadecimal")
+            assert_rejected(web, json.dumps(good | {"keys": good["keys"] | {name: value}}), name)
+        assert_rejected(web, good["endpoint"], "PushSubscription")
+        assert_rejected(apns, "../not-hexadecimal", "hexadecimal")
 
         assert web.set(allow_private=False).status == 200
         for host in (HOST, "0x7f.1", "2130706433"):
-            is_refused(web, web.token(device, f"https://{host}:{web.port}"), "private")
+            assert_rejected(web, web.token(device, f"https://{host}:{web.port}"), "private")
         assert web.set(hosts=None).status == 200
-        is_refused(web, web.token(device), "`hosts`")
+        assert_rejected(web, web.token(device), "`hosts`")
     assert (other.connections, web.connections, apns.connections) == (0, 0, 0)
     assert device.stored_token() is None
 
@@ -180,8 +180,8 @@ def test_endpoints_are_checked_again_before_each_request(cluster: Cluster, web: 
         moved.write("一")
         for text in ("302", "307", "一"):
             redirected.write(text)
-        redirected.gets("一")
-        web.reaches(dropped=3, waiting=0)
+        redirected.expect_alerts("一")
+        web.expect_status(dropped=3, waiting=0)
         assert other.connections == 0
 
 
@@ -193,7 +193,7 @@ def test_a_name_with_a_private_address_is_not_reached(cluster: Cluster, web: Web
     assert web.connections == 0
     assert web.set(hosts=hosts).status == 200
     cluster.command(*test)
-    device.gets(TEST)
+    device.expect_alerts(TEST)
 
 
 @pytest.mark.nightly
@@ -231,12 +231,15 @@ def test_requests_use_the_proxy_and_the_most_detailed_log_has_no_secret(
         for sender in (web, apns, fcm):
             device = sender.device()
             node.command("push", "test", sender.name, "--user", device.user)
-            device.gets(TEST)
-        follower, media_id = Follower(bridge), bridge.wechat.keep(PICTURES["png"], "image/png")
-        follower.deliver(follower.does("image", MediaId=media_id))
+            device.expect_alerts(TEST)
+        follower, media_id = (
+            Follower(bridge),
+            bridge.wechat.store_media(PICTURES["png"], "image/png"),
+        )
+        follower.deliver(follower.build_callback("image", MediaId=media_id))
         follower.phone.script.append(Response(500))
         follower.reply("一")
-        follower.sees("一")
+        follower.expect_replies("一")
         for mock in (web, apns, fcm, bridge.wechat):
             assert proxy.tunnels.count(mock.port) == mock.connections > 0
         until("a webhook on the local network is called directly", lambda: local.bodies)

@@ -19,12 +19,12 @@ from wechatpy.crypto.base import WeChatCipher
 from loopback import Authority, Json, Request, Response, Server
 from nodes import Cluster, unique
 from roost_im import Client
-from wechat import PICTURES, Bridge, Follower, sign, word, xml
+from wechat import PICTURES, Bridge, Follower, random_string, sign, xml
 
 JSON = "application/vnd.wechat+json"
 
 
-def at_all_nodes(follower: Follower, callback: Json) -> None:
+def deliver_to_all(follower: Follower, callback: Json) -> None:
     """Posts the same callback to all three nodes concurrently."""
     with ThreadPoolExecutor() as threads:
         list(threads.map(lambda node: follower.deliver(callback, node), range(3)))
@@ -35,11 +35,11 @@ def test_every_node_answers_the_check_of_the_url(cluster: Cluster, bridge: Bridg
         return cluster.http(node, "GET", f"{path}?{urlencode(query | {'echostr': '4711'})}")
 
     for node in cluster.nodes:
-        answer = check(node, bridge.wechat.query())
-        assert (answer.status, answer.body) == (200, b"4711")
+        response = check(node, bridge.wechat.query())
+        assert (response.status, response.body) == (200, b"4711")
     for query in [{}, bridge.wechat.query("wrong"), bridge.wechat.query(skew_s=-310)]:
-        answer = check(0, query)
-        assert (answer.status, b"4711" in answer.body) == (403, False)
+        response = check(0, query)
+        assert (response.status, b"4711" in response.body) == (403, False)
     assert check(0, bridge.wechat.query(), "/v1/wechat/unknown").status == 404
 
 
@@ -47,13 +47,13 @@ def test_a_text_is_stored_once_whichever_nodes_it_reaches(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
     texts = ["你好", "你好", " <b>&amp;]]>\n😀 ", "汉" * 600, '{"a": 1}']
-    callbacks = [follower.does("text", Content=text) for text in texts]
+    callbacks = [follower.build_callback("text", Content=text) for text in texts]
     for callback in callbacks:
-        at_all_nodes(follower, callback)
+        deliver_to_all(follower, callback)
     follower.deliver(callbacks[0], 2)
     # Another follower's message may have the same `MsgId`.
     other = Follower(bridge)
-    other.deliver(other.does("text", Content="我也是", MsgId=callbacks[0]["MsgId"]))
+    other.deliver(other.build_callback("text", Content="我也是", MsgId=callbacks[0]["MsgId"]))
 
     assert bridge.texts() == [*((follower.user, text) for text in texts), (other.user, "我也是")]
     assert (bridge.callbacks("stored"), bridge.callbacks("repeated")) == (6, 11)
@@ -62,18 +62,18 @@ def test_a_text_is_stored_once_whichever_nodes_it_reaches(
 
 
 @pytest.mark.nightly
-def test_a_retry_after_many_other_messages_is_known(bridge: Bridge, follower: Follower) -> None:
-    first = follower.says("0")
+def test_a_late_retry_is_deduplicated(bridge: Bridge, follower: Follower) -> None:
+    first = follower.send_text("0")
     for number in range(1, 40):
-        follower.says(str(number), number % 3)
-    at_all_nodes(follower, first)
+        follower.send_text(str(number), number % 3)
+    deliver_to_all(follower, first)
     assert [text for _, text in bridge.texts()] == [str(number) for number in range(40)]
 
 
 def test_bad_callbacks_are_refused(cluster: Cluster, bridge: Bridge, follower: Follower) -> None:
-    wechat, fields = bridge.wechat, follower.does("text", Content="你好")
-    good, seal = xml(fields), bridge.wechat.seal
-    query, body = seal(good)
+    wechat, fields = bridge.wechat, follower.build_callback("text", Content="你好")
+    good, encrypt = xml(fields), bridge.wechat.encrypt
+    query, body = encrypt(good)
 
     def signed(ciphertext: str) -> tuple[dict[str, str], bytes]:
         signature = sign(wechat.token, query["timestamp"], query["nonce"], ciphertext)
@@ -87,47 +87,47 @@ def test_bad_callbacks_are_refused(cluster: Cluster, bridge: Bridge, follower: F
         return signed(base64.b64encode(cipher.encrypt(plain)).decode())
 
     def without(name: str) -> tuple[dict[str, str], bytes]:
-        return seal(xml({key: value for key, value in fields.items() if key != name}))
+        return encrypt(xml({key: value for key, value in fields.items() if key != name}))
 
     dtd, length = '<!DOCTYPE xml [<!ENTITY a "b">]>', len(good.encode())
     cases = {
-        "another token": (403, seal(good, token="another")),
+        "another token": (403, encrypt(good, token="another")),
         "no signature": (403, ({}, body)),
         "wrong signature": (403, (query | {"signature": "0" * 40}, body)),
         "wrong msg_signature": (403, (query | {"msg_signature": "0" * 40}, body)),
-        "another callback's body": (403, (query, seal(good)[1])),
-        "another AppID": (403, seal(good, app_id="wx0000000000000000")),
-        "too old": (403, seal(good, skew_s=-301)),
-        "too new": (403, seal(good, skew_s=360)),
+        "another callback's body": (403, (query, encrypt(good)[1])),
+        "another AppID": (403, encrypt(good, app_id="wx0000000000000000")),
+        "too old": (403, encrypt(good, skew_s=-301)),
+        "too new": (403, encrypt(good, skew_s=360)),
         "not encrypted": (403, (wechat.query(), good.encode())),
         "over 64 KiB": (413, (query, body.ljust(64 * 1024 + 1))),
         "a DTD outside": (400, (query, dtd.encode() + body)),
-        "a DTD inside": (400, seal(dtd + good)),
+        "a DTD inside": (400, encrypt(dtd + good)),
         "empty": (400, (query, b"")),
         "malformed outside": (400, (query, body[:-3])),
-        "malformed inside": (400, seal(good[:-3])),
-        "malformed JSON": (400, seal(json.dumps(fields)[:-1])),
+        "malformed inside": (400, encrypt(good[:-3])),
+        "malformed JSON": (400, encrypt(json.dumps(fields)[:-1])),
         "not UTF-8": (400, (query, body.replace(b"<Nonce>", b"<Nonce>\xff"))),
         "not base64": (400, signed("***")),
         "not whole blocks": (400, signed(base64.b64encode(bytes(40)).decode())),
-        "another key": (400, seal(good, key=word(43))),
+        "another key": (400, encrypt(good, key=random_string(43))),
         "padding of 0": (400, encrypted(length, b"\0")),
         "padding of 33": (400, encrypted(length, b"\x21")),
         "length too large": (400, encrypted(2**32 - 1)),
         "length too small": (400, encrypted(length - 3)),
         "no sender": (400, without("FromUserName")),
         "no type": (400, without("MsgType")),
-        "not an OpenID": (400, seal(xml(fields | {"FromUserName": "a/b"}))),
+        "not an OpenID": (400, encrypt(xml(fields | {"FromUserName": "a/b"}))),
     }
     statuses = {
-        name: bridge.post(*request, node=place % 3).status
-        for place, (name, (_, request)) in enumerate(cases.items())
+        name: bridge.post(*request, node=index % 3).status
+        for index, (name, (_, request)) in enumerate(cases.items())
     }
     assert statuses == {name: status for name, (status, _) in cases.items()}
     assert bridge.inbox() == []
     assert cluster.call("GET", follower.path).status == 404
 
-    for request in [encrypted(length), seal(good, skew_s=-240), (query, body.ljust(64 * 1024))]:
+    for request in [encrypted(length), encrypt(good, skew_s=-240), (query, body.ljust(64 * 1024))]:
         assert bridge.post(*request).status == 200
     assert bridge.texts() == [(follower.user, "你好")]
 
@@ -135,31 +135,33 @@ def test_bad_callbacks_are_refused(cluster: Cluster, bridge: Bridge, follower: F
 @pytest.mark.nightly
 def test_plain_and_json_callbacks(bridge: Bridge, follower: Follower) -> None:
     wechat = bridge.wechat
-    query, body = wechat.seal(json.dumps(follower.does("text", Content="JSON")))
+    query, body = wechat.encrypt(json.dumps(follower.build_callback("text", Content="JSON")))
     ciphertext = body.split(b"CDATA[")[1].split(b"]")[0].decode()
     assert bridge.post(query, json.dumps({"Encrypt": ciphertext}).encode()).status == 200
 
     # In the compatible mode a callback has both forms. Only the encrypted one is signed.
-    fields = follower.does("text", Content="signed")
-    query, body = wechat.seal(xml(fields))
+    fields = follower.build_callback("text", Content="signed")
+    query, body = wechat.encrypt(xml(fields))
     both = xml(fields | {"Content": "altered"}).encode()[:-6] + body[5:]
     assert bridge.post(query, both).status == 200
 
     assert bridge.set(aes_key=None, allow_plain=True).status == 200
-    plain = xml(follower.does("text", Content="plain")).encode()
+    plain = xml(follower.build_callback("text", Content="plain")).encode()
     statuses = [bridge.post(wechat.query(token), plain, 1).status for token in ("wrong", "", "")]
     assert statuses == [403, 200, 200]
     assert [text for _, text in bridge.texts()] == ["JSON", "signed", "plain"]
 
 
 def test_other_messages_and_events_keep_their_fields(bridge: Bridge, follower: Follower) -> None:
-    click = follower.does("event", Event="CLICK", EventKey="menu")
+    click = follower.build_callback("event", Event="CLICK", EventKey="menu")
     scan = {"ScanType": "qrcode", "ScanResult": "1"}
     callbacks = [
-        follower.does("location", Location_X=23.134521, Location_Y=113.358803, Label="广州"),
-        follower.does("link", Title="标题", Url="https://shop.example/?a=1&b=2"),
-        follower.does("event", Event="subscribe", EventKey="qrscene_7"),
-        follower.does("event", Event="scancode_push", EventKey="6", ScanCodeInfo=scan),
+        follower.build_callback(
+            "location", Location_X=23.134521, Location_Y=113.358803, Label="广州"
+        ),
+        follower.build_callback("link", Title="标题", Url="https://shop.example/?a=1&b=2"),
+        follower.build_callback("event", Event="subscribe", EventKey="qrscene_7"),
+        follower.build_callback("event", Event="scancode_push", EventKey="6", ScanCodeInfo=scan),
         click,
         click | {"EventKey": "another in the same second"},
         click | {"OpenID": "one"},
@@ -167,7 +169,7 @@ def test_other_messages_and_events_keep_their_fields(bridge: Bridge, follower: F
         click | {"CreateTime": click["CreateTime"] + 1},
     ]
     for callback in callbacks:
-        at_all_nodes(follower, callback)
+        deliver_to_all(follower, callback)
     stored = [(it.content_type, it.silent, json.loads(it.body or "")) for it in bridge.inbox()]
     assert stored == [
         (JSON, "Event" in it, {name: v if v is scan else str(v) for name, v in it.items()})
@@ -182,9 +184,9 @@ def test_media_become_files(cluster: Cluster, bridge: Bridge, follower: Follower
         ("video", "video/mp4", os.urandom(50_000)),
     ]
     for kind, content_type, content in media:
-        media_id = bridge.wechat.keep(content, content_type)
-        at_all_nodes(follower, follower.does(kind, MediaId=media_id))
-    follower.deliver(follower.does("image", MediaId="expired"))
+        media_id = bridge.wechat.store_media(content, content_type)
+        deliver_to_all(follower, follower.build_callback(kind, MediaId=media_id))
+    follower.deliver(follower.build_callback("image", MediaId="expired"))
 
     until("the media follow", lambda: all(it.files for it in bridge.inbox()[:-1]))
     *fetched, missing = bridge.inbox()
@@ -200,10 +202,12 @@ def test_media_become_files(cluster: Cluster, bridge: Bridge, follower: Follower
 
 
 @pytest.mark.nightly
-def test_media_that_do_not_come_leave_the_message(bridge: Bridge, follower: Follower) -> None:
-    bridge.wechat.media_gate.is_shut = True
-    media_id = bridge.wechat.keep(PICTURES["png"], "image/png")
-    at_all_nodes(follower, follower.does("image", MediaId=media_id))
+def test_a_message_is_stored_while_its_media_download_hangs(
+    bridge: Bridge, follower: Follower
+) -> None:
+    bridge.wechat.media_gate.is_closed = True
+    media_id = bridge.wechat.store_media(PICTURES["png"], "image/png")
+    deliver_to_all(follower, follower.build_callback("image", MediaId=media_id))
     (message,) = bridge.inbox()
     assert (json.loads(message.body or "")["MediaId"], list(message.files)) == (media_id, [])
 
@@ -212,12 +216,15 @@ def test_media_follow_through_a_change_of_leader(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
     wechat, backend = bridge.wechat, cluster.backend
-    wechat.media_gate.is_shut = True
+    wechat.media_gate.is_closed = True
     for kind in ("png", "gif"):
-        at_all_nodes(
-            follower, follower.does("image", MediaId=wechat.keep(PICTURES[kind], f"image/{kind}"))
+        deliver_to_all(
+            follower,
+            follower.build_callback(
+                "image", MediaId=wechat.store_media(PICTURES[kind], f"image/{kind}")
+            ),
         )
-    follower.says("看到了吗")
+    follower.send_text("看到了吗")
     picture, recalled, text = bridge.inbox()
     assert (list(picture.files), text.body) == ([], "看到了吗")
     backend.recall(recalled.conversation, recalled.seq)
@@ -225,7 +232,7 @@ def test_media_follow_through_a_change_of_leader(
     token = backend.create_token(bridge.shop).token
     with Client(cluster.addresses, token=token, device="desk", timeout=60) as desk:
         assert not getattr(desk.next(60), "files", None)
-        wechat.media_gate.is_shut = False
+        wechat.media_gate.is_closed = False
         until("the device is told", lambda: "image.png" in repr(desk.next(60)))
     (file,) = (file for it in bridge.inbox() for file in it.files)
     assert b"".join(backend.stream(file, user=bridge.shop)) == PICTURES["png"]
@@ -236,22 +243,22 @@ def test_a_deleted_followers_media_is_not_fetched(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
     wechat, other = bridge.wechat, Follower(bridge)
-    wechat.media_gate.is_shut = True
-    follower.deliver(follower.does("image", MediaId="unwanted"))
+    wechat.media_gate.is_closed = True
+    follower.deliver(follower.build_callback("image", MediaId="unwanted"))
     cluster.backend.delete_user(follower.user)
     until("it has no name", lambda: bridge.inbox()[0].sender != follower.user)
-    other.deliver(other.does("image", MediaId="wanted"))
+    other.deliver(other.build_callback("image", MediaId="wanted"))
     cluster.kill(*cluster.nodes)
-    asked: list[str | None] = []
+    requested: list[str | None] = []
 
     async def busy(request: Request) -> Response:
-        asked.append(request.query.get("media_id"))
-        return Response(503) if asked[-1] else await wechat.handle(request)
+        requested.append(request.query.get("media_id"))
+        return Response(503) if requested[-1] else await wechat.handle(request)
 
     wechat.intercept = busy
     cluster.start()
-    until("the other one is retried", lambda: asked.count("wanted") > 1)
-    assert "unwanted" not in asked
+    until("the other one is retried", lambda: requested.count("wanted") > 1)
+    assert "unwanted" not in requested
 
 
 def test_the_filter_refuses_media_unless_it_was_removed_meanwhile(
@@ -268,8 +275,8 @@ def test_the_filter_refuses_media_unless_it_was_removed_meanwhile(
         return Response.of(200, {})
 
     def send(kind: str) -> None:
-        media_id = bridge.wechat.keep(PICTURES[kind], f"image/{kind}")
-        follower.deliver(follower.does("image", MediaId=media_id))
+        media_id = bridge.wechat.store_media(PICTURES[kind], f"image/{kind}")
+        follower.deliver(follower.build_callback("image", MediaId=media_id))
 
     with closing(Server()) as moderator:
         moderator.intercept = refuse_files
@@ -289,20 +296,23 @@ def test_the_filter_refuses_media_unless_it_was_removed_meanwhile(
 def test_a_wrong_key_is_reported_and_the_previous_one_works(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
-    document, leader = xml(follower.does("text", Content="lost")), cluster.leader()
-    assert bridge.post(*bridge.wechat.seal(document, token="stranger"), leader).status == 403
+    document, leader = xml(follower.build_callback("text", Content="lost")), cluster.leader()
+    assert bridge.post(*bridge.wechat.encrypt(document, token="stranger"), leader).status == 403
     assert bridge.status()["last_error"] is None
-    assert bridge.post(*bridge.wechat.seal(document, key=word(43)), leader - 1).status == 400
+    assert (
+        bridge.post(*bridge.wechat.encrypt(document, key=random_string(43)), leader - 1).status
+        == 400
+    )
     until("it is reported", lambda: f"`{bridge.name}` is failing" in cluster.warnings())
     status = cluster.command("wechat", "status").partition(f"{bridge.name}  ")[2].splitlines()
     assert status[0].endswith("  failing"), status
     assert "check the EncodingAESKey" in status[2], status
-    key = word(43)
+    key = random_string(43)
     assert [bridge.set(aes_key=key).status for _ in range(2)] == [200, 200]
     until("it is forgotten", lambda: f"`{bridge.name}`" not in cluster.warnings())
-    follower.says("old key")
+    follower.send_text("old key")
     bridge.wechat.aes_key = key
-    follower.says("new key")
+    follower.send_text("new key")
     assert len(bridge.texts()) == 2
 
 
@@ -311,8 +321,8 @@ class Filter(Server):
 
     async def handle(self, request: Request) -> Response:
         """Responds to a filter request."""
-        answers: dict[str, Json] = {"fine": {}, "rude": {"body": "****"}}
-        return Response.of(200, answers.get(json.loads(request.body)["body"], {"refuse": "no"}))
+        responses: dict[str, Json] = {"fine": {}, "rude": {"body": "****"}}
+        return Response.of(200, responses.get(json.loads(request.body)["body"], {"refuse": "no"}))
 
 
 @pytest.mark.nightly
@@ -324,7 +334,7 @@ def test_messages_pass_the_filter_and_events_do_not(
         cluster.admin.request("PUT", "/v1/filter", settings)
         try:
             for text in ("fine", "spam", "rude"):
-                at_all_nodes(follower, follower.does("text", Content=text))
+                deliver_to_all(follower, follower.build_callback("text", Content=text))
             follower.event("unsubscribe")
         finally:
             cluster.admin.request("DELETE", "/v1/filter")
@@ -340,7 +350,7 @@ def test_policies_and_rate_limits_do_not_apply(
     cluster.admin.request("PUT", "/v1/policies", {"direct": "back_end", "user_rate": 6})
     try:
         for number in range(12):
-            follower.says(str(number))
+            follower.send_text(str(number))
     finally:
         cluster.admin.request("PUT", "/v1/policies", {})
     assert len(bridge.texts()) == 12
@@ -351,28 +361,28 @@ def test_a_blocked_or_suspended_follower_is_not_stored(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
     backend = cluster.backend
-    follower.says("before")
+    follower.send_text("before")
     backend.act(bridge.shop, "set_relation", user=follower.user, blocked=True)
-    at_all_nodes(follower, follower.does("text", Content="blocked"))
+    deliver_to_all(follower, follower.build_callback("text", Content="blocked"))
     backend.act(bridge.shop, "set_relation", user=follower.user, blocked=False)
-    follower.says("between", 1)
+    follower.send_text("between", 1)
     backend.suspend(follower.user)
-    at_all_nodes(follower, follower.does("text", Content="suspended"))
+    deliver_to_all(follower, follower.build_callback("text", Content="suspended"))
     follower.reply("for later")
-    follower.reaches(waiting=1)
+    follower.expect_status(waiting=1)
     time.sleep(1)
     assert follower.phone.shown == []
     backend.suspend(follower.user, on=False)
-    follower.says("after", 2)
+    follower.send_text("after", 2)
     assert [text for _, text in bridge.texts()] == ["before", "between", "after"]
-    follower.sees("for later")
+    follower.expect_replies("for later")
 
 
-def is_left_to_a_retry(bridge: Bridge, callback: Json, node: int) -> None:
-    began = time.monotonic()
-    answer = bridge.post(*bridge.wechat.seal(xml(callback)), node)
-    assert answer.status >= 500 or answer.status == 429
-    assert time.monotonic() - began > 5, "WeChat does not retry after an answer"
+def assert_no_timely_response(bridge: Bridge, callback: Json, node: int) -> None:
+    started = time.monotonic()
+    response = bridge.post(*bridge.wechat.encrypt(xml(callback)), node)
+    assert response.status >= 500 or response.status == 429
+    assert time.monotonic() - started > 5, "WeChat does not retry after an answer"
     until("it is counted for the alert", lambda: bridge.callbacks("uncommitted") == 1)
 
 
@@ -381,13 +391,13 @@ def is_left_to_a_retry(bridge: Bridge, callback: Json, node: int) -> None:
 def test_without_a_majority_wechat_gets_no_answer_in_time(
     cluster: Cluster, bridge: Bridge, follower: Follower, survivor: str
 ) -> None:
-    at_all_nodes(follower, follower.does("text", Content="before"))
+    deliver_to_all(follower, follower.build_callback("text", Content="before"))
     node = (cluster.leader() + (survivor == "follower")) % 3
     cluster.kill(*(other for other in cluster.nodes if other != node))
-    callback = follower.does("text", Content="retried")
-    is_left_to_a_retry(bridge, callback, node)
+    callback = follower.build_callback("text", Content="retried")
+    assert_no_timely_response(bridge, callback, node)
     cluster.start()
-    at_all_nodes(follower, callback)
+    deliver_to_all(follower, callback)
     assert [text for _, text in bridge.texts()] == ["before", "retried"]
 
 
@@ -396,7 +406,7 @@ def test_on_a_full_disk_wechat_gets_no_answer_in_time(tmp_path: Path, authority:
     with closing(Cluster(tmp_path, authority, nodes=1)) as node, closing(Bridge(node)) as bridge:
         assert bridge.set().status == 200
         follower = Follower(bridge)
-        follower.says("before")
+        follower.send_text("before")
         node.settings = ["--min-free", "1000TB"]
         node.restart()
 
@@ -405,8 +415,8 @@ def test_on_a_full_disk_wechat_gets_no_answer_in_time(tmp_path: Path, authority:
             return b"overloaded" in node.call("POST", "/v1/conversations", group).body
 
         until("writes are refused", is_full)
-        callback = follower.does("text", Content="retried")
-        is_left_to_a_retry(bridge, callback, 0)
+        callback = follower.build_callback("text", Content="retried")
+        assert_no_timely_response(bridge, callback, 0)
         node.settings = []
         node.restart()
         until("writes are accepted", lambda: not is_full())

@@ -34,14 +34,14 @@ def test_a_bound_follower_is_one_of_a_users_devices(
 ) -> None:
     backend, alice = cluster.backend, unique("alice")
     backend.send("earlier", sender=bridge.shop, to=alice)
-    follower.spends_allowance()
+    follower.exhaust_allowance()
     follower.reply("waiting")
-    retried = follower.deliver(follower.does("event", Event="VIEW", EventKey="login"))
+    retried = follower.deliver(follower.build_callback("event", Event="VIEW", EventKey="login"))
     cluster.command("wechat", "bind", bridge.name, follower.openid, alice)
     follower.deliver(retried, 1)
-    follower.says("是我", 2)
+    follower.send_text("是我", 2)
     backend.send("for alice", sender=bridge.shop, to=alice)
-    follower.sees("for alice")
+    follower.expect_replies("for alice")
     assert [it.sender for it in bridge.inbox()] == [follower.user, follower.user, alice]
 
     with Client(cluster.addresses, token=backend.create_token(alice).token, device="app") as app:
@@ -55,9 +55,9 @@ def test_a_bound_follower_is_one_of_a_users_devices(
 
     cluster.command("wechat", "unbind", bridge.name, follower.openid)
     backend.send("not for WeChat", sender=bridge.shop, to=alice)
-    follower.says("又是我")
+    follower.send_text("又是我")
     follower.reply("for the follower")
-    follower.sees("for the follower")
+    follower.expect_replies("for the follower")
     assert bridge.texts()[-1] == (follower.user, "又是我")
     assert devices(cluster, alice) == {"app": "app"}
 
@@ -68,13 +68,13 @@ def test_a_follower_is_bound_before_it_writes_and_bound_again(
 ) -> None:
     first = bind(follower)
     cluster.backend.send("一", sender=bridge.shop, to=first)
-    follower.reaches(held="window_closed", waiting=1)
-    follower.says("你好")
-    follower.sees("一")
+    follower.expect_status(held="window_closed", waiting=1)
+    follower.send_text("你好")
+    follower.expect_replies("一")
     second = bind(follower)
     for user in (first, second):
         cluster.backend.send(f"for {user}", sender=bridge.shop, to=user)
-    follower.sees(f"for {second}")
+    follower.expect_replies(f"for {second}")
     assert devices(cluster, first) == {}
     assert cluster.call("PUT", follower.path, {"user": bridge.shop}).status == 400
 
@@ -85,59 +85,65 @@ def test_removing_the_device_ends_a_binding_and_a_sign_out_does_not(
 ) -> None:
     follower.event("subscribe")
     follower.reply("欢迎")
-    follower.sees("欢迎")
+    follower.expect_replies("欢迎")
     alice = bind(follower)
     cluster.backend.sign_out(alice)
-    follower.says("一")
+    follower.send_text("一")
     cluster.backend.send("still here", sender=bridge.shop, to=alice)
-    follower.sees("still here")
+    follower.expect_replies("still here")
     cluster.backend.remove_device(alice, follower.user)
     cluster.backend.send("not for WeChat", sender=bridge.shop, to=alice)
-    follower.says("二", 1)
+    follower.send_text("二", 1)
     follower.reply("for the follower")
-    follower.sees("for the follower")
+    follower.expect_replies("for the follower")
     assert bridge.texts() == [(alice, "一"), (follower.user, "二")]
 
 
 def test_unsubscribing_and_deletion(cluster: Cluster, bridge: Bridge, follower: Follower) -> None:
     subscribed = follower.event("subscribe")
-    follower.says("你好")
+    follower.send_text("你好")
     follower.reply("一")
-    follower.sees("一")
-    left = follower.event("unsubscribe")
+    follower.expect_replies("一")
+    unsubscribed = follower.event("unsubscribe")
     follower.deliver(subscribed, 1)
     assert (devices(cluster, follower.user), cluster.call("GET", follower.path).status) == ({}, 404)
-    told = bridge.inbox()[-1]
-    assert (told.sender, json.loads(told.body or "")["Event"]) == (follower.user, "unsubscribe")
+    notification = bridge.inbox()[-1]
+    assert (notification.sender, json.loads(notification.body or "")["Event"]) == (
+        follower.user,
+        "unsubscribe",
+    )
 
     follower.reply("for nobody")
     delete(cluster, follower.user)
-    follower.deliver(left, 2)
-    follower.says("ignored")
+    follower.deliver(unsubscribed, 2)
+    follower.send_text("ignored")
     assert cluster.call("GET", follower.path).status == 404
 
     follower.event("subscribe")
-    follower.says("回来了")
+    follower.send_text("回来了")
     follower.reply("二")
-    follower.sees("二")
+    follower.expect_replies("二")
     assert [it for it in bridge.texts() if it[1]] == [(follower.user, "回来了")]
     assert bridge.wechat.errors == []
 
 
 @pytest.mark.nightly
 def test_unsubscribing_ends_a_binding(cluster: Cluster, bridge: Bridge, follower: Follower) -> None:
-    follower.says("你好")
+    follower.send_text("你好")
     follower.reply("一")
-    follower.sees("一")
+    follower.expect_replies("一")
     alice = bind(follower)
     follower.event("unsubscribe")
-    told = bridge.inbox()[-1]
-    assert (told.sender, json.loads(told.body or "")["FromUserName"]) == (alice, follower.openid)
+    notification = bridge.inbox()[-1]
+    assert (notification.sender, json.loads(notification.body or "")["FromUserName"]) == (
+        alice,
+        follower.openid,
+    )
     assert devices(cluster, alice) == {}
     follower.event("subscribe")
-    follower.reaches(user=follower.user, bound=False)
+    follower.expect_status(user=follower.user, bound=False)
     follower.reply("二")
-    follower.sees("二")
+    follower.expect_replies("二")
 
 
 @pytest.mark.parametrize("state", ["suspended", "blocked"])
@@ -145,30 +151,30 @@ def test_the_unsubscription_of_a_follower_who_may_not_write_counts(
     cluster: Cluster, bridge: Bridge, follower: Follower, state: str
 ) -> None:
     alice = bind(follower)
-    follower.says("你好")
+    follower.send_text("你好")
     if state == "suspended":
         cluster.backend.suspend(alice)
     else:
         cluster.backend.act(bridge.shop, "set_relation", user=alice, blocked=True)
-    left = follower.event("unsubscribe")
+    unsubscribed = follower.event("unsubscribe")
     for node in cluster.nodes:
-        follower.deliver(left, node)
-    _, told = bridge.inbox(own=True)
-    assert told.sender == (alice if state == "suspended" else bridge.shop)
-    assert json.loads(told.body or "")["FromUserName"] == follower.openid
+        follower.deliver(unsubscribed, node)
+    _, notification = bridge.inbox(own=True)
+    assert notification.sender == (alice if state == "suspended" else bridge.shop)
+    assert json.loads(notification.body or "")["FromUserName"] == follower.openid
     assert devices(cluster, alice) == {}
     follower.event("subscribe")
-    follower.reaches(user=follower.user, bound=False)
+    follower.expect_status(user=follower.user, bound=False)
 
 
 @pytest.mark.nightly
 def test_a_late_unsubscription_does_not_undo_a_subscription(follower: Follower) -> None:
     follower.event("subscribe")
-    late = follower.does("event", Event="unsubscribe")
+    late = follower.build_callback("event", Event="unsubscribe")
     follower.event("subscribe")
     follower.deliver(late)
     follower.reply("一")
-    follower.sees("一")
+    follower.expect_replies("一")
 
 
 @pytest.mark.nightly
@@ -177,20 +183,20 @@ def test_a_deleted_users_follower_is_ignored_until_it_subscribes(
     cluster: Cluster, bridge: Bridge, follower: Follower, is_bound: bool
 ) -> None:
     user = bind(follower) if is_bound else follower.user
-    follower.says("你好")
+    follower.send_text("你好")
     delete(cluster, user)
-    follower.says("ignored", 1)
+    follower.send_text("ignored", 1)
     follower.event("CLICK", EventKey="menu")
     assert (cluster.call("GET", follower.path).status, bridge.callbacks("ignored")) == (404, 2)
     follower.event("subscribe")
-    follower.says("回来了", 2)
+    follower.send_text("回来了", 2)
     assert [it for it in bridge.texts() if it[1]] == [(follower.user, "回来了")]
-    follower.reaches(user=follower.user, bound=False, waiting=0)
+    follower.expect_status(user=follower.user, bound=False, waiting=0)
 
 
 @pytest.mark.nightly
 def test_an_export_has_the_followers_state(cluster: Cluster, follower: Follower) -> None:
-    follower.says("你好")
+    follower.send_text("你好")
     for user in (follower.user, None):
         lines = cluster.backend.export_user(user or bind(follower))
         (device,) = (line for line in lines if line["kind"] == "device")

@@ -18,9 +18,9 @@ def client_of(wechat: WeChat, authority: Authority, secret: str) -> Any:
     client.API_BASE_URL = f"{wechat.url}/cgi-bin/"
     client._http.trust_env, client._http.verify = False, str(authority.file)
     # wechatpy's own token method hard-codes WeChat's URL.
-    asked = {"grant_type": "client_credential", "appid": wechat.app_id, "secret": secret}
+    params = {"grant_type": "client_credential", "appid": wechat.app_id, "secret": secret}
     client.fetch_access_token = lambda: client._fetch_access_token(
-        f"{wechat.url}/cgi-bin/token", asked
+        f"{wechat.url}/cgi-bin/token", params
     )
     return client
 
@@ -38,7 +38,7 @@ def test_the_client_of_wechatpy_works_against_the_mock(authority: Authority) -> 
         assert error_of(client_of(wechat, authority, "wrong").fetch_access_token) == 40125
         assert [error_of(send, "nobody", "hi"), error_of(send, "ann", "hi")] == [40003, 45015]
 
-        wechat.notice({"FromUserName": "ann"})
+        wechat.record_action({"FromUserName": "ann"})
         assert [error_of(send, "ann", text) for text in ("", "汉" * 683)] == [44004, 45002]
         media_id = client.media.upload("image", ("a.png", picture))["media_id"]
         assert client.media.download(media_id).content == picture
@@ -50,11 +50,11 @@ def test_the_client_of_wechatpy_works_against_the_mock(authority: Authority) -> 
         assert error_of(send, "ann", "五") == 45047
         assert phone.shown == [picture, *"一二三四"]
 
-        wechat.notice({"FromUserName": "ann", "Event": "CLICK"})
+        wechat.record_action({"FromUserName": "ann", "Event": "CLICK"})
         for text in "123":
             send("ann", text)
         assert error_of(send, "ann", "4") == 45047
-        wechat.notice({"FromUserName": "ann", "Event": "unsubscribe"})
+        wechat.record_action({"FromUserName": "ann", "Event": "unsubscribe"})
         assert error_of(send, "ann", "5") == 43004
 
 

@@ -19,7 +19,7 @@ from nodes import Cluster
 from wechat import Bridge, Follower, xml
 
 #: Followers who write at the same time.
-AT_ONCE = 48
+CONCURRENCY = 48
 
 
 def read_corpus(path: Path | None) -> list[tuple[str, str]]:
@@ -46,43 +46,47 @@ class Playback:
         self.begun = self.unanswered = 0
         self._killing = asyncio.Lock()
         self._recovery: asyncio.Task[None]
-        self._connections, self._seconds, self._began = Connections(), seconds, time.monotonic()
+        self._connections, self._seconds, self._started = Connections(), seconds, time.monotonic()
 
     async def _callback(self, fields: Json) -> None:
         """Posts a callback to all nodes concurrently, and retries until one commits it."""
-        query, body = self.bridge.wechat.seal(xml(fields))
-        target, ends = f"{self.bridge.path}?{urlencode(query)}", time.monotonic() + DEADLINE_S
+        query, body = self.bridge.wechat.encrypt(xml(fields))
+        target, deadline = f"{self.bridge.path}?{urlencode(query)}", time.monotonic() + DEADLINE_S
         while True:
             posts = (self._connections.post(it, target, body, {}) for it in self.cluster.ports)
-            statuses = [answer.status for answer in await asyncio.gather(*posts)]
+            statuses = [response.status for response in await asyncio.gather(*posts)]
             self.unanswered += statuses.count(0)
             assert set(statuses) <= {0, 200}, f"after {statuses} WeChat would not retry"
             if 200 in statuses:
                 return
-            assert time.monotonic() < ends, "no node commits a callback"
+            assert time.monotonic() < deadline, "no node commits a callback"
             await asyncio.sleep(0.1)
 
     async def _as_backend(self, path: str, request: Json) -> Json:
         headers = {"authorization": f"Bearer {self.cluster.backend_token}"}
         headers["content-type"] = "application/json"
-        body, node, ends = json.dumps(request).encode(), self.begun, time.monotonic() + DEADLINE_S
+        body, node, deadline = (
+            json.dumps(request).encode(),
+            self.begun,
+            time.monotonic() + DEADLINE_S,
+        )
         while True:
             port = self.cluster.ports[(node := node + 1) % 3]
-            answer = await self._connections.post(port, path, body, headers)
-            if 200 <= answer.status < 300:
-                return answer.json()
-            assert answer.status in (0, 429, 503, 504), answer
-            assert time.monotonic() < ends, answer
+            response = await self._connections.post(port, path, body, headers)
+            if 200 <= response.status < 300:
+                return response.json()
+            assert response.status in (0, 429, 503, 504), response
+            assert time.monotonic() < deadline, response
             await asyncio.sleep(0.1)
 
     async def _converse(self, follower: Follower) -> None:
         shop = self.bridge.shop
         for number, text in enumerate(self.texts[follower]):
-            self.begun = place = self.begun + 1
-            await wait_until(self._began + self._seconds * place / self.total)
-            if place in self._kill_at:
+            self.begun = index = self.begun + 1
+            await wait_until(self._started + self._seconds * index / self.total)
+            if index in self._kill_at:
                 await self._kill_leader()
-            await self._callback(follower.does("text", Content=text))
+            await self._callback(follower.build_callback("text", Content=text))
             if number == 0:
                 direct = {"kind": "direct", "owner": shop, "members": [follower.user]}
                 made = await self._as_backend("/v1/conversations", direct)
@@ -105,7 +109,7 @@ class Playback:
 
     async def play(self, kills: int) -> None:
         """Replays the corpus, with evenly spaced kills."""
-        waiting, at_once = iter(self.texts), min(AT_ONCE, len(self.texts) // 2)
+        waiting, at_once = iter(self.texts), min(CONCURRENCY, len(self.texts) // 2)
         self._kill_at = {self.total * number // (kills + 1) for number in range(1, kills + 1)}
         self._recovery = asyncio.create_task(asyncio.sleep(0))
 
@@ -148,9 +152,9 @@ def test_each_message_is_stored_once_and_every_reply_arrives_in_order(
 ) -> None:
     option = pytestconfig.getoption
     playback = Playback(bridge, read_corpus(option("corpus")), option("seconds"))
-    first_term, began = cluster.admin.request("GET", "/v1/cluster")["term"], time.monotonic()
+    first_term, started = cluster.admin.request("GET", "/v1/cluster")["term"], time.monotonic()
     run(playback.play(option("kills")))
-    took_s = time.monotonic() - began
+    elapsed_s = time.monotonic() - started
     assert playback.unanswered > 0, "no kill met a callback"
 
     for follower, texts in playback.texts.items():
@@ -164,7 +168,7 @@ def test_each_message_is_stored_once_and_every_reply_arrives_in_order(
     assert max(repeated) <= elections, "only a reply that was under way may be sent again"
     assert bridge.wechat.errors == []
     print(
-        f"\n{playback.total} messages of {len(playback.texts)} followers in {took_s:.0f} s;"
+        f"\n{playback.total} messages of {len(playback.texts)} followers in {elapsed_s:.0f} s;"
         f" {option('kills')} leaders killed, {elections} elections;"
         f" each stored once; all replies in order, {sum(repeated)} sent twice"
     )

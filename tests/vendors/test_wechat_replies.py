@@ -15,7 +15,7 @@ from wechat import PICTURES, Bridge, Follower
 
 
 def test_replies_past_the_allowance_wait_and_are_joined(bridge: Bridge, follower: Follower) -> None:
-    follower.spends_allowance()
+    follower.exhaust_allowance()
     for text in ("六", "七", "八"):
         follower.reply(text)
     assert follower.state() == {
@@ -28,9 +28,9 @@ def test_replies_past_the_allowance_wait_and_are_joined(bridge: Bridge, follower
         "held": "allowance_spent",
         "waiting": 3,
     }
-    follower.says("还有吗", 1)
-    follower.sees("六\n七\n八")
-    follower.reaches(allowance=4, held=None, waiting=0)
+    follower.send_text("还有吗", 1)
+    follower.expect_replies("六\n七\n八")
+    follower.expect_status(allowance=4, held=None, waiting=0)
     assert follower.state()["window_ends_at_ms"] / 1000 == pytest.approx(
         time.time() + 48 * 3600, abs=120
     )
@@ -39,20 +39,20 @@ def test_replies_past_the_allowance_wait_and_are_joined(bridge: Bridge, follower
 
 
 def test_the_case_of_a_media_type_does_not_matter(bridge: Bridge, follower: Follower) -> None:
-    follower.says("你好")
+    follower.send_text("你好")
     backend = bridge.cluster.backend
     backend.send("一", sender=bridge.shop, to=follower.user, content_type="TEXT/PLAIN")
-    follower.sees("一")
+    follower.expect_replies("一")
 
 
 def test_a_long_text_is_split_and_each_piece_counts(bridge: Bridge, follower: Follower) -> None:
-    follower.says("讲个故事")
-    pieces = ["a" * 2048, "汉" * 682, "字" * 682, "😀" * 512, "文" * 682, "完" * 682, "了"]
-    follower.reply("".join(pieces))
-    follower.sees(*pieces[:5])
-    follower.reaches(held="allowance_spent", waiting=1)
-    follower.says("然后呢")
-    follower.sees(*pieces[5:])
+    follower.send_text("讲个故事")
+    chunks = ["a" * 2048, "汉" * 682, "字" * 682, "😀" * 512, "文" * 682, "完" * 682, "了"]
+    follower.reply("".join(chunks))
+    follower.expect_replies(*chunks[:5])
+    follower.expect_status(held="allowance_spent", waiting=1)
+    follower.send_text("然后呢")
+    follower.expect_replies(*chunks[5:])
     assert bridge.wechat.errors == []
 
 
@@ -62,17 +62,17 @@ def test_an_event_allows_three_replies_in_a_minute(bridge: Bridge, follower: Fol
         follower.event(name, EventKey="7")
         for text in "123":
             follower.reply(text)
-            follower.sees(text)
-        follower.reaches(held="allowance_spent")
+            follower.expect_replies(text)
+        follower.expect_status(held="allowance_spent")
     follower.event("VIEW", EventKey="https://shop.example/")
     assert follower.state()["allowance"] == 0
 
     follower.event("CLICK", EventKey="7")
     time.sleep(follower.state()["window_ends_at_ms"] / 1000 - time.time() + 0.1)
     follower.reply("late")
-    follower.reaches(held="window_closed", waiting=1)
-    follower.says("在吗")
-    follower.sees("late")
+    follower.expect_status(held="window_closed", waiting=1)
+    follower.send_text("在吗")
+    follower.expect_replies("late")
     assert bridge.wechat.errors == []
 
 
@@ -80,7 +80,7 @@ def test_an_event_allows_three_replies_in_a_minute(bridge: Bridge, follower: Fol
 def test_a_reply_before_the_first_message_waits_for_it(follower: Follower) -> None:
     follower.reply("欢迎")
     follower.event("subscribe")
-    follower.sees("欢迎")
+    follower.expect_replies("欢迎")
 
 
 @pytest.mark.nightly
@@ -93,16 +93,16 @@ def test_a_reply_before_the_first_message_waits_for_it(follower: Follower) -> No
         (43019, "unreachable"),
     ],
 )
-def test_what_wechat_refuses_waits_for_the_follower(
+def test_a_rejected_reply_is_held_until_the_follower_writes(
     bridge: Bridge, follower: Follower, code: int, held: str
 ) -> None:
-    follower.says("你好")
+    follower.send_text("你好")
     follower.phone.script.append(code)
     follower.reply("一")
-    follower.reaches(held=held, allowance=0, waiting=1)
+    follower.expect_status(held=held, allowance=0, waiting=1)
     follower.reply("二")
-    follower.says("在吗")
-    follower.sees("一\n二")
+    follower.send_text("在吗")
+    follower.expect_replies("一\n二")
     assert bridge.wechat.errors == [code]
 
 
@@ -110,7 +110,7 @@ def test_what_is_recalled_expired_or_hidden_while_it_waits_is_not_sent(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
     backend = cluster.backend
-    follower.spends_allowance()
+    follower.exhaust_allowance()
     hidden = follower.reply("hidden")
     backend.act(follower.user, "arrange", conversation=hidden.conversation, cleared_to=hidden.seq)
     expiring = backend.send("expired", sender=bridge.shop, to=follower.user, ttl_ms=300)
@@ -119,12 +119,12 @@ def test_what_is_recalled_expired_or_hidden_while_it_waits_is_not_sent(
     backend.recall(recalled.conversation, recalled.seq)
     backend.edit_message(edited.conversation, edited.seq, body="edited")
     time.sleep(max(0, expiring.at_ms / 1000 + 0.4 - time.time()))
-    follower.says("在吗")
-    follower.sees("kept\nedited")
+    follower.send_text("在吗")
+    follower.expect_replies("kept\nedited")
 
 
 @pytest.mark.nightly
-def test_what_is_sent_of_which_messages(
+def test_message_filtering_and_formatting(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
     backend, ann, user = cluster.backend, unique("ann"), follower.user
@@ -133,7 +133,7 @@ def test_what_is_sent_of_which_messages(
         backend.create_conversation([ann, user], name=name) for name in ("Lunch", "Quiet", "Left")
     )
     backend.act(user, "set_notifications", conversation=quiet, on=False)
-    follower.spends_allowance()
+    follower.exhaust_allowance()
     backend.send("own", sender=user, to=bridge.shop)
     backend.send("silent", sender=bridge.shop, to=user, silent=True)
     backend.send("off", sender=ann, conversation=quiet)
@@ -144,8 +144,8 @@ def test_what_is_sent_of_which_messages(
     backend.send("noodles?", sender=ann, conversation=lunch)
     backend.send("hi", sender=ann, to=user)
     follower.reply('a\x07b\\u4e00"')
-    follower.says("在吗")
-    follower.reads("[Lunch] Ann: noodles?", "Ann: hi", 'ab\\u4e00"')
+    follower.send_text("在吗")
+    follower.expect_lines("[Lunch] Ann: noodles?", "Ann: hi", 'ab\\u4e00"')
     assert bridge.wechat.errors == []
 
 
@@ -158,24 +158,24 @@ def test_a_streamed_reply_is_sent_when_it_ends(
         sent = cluster.backend.act(bridge.shop, "send", **start)
         return sent["conversation"], sent["seq"]
 
-    follower.says("你好")
+    follower.send_text("你好")
     message = begin()
     cluster.backend.edit_message(*message, data={"step": "1"})
     time.sleep(0.5)
     cluster.backend.edit_message(*message, body="让我想想")
-    follower.sees("让我想想")
+    follower.expect_replies("让我想想")
     cluster.backend.edit_message(*message, body="an edit is not sent")
     follower.reply("一")
-    follower.sees("一")
-    follower.reaches(waiting=0)
+    follower.expect_replies("一")
+    follower.expect_status(waiting=0)
 
-    follower.spends_allowance()
+    follower.exhaust_allowance()
     message = begin()
     cluster.backend.edit_message(*message, body="让我再想想")
     cluster.backend.edit_message(*message, body="想好了")
     follower.reply("二")
-    follower.says("在吗")
-    follower.sees("想好了\n二")
+    follower.send_text("在吗")
+    follower.expect_replies("想好了\n二")
 
 
 def test_pictures_are_uploaded_and_other_files_named(
@@ -188,33 +188,33 @@ def test_pictures_are_uploaded_and_other_files_named(
         cluster.backend.send(text, sender=bridge.shop, to=follower.user, files=uploads)
 
     pictures = [(f"图.{kind}", start + os.urandom(40_000)) for kind, start in PICTURES.items()]
-    follower.says("有图吗")
+    follower.send_text("有图吗")
     send("看", *pictures, ("价格.pdf", b"%PDF-1.7"))
-    follower.sees("看\n[价格.pdf]", *(data for _, data in pictures))
+    follower.expect_replies("看\n[价格.pdf]", *(data for _, data in pictures))
     assert bridge.wechat.errors == []
     send(None, ("broken.png", b"not a picture"))
-    follower.sees("[broken.png]")
+    follower.expect_replies("[broken.png]")
 
 
 @pytest.mark.nightly
 def test_a_picture_has_at_most_ten_mebibytes(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
-    follower.says("有图吗")
+    follower.send_text("有图吗")
     largest = PICTURES["png"].ljust(10 << 20, b".")
     for data in (largest, largest + b"."):
         file = cluster.backend.upload(data, name="large.png", user=bridge.shop)
         cluster.backend.send(sender=bridge.shop, to=follower.user, files=[file])
-    follower.sees(largest, "[large.png]")
+    follower.expect_replies(largest, "[large.png]")
 
 
 @pytest.mark.nightly
-def test_a_refused_text_takes_no_other_with_it(bridge: Bridge, follower: Follower) -> None:
-    follower.spends_allowance()
+def test_a_rejected_text_does_not_drop_other_replies(bridge: Bridge, follower: Follower) -> None:
+    follower.exhaust_allowance()
     for text in ("一", "<risky>", "二", "三"):
         follower.reply(text)
-    follower.says("在吗")
-    follower.reads("一", "二", "三")
+    follower.send_text("在吗")
+    follower.expect_lines("一", "二", "三")
     status = bridge.status()
     assert (status["dropped"], "87014" in status["last_error"]) == (1, True)
 
@@ -225,22 +225,25 @@ def test_failures_are_retried_and_delay_no_other_follower(
 ) -> None:
     hanging, other = Follower(bridge), Follower(bridge)
     follower.phone.script.extend([-1, Response(502, b"<html>")])
-    hanging.phone.gate.is_shut = True
+    hanging.phone.gate.is_closed = True
     for it in (hanging, follower, other):
-        it.says("你好")
+        it.send_text("你好")
         it.reply("一")
-    hanging.sees("一")
-    other.sees("一")
+    hanging.expect_replies("一")
+    other.expect_replies("一")
     assert hanging.state()["waiting"] == 1
-    hanging.phone.gate.is_shut = False
+    hanging.phone.gate.is_closed = False
     follower.reply("二")
-    follower.reads("一", "二")
+    follower.expect_lines("一", "二")
 
-    asked = bridge.wechat.token_requests
+    requests_before = bridge.wechat.token_requests
     bridge.wechat.expire_token()
     other.reply("二")
-    other.sees("二")
-    assert (bridge.wechat.errors, bridge.wechat.token_requests) == ([-1, 42001], asked + 1)
+    other.expect_replies("二")
+    assert (bridge.wechat.errors, bridge.wechat.token_requests) == (
+        [-1, 42001],
+        requests_before + 1,
+    )
 
 
 @pytest.mark.nightly
@@ -249,48 +252,48 @@ def test_a_rejected_account_is_reported_and_loses_nothing(
     cluster: Cluster, bridge: Bridge, follower: Follower, code: int
 ) -> None:
     bridge.wechat.failure = code
-    follower.says("你好")
+    follower.send_text("你好")
     follower.reply("一")
     until("it is rejected", lambda: bridge.status()["credentials_rejected"])
     assert str(code) in cluster.command("wechat", "status")
     assert f"`{bridge.name}` are rejected" in cluster.attempt("status").stderr
     assert cluster.metric("wechat_credentials_rejected", name=bridge.name) == 1
     bridge.wechat.failure = 0
-    follower.sees("一")
+    follower.expect_replies("一")
     until("it is accepted", lambda: not bridge.status()["credentials_rejected"])
 
 
 @pytest.mark.nightly
-def test_a_new_leader_repeats_only_the_reply_that_was_under_way(
+def test_a_new_leader_resends_only_the_in_flight_reply(
     cluster: Cluster, follower: Follower
 ) -> None:
-    follower.says("你好")
+    follower.send_text("你好")
     follower.reply("一")
-    follower.sees("一")
-    follower.phone.gate.is_shut = True
+    follower.expect_replies("一")
+    follower.phone.gate.is_closed = True
     follower.reply("二")
-    follower.sees("二")
+    follower.expect_replies("二")
     cluster.kill(cluster.leader())
-    follower.phone.gate.is_shut = False
+    follower.phone.gate.is_closed = False
     follower.reply("三")
-    follower.reads("二", "三")
+    follower.expect_lines("二", "三")
 
 
 @pytest.mark.nightly
-def test_a_restart_keeps_windows_and_what_waits(
+def test_a_restart_keeps_windows_and_held_replies(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
     other = Follower(bridge)
-    callback = other.says("你好")
-    follower.spends_allowance()
+    callback = other.send_text("你好")
+    follower.exhaust_allowance()
     follower.reply("六")
     cluster.restart()
     other.deliver(callback)
     other.reply("一")
-    other.sees("一")
-    follower.reaches(held="allowance_spent", waiting=1)
-    follower.says("在吗")
-    follower.sees("六")
+    other.expect_replies("一")
+    follower.expect_status(held="allowance_spent", waiting=1)
+    follower.send_text("在吗")
+    follower.expect_replies("六")
     assert (len(bridge.texts()), bridge.wechat.errors) == (3, [])
 
 
@@ -298,20 +301,20 @@ def test_a_restart_keeps_windows_and_what_waits(
 def test_a_restore_pauses_the_replies(
     cluster: Cluster, bridge: Bridge, follower: Follower, tmp_path: Path
 ) -> None:
-    follower.spends_allowance()
+    follower.exhaust_allowance()
     follower.reply("六")
-    callback = Follower(bridge).says("你好")
+    callback = Follower(bridge).send_text("你好")
     cluster.command("backup", tmp_path)
     cluster.command("wechat", "remove", bridge.name)
     with cluster.restored(tmp_path, bridge):
         assert "paused" in bridge.cluster.command("wechat", "status")
         follower.deliver(callback)
-        follower.says("在吗")
+        follower.send_text("在吗")
         assert [text for _, text in bridge.texts()] == ["你好", "你好", "在吗"]
         time.sleep(1.5)
         assert (follower.phone.shown, follower.state()["waiting"]) == ([], 1)
         bridge.cluster.command("wechat", "resume", bridge.name)
-        follower.sees("六")
+        follower.expect_replies("六")
 
 
 def test_only_the_accounts_user_writes_markup(
@@ -320,12 +323,12 @@ def test_only_the_accounts_user_writes_markup(
     backend, ann, link = cluster.backend, unique("ann"), '<a href="x">'
     backend.act(ann, "set_profile", name=link)
     group = backend.create_conversation([ann, follower.user], name=link)
-    follower.says("你好")
+    follower.send_text("你好")
     file = backend.upload(b"1", name=link, user=ann)
     backend.send(link, sender=ann, conversation=group, files=[file])
-    follower.sees(f"[{link}] {link}: {link}\n[{link}]".replace("<", "＜"))
+    follower.expect_replies(f"[{link}] {link}: {link}\n[{link}]".replace("<", "＜"))
     follower.reply(link)
-    follower.sees(link)
+    follower.expect_replies(link)
     assert bridge.wechat.errors == []
 
 
@@ -333,15 +336,15 @@ def test_only_the_accounts_user_writes_markup(
 def test_an_unknown_error_holds_a_reply_once_and_then_drops_it(
     bridge: Bridge, follower: Follower
 ) -> None:
-    follower.says("你好")
+    follower.send_text("你好")
     follower.phone.script.extend([99999] * 12)
     follower.reply("一")
-    follower.reaches(held="unreachable", waiting=1)
+    follower.expect_status(held="unreachable", waiting=1)
     assert len(bridge.wechat.errors) == 6
-    follower.says("在吗")
-    follower.reaches(held=None, waiting=0)
+    follower.send_text("在吗")
+    follower.expect_status(held=None, waiting=0)
     follower.reply("二")
-    follower.sees("二")
+    follower.expect_replies("二")
 
 
 @pytest.mark.nightly
@@ -352,8 +355,8 @@ def test_a_picture_that_cannot_be_uploaded_is_named(
         return Response(502) if "upload" in request.path else await bridge.wechat.handle(request)
 
     bridge.wechat.intercept = refuse
-    follower.says("有图吗")
+    follower.send_text("有图吗")
     file = cluster.backend.upload(PICTURES["png"], name="a.png", user=bridge.shop)
     cluster.backend.send(sender=bridge.shop, to=follower.user, files=[file])
     follower.reply("一")
-    follower.sees("[a.png]", "一")
+    follower.expect_replies("[a.png]", "一")

@@ -31,7 +31,7 @@ PICTURES = {"png": b"\x89PNG\r\n\x1a\n", "jpg": b"\xff\xd8\xff\xe0", "gif": b"GI
 _message_ids = itertools.count(24_000_000_000_000_000)
 
 
-def word(length: int) -> str:
+def random_string(length: int) -> str:
     """Random letters and digits, as WeChat's console makes them."""
     return "".join(secrets.choice(string.ascii_letters + string.digits) for _ in range(length))
 
@@ -74,11 +74,11 @@ class Phone:
         """Counts a reply; returns the error code if none is allowed."""
         if not self.is_subscribed:
             return int(Code.REQUIRE_SUBSCRIBE)
-        current = sorted(it for it, (_, ends) in self.windows.items() if time.time() < ends)
-        for occasion in current:
-            left, ends = self.windows[occasion]
-            if left:
-                self.windows[occasion] = left - 1, ends
+        current = sorted(it for it, (_, deadline) in self.windows.items() if time.time() < deadline)
+        for trigger in current:
+            remaining, deadline = self.windows[trigger]
+            if remaining:
+                self.windows[trigger] = remaining - 1, deadline
                 return 0
         return int(Code.OUT_OF_RESPONSE_COUNT_LIMIT if current else Code.OUT_OF_RESPONSE_TIME_LIMIT)
 
@@ -89,7 +89,7 @@ class WeChat(Server):
     def __init__(self, authority: Authority) -> None:
         super().__init__(authority.context("http/1.1"))
         self.app_id, self.secret = f"wx{secrets.token_hex(8)}", secret(secrets.token_hex(16))
-        self.token, self.aes_key = secret(word(24)), secret(word(43))
+        self.token, self.aes_key = secret(random_string(24)), secret(random_string(43))
         self.phones: defaultdict[str, Phone] = defaultdict(Phone)
         self.media: dict[str, Response] = {}
         self.media_gate = Gate()
@@ -98,20 +98,20 @@ class WeChat(Server):
         #: Every error code that it has answered with.
         self.errors: list[int] = []
         self.token_requests = 0
-        self._access_tokens = [secret(word(96))]
+        self._access_tokens = [secret(random_string(96))]
 
     def expire_token(self) -> None:
         """Expires the current access token early."""
-        self._access_tokens.append(secret(word(96)))
+        self._access_tokens.append(secret(random_string(96)))
 
-    def notice(self, fields: Json) -> None:
+    def record_action(self, fields: Json) -> None:
         """Updates the mock's state for a follower's action, before its callback is sent."""
         phone, event = self.phones[fields["FromUserName"]], fields.get("Event")
         if event in ("subscribe", "unsubscribe"):
             phone.is_subscribed = event == "subscribe"
         if event is None or event in OPENING_EVENTS:
-            replies, seconds = occasion = EVENT if event else MESSAGE
-            phone.windows[occasion] = replies, time.time() + seconds
+            replies, seconds = trigger = EVENT if event else MESSAGE
+            phone.windows[trigger] = replies, time.time() + seconds
 
     def query(self, token: str = "", skew_s: int = 0) -> dict[str, str]:
         """The parameters of every request to the bridge."""
@@ -119,7 +119,7 @@ class WeChat(Server):
         signature = sign(token or self.token, timestamp, nonce)
         return {"signature": signature, "timestamp": timestamp, "nonce": nonce}
 
-    def seal(
+    def encrypt(
         self, document: str, *, token: str = "", key: str = "", app_id: str = "", skew_s: int = 0
     ) -> tuple[dict[str, str], bytes]:
         """A callback's query and body in encrypted mode. Arguments override the valid values."""
@@ -158,13 +158,13 @@ class WeChat(Server):
 
     def _grant(self, request: Request) -> Response:
         is_stable = request.path.endswith("stable_token")
-        asked = json.loads(request.body) if is_stable else request.query
-        assert asked["grant_type"] == "client_credential"
-        assert not asked.get("force_refresh"), "this would end the tokens of other nodes"
+        params = json.loads(request.body) if is_stable else request.query
+        assert params["grant_type"] == "client_credential"
+        assert not params.get("force_refresh"), "this would end the tokens of other nodes"
         self.token_requests += 1
-        if asked["appid"] != self.app_id:
+        if params["appid"] != self.app_id:
             return self._error(Code.INVALID_APP_ID, request)
-        if asked["secret"] != self.secret:
+        if params["secret"] != self.secret:
             return self._error(Code.INVALID_APP_SECRET, request)
         if not is_stable:
             self.expire_token()
@@ -185,15 +185,15 @@ class WeChat(Server):
             content, code = (media.body, 0) if media else (b"", Code.INVALID_MEDIA_ID)
         else:
             content = message["text"]["content"]
-            code = self._judge(message["text"]["content"])
+            code = self._validate_text(message["text"]["content"])
         if code := code or phone.spend():
             return self._error(code, request)
         phone.shown.append(content)
-        await phone.gate.passed()
+        await phone.gate.wait_open()
         return Response.of(200, {"errcode": 0, "errmsg": "ok"})
 
     @staticmethod
-    def _judge(text: str) -> int:
+    def _validate_text(text: str) -> int:
         if len(text.encode()) > MAX_TEXT_BYTES:
             return int(Code.OUT_OF_CONTENT_SIZE_LIMIT)
         return int(Code.RISKY_CONTENT if "<risky>" in text else 0 if text else Code.EMPTY_CONTENT)
@@ -208,16 +208,18 @@ class WeChat(Server):
         start = PICTURES.get(str(part.get_filename()).rpartition(".")[2])
         if not (start and content.startswith(start)):
             return self._error(Code.INVALID_FILE_TYPE, request)
-        return Response.of(200, {"type": "image", "media_id": self.keep(content, "image/png")})
+        return Response.of(
+            200, {"type": "image", "media_id": self.store_media(content, "image/png")}
+        )
 
     async def _download(self, request: Request) -> Response:
-        await self.media_gate.passed()
+        await self.media_gate.wait_open()
         media = self.media.get(request.query["media_id"])
         return media or self._error(Code.INVALID_MEDIA_ID, request)
 
-    def keep(self, content: bytes, content_type: str) -> str:
+    def store_media(self, content: bytes, content_type: str) -> str:
         """Stores temporary media, and returns its ID. A video is at an address of its own."""
-        media_id, media = word(64), Response(200, content, {"content-type": content_type})
+        media_id, media = random_string(64), Response(200, content, {"content-type": content_type})
         if content_type.startswith("video/"):
             self.media[f"/videos/{media_id}"] = media
             media = Response.of(200, {"video_url": f"{self.url}/videos/{media_id}"})
@@ -281,13 +283,13 @@ class Follower:
     """Somebody who follows an official account."""
 
     def __init__(self, bridge: Bridge) -> None:
-        self.bridge, self.openid = bridge, f"o6_{word(20)}-{word(4)}"
+        self.bridge, self.openid = bridge, f"o6_{random_string(20)}-{random_string(4)}"
         self.user = f"wx-{bridge.name}-{self.openid}"
         self.path = f"{bridge.path}/followers/{self.openid}"
         self.phone = bridge.wechat.phones[self.openid]
         self._last_event_s = 0
 
-    def does(self, kind: str, **fields: object) -> Json:
+    def build_callback(self, kind: str, **fields: object) -> Json:
         """Builds a callback's fields without sending it."""
         at_s = int(time.time())
         if kind == "event":
@@ -297,36 +299,36 @@ class Follower:
             fields = {"MsgId": next(_message_ids), **fields}
         common = {"ToUserName": "gh_97417a04a28d", "FromUserName": self.openid, "MsgType": kind}
         callback = {**common, "CreateTime": max(at_s, self._last_event_s), **fields}
-        self.bridge.wechat.notice(callback)
+        self.bridge.wechat.record_action(callback)
         return callback
 
     def deliver(self, callback: Json, node: int = 0) -> Json:
         """Makes a callback, with a new nonce and ciphertext. It must be accepted."""
-        query, body = self.bridge.wechat.seal(xml(callback))
-        answer = self.bridge.post(query | {"openid": self.openid}, body, node)
-        assert (answer.status, answer.body) == (200, b"")
+        query, body = self.bridge.wechat.encrypt(xml(callback))
+        response = self.bridge.post(query | {"openid": self.openid}, body, node)
+        assert (response.status, response.body) == (200, b"")
         return callback
 
-    def says(self, text: str, node: int = 0) -> Json:
+    def send_text(self, text: str, node: int = 0) -> Json:
         """Sends a text message to the official account."""
-        return self.deliver(self.does("text", Content=text), node)
+        return self.deliver(self.build_callback("text", Content=text), node)
 
     def event(self, name: str, **fields: object) -> Json:
         """Sends an event callback, such as a subscription or a click."""
-        return self.deliver(self.does("event", Event=name, **fields))
+        return self.deliver(self.build_callback("event", Event=name, **fields))
 
     def reply(self, text: str) -> Sent:
         """Sends a message from the account's user to the follower's user."""
         return self.bridge.cluster.backend.send(text, sender=self.bridge.shop, to=self.user)
 
-    def sees(self, *expected: str | bytes) -> None:
+    def expect_replies(self, *expected: str | bytes) -> None:
         """Waits until the phone shows exactly these replies, and forgets them."""
         shown = self.phone.shown
         until(f"the follower sees {expected!r:.300}", lambda: len(shown) >= len(expected))
         assert shown == list(expected), f"it sees {shown!r:.300}"
         shown.clear()
 
-    def reads(self, *expected: str) -> None:
+    def expect_lines(self, *expected: str) -> None:
         """Waits until the phone shows exactly these lines, however replies were merged."""
 
         def lines() -> list[str]:
@@ -340,14 +342,14 @@ class Follower:
         """The follower's state in the HTTP API."""
         return dict(self.bridge.cluster.backend.request("GET", self.path))
 
-    def reaches(self, **expected: object) -> None:
+    def expect_status(self, **expected: object) -> None:
         """Waits until the state has these values."""
         until(f"the follower has {expected}", lambda: expected.items() <= self.state().items())
 
-    def spends_allowance(self) -> None:
+    def exhaust_allowance(self) -> None:
         """Sends a message and receives five replies, so that further replies are held."""
-        self.says("你好")
+        self.send_text("你好")
         for number in "一二三四五":
             self.reply(number)
-            self.sees(number)
-        self.reaches(allowance=0, held="allowance_spent", waiting=0)
+            self.expect_replies(number)
+        self.expect_status(allowance=0, held="allowance_spent", waiting=0)

@@ -17,13 +17,13 @@ DIRECT_EVERY = 700
 IN_FLIGHT = 250
 
 
-def ask(socket: ClientConnection, operation: str, requests: Sequence[object]) -> None:
+def call(socket: ClientConnection, operation: str, requests: Sequence[object]) -> None:
     """Sends requests at once, and waits for all answers. They take effect in this order."""
     for number, fields in enumerate(requests, start=1):
         socket.send(json.dumps({"id": number, operation: fields}))
     for _ in requests:
-        answer = json.loads(socket.recv(timeout=60))
-        assert "ok" in answer, answer
+        response = json.loads(socket.recv(timeout=60))
+        assert "ok" in response, response
 
 
 def message(channel: str, number: int) -> dict[str, str]:
@@ -37,14 +37,14 @@ def main() -> None:
     address, token, channel, count = sys.argv[1:]
     with connect(f"ws://{address}/v1/ws", proxy=None) as socket:
         device = {"id": "filler", "kind": "app"}
-        ask(socket, "connect", [{"token": token, "device": device, "window": 0}])
+        call(socket, "connect", [{"token": token, "device": device, "window": 0}])
         members = [f"member-{number}" for number in range(MEMBERS)]
         for first in range(0, MEMBERS, MEMBERS_PER_REQUEST):
-            some = members[first : first + MEMBERS_PER_REQUEST]
-            ask(socket, "add_members", [{"conversation": channel, "members": some}])
+            batch = members[first : first + MEMBERS_PER_REQUEST]
+            call(socket, "add_members", [{"conversation": channel, "members": batch}])
         messages = [message(channel, number) for number in range(1, int(count) + 1)]
         for first in range(0, len(messages), IN_FLIGHT):
-            ask(socket, "send", messages[first : first + IN_FLIGHT])
+            call(socket, "send", messages[first : first + IN_FLIGHT])
 
 
 if __name__ == "__main__":

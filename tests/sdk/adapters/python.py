@@ -1,4 +1,4 @@
-"""The Python SDK's adapter: reads requests from stdin, and writes what the SDK says to stdout."""
+"""The Python SDK's adapter: reads requests from stdin, and writes the SDK's output to stdout."""
 
 from __future__ import annotations
 
@@ -22,21 +22,21 @@ from roost_im import (
 Json = dict[str, Any]
 
 
-def tell(**line: Any) -> None:
+def emit(**line: Any) -> None:
     """Writes a line for the runner."""
     print(json.dumps(line), flush=True)
 
 
-def seen(item: Item | Skipped) -> Json | None:
-    """What an item shows of a message."""
+def event_of(item: Item | Skipped) -> Json | None:
+    """Converts a queue item to an event for the runner."""
     match item:
-        case MessageItem(message=one) | EditItem(message=one):
+        case MessageItem(message=message) | EditItem(message=message):
             return {
                 "kind": item.kind,
-                "conversation": one.conversation,
-                "seq": one.seq,
-                "sender": one.sender,
-                "body": one.text,
+                "conversation": message.conversation,
+                "seq": message.seq,
+                "sender": message.sender,
+                "body": message.text,
             }
         case RecallItem():
             return {"kind": "recall", "conversation": item.conversation, "seq": item.message_seq}
@@ -59,7 +59,7 @@ async def main() -> None:
     tokens: asyncio.Queue[str] = asyncio.Queue()
 
     async def token() -> str:
-        tell(token=True)
+        emit(token=True)
         return await tokens.get()
 
     async with AsyncClient(start["nodes"], token=token, device=start["device"]) as client:
@@ -83,19 +83,19 @@ async def main() -> None:
             "history": history,
         }
 
-        async def answer(number: int, operation: str, fields: Json) -> None:
+        async def handle_request(number: int, operation: str, fields: Json) -> None:
             try:
                 ok = await calls[operation](**fields)
-                tell(id=number, ok=ok if isinstance(ok, dict) else {})
+                emit(id=number, ok=ok if isinstance(ok, dict) else {})
             except RoostError as error:
-                tell(id=number, error=str(error))
+                emit(id=number, error=str(error))
 
         async def follow() -> None:
             await client.user()
-            tell(online=True)
+            emit(online=True)
             async for item in client:
-                if (line := seen(item)) is not None:
-                    tell(seen=line)
+                if (line := event_of(item)) is not None:
+                    emit(seen=line)
 
         tasks = {asyncio.create_task(follow())}
         while text := await lines.readline():
@@ -105,7 +105,7 @@ async def main() -> None:
                 continue
             number = line.pop("id")
             [(operation, fields)] = line.items()
-            task = asyncio.create_task(answer(number, operation, fields))
+            task = asyncio.create_task(handle_request(number, operation, fields))
             tasks.add(task)
             task.add_done_callback(tasks.discard)
 
