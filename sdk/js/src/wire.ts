@@ -9,7 +9,7 @@ export interface components {
             /** Its length in bytes: the next piece's `offset`. */
             offset: number;
         };
-        /** A file that a message has. */
+        /** A message attachment. */
         Attachment: {
             /** The file's ID. */
             id: string;
@@ -46,11 +46,11 @@ export interface components {
         Closing: {
             /** One of [`CloseCode`]'s texts, or one of a later version. */
             code: string;
-            /** The same for people. */
+            /** A human-readable reason. */
             message: string;
             /** Whether to connect again. */
             reconnect: boolean;
-            /** How long to wait before, in milliseconds. */
+            /** The reconnect delay, in milliseconds. */
             retry_after_ms?: number;
         };
         /** @enum {string} */
@@ -59,7 +59,7 @@ export interface components {
         Conversation: {
             /** Its ID. */
             id: components["schemas"]["Id"];
-            /** What it is. */
+            /** The conversation's kind. */
             kind: components["schemas"]["ConversationKind"];
             /** Its display name. */
             name: string | null;
@@ -98,7 +98,7 @@ export interface components {
         ConversationEntry: {
             /** Its ID. */
             id: components["schemas"]["Id"];
-            /** What it is. */
+            /** The conversation's kind. */
             kind: components["schemas"]["ConversationKind"];
             /** The application's own name for it. */
             key: string | null;
@@ -123,7 +123,7 @@ export interface components {
         ConversationKind: "direct" | "group" | "channel";
         /** One conversation as the user sees it. */
         ConversationShown: {
-            /** As the list has it. */
+            /** Its summary. */
             conversation: components["schemas"]["ConversationSummary"];
             /** The banned users. Only its owner and admins see them. */
             banned?: components["schemas"]["Id"][];
@@ -154,7 +154,7 @@ export interface components {
             notifications?: boolean;
             /** How many of the unread messages mention the user; absent if none does. */
             mentions?: number;
-            /** Where its picture is. */
+            /** Its picture's address. */
             picture?: string;
             /** The application's own data. At most 2048 bytes, keys included. */
             data?: {
@@ -174,7 +174,7 @@ export interface components {
             hidden?: boolean;
             /** Present, and true, if the user marked it as unread. */
             marked_unread?: boolean;
-            /** The newest message that is gone for this user alone. */
+            /** The newest message cleared for this user only. */
             cleared_to?: number;
             /** How long it keeps its messages; forever by default. */
             retention?: components["schemas"]["Retention"];
@@ -194,7 +194,7 @@ export interface components {
         ConversationVersion: {
             /** Its version now. */
             version: number;
-            /** False if it had another `version` than the request named. */
+            /** False if the request's `version` did not match. */
             done: boolean;
             /** A node that applied this log index shows it. */
             applied: number;
@@ -205,7 +205,7 @@ export interface components {
             conversations: components["schemas"]["ConversationSummary"][];
             /** Whether there are more. */
             more: boolean;
-            /** The next page's `after`; none when there is no more. */
+            /** The next page's `after`; null on the last page. */
             next: string | null;
             /** The log index that the node had applied. */
             applied: number;
@@ -213,7 +213,7 @@ export interface components {
         /** The conversation exists. */
         Created: {
             conversation: components["schemas"]["Id"];
-            /** Whether it was there before. */
+            /** Whether it already existed. */
             duplicate: boolean;
             /** A node that applied this log index shows the conversation. */
             applied: number;
@@ -240,7 +240,7 @@ export interface components {
         Device: {
             /** Its ID. */
             id: components["schemas"]["Id"];
-            /** What it is. */
+            /** The device's kind. */
             kind: components["schemas"]["DeviceKind"];
             /** The highest queue sequence that it acknowledged. */
             cursor: number;
@@ -313,15 +313,15 @@ export interface components {
             ranges: number[][];
         };
         /**
-         * Where a file is in its life.
+         * A file's lifecycle state.
          * @enum {string}
          */
         FileState: "uploading" | "unsent" | "in_use";
-        /** What a user's files take, or those of all. */
+        /** File storage usage of one user, or of all users. */
         FileUsage: {
-            /** How many there are. */
+            /** The number of files. */
             files: number;
-            /** What they count in a quota: their declared lengths, and 4 KiB for each. */
+            /** Bytes charged to the quota: the declared sizes, plus 4 KiB per file. */
             used_bytes: number;
             /** The user's quota; without a user, the default. */
             quota_bytes: number;
@@ -398,7 +398,7 @@ export interface components {
         ItemKind: "message" | "edit" | "recall" | "read" | "member" | "reaction" | "conversation" | "relation" | "expired";
         /** The queue's next items. */
         ItemsPush: {
-            /** In ascending order, without a gap among them and to the push before. */
+            /** Consecutive items that continue the previous push. */
             items: components["schemas"]["Item"][];
             /** The newest sequence of the queue. */
             tail: number;
@@ -424,7 +424,7 @@ export interface components {
         };
         /** @enum {string} */
         MemberChange: "joined" | "left" | "removed";
-        /** The membership is changed. */
+        /** The result of a membership change. */
         MembersCount: {
             /** How many members the conversation has now. */
             members: number;
@@ -437,7 +437,7 @@ export interface components {
             members: components["schemas"]["Member"][];
             /** Whether there are more. */
             more: boolean;
-            /** The next page's `after`; none when there is no more. */
+            /** The next page's `after`; null on the last page. */
             next: string | null;
             /** The log index that the node had applied. */
             applied: number;
@@ -483,9 +483,9 @@ export interface components {
             edited_at_ms?: number;
             reactions?: components["schemas"]["Reaction"][];
             files?: components["schemas"]["Attachment"][];
-            /** The first message of the thread that it is a reply in. */
+            /** For a thread reply, the root message. */
             thread?: number;
-            /** How many replies the thread that it starts has; absent for none. */
+            /** The number of replies in its thread; absent for none. */
             reply_count?: number;
             /** The newest reply that was sent in that thread, even if it is gone. */
             last_reply?: number;
@@ -572,7 +572,7 @@ export interface components {
              */
             user_rate?: number | null;
             /**
-             * The same for each connection.
+             * Like `user_rate`, but per connection.
              * @default null
              */
             connection_rate?: number | null;
@@ -582,7 +582,7 @@ export interface components {
              */
             edits?: components["schemas"]["EditPolicy"];
             /**
-             * How far a block reaches.
+             * What blocking a user prevents.
              * @default basic
              */
             blocks?: components["schemas"]["BlockPolicy"];
@@ -597,7 +597,7 @@ export interface components {
          * @enum {string}
          */
         PolicyScope: "anyone" | "shared" | "contacts" | "back_end";
-        /** A device came or went. */
+        /** A device connected or disconnected. */
         PresencePush: {
             user: components["schemas"]["Id"];
             device: components["schemas"]["Id"];
@@ -605,11 +605,11 @@ export interface components {
             /** Whether it is connected now. */
             online: boolean;
         };
-        /** What a user shows to others. `set_profile` replaces all of it. */
+        /** A user's public profile. `set_profile` replaces all of it. */
         Profile: {
-            /** The name that others read. */
+            /** The display name. */
             name?: string;
-            /** Where the picture is. */
+            /** The picture's address. */
             picture?: string;
             /** The application's own data. At most 2048 bytes, keys included. */
             data?: {
@@ -619,7 +619,7 @@ export interface components {
         /** A watched user's profile changed. */
         ProfilePush: {
             user: components["schemas"]["Id"];
-            /** What it is now; empty if the user has none. */
+            /** The new profile; empty if the user has none. */
             profile: components["schemas"]["Profile"];
         };
         /** Profiles by user. Users without one are left out. */
@@ -663,7 +663,7 @@ export interface components {
             /** The resume token to store with the newest item's sequence, and to pass with it. */
             mark?: string;
         };
-        /** How somebody reacts to a message. */
+        /** A reaction was added or removed. */
         Reacted: {
             /** The message's sequence in the conversation. */
             seq: number;
@@ -672,31 +672,31 @@ export interface components {
             text: string;
             /** False if the user removed the reaction. */
             on: boolean;
-            /** How many members react so now. */
+            /** The reaction's new count. */
             count: number;
         };
-        /** How one member reacts to a message. */
+        /** One member's reactions to a message. */
         Reacting: {
             user: components["schemas"]["Id"];
-            /** What with. */
+            /** The reactions. */
             texts: string[];
         };
         /** A reaction to a message. */
         Reaction: {
             /** An emoji, or the application's own word. */
             text: string;
-            /** How many members react so. */
+            /** How many members added it. */
             count: number;
             /** Present, and true, if the reader is one of them. */
             mine?: boolean;
         };
-        /** A page of those who react to a message. */
+        /** A page of a message's reactions, by user. */
         ReactionsPage: {
             /** In the order of their ids. */
             reactions: components["schemas"]["Reacting"][];
             /** Whether there are more. */
             more: boolean;
-            /** The next page's `after`; none when there is no more. */
+            /** The next page's `after`; null on the last page. */
             next: string | null;
             /** The log index that the node had applied. */
             applied: number;
@@ -725,7 +725,7 @@ export interface components {
             users: string[];
             /** Whether there are more. */
             more: boolean;
-            /** The next page's `after`; none when there is no more. */
+            /** The next page's `after`; null on the last page. */
             next: string | null;
             /** The log index that the node had applied. */
             applied: number;
@@ -739,7 +739,7 @@ export interface components {
             /** When it had been sent, in milliseconds since the Unix epoch. */
             at_ms: number;
         };
-        /** What another user is to the user. */
+        /** The user's relation to another user. */
         Relation: {
             /** The other user. */
             user: components["schemas"]["Id"];
@@ -758,7 +758,7 @@ export interface components {
             relations: components["schemas"]["Relation"][];
             /** Whether there are more. */
             more: boolean;
-            /** The next page's `after`; none when there is no more. */
+            /** The next page's `after`; null on the last page. */
             next: string | null;
             /** The log index that the node had applied. */
             applied: number;
@@ -792,9 +792,9 @@ export interface components {
             /** The log index that the node had applied. */
             applied: number;
         };
-        /** A message is in every recipient's queue. */
+        /** The message is in every recipient's queue. */
         Sent: {
-            /** The conversation that took it. */
+            /** The message's conversation. */
             conversation: components["schemas"]["Id"];
             /** The message's sequence in it. */
             seq: number;
@@ -824,7 +824,7 @@ export interface components {
             file: components["schemas"]["Attachment"];
             /** Who uploaded it; none once that user is deleted. */
             user?: components["schemas"]["Id"];
-            /** Where it is in its life. */
+            /** The file's lifecycle state. */
             state: components["schemas"]["FileState"];
             /** When it is deleted unless it is sent, in milliseconds since the Unix epoch. */
             expires_at_ms?: number;
@@ -848,7 +848,7 @@ export interface components {
             conversation: components["schemas"]["Id"];
             user: components["schemas"]["Id"];
         };
-        /** How much the user has not read. */
+        /** The user's total unread count. */
         UnreadCount: {
             /** Messages, in all conversations together. */
             unread: number;

@@ -69,7 +69,7 @@ final class Conversation {
   /// How many of the unread messages mention the user; absent if none does.
   final int mentions;
 
-  /// Where its picture is.
+  /// Its picture's address.
   final String? picture;
 
   /// The application's own data. At most 2048 bytes, keys included.
@@ -96,7 +96,7 @@ final class Conversation {
   /// Present, and true, if the user marked it as unread.
   final bool markedUnread;
 
-  /// The newest message that is gone for this user alone.
+  /// The newest message cleared for this user only.
   final int clearedTo;
 
   /// How long it keeps its messages; forever by default.
@@ -131,7 +131,7 @@ final class HistoryPage {
   final bool more;
 }
 
-/// The bounds in force on a connection, as `connect` answers them.
+/// A connection's limits, as returned by `connect`.
 final class Limits {
   /// Ignores unknown fields.
   Limits.fromJson(Json json) :
@@ -174,7 +174,7 @@ final class Limits {
   /// The window of this connection: how many items may be pushed ahead of the acknowledged one.
   final int window;
 
-  /// How long a client id names the same send, in milliseconds.
+  /// The deduplication window for client IDs, in milliseconds.
   final int dedupWindowMs;
 
   /// Silence after which the connection is closed, in milliseconds.
@@ -195,11 +195,11 @@ final class MembersPage {
   /// Whether there are more.
   final bool more;
 
-  /// The next page's `after`; none when there is no more.
+  /// The next page's `after`; null on the last page.
   final String? next;
 }
 
-/// What a user shows to others. `set_profile` replaces all of it.
+/// A user's public profile. `set_profile` replaces all of it.
 final class Profile {
   /// Ignores unknown fields.
   Profile.fromJson(Json json) :
@@ -207,17 +207,17 @@ final class Profile {
     picture = json['picture'] == null ? null : json['picture'] as String,
     data = json['data'] == null ? const {} : Map.unmodifiable(json['data'] as Json);
 
-  /// The name that others read.
+  /// The display name.
   final String? name;
 
-  /// Where the picture is.
+  /// The picture's address.
   final String? picture;
 
   /// The application's own data. At most 2048 bytes, keys included.
   final Map<String, String> data;
 }
 
-/// How somebody reacts to a message.
+/// A reaction was added or removed.
 final class Reacted {
   /// Ignores unknown fields.
   Reacted.fromJson(Json json) :
@@ -238,7 +238,7 @@ final class Reacted {
   /// False if the user removed the reaction.
   final bool on;
 
-  /// How many members react so now.
+  /// The reaction's new count.
   final int count;
 }
 
@@ -273,7 +273,7 @@ final class ReadMarker {
   final int seq;
 }
 
-/// What another user is to the user.
+/// The user's relation to another user.
 final class Relation {
   /// Ignores unknown fields.
   Relation.fromJson(Json json) :
@@ -321,7 +321,7 @@ final class SearchPage {
   final bool complete;
 }
 
-/// A message is in every recipient's queue.
+/// The message is in every recipient's queue.
 final class Sent {
   /// Ignores unknown fields.
   Sent.fromJson(Json json) :
@@ -330,7 +330,7 @@ final class Sent {
     atMs = json['at_ms'] as int,
     duplicate = json['duplicate'] as bool;
 
-  /// The conversation that took it.
+  /// The message's conversation.
   final String conversation;
 
   /// The message's sequence in it.
@@ -377,11 +377,11 @@ final class ConversationVersion {
   /// Its version now.
   final int version;
 
-  /// False if it had another `version` than the request named.
+  /// False if the request's `version` did not match.
   final bool done;
 }
 
-/// A page of those who react to a message.
+/// A page of a message's reactions, by user.
 final class ReactionsPage {
   /// Ignores unknown fields.
   ReactionsPage.fromJson(Json json) :
@@ -395,7 +395,7 @@ final class ReactionsPage {
   /// Whether there are more.
   final bool more;
 
-  /// The next page's `after`; none when there is no more.
+  /// The next page's `after`; null on the last page.
   final String? next;
 }
 
@@ -421,7 +421,7 @@ final class ReadersPage {
   /// Whether there are more.
   final bool more;
 
-  /// The next page's `after`; none when there is no more.
+  /// The next page's `after`; null on the last page.
   final String? next;
 }
 
@@ -439,7 +439,7 @@ final class RelationsPage {
   /// Whether there are more.
   final bool more;
 
-  /// The next page's `after`; none when there is no more.
+  /// The next page's `after`; null on the last page.
   final String? next;
 }
 
@@ -457,7 +457,7 @@ final class ConversationsPage {
   /// Whether there are more.
   final bool more;
 
-  /// The next page's `after`; none when there is no more.
+  /// The next page's `after`; null on the last page.
   final String? next;
 }
 
@@ -566,10 +566,10 @@ final class Message {
 
   final List<Attachment> files;
 
-  /// The first message of the thread that it is a reply in.
+  /// For a thread reply, the root message.
   final int? thread;
 
-  /// How many replies the thread that it starts has; absent for none.
+  /// The number of replies in its thread; absent for none.
   final int replyCount;
 
   /// The newest reply that was sent in that thread, even if it is gone.
@@ -670,7 +670,7 @@ final class SearchHit {
   final List<FileHit> files;
 }
 
-/// How one member reacts to a message.
+/// One member's reactions to a message.
 final class Reacting {
   /// Ignores unknown fields.
   Reacting.fromJson(Json json) :
@@ -679,7 +679,7 @@ final class Reacting {
 
   final String user;
 
-  /// What with.
+  /// The reactions.
   final List<String> texts;
 }
 
@@ -694,14 +694,14 @@ final class Reaction {
   /// An emoji, or the application's own word.
   final String text;
 
-  /// How many members react so.
+  /// How many members added it.
   final int count;
 
   /// Present, and true, if the reader is one of them.
   final bool mine;
 }
 
-/// A file that a message has.
+/// A message attachment.
 final class Attachment {
   /// Ignores unknown fields.
   Attachment.fromJson(Json json) :

@@ -64,7 +64,7 @@ class Reaction:
     text: str
     """An emoji, or the application's own word."""
     count: int
-    """How many members react so."""
+    """How many members added it."""
     mine: bool = False
     """Present, and true, if the reader is one of them."""
 
@@ -76,11 +76,11 @@ class Reaction:
 
 @dataclass(frozen=True, slots=True)
 class Reacting:
-    """How one member reacts to a message."""
+    """One member's reactions to a message."""
 
     user: str
     texts: tuple[str, ...]
-    """What with."""
+    """The reactions."""
 
     @classmethod
     def parse(cls, found: Json) -> Reacting:
@@ -101,7 +101,7 @@ class ReadersPage:
     more: bool
     """Whether there are more."""
     next: str | None
-    """The next page's `after`; none when there is no more."""
+    """The next page's `after`; null on the last page."""
 
     @classmethod
     def parse(cls, found: Json) -> ReadersPage:
@@ -143,7 +143,7 @@ class Message:
     reactions: tuple[Reaction, ...] = ()
     files: tuple[Attachment, ...] = ()
     thread: int | None = None
-    """The first message of the thread that it is a reply in."""
+    """For a thread reply, the root message."""
     reply_count: int = 0
     """How many replies its thread has."""
     last_reply: int | None = None
@@ -213,10 +213,10 @@ class PartialText:
 
 @dataclass(frozen=True, slots=True)
 class Sent:
-    """A message is in every recipient's queue."""
+    """The message is in every recipient's queue."""
 
     conversation: str
-    """The conversation that took it."""
+    """The message's conversation."""
     seq: int
     """The message's sequence in it."""
     at_ms: int
@@ -266,7 +266,7 @@ class Changed:
     version: int
     """Its version now."""
     done: bool
-    """False if it had another `version` than the request named."""
+    """False if the request's `version` did not match."""
 
     @classmethod
     def parse(cls, found: Json) -> Changed:
@@ -301,7 +301,7 @@ class Conversation:
     mentions: int = 0
     """How many of the unread messages mention the user; absent if none does."""
     picture: str | None = None
-    """Where its picture is."""
+    """Its picture's address."""
     data: Mapping[str, str] = field(default_factory=dict, hash=False)
     """The application's own data. At most 2048 bytes, keys included."""
     version: int = 0
@@ -319,7 +319,7 @@ class Conversation:
     marked_unread: bool = False
     """Present, and true, if the user marked it as unread."""
     cleared_to: int = 0
-    """The newest message that is gone for this user alone."""
+    """The newest message cleared for this user only."""
     banned: tuple[str, ...] = ()
     """Only for its owner and admins, and not in lists of conversations."""
     retention: Retention = "forever"
@@ -404,12 +404,12 @@ class Member:
 
 @dataclass(frozen=True, slots=True)
 class Profile:
-    """What a user shows to others. `set_profile` replaces all of it."""
+    """A user's public profile. `set_profile` replaces all of it."""
 
     name: str | None = None
-    """The name that others read."""
+    """The display name."""
     picture: str | None = None
-    """Where the picture is."""
+    """The picture's address."""
     data: Mapping[str, str] = field(default_factory=dict, hash=False)
     """The application's own data. At most 2048 bytes, keys included."""
     picture_file: FileRef | None = field(default=None, compare=False, repr=False)
@@ -428,7 +428,7 @@ class Profile:
 
 @dataclass(frozen=True, slots=True)
 class Relation:
-    """What another user is to the user."""
+    """The user's relation to another user."""
 
     user: str
     """The other user."""
@@ -462,7 +462,7 @@ class Device:
     id: str
     """Its ID."""
     kind: DeviceKind
-    """What it is."""
+    """The device's kind."""
     cursor: int
     """The highest queue sequence that it acknowledged."""
     registered_at_ms: int
@@ -512,7 +512,7 @@ class ConversationInfo:
     id: str
     """Its ID."""
     kind: ConversationKind
-    """What it is."""
+    """The conversation's kind."""
     name: str | None
     """Its display name."""
     tail: int
@@ -573,7 +573,7 @@ class ConversationEntry:
     id: str
     """Its ID."""
     kind: ConversationKind
-    """What it is."""
+    """The conversation's kind."""
     key: str | None
     """The application's own name for it."""
     name: str | None
@@ -839,13 +839,13 @@ class Policies:
     have a separate, larger allowance. `null` for no limit.
     """
     connection_rate: int | None = None
-    """The same for each connection."""
+    """Like `user_rate`, but per connection."""
     profiles: Literal["anyone", "back_end"] = "anyone"
     """Who sets a user's profile: the user as well, or the backend alone."""
     edits: Literal["senders", "writers"] = "senders"
     """Who may edit their own messages."""
     blocks: Literal["basic", "strict"] = "basic"
-    """How far a block reaches."""
+    """What blocking a user prevents."""
     push_tokens: Literal["shared", "exclusive"] = "shared"
     """Whether several users may have the same push token."""
 
@@ -915,7 +915,7 @@ class ProfileChange:
 
     user: str
     profile: Profile
-    """What it is now; empty if the user has none."""
+    """The new profile; empty if the user has none."""
 
     @classmethod
     def parse(cls, found: Json) -> ProfileChange:

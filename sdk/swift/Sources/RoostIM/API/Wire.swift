@@ -27,7 +27,7 @@ public struct Conversation: JSONConvertible, Hashable {
     public var notifications: Bool { json.get("notifications") ?? true }
     /// How many of the unread messages mention the user; absent if none does.
     public var mentions: Int { json.get("mentions") ?? 0 }
-    /// Where its picture is.
+    /// Its picture's address.
     public var picture: String? { json.get("picture") }
     /// The application's own data. At most 2048 bytes, keys included.
     public var data: [String: String] { json.get("data") ?? [:] }
@@ -45,7 +45,7 @@ public struct Conversation: JSONConvertible, Hashable {
     public var hidden: Bool { json.get("hidden") ?? false }
     /// Present, and true, if the user marked it as unread.
     public var markedUnread: Bool { json.get("marked_unread") ?? false }
-    /// The newest message that is gone for this user alone.
+    /// The newest message cleared for this user only.
     public var clearedTo: Int { json.get("cleared_to") ?? 0 }
     /// How long it keeps its messages; forever by default.
     public var retention: Retention { json.get("retention") ?? .forever }
@@ -80,7 +80,7 @@ public struct ConversationVersion: JSONConvertible, Hashable {
     public internal(set) var json: JSON
     /// Its version now.
     public var version: Int { json.get("version") ?? 0 }
-    /// False if it had another `version` than the request named.
+    /// False if the request's `version` did not match.
     public var done: Bool { json.get("done") ?? false }
 
     init(unchecked json: JSON) { self.json = json }
@@ -114,7 +114,7 @@ public struct HistoryPage: JSONConvertible, Hashable {
     }
 }
 
-/// The bounds in force on a connection, as `connect` answers them.
+/// A connection's limits, as returned by `connect`.
 public struct Limits: JSONConvertible, Hashable {
     /// All fields, including those from later versions.
     public internal(set) var json: JSON
@@ -136,7 +136,7 @@ public struct Limits: JSONConvertible, Hashable {
     public var maxPage: Int { json.get("max_page") ?? 500 }
     /// The window of this connection: how many items may be pushed ahead of the acknowledged one.
     public var window: Int { json.get("window") ?? 256 }
-    /// How long a client id names the same send, in milliseconds.
+    /// The deduplication window for client IDs, in milliseconds.
     public var dedupWindowMs: Int { json.get("dedup_window_ms") ?? 86400000 }
     /// Silence after which the connection is closed, in milliseconds.
     public var idleTimeoutMs: Int { json.get("idle_timeout_ms") ?? 60000 }
@@ -166,7 +166,7 @@ public struct MembersPage: JSONConvertible, Hashable {
     public var members: [Member] { json.get("members") ?? [] }
     /// Whether there are more.
     public var more: Bool { json.get("more") ?? false }
-    /// The next page's `after`; none when there is no more.
+    /// The next page's `after`; null on the last page.
     public var next: String? { json.get("next") }
 
     init(unchecked json: JSON) { self.json = json }
@@ -180,13 +180,13 @@ public struct MembersPage: JSONConvertible, Hashable {
     }
 }
 
-/// What a user shows to others. `set_profile` replaces all of it.
+/// A user's public profile. `set_profile` replaces all of it.
 public struct Profile: JSONConvertible, Hashable {
     /// All fields, including those from later versions.
     public internal(set) var json: JSON
-    /// The name that others read.
+    /// The display name.
     public var name: String? { json.get("name") }
-    /// Where the picture is.
+    /// The picture's address.
     public var picture: String? { json.get("picture") }
     /// The application's own data. At most 2048 bytes, keys included.
     public var data: [String: String] { json.get("data") ?? [:] }
@@ -200,7 +200,7 @@ public struct Profile: JSONConvertible, Hashable {
     }
 }
 
-/// How somebody reacts to a message.
+/// A reaction was added or removed.
 public struct Reacted: JSONConvertible, Hashable {
     /// All fields, including those from later versions.
     public internal(set) var json: JSON
@@ -211,7 +211,7 @@ public struct Reacted: JSONConvertible, Hashable {
     public var text: String { json.get("text") ?? "" }
     /// False if the user removed the reaction.
     public var on: Bool { json.get("on") ?? false }
-    /// How many members react so now.
+    /// The reaction's new count.
     public var count: Int { json.get("count") ?? 0 }
 
     init(unchecked json: JSON) { self.json = json }
@@ -228,7 +228,7 @@ public struct Reacted: JSONConvertible, Hashable {
     }
 }
 
-/// A page of those who react to a message.
+/// A page of a message's reactions, by user.
 public struct ReactionsPage: JSONConvertible, Hashable {
     /// All fields, including those from later versions.
     public internal(set) var json: JSON
@@ -236,7 +236,7 @@ public struct ReactionsPage: JSONConvertible, Hashable {
     public var reactions: [Reacting] { json.get("reactions") ?? [] }
     /// Whether there are more.
     public var more: Bool { json.get("more") ?? false }
-    /// The next page's `after`; none when there is no more.
+    /// The next page's `after`; null on the last page.
     public var next: String? { json.get("next") }
 
     init(unchecked json: JSON) { self.json = json }
@@ -262,7 +262,7 @@ public struct ReadersPage: JSONConvertible, Hashable {
     public var users: [String] { json.get("users") ?? [] }
     /// Whether there are more.
     public var more: Bool { json.get("more") ?? false }
-    /// The next page's `after`; none when there is no more.
+    /// The next page's `after`; null on the last page.
     public var next: String? { json.get("next") }
 
     init(unchecked json: JSON) { self.json = json }
@@ -306,7 +306,7 @@ public struct RelationsPage: JSONConvertible, Hashable {
     public var relations: [Relation] { json.get("relations") ?? [] }
     /// Whether there are more.
     public var more: Bool { json.get("more") ?? false }
-    /// The next page's `after`; none when there is no more.
+    /// The next page's `after`; null on the last page.
     public var next: String? { json.get("next") }
 
     init(unchecked json: JSON) { self.json = json }
@@ -345,11 +345,11 @@ public struct SearchPage: JSONConvertible, Hashable {
     }
 }
 
-/// A message is in every recipient's queue.
+/// The message is in every recipient's queue.
 public struct Sent: JSONConvertible, Hashable {
     /// All fields, including those from later versions.
     public internal(set) var json: JSON
-    /// The conversation that took it.
+    /// The message's conversation.
     public var conversation: String { json.get("conversation") ?? "" }
     /// The message's sequence in it.
     public var seq: Int { json.get("seq") ?? 0 }
@@ -445,9 +445,9 @@ public struct Message: JSONConvertible, Hashable {
     public var editedAtMs: Int? { json.get("edited_at_ms") }
     public var reactions: [Reaction] { json.get("reactions") ?? [] }
     public var files: [Attachment] { json.get("files") ?? [] }
-    /// The first message of the thread that it is a reply in.
+    /// For a thread reply, the root message.
     public var thread: Int? { json.get("thread") }
-    /// How many replies the thread that it starts has; absent for none.
+    /// The number of replies in its thread; absent for none.
     public var replyCount: Int { json.get("reply_count") ?? 0 }
     /// The newest reply that was sent in that thread, even if it is gone.
     public var lastReply: Int? { json.get("last_reply") }
@@ -518,12 +518,12 @@ public struct Member: JSONConvertible, Hashable {
     }
 }
 
-/// How one member reacts to a message.
+/// One member's reactions to a message.
 public struct Reacting: JSONConvertible, Hashable {
     /// All fields, including those from later versions.
     public internal(set) var json: JSON
     public var user: String { json.get("user") ?? "" }
-    /// What with.
+    /// The reactions.
     public var texts: [String] { json.get("texts") ?? [] }
 
     init(unchecked json: JSON) { self.json = json }
@@ -537,7 +537,7 @@ public struct Reacting: JSONConvertible, Hashable {
     }
 }
 
-/// What another user is to the user.
+/// The user's relation to another user.
 public struct Relation: JSONConvertible, Hashable {
     /// All fields, including those from later versions.
     public internal(set) var json: JSON
@@ -592,7 +592,7 @@ public struct Reaction: JSONConvertible, Hashable {
     public internal(set) var json: JSON
     /// An emoji, or the application's own word.
     public var text: String { json.get("text") ?? "" }
-    /// How many members react so.
+    /// How many members added it.
     public var count: Int { json.get("count") ?? 0 }
     /// Present, and true, if the reader is one of them.
     public var mine: Bool { json.get("mine") ?? false }
@@ -608,7 +608,7 @@ public struct Reaction: JSONConvertible, Hashable {
     }
 }
 
-/// A file that a message has.
+/// A message attachment.
 public struct Attachment: JSONConvertible, Hashable {
     /// All fields, including those from later versions.
     public internal(set) var json: JSON

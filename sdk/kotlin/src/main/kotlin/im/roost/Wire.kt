@@ -29,7 +29,7 @@ public data class Conversation internal constructor(
     val notifications: Boolean,
     /** How many of the unread messages mention the user; absent if none does. */
     val mentions: Long,
-    /** Where its picture is. */
+    /** Its picture's address. */
     val picture: String?,
     /** The application's own data. At most 2048 bytes, keys included. */
     val data: Map<String, String>,
@@ -47,7 +47,7 @@ public data class Conversation internal constructor(
     val hidden: Boolean,
     /** Present, and true, if the user marked it as unread. */
     val markedUnread: Boolean,
-    /** The newest message that is gone for this user alone. */
+    /** The newest message cleared for this user only. */
     val clearedTo: Long,
     /** How long it keeps its messages; forever by default. */
     val retention: Retention,
@@ -113,7 +113,7 @@ public data class HistoryPage internal constructor(
     }
 }
 
-/** The bounds in force on a connection, as `connect` answers them. */
+/** A connection's limits, as returned by `connect`. */
 @ConsistentCopyVisibility
 public data class Limits internal constructor(
     /** Longest envelope, in bytes. */
@@ -134,7 +134,7 @@ public data class Limits internal constructor(
     val maxPage: Long,
     /** The window of this connection: how many items may be pushed ahead of the acknowledged one. */
     val window: Long,
-    /** How long a client id names the same send, in milliseconds. */
+    /** The deduplication window for client IDs, in milliseconds. */
     val dedupWindowMs: Long,
     /** Silence after which the connection is closed, in milliseconds. */
     val idleTimeoutMs: Long,
@@ -165,7 +165,7 @@ public data class MembersPage internal constructor(
     val members: List<Member>,
     /** Whether there are more. */
     val more: Boolean,
-    /** The next page's `after`; none when there is no more. */
+    /** The next page's `after`; null on the last page. */
     val next: String?,
 ) {
     public companion object {
@@ -179,12 +179,12 @@ public data class MembersPage internal constructor(
     }
 }
 
-/** What a user shows to others. `set_profile` replaces all of it. */
+/** A user's public profile. `set_profile` replaces all of it. */
 @ConsistentCopyVisibility
 public data class Profile internal constructor(
-    /** The name that others read. */
+    /** The display name. */
     val name: String?,
-    /** Where the picture is. */
+    /** The picture's address. */
     val picture: String?,
     /** The application's own data. At most 2048 bytes, keys included. */
     val data: Map<String, String>,
@@ -200,7 +200,7 @@ public data class Profile internal constructor(
     }
 }
 
-/** How somebody reacts to a message. */
+/** A reaction was added or removed. */
 @ConsistentCopyVisibility
 public data class Reacted internal constructor(
     /** The message's sequence in the conversation. */
@@ -210,7 +210,7 @@ public data class Reacted internal constructor(
     val text: String,
     /** False if the user removed the reaction. */
     val on: Boolean,
-    /** How many members react so now. */
+    /** The reaction's new count. */
     val count: Long,
 ) {
     public companion object {
@@ -257,7 +257,7 @@ public data class ReadMarker internal constructor(
     }
 }
 
-/** What another user is to the user. */
+/** The user's relation to another user. */
 @ConsistentCopyVisibility
 public data class Relation internal constructor(
     /** The other user. */
@@ -308,10 +308,10 @@ public data class SearchPage internal constructor(
     }
 }
 
-/** A message is in every recipient's queue. */
+/** The message is in every recipient's queue. */
 @ConsistentCopyVisibility
 public data class Sent internal constructor(
-    /** The conversation that took it. */
+    /** The message's conversation. */
     val conversation: String,
     /** The message's sequence in it. */
     val seq: Long,
@@ -362,7 +362,7 @@ public data class Signal internal constructor(
 public data class ConversationVersion internal constructor(
     /** Its version now. */
     val version: Long,
-    /** False if it had another `version` than the request named. */
+    /** False if the request's `version` did not match. */
     val done: Boolean,
 ) {
     public companion object {
@@ -375,14 +375,14 @@ public data class ConversationVersion internal constructor(
     }
 }
 
-/** A page of those who react to a message. */
+/** A page of a message's reactions, by user. */
 @ConsistentCopyVisibility
 public data class ReactionsPage internal constructor(
     /** In the order of their ids. */
     val reactions: List<Reacting>,
     /** Whether there are more. */
     val more: Boolean,
-    /** The next page's `after`; none when there is no more. */
+    /** The next page's `after`; null on the last page. */
     val next: String?,
 ) {
     public companion object {
@@ -407,7 +407,7 @@ public data class ReadersPage internal constructor(
     val users: List<String>,
     /** Whether there are more. */
     val more: Boolean,
-    /** The next page's `after`; none when there is no more. */
+    /** The next page's `after`; null on the last page. */
     val next: String?,
 ) {
     public companion object {
@@ -430,7 +430,7 @@ public data class RelationsPage internal constructor(
     val relations: List<Relation>,
     /** Whether there are more. */
     val more: Boolean,
-    /** The next page's `after`; none when there is no more. */
+    /** The next page's `after`; null on the last page. */
     val next: String?,
 ) {
     public companion object {
@@ -451,7 +451,7 @@ public data class ConversationsPage internal constructor(
     val conversations: List<Conversation>,
     /** Whether there are more. */
     val more: Boolean,
-    /** The next page's `after`; none when there is no more. */
+    /** The next page's `after`; null on the last page. */
     val next: String?,
 ) {
     public companion object {
@@ -470,7 +470,7 @@ public data class ConversationsPage internal constructor(
 public data class ConversationInfo internal constructor(
     /** Its ID. */
     val id: String,
-    /** What it is. */
+    /** The conversation's kind. */
     val kind: ConversationKind,
     /** Its display name. */
     val name: String?,
@@ -600,9 +600,9 @@ public data class Message internal constructor(
     val editedAtMs: Long?,
     val reactions: List<Reaction>,
     val files: List<Attachment>,
-    /** The first message of the thread that it is a reply in. */
+    /** For a thread reply, the root message. */
     val thread: Long?,
-    /** How many replies the thread that it starts has; absent for none. */
+    /** The number of replies in its thread; absent for none. */
     val replyCount: Long,
     /** The newest reply that was sent in that thread, even if it is gone. */
     val lastReply: Long?,
@@ -728,11 +728,11 @@ public data class SearchHit internal constructor(
     }
 }
 
-/** How one member reacts to a message. */
+/** One member's reactions to a message. */
 @ConsistentCopyVisibility
 public data class Reacting internal constructor(
     val user: String,
-    /** What with. */
+    /** The reactions. */
     val texts: List<String>,
 ) {
     public companion object {
@@ -771,7 +771,7 @@ public data class Membership internal constructor(
 public data class Reaction internal constructor(
     /** An emoji, or the application's own word. */
     val text: String,
-    /** How many members react so. */
+    /** How many members added it. */
     val count: Long,
     /** Present, and true, if the reader is one of them. */
     val mine: Boolean,
@@ -787,7 +787,7 @@ public data class Reaction internal constructor(
     }
 }
 
-/** A file that a message has. */
+/** A message attachment. */
 @ConsistentCopyVisibility
 public data class Attachment internal constructor(
     /** The file's ID. */
