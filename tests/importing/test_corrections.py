@@ -375,3 +375,16 @@ def test_a_user_deleted_during_a_reload_keeps_its_messages(node: SingleNode) -> 
     outdated = {"discard": [node.listed("cy")[0]["id"]], "if_id_counter": version}
     assert "error" not in node.call("POST", "/v1/imports", outdated)
     assert node.texts("cy") == ["m1"]
+
+
+def test_a_reload_fails_for_a_contact_request_that_differs(site: Site) -> None:
+    def asks(user: str, other: str, text: str = "hi") -> Json:
+        return {"relation": {"user": user, "other": other, "asked": True, "text": text}}
+
+    site.load([asks("ann", "bob")])
+    site.load([asks("ann", "bob")], "--reload")
+    assert "`text` for bob" in site.load([asks("ann", "bob", "hello")], "--reload", ok=False)
+    assert "`asked` for bob" in site.load([asks("bob", "ann")], "--reload", ok=False)
+    for flag in "--reload", "--verify":
+        site.load([asks("ann", "bob"), asks("bob", "ann")], flag)
+        assert "`contact` for bob" in site.load([asks("ann", "bob")], flag, ok=False)

@@ -4,9 +4,10 @@
 //! Such data may come from another input file, so it is reported but never deleted.
 
 use std::collections::{HashMap, HashSet};
+use std::hash::Hash;
 
 use roost_api::imports::{ImportRelation, ImportStage, ImportState, MAX_IMPORT_ENTRIES};
-use roost_protocol::current::Relation;
+use roost_protocol::current::{Contact, Relation};
 
 use super::findings::Findings;
 use super::nodes::Nodes;
@@ -32,20 +33,7 @@ pub(super) async fn relations(
     {
         return Ok(());
     }
-    let fields = |are_set: [bool; 3]| {
-        ["contact", "remark", "blocked"]
-            .into_iter()
-            .zip(are_set)
-            .filter_map(|(field, is_set)| is_set.then_some(field))
-    };
-    let (mut lines, mut given) = (plan.relations.read(0), HashSet::new());
-    while let Some((_, it)) = lines.next::<(u64, ImportRelation)>()? {
-        given.insert(fingerprint(&it.user));
-        for field in fields([it.contact || it.asked, it.remark.is_some(), it.blocked]) {
-            given.insert(fingerprint((&*it.user, &*it.other, field)));
-            given.extend((field == "contact").then(|| fingerprint((&*it.other, &*it.user, field))));
-        }
-    }
+    let given = GivenRelations::read(plan)?;
     let mut report = |it: String| match is_strict && plan.counts.relations > 0 {
         true => findings.problem_without_line(&format!(
             "{it}; if that is wrong, remove it with `set_relation` in the HTTP API"
@@ -56,20 +44,65 @@ pub(super) async fn relations(
     };
     let mut users = plan.related.read(0);
     while let Some(user) = users.next::<String>()? {
-        let only_imported = !includes_own || !given.contains(&fingerprint(&user));
+        let only_imported = !includes_own || !given.has(&user);
         for it in nodes.filtered_relations(&user, only_imported).await? {
-            for field in fields([it.contact.is_some(), it.remark.is_some(), it.blocked]) {
-                if !given.contains(&fingerprint((&*user, &*it.user, field))) {
-                    report(format!(
-                        "{} also has `{field}` for {} in the cluster",
-                        name(&user),
-                        name(&it.user)
-                    ));
-                }
+            for field in given.missing_fields(&user, &it) {
+                report(format!(
+                    "{} also has `{field}` for {} in the cluster",
+                    name(&user),
+                    name(&it.user)
+                ));
             }
         }
     }
     Ok(())
+}
+
+/// Fingerprints of the input's relation lines: of each user, and of each field that is set.
+struct GivenRelations(HashSet<u64>);
+
+impl GivenRelations {
+    fn read(plan: &Plan) -> anyhow::Result<Self> {
+        let (mut lines, mut all) = (plan.relations.read(0), HashSet::new());
+        while let Some((_, it)) = lines.next::<(u64, ImportRelation)>()? {
+            let (user, other) = (&*it.user, &*it.other);
+            let fields = [
+                ("contact", it.contact),
+                ("asked", it.asked),
+                ("remark", it.remark.is_some()),
+                ("blocked", it.blocked),
+            ];
+            all.insert(fingerprint(user));
+            for (field, is_set) in fields {
+                all.extend(is_set.then(|| fingerprint((user, other, field))));
+            }
+            all.extend(it.asked.then(|| {
+                fingerprint((user, other, "text", it.text.as_deref().unwrap_or_default()))
+            }));
+        }
+        Ok(Self(all))
+    }
+
+    fn has(&self, key: impl Hash) -> bool {
+        self.0.contains(&fingerprint(key))
+    }
+
+    /// The fields of a user's stored relation that the input would not produce.
+    fn missing_fields(&self, user: &str, stored: &Relation) -> Vec<&'static str> {
+        let (other, text) = (&*stored.user, stored.text.as_deref().unwrap_or_default());
+        let own = |field: &str| self.has((user, other, field));
+        let theirs = |field: &str| self.has((other, user, field));
+        let are_contacts = own("contact") || theirs("contact") || own("asked") && theirs("asked");
+        let contact = stored.contact.filter(|_| !are_contacts).and_then(|state| match state {
+            Contact::Yes => Some("contact"),
+            Contact::Asks => (!theirs("asked")).then_some("asks"),
+            Contact::Asked if !own("asked") => Some("asked"),
+            Contact::Asked => (!self.has((user, other, "text", text))).then_some("text"),
+        });
+        let remark = (stored.remark.is_some() && !own("remark")).then_some("remark");
+        let blocked = (stored.blocked && !own("blocked")).then_some("blocked");
+        [contact, remark, blocked].into_iter().flatten().collect()
+    }
 }
 
 /// Reports users who have imported relations but do not appear in the input.

@@ -115,6 +115,10 @@ impl Loader<'_> {
         }
         while let Some((head, mut at)) = tasks.next::<(Head, Start)>()? {
             if let Some(id) = &at.replaces {
+                // Finish the previous reload first, so that a failure interrupts only one.
+                if !self.request.conversations.is_empty() {
+                    self.send().await?;
+                }
                 replace::discard(self.nodes, plan, &head, id).await?;
             }
             self.messages(plan, &head, &mut at).await?;

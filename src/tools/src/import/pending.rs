@@ -170,7 +170,7 @@ async fn has_profile(
     profile.picture.take_if(|_| found.picture.is_some());
     Ok(profile == expected.user.profile
         && match (&expected.picture, &found.picture) {
-            (Some(expected), Some(found)) => expected.equals(&nodes.api, folder, found).await?,
+            (Some(expected), Some(found)) => expected.matches(&nodes.api, folder, found, 0).await?,
             (expected, found) => expected.is_none() && found.is_none(),
         })
 }
