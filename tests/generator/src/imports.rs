@@ -74,14 +74,12 @@ impl Generator {
             }
             (2 | 3, _) if corrects => self.restriction(now_ms),
             (4, _) if corrects => Import::Discard(self.conversation()),
-            (5, Some((id, _))) if corrects && now_ms.is_multiple_of(2) => Import::Discard(id),
-            (5, Some((id, _))) if corrects => {
-                let is_outdated = now_ms.is_multiple_of(5);
-                Import::DiscardIf {
-                    id,
-                    id_counter: self.known.id_counter.saturating_sub(is_outdated.into()),
-                }
-            }
+            // Not a random draw, which would change the runs of the regression seeds.
+            (5, Some((id, _))) if corrects => match self.known.id_counter {
+                id_counter if id_counter % 3 == 0 => Import::DiscardIf { id, id_counter },
+                current if current % 6 == 1 => Import::DiscardIf { id, id_counter: current - 1 },
+                _ => Import::Discard(id),
+            },
             (20.., None) if corrects => Import::AdoptUnchanged {
                 source: self.source(),
                 restrictions: self.invalid_chance(10).into(),
