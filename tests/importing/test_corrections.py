@@ -377,14 +377,14 @@ def test_a_user_deleted_during_a_reload_keeps_its_messages(node: SingleNode) -> 
     assert node.texts("cy") == ["m1"]
 
 
-def test_a_reload_fails_for_a_contact_request_that_differs(site: Site) -> None:
+def test_a_reload_fails_for_a_contact_request_that_differs(node: SingleNode) -> None:
     def asks(user: str, other: str, text: str = "hi") -> Json:
         return {"relation": {"user": user, "other": other, "asked": True, "text": text}}
 
-    site.load([asks("ann", "bob")])
-    site.load([asks("ann", "bob")], "--reload")
-    assert "`text` for bob" in site.load([asks("ann", "bob", "hello")], "--reload", ok=False)
-    assert "`asked` for bob" in site.load([asks("bob", "ann")], "--reload", ok=False)
+    node.load([asks("ann", "bob")])
+    node.load([asks("ann", "bob")], "--reload")
+    assert "`text` for bob" in node.load([asks("ann", "bob", "hello")], "--reload", ok=False)
+    assert "`asked` for bob" in node.load([asks("bob", "ann")], "--reload", ok=False)
     for flag in "--reload", "--verify":
-        site.load([asks("ann", "bob"), asks("bob", "ann")], flag)
-        assert "`contact` for bob" in site.load([asks("ann", "bob")], flag, ok=False)
+        node.load([asks("ann", "bob"), asks("bob", "ann")], flag)
+        assert "`contact` for bob" in node.load([asks("ann", "bob")], flag, ok=False)
