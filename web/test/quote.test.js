@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { find, Quoted, readable } from '../../sdk/js/src/elements/quote.js'
+import { findBySeq, newestReadable, QuoteCache } from '../../sdk/js/src/elements/quote.js'
 
 /** @param {number} seq @param {number} [place] in the outbox */
 const message = (seq, place) => ({
@@ -14,20 +14,20 @@ const message = (seq, place) => ({
   place,
 })
 
-test('an answered message is found among the stored ones, also where others were taken back', () => {
+test('a quoted message is found among the stored ones, despite gaps from recalls', () => {
   // The outbox may hold one whose sequence is known already.
   const messages = [message(3), message(4), message(7), message(9), message(8, 1), message(0, 2)]
-  for (const seq of [3, 4, 7, 9]) assert.equal(find(messages, seq)?.seq, seq)
-  for (const seq of [1, 5, 8, 10]) assert.equal(find(messages, seq), undefined)
-  assert.equal(find([], 1), undefined)
+  for (const seq of [3, 4, 7, 9]) assert.equal(findBySeq(messages, seq)?.seq, seq)
+  for (const seq of [1, 5, 8, 10]) assert.equal(findBySeq(messages, seq), undefined)
+  assert.equal(findBySeq([], 1), undefined)
 })
 
-test('nothing counts as read from a message on that somebody else still streams', () => {
+test('the read position stops before a message that another user is still streaming', () => {
   const messages = [message(3), { ...message(4), streaming: true }, message(5), message(0, 1)]
-  assert.equal(readable(messages, 'bo', 0)?.seq, 3)
-  assert.equal(readable(messages, 'bo', 3), undefined)
-  assert.equal(readable(messages, 'bo', 4)?.seq, 5)
-  assert.equal(readable(messages, 'ada', 0)?.seq, 5)
+  assert.equal(newestReadable(messages, 'bo', 0)?.seq, 3)
+  assert.equal(newestReadable(messages, 'bo', 3), undefined)
+  assert.equal(newestReadable(messages, 'bo', 4)?.seq, 5)
+  assert.equal(newestReadable(messages, 'ada', 0)?.seq, 5)
 })
 
 test('a quoted message that is not loaded is drawn again when it expires', async (test) => {
@@ -36,7 +36,7 @@ test('a quoted message that is not loaded is drawn again when it expires', async
   /** @type {unknown[]} */
   const drawn = []
   const draw = () => void drawn.push(quoted.get('a', 1))
-  const quoted = new Quoted(async () => message, draw)
+  const quoted = new QuoteCache(async () => message, draw)
   draw()
   await new Promise(setImmediate)
   test.mock.timers.tick(50)

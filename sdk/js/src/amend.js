@@ -20,7 +20,7 @@ export function amended(message, amendments) {
       handedOut.add(Object(data))
       message = { ...message, data }
     }
-    const { count = 0, mine = false } = message.reactions?.find((one) => one.text === text) ?? {}
+    const { count = 0, mine = false } = message.reactions?.find((reaction) => reaction.text === text) ?? {}
     if (operation === 'react' && mine !== on)
       message = react(message, { seq: message.seq, user, text, on, count: count + (on ? 1 : -1) }, user)
   }

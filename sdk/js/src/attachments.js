@@ -29,7 +29,7 @@ export const handedOut = new WeakSet()
  * @param {string} [conversation]
  * @returns {T}
  */
-export function placed(message, conversation = message.conversation) {
+export function withFileRefs(message, conversation = message.conversation) {
   const { files, seq, data } = message
   if (data) handedOut.add(data)
   if (!files || !seq || files.every((file) => file.seq === seq && file.conversation === conversation))
@@ -37,39 +37,39 @@ export function placed(message, conversation = message.conversation) {
   return { ...message, files: files.map((file) => ({ ...file, conversation, seq })) }
 }
 
-/** Applies `placed` to a conversation's newest message. @param {import('./types.js').Conversation} row */
-export function lastPlaced(row) {
-  const last = row.last && placed(row.last)
+/** @param {import('./types.js').Conversation} row */
+export function rowWithFileRefs(row) {
+  const last = row.last && withFileRefs(row.last)
   return last === row.last ? row : { ...row, last }
 }
 
-/** Applies `placed` to all messages of a transaction. @param {Changes} changes @returns {Changes} */
-export const allPlaced = (changes) => ({
+/** @param {Changes} changes @returns {Changes} */
+export const changesWithFileRefs = (changes) => ({
   ...changes,
-  conversations: changes.conversations?.map(lastPlaced),
-  messages: changes.messages?.map((message) => placed(message)),
-  outbox: changes.outbox?.map((entry) => placed(entry)),
-  items: changes.items?.map(itemPlaced),
-  replayed: changes.replayed?.map(itemPlaced),
+  conversations: changes.conversations?.map(rowWithFileRefs),
+  messages: changes.messages?.map((message) => withFileRefs(message)),
+  outbox: changes.outbox?.map((entry) => withFileRefs(entry)),
+  items: changes.items?.map(itemWithFileRefs),
+  replayed: changes.replayed?.map(itemWithFileRefs),
 })
 
 /** @param {import('./types.js').Item} item */
-const itemPlaced = (item) =>
-  item.message ? { ...item, message: placed(item.message, item.conversation) } : item
+const itemWithFileRefs = (item) =>
+  item.message ? { ...item, message: withFileRefs(item.message, item.conversation) } : item
 
-/** Fills in default metadata for a pending message's file. @param {FileRef | string} file @returns {Attachment} */
-export const pending = (file) => ({
+/** @param {FileRef | string} file @returns {Attachment} */
+export const pendingFile = (file) => ({
   name: '',
   content_type: ANY_TYPE,
   size: 0,
   ...(typeof file === 'string' ? { id: file } : file),
 })
 
-/** The fields that identify a file in a `send` request. @param {Attachment} file */
-export const sendable = ({ id, conversation, seq }) => ({ id, conversation, seq })
+/** @param {Attachment} file */
+export const sendFields = ({ id, conversation, seq }) => ({ id, conversation, seq })
 
-/** The fields that identify a file in a download request. @param {FileRef} file @param {boolean} [thumbnail] */
-export const readable = ({ id, conversation, seq, profile }, thumbnail) => ({
+/** @param {FileRef} file @param {boolean} [thumbnail] */
+export const downloadFields = ({ id, conversation, seq, profile }, thumbnail) => ({
   id,
   conversation,
   seq,
@@ -77,7 +77,7 @@ export const readable = ({ id, conversation, seq, profile }, thumbnail) => ({
   thumbnail: thumbnail || undefined,
 })
 
-/** Converts a `picture` to its wire format, a string. @param {string | { id: string } | undefined} picture */
+/** @param {string | { id: string } | undefined} picture */
 export const pictureText = (picture) =>
   picture && typeof picture === 'object' ? PICTURE + picture.id : picture
 

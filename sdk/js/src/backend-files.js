@@ -88,7 +88,7 @@ async function blobOf(source) {
  * @param {ReadOptions & { start?: number, onProgress?: OnProgress }} options
  * @returns {AsyncGenerator<Uint8Array, void, undefined>}
  */
-export async function* pieces(transport, { id, conversation, seq, profile }, options) {
+export async function* downloadChunks(transport, { id, conversation, seq, profile }, options) {
   const { thumbnail, user, signal, onProgress, start = 0 } = options
   if (!Number.isSafeInteger(start) || start < 0) throw new RangeError('`start` is an offset in bytes')
   const query = { conversation, seq, profile, thumbnail: thumbnail || undefined, user }
@@ -135,10 +135,10 @@ export async function* pieces(transport, { id, conversation, seq, profile }, opt
 
   try {
     for (;;) {
-      const piece = await transport.persist(next, signal)
-      if (!piece) return
-      offset += piece.length
-      yield piece
+      const chunk = await transport.persist(next, signal)
+      if (!chunk) return
+      offset += chunk.length
+      yield chunk
       onProgress?.(offset, Math.max(size, offset))
     }
   } finally {
@@ -161,9 +161,9 @@ export async function save(content, destination) {
   let size = 0
   try {
     if (existing) await file.chmod(existing.mode & 0o777)
-    for await (const piece of content) {
-      await file.writeFile(piece)
-      size += piece.length
+    for await (const chunk of content) {
+      await file.writeFile(chunk)
+      size += chunk.length
     }
     await file.sync()
     await file.close()

@@ -123,11 +123,11 @@ export class Transport {
       body: body && JSON.stringify(body),
     }
     const end_ms = performance.now() + this.#timeout_ms + wait_ms
-    const waited_ms = performance.now() + wait_ms
-    let unknown = false
+    const pollEnd_ms = performance.now() + wait_ms
+    let isOutcomeUnknown = false
     const attempt = async () => {
       // A retried long poll waits only for the remaining time.
-      const wait_s = Math.max(0, Math.ceil((waited_ms - performance.now()) / 1_000))
+      const wait_s = Math.max(0, Math.ceil((pollEnd_ms - performance.now()) / 1_000))
       const target = withQuery(path, wait_s ? { ...query, wait: `${wait_s}s` } : query)
       const idle_ms = Math.min(RESPONSE_MS + wait_s * 1_000, Math.max(10, end_ms - performance.now()))
       try {
@@ -135,8 +135,8 @@ export class Transport {
       } catch (error) {
         if (!(error instanceof RoostError)) throw error
         // An earlier attempt, whose outcome was unknown, deleted the resource.
-        if (unknown && method === 'DELETE' && error.code === 'not_found') return {}
-        unknown ||= OUTCOME_UNKNOWN.includes(error.code)
+        if (isOutcomeUnknown && method === 'DELETE' && error.code === 'not_found') return {}
+        isOutcomeUnknown ||= OUTCOME_UNKNOWN.includes(error.code)
         throw error
       }
     }
@@ -173,7 +173,7 @@ export class Transport {
       try {
         return await unlessAborted(step, controller.signal)
       } catch (error) {
-        this.#check(signal)
+        this.#throwIfStopped(signal)
         this.#failOver(node)
         const { message, cause } = /** @type {Error} */ (error)
         throw lost(`${node}: ${(cause instanceof Error && cause.message) || message}`)
@@ -202,17 +202,17 @@ export class Transport {
    * @template T
    * @param {() => Promise<T>} attempt
    * @param {AbortSignal} [signal]
-   * @param {(error: RoostError) => void} [failed] called before each pause
+   * @param {(error: RoostError) => void} [onRetry] called before each pause
    * @param {number} [end_ms] by `performance.now()`
    * @returns {Promise<T>}
    */
-  async persist(attempt, signal, failed, end_ms = performance.now() + this.#timeout_ms) {
+  async persist(attempt, signal, onRetry, end_ms = performance.now() + this.#timeout_ms) {
     let [failures, pauses, renewed] = [0, 0, false]
     for (;;) {
       try {
         return await attempt()
       } catch (error) {
-        this.#check(signal)
+        this.#throwIfStopped(signal)
         if (!(error instanceof RoostError)) throw error
         if (error.code === 'unauthorized') {
           this.#tokens.drop()
@@ -230,21 +230,21 @@ export class Transport {
           throw isLost
             ? new RoostError('unreachable', `no node answered in time: ${error.message}`, { retry: true })
             : error
-        failed?.(error)
+        onRetry?.(error)
         await this.#sleep(wait_ms, signal)
       }
     }
   }
 
   /** @param {AbortSignal} [signal] */
-  #check(signal) {
+  #throwIfStopped(signal) {
     signal?.throwIfAborted()
     if (this.#closed) throw closed()
   }
 
   /** Registers an operation that `signal` or `close` can abort. @param {AbortSignal} [signal] */
   #begin(signal) {
-    this.#check(signal)
+    this.#throwIfStopped(signal)
     return track(this.#running, signal)
   }
 

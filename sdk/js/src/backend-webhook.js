@@ -27,8 +27,12 @@ export function verifyWebhook(secret, body, headers, { tolerance_s = 300 } = {})
   const hmac = createHmac('sha256', Buffer.from(key, 'base64')).update(`${id}.${time}.`).update(bytes)
   const expected = Buffer.from(`v1,${hmac.digest('base64')}`)
   // After a secret rotation, the header has one signature for each secret.
-  const given = signatures.split(' ').map((signature) => Buffer.from(signature))
-  if (!given.some((one) => one.length === expected.length && timingSafeEqual(one, expected)))
+  const received = signatures.split(' ').map((signature) => Buffer.from(signature))
+  if (
+    !received.some(
+      (signature) => signature.length === expected.length && timingSafeEqual(signature, expected),
+    )
+  )
     throw new RoostError('unauthorized', 'the webhook signature does not match')
   return JSON.parse(bytes.toString())
 }
@@ -38,7 +42,7 @@ function header(headers, name) {
   const value =
     typeof headers.get === 'function'
       ? headers.get(name)
-      : Object.entries(headers).find(([given]) => given.toLowerCase() === name)?.[1]
+      : Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1]
   if (!value) throw new RoostError('unauthorized', `the request has no ${name} header`)
   return [value].flat().join(' ')
 }

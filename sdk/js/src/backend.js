@@ -1,7 +1,7 @@
 // `roost-im/backend`: the HTTP API, for an application's own servers.
 
-import { pictureText, placed, readable, sendable } from './attachments.js'
-import { pieces, save, upload } from './backend-files.js'
+import { downloadFields, pictureText, sendFields, withFileRefs } from './attachments.js'
+import { downloadChunks, save, upload } from './backend-files.js'
 import { parse, path, readText, Transport } from './backend-http.js'
 import { lost, RoostError } from './errors.js'
 import { randomId } from './random.js'
@@ -609,7 +609,7 @@ export class Backend {
    * @param {ReadOptions & { onProgress?: import('./backend-types.js').OnProgress }} [options]
    */
   async download(file, path, options = {}) {
-    return save(pieces(this.#http, file, options), path)
+    return save(downloadChunks(this.#http, file, options), path)
   }
 
   /**
@@ -617,7 +617,7 @@ export class Backend {
    * @param {FileRef} file @param {ReadOptions & { start?: number }} [options]
    */
   stream(file, options = {}) {
-    return pieces(this.#http, file, options)
+    return downloadChunks(this.#http, file, options)
   }
 
   /**
@@ -626,7 +626,7 @@ export class Backend {
    */
   async fileUrls(files, { thumbnail, user, signal } = {}) {
     const found = []
-    for (const batch of batches([...files].map((file) => ({ ...readable(file, thumbnail), user })))) {
+    for (const batch of batches([...files].map((file) => ({ ...downloadFields(file, thumbnail), user })))) {
       /** @type {{ urls: (string | null)[], valid_ms: number }} */
       const { urls, valid_ms } = await this.#http.call('POST', path('file-urls'), {
         body: { files: batch },
@@ -712,12 +712,12 @@ function messageFields(
     keep_unread: thread ? keep_unread : undefined,
     mentions,
     data,
-    files: files?.map((file) => sendable(/** @type {Attachment} */ (file))),
+    files: files?.map((file) => sendFields(/** @type {Attachment} */ (file))),
   }
 }
 
 /** Adds the conversation's ID to a message and its files. @param {string} conversation @param {Message} message */
-const messageIn = (conversation, message) => placed({ ...message, conversation })
+const messageIn = (conversation, message) => withFileRefs({ ...message, conversation })
 
 /**
  * Applies `messageIn` to the message of a queue item, an event or a report.

@@ -33,7 +33,7 @@ const purgeAt = (message, row) => (isPurged(message, row, NEVER) && message.expi
  * until the next eviction.
  * @param {Changes} changes @param {Map<string, Conversation>} stored @returns {Changes}
  */
-export function accounted(changes, stored) {
+export function withSizes(changes, stored) {
   /** @type {Map<string, Conversation>} */
   const rows = new Map()
   for (const row of changes.conversations ?? []) {

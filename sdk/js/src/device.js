@@ -1,6 +1,6 @@
 // What this tab shares with the others: the database, one connection, and the notification of each change.
 
-import { placed } from './attachments.js'
+import { withFileRefs } from './attachments.js'
 import { DEFAULT_LIMIT } from './cache.js'
 import { closed, LOGGED_OUT, lost } from './errors.js'
 import { Http } from './http.js'
@@ -116,7 +116,7 @@ export class Device {
 
   /** @type {Store['page']} */
   page = async (conversation, before, limit) =>
-    (await this.#store.page(conversation, before, limit)).map((message) => placed(message))
+    (await this.#store.page(conversation, before, limit)).map((message) => withFileRefs(message))
 
   /**
    * Stores an outbox entry. Entries keep the order of the calls, however long their files take to copy.

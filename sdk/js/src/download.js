@@ -5,7 +5,7 @@ import { HttpError } from './http.js'
 /**
  * Resolves once a node has begun to send the file.
  * @param {import('./http.js').Http} http
- * @param {ReturnType<typeof import('./attachments.js').readable>} file
+ * @param {ReturnType<typeof import('./attachments.js').downloadFields>} file
  * @param {AbortSignal} [signal]
  * @returns {Promise<{ type: string, stream: ReadableStream<Uint8Array<ArrayBuffer>> }>} `type` is what the node serves it as
  */

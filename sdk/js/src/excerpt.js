@@ -1,7 +1,7 @@
 // Excerpts: parts of a conversation that are fetched on demand and not written to the local store. An excerpt is a
 // thread, the messages around a given `seq`, or a single message.
 
-import { placed } from './attachments.js'
+import { withFileRefs } from './attachments.js'
 import { isSkipped, keptTo, react } from './items.js'
 import { find, MessageList, merged } from './list.js'
 import { hasExpired } from './review.js'
@@ -128,8 +128,8 @@ export class Excerpt extends MessageList {
    * @param {'older' | 'newer'} direction @param {Range[]} ranges
    */
   #load(direction, ranges) {
-    const underWay = this.#loading.get(direction)
-    if (underWay) return underWay.done
+    const inFlight = this.#loading.get(direction)
+    if (inFlight) return inFlight.done
     const [loading, { thread }, items] = [this.#loading, this.#part, /** @type {Item[]} */ ([])]
     const source = (/** @type {Range} */ range) =>
       storedPage(this.device, this.#id, range) ?? readPage(this.device, this.#id, range)
@@ -139,9 +139,9 @@ export class Excerpt extends MessageList {
       loading.delete(direction)
       if (loading !== this.#loading) return
       for (const [at, { messages, more }] of pages.entries()) {
-        const goesOn = more && messages.length > 0
-        if (ranges[at].after === undefined) this.#from = goesOn ? messages[0].seq : 0
-        else this.#to = goesOn ? messages[messages.length - 1].seq : Infinity
+        const hasMore = more && messages.length > 0
+        if (ranges[at].after === undefined) this.#from = hasMore ? messages[0].seq : 0
+        else this.#to = hasMore ? messages[messages.length - 1].seq : Infinity
         this.#stored = merged(this.#stored, messages)
       }
       this.#apply(items)
@@ -181,7 +181,6 @@ export class Excerpt extends MessageList {
     return message?.seq === seq ? message : undefined
   }
 
-  /** The thread roots that may have replies beyond the loaded range. */
   #rootsWithUnloadedReplies() {
     return this.#stored.filter(({ seq, last_reply = 0 }) => last_reply > this.#to || this.#uncounted.has(seq))
   }
@@ -194,10 +193,10 @@ export class Excerpt extends MessageList {
     for (const seq of this.#uncounted) {
       this.#uncounted.delete(seq)
       const loading = this.#loading
-      const told = await readOne(this.device, this.#id, seq).catch(() => undefined)
+      const fetched = await fetchMessage(this.device, this.#id, seq).catch(() => undefined)
       const root = this.#at(seq)
-      if (!told || !root || loading !== this.#loading) continue
-      const { reply_count, last_reply } = told
+      if (!fetched || !root || loading !== this.#loading) continue
+      const { reply_count, last_reply } = fetched
       if (reply_count === root.reply_count && last_reply === root.last_reply) continue
       this.#stored = merged(this.#stored, [{ ...root, reply_count, last_reply }])
       this.#show()
@@ -223,8 +222,8 @@ function storedPage(device, conversation, { before, after, thread, limit }) {
   const { from = Infinity, tail = 0 } = device.state.conversations.get(conversation) ?? {}
   const start = thread ?? after ?? (before ?? Infinity) - 1
   if (device.isOnline || start < from || start > tail) return
-  const isWanted = (/** @type {Message} */ one) =>
-    one.seq >= from && one.seq > (after ?? 0) && (!thread || one.thread === thread)
+  const isWanted = (/** @type {Message} */ message) =>
+    message.seq >= from && message.seq > (after ?? 0) && (!thread || message.thread === thread)
   const end = before ?? tail + 1
   return device
     .page(conversation, end, thread || after !== undefined ? Math.max(1, end - start) : limit + 1)
@@ -251,7 +250,7 @@ export async function readPage(device, conversation, range) {
     await device.request('pull', { after: 0, limit: 1, linearizable: true })
   /** @type {{ messages: Message[], more: boolean }} */
   const page = await device.request('history', { conversation, ...range })
-  const told = page.messages.map((message) => placed({ ...message, conversation }))
+  const fetched = page.messages.map((message) => withFileRefs({ ...message, conversation }))
   const row = device.state.conversations.get(conversation)
   const below = Math.min(before, row ? keptTo(row) + 1 : 1)
   const stored =
@@ -261,9 +260,9 @@ export async function readPage(device, conversation, range) {
   const kept = stored.filter(
     (message) => message.seq > (after ?? 0) && (!thread || message.thread === thread),
   )
-  const all = merged(kept, told)
+  const all = merged(kept, fetched)
   // If the node has more, leave out stored messages beyond its page, which could follow a gap.
-  const end = page.more ? (after === undefined ? told[0] : told[told.length - 1])?.seq : undefined
+  const end = page.more ? (after === undefined ? fetched[0] : fetched[fetched.length - 1])?.seq : undefined
   const known = all.filter(({ seq }) => !end || (after === undefined ? seq >= end : seq <= end))
   return {
     messages: after === undefined ? known.slice(-limit) : known.slice(0, limit),
@@ -275,20 +274,20 @@ export async function readPage(device, conversation, range) {
  * One message as a node has it; `undefined` if the user cannot see it.
  * @param {Device} device @param {string} conversation @param {number} seq
  */
-export async function readOne(device, conversation, seq) {
+export async function fetchMessage(device, conversation, seq) {
   const { messages } = await readPage(device, conversation, { before: seq + 1, limit: 1 })
-  return lasting(device, messages[0], seq)
+  return ifUnexpired(device, messages[0], seq)
 }
 
-/** One message from the store. @param {Device} device @param {string} conversation @param {number} seq */
-export async function storedOne(device, conversation, seq) {
+/** @param {Device} device @param {string} conversation @param {number} seq */
+export async function storedMessage(device, conversation, seq) {
   await device.ready
   const row = device.state.conversations.get(conversation)
   // Stored messages below `from` may have missed an edit.
   if (!row || (seq < row.from && seq > keptTo(row))) return
-  return lasting(device, (await device.page(conversation, seq + 1, 1))[0], seq)
+  return ifUnexpired(device, (await device.page(conversation, seq + 1, 1))[0], seq)
 }
 
 /** @param {Device} device @param {Message | undefined} message @param {number} seq */
-const lasting = (device, message, seq) =>
+const ifUnexpired = (device, message, seq) =>
   message?.seq === seq && !hasExpired(message, Date.now() + device.tokens.ahead_ms) ? message : undefined

@@ -1,6 +1,6 @@
 // `roost.files`: uploads, downloads and signed URLs. Each tab makes its own HTTP requests for them.
 
-import { readable } from './attachments.js'
+import { downloadFields } from './attachments.js'
 import { download } from './download.js'
 import { RoostError } from './errors.js'
 import { unlessAborted } from './http.js'
@@ -89,7 +89,7 @@ export class Files {
   /** A file's content, as it arrives. @param {FileRef} file @param {DownloadOptions} [options] */
   async stream(file, { thumbnail, signal } = {}) {
     if (isLocal(file)) return (await this.previews.blob(file, thumbnail)).stream()
-    return (await download(this.http, readable(file, thumbnail), signal)).stream
+    return (await download(this.http, downloadFields(file, thumbnail), signal)).stream
   }
 
   /**
@@ -98,7 +98,7 @@ export class Files {
    */
   async blob(file, { thumbnail, signal } = {}) {
     if (isLocal(file)) return this.previews.blob(file, thumbnail)
-    const { stream, type } = await download(this.http, readable(file, thumbnail), signal)
+    const { stream, type } = await download(this.http, downloadFields(file, thumbnail), signal)
     const [reader, chunks] = [stream.getReader(), /** @type {BlobPart[]} */ ([])]
     for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value)
     return new Blob(chunks, { type })
@@ -111,7 +111,7 @@ export class Files {
 
   /** A URL that needs no token, and is valid for three minutes at least. @param {FileRef} file @param {DownloadOptions} [options] */
   url(file, { thumbnail, signal } = {}) {
-    return unlessAborted(this.#urls.get(readable(file, thumbnail)), signal)
+    return unlessAborted(this.#urls.get(downloadFields(file, thumbnail)), signal)
   }
 
   /**
@@ -123,6 +123,6 @@ export class Files {
    * @returns {() => void}
    */
   watchUrl(file, listener, { thumbnail } = {}) {
-    return this.#urls.watch(readable(file, thumbnail), listener)
+    return this.#urls.watch(downloadFields(file, thumbnail), listener)
   }
 }

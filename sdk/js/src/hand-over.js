@@ -30,7 +30,7 @@ const checksum = (text) =>
  * Registers a sign-out in progress. The same user's next client waits for it, or would be logged out too.
  * @param {string} name @param {Promise<unknown>} work
  */
-async function signingOut(name, work) {
+async function trackSignOut(name, work) {
   const all = Promise.allSettled([signOuts.get(name), work])
   signOuts.set(name, all)
   await all
@@ -41,7 +41,7 @@ async function signingOut(name, work) {
 export function handOver(client) {
   const name = openClients.get(client)?.name ?? ''
   openClients.delete(client)
-  return signingOut(name, client.logout({ clear: clearCachedData }))
+  return trackSignOut(name, client.logout({ clear: clearCachedData }))
 }
 
 /**
@@ -84,17 +84,17 @@ const recordOf = (name) => localStorage.getItem(name)?.split(' ') ?? []
  * @param {Roost} client @param {import('./roost.js').Options} options @param {string} url
  */
 async function recordSignIn(client, { name: cluster = '', nodes = [location.host], fetch }, url) {
-  const own = sharedName(cluster, client.user)
+  const ownName = sharedName(cluster, client.user)
   const source = url && checksum(new URL(url, document.baseURI).href)
-  localStorage.setItem(own, [source, ...recordOf(own).slice(1)].join(' '))
-  client.status.subscribe(({ error }) => error?.code === 'logged_out' && localStorage.removeItem(own))
+  localStorage.setItem(ownName, [source, ...recordOf(ownName).slice(1)].join(' '))
+  client.status.subscribe(({ error }) => error?.code === 'logged_out' && localStorage.removeItem(ownName))
   await Promise.all([...openClients.values()].map(({ opened }) => opened))
   for (const name of Object.keys(localStorage)) {
     const isPredecessor = () =>
       recordOf(name)[0] === source &&
-      !recordOf(name).includes(checksum(own), 1) &&
-      !recordOf(own).includes(checksum(name), 1)
-    if (name === own || !name.startsWith(sharedName(cluster, '')) || !isPredecessor()) continue
+      !recordOf(name).includes(checksum(ownName), 1) &&
+      !recordOf(ownName).includes(checksum(name), 1)
+    if (name === ownName || !name.startsWith(sharedName(cluster, '')) || !isPredecessor()) continue
     // This client was closed or replaced, so its successor signs the others out.
     if (!openClients.has(client)) return
     const signOut = async () => {
@@ -111,10 +111,10 @@ async function recordSignIn(client, { name: cluster = '', nodes = [location.host
       }
       localStorage.removeItem(name)
     }
-    const isShown = [...openClients.values()].some((store) => store.name === name)
-    if (!isShown) await signingOut(name, unlessOpen(name, signOut))
+    const isOpenHere = [...openClients.values()].some((store) => store.name === name)
+    if (!isOpenHere) await trackSignOut(name, unlessOpen(name, signOut))
     // Record that these users share a page, which may load either first. A token URL serves only one user at a time.
-    else if (!url && own in localStorage) localStorage[own] += ` ${checksum(name)}`
+    else if (!url && ownName in localStorage) localStorage[ownName] += ` ${checksum(name)}`
   }
 }
 
@@ -139,15 +139,15 @@ async function deleteRefetchable(store) {
   // Taking the store's leadership fences off writes from tabs that have not seen the logout yet.
   const term = await store.lead?.()
   const { position, conversations, outbox } = await store.load()
-  const delivered = conversations.filter(keptTo)
-  if (!delivered.length && outbox.every(({ seq }) => seq)) return store.clear(term)
-  const pages = await Promise.all(delivered.map((row) => store.page(row.id, keptTo(row) + 1, Infinity)))
+  const withOnlyCopies = conversations.filter(keptTo)
+  if (!withOnlyCopies.length && outbox.every(({ seq }) => seq)) return store.clear(term)
+  const pages = await Promise.all(withOnlyCopies.map((row) => store.page(row.id, keptTo(row) + 1, Infinity)))
   // Keep the conversations of unsent messages: after a restore from backup, a group's name shows whether its ID was
   // reused.
-  const addressed = conversations
+  const withUnsent = conversations
     .filter((row) => !keptTo(row) && outbox.some(({ conversation }) => conversation === row.id))
     .map((row) => ({ ...row, last: null, profiles: [], from: row.tail + 1 }))
-  const kept = { conversations: [...delivered, ...addressed], messages: pages.flat() }
+  const kept = { conversations: [...withOnlyCopies, ...withUnsent], messages: pages.flat() }
   await store.commit({ reset: true, position: position && { ...position, emptied: true }, ...kept }, term)
   await store.clearDrafts?.()
   await store.close()

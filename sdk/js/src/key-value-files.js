@@ -2,7 +2,7 @@
 // system.
 
 import { RoostError } from './errors.js'
-import { sealed, unsealed } from './key-value-pages.js'
+import { decodeChecked, encodeChecked } from './key-value-pages.js'
 import { fromBase64, toBase64 } from './mobile.js'
 
 /** Bytes under one key. A multiple of three, so that the chunks' base64 can be joined. */
@@ -15,13 +15,13 @@ export function chunkFolder(storage, store) {
     async write(name, content) {
       for (let at = 0; at < content.size; at += CHUNK) {
         const bytes = new Uint8Array(await content.slice(at, at + CHUNK).arrayBuffer())
-        await storage.setItem(`${prefix}${name}.${at}`, sealed(toBase64(bytes)))
+        await storage.setItem(`${prefix}${name}.${at}`, encodeChecked(toBase64(bytes)))
       }
-      await storage.setItem(prefix + name, sealed(content.size))
+      await storage.setItem(prefix + name, encodeChecked(content.size))
     },
     async open(name) {
       const read = async (suffix = '') => {
-        const value = unsealed(await storage.getItem(prefix + name + suffix))
+        const value = decodeChecked(await storage.getItem(prefix + name + suffix))
         if (value === undefined) throw new RoostError('unreadable', 'the stored copy of the file is damaged')
         return value
       }

@@ -47,10 +47,10 @@ export function entry(table, key, value) {
   return { table, key, value, bytes }
 }
 
-/** @param {Iterable<{ bytes: number }>} all */
-export function bytesOf(all) {
+/** @param {Iterable<{ bytes: number }>} items */
+export function bytesOf(items) {
   let sum = 0
-  for (const { bytes } of all) sum += bytes
+  for (const { bytes } of items) sum += bytes
   return sum
 }
 
@@ -64,7 +64,7 @@ export class Pages {
   /** @type {Page[]} */
   #pages = []
   /** The highest number in a page's name. */
-  #last = 0
+  #lastPageNumber = 0
   /** Obsolete pages, to be removed once the stored root no longer lists them. @type {string[]} */
   #garbage = []
   #reserved = 0
@@ -96,7 +96,7 @@ export class Pages {
     const present = names.filter((name) => PAGE.test(name)).sort((a, b) => numberOf(a) - numberOf(b))
     const read = (/** @type {string} */ name) => (names.includes(name) ? this.#get(name) : undefined)
     const rootText = await read(ROOT)
-    const root = unsealed(rootText)
+    const root = decodeChecked(rootText)
     if (root && root.version > VERSION)
       throw new RoostError('outdated', 'a newer version of the SDK wrote the stored data')
     /** Without a root, any page may belong to the last state. @type {string[]} */
@@ -104,9 +104,9 @@ export class Pages {
     /** @type {Record<string, Span | undefined>} */
     const spans = root?.spans ?? {}
     const texts = await Promise.all(listed.map((name) => (spans[name] ? undefined : read(name))))
-    this.#last = [...present, ...listed].reduce((last, name) => Math.max(last, numberOf(name)), 0)
+    this.#lastPageNumber = [...present, ...listed].reduce((last, name) => Math.max(last, numberOf(name)), 0)
     this.#garbage = present.filter((name) => !listed.includes(name))
-    if (root) await this.#collect()
+    if (root) await this.#removeGarbage()
 
     const lost = !root && (names.includes(ROOT) || present.length) ? [[ROOT, rootText]] : []
     /** @type {Map<string, Entry>} */
@@ -114,7 +114,7 @@ export class Pages {
     for (const [at, name] of listed.entries()) {
       const table = /** @type {Table} */ (name.split('-')[0])
       /** @type {[string, unknown][] | undefined} */
-      const records = unsealed(texts[at])
+      const records = decodeChecked(texts[at])
       const entries = records?.map(([key, value]) => entry(table, key, value)) ?? []
       const span = spans[name]
       if (span && present.includes(name)) {
@@ -122,12 +122,12 @@ export class Pages {
         entries.push({ table, key: name, value: { conversation, first, seq, at_ms }, bytes })
         this.placeholders.add(entries[0])
       } else if (!records) lost.push([name, texts[at]])
-      for (const one of entries) salvaged.set(one.key, one)
+      for (const record of entries) salvaged.set(record.key, record)
       this.#pages.push({ name, table, entries, bytes: bytesOf(entries), span })
     }
     // If two pages have the same record, the newer page wins. The next write replaces the older page.
     for (const page of this.#pages) {
-      const current = page.entries.filter((one) => salvaged.get(one.key) === one)
+      const current = page.entries.filter((record) => salvaged.get(record.key) === record)
       page.isStale = current.length < page.entries.length
       page.entries = current
       if (!page.entries.length) this.#garbage.push(page.name)
@@ -137,16 +137,16 @@ export class Pages {
     if (!lost.length) return { head: root?.head }
 
     // Save damaged values of the root and the outbox, since no node can supply those again.
-    const own = lost.filter(([name]) => name === ROOT || name?.startsWith('outbox'))
-    if (own.length) await this.#set(DAMAGED, JSON.stringify(own)).catch(() => {})
-    return { head: root?.head, damage: { outbox: own.length > 0 } }
+    const irreplaceable = lost.filter(([name]) => name === ROOT || name?.startsWith('outbox'))
+    if (irreplaceable.length) await this.#set(DAMAGED, JSON.stringify(irreplaceable)).catch(() => {})
+    return { head: root?.head, damage: { outbox: irreplaceable.length > 0 } }
   }
 
   /** Reads an archive page. A damaged one stays listed until it is deleted. @param {Entry} placeholder @returns {Promise<Entry[] | undefined>} */
   async read(placeholder) {
     const { key, table } = placeholder
     /** @type {[string, unknown][] | undefined} */
-    const records = unsealed(await this.#get(key))
+    const records = decodeChecked(await this.#get(key))
     const page = this.#pageOf.get(key)
     this.placeholders.delete(placeholder)
     if (!records || !page) return
@@ -170,39 +170,39 @@ export class Pages {
   async write(head, edits) {
     const stale = new Set([...edits.keys()].flatMap((key) => this.#pageOf.get(key) ?? []))
     for (const page of this.#pages) if (page.isStale) stale.add(page)
-    const left = (/** @type {Page} */ page) => page.entries.filter(({ key }) => !edits.has(key))
-    const added = [...edits.values()].flatMap((one) => one ?? [])
+    const unedited = (/** @type {Page} */ page) => page.entries.filter(({ key }) => !edits.has(key))
+    const added = [...edits.values()].flatMap((record) => record ?? [])
     // Compaction: merge in the small pages of the tables that are being written anyway.
-    const tables = new Set([...added, ...[...stale].flatMap(left)].map(({ table }) => table))
+    const tables = new Set([...added, ...[...stale].flatMap(unedited)].map(({ table }) => table))
     for (const page of this.#pages)
       if (tables.has(page.table) && !page.span && page.bytes < PAGE_BYTES / 4) stale.add(page)
-    const fresh = this.#pack([...stale].flatMap(left).concat(added))
-    const pages = this.#pages.filter((page) => !stale.has(page)).concat(fresh)
+    const newPages = this.#pack([...stale].flatMap(unedited).concat(added))
+    const pages = this.#pages.filter((page) => !stale.has(page)).concat(newPages)
 
     try {
-      for (const { name, entries } of fresh)
-        await this.#set(name, sealed(entries.map(({ key, value }) => [key, value])))
+      for (const { name, entries } of newPages)
+        await this.#set(name, encodeChecked(entries.map(({ key, value }) => [key, value])))
     } catch (error) {
-      await this.#remove(fresh.map(nameOf))
+      await this.#remove(newPages.map(nameOf))
       throw error
     }
     const spans = Object.fromEntries(pages.map(({ name, span }) => [name, span]))
-    const root = sealed({ version: VERSION, head, pages: pages.map(nameOf), spans })
+    const root = encodeChecked({ version: VERSION, head, pages: pages.map(nameOf), spans })
     try {
       await this.#set(ROOT, root)
     } catch (error) {
       // A write that reports failure may have succeeded. If reading the root back fails too, keep both states' pages.
       const stored = await this.#get(ROOT).catch(() => error)
-      if (stored === error) this.#garbage.push(...fresh.map(nameOf))
-      else if (stored !== root) await this.#remove(fresh.map(nameOf))
+      if (stored === error) this.#garbage.push(...newPages.map(nameOf))
+      else if (stored !== root) await this.#remove(newPages.map(nameOf))
       if (stored !== root) throw error
     }
 
     this.#pages = pages
     for (const key of edits.keys()) this.#forget(key)
-    for (const page of fresh) this.#index(page)
+    for (const page of newPages) this.#index(page)
     this.#garbage.push(...[...stale].map(nameOf))
-    await this.#collect()
+    await this.#removeGarbage()
   }
 
   /** Reserves space with a filler value, which `release` deletes when the storage is full. @param {number} bytes */
@@ -219,7 +219,7 @@ export class Pages {
 
   /** Removes every key. @param {Head} empty is written first, so that a crash midway resurrects no page */
   async clear(empty) {
-    await this.#set(ROOT, sealed({ version: VERSION, head: empty, pages: [] })).catch(() => {})
+    await this.#set(ROOT, encodeChecked({ version: VERSION, head: empty, pages: [] })).catch(() => {})
     const names = (await this.#names()).filter((name) => name !== ROOT)
     await Promise.all(names.map((name) => this.#storage.removeItem(this.#prefix + name)))
     await this.#storage.removeItem(this.#prefix + ROOT)
@@ -231,21 +231,21 @@ export class Pages {
     const pages = []
     /** @type {Map<string, Page>} */
     const open = new Map()
-    for (const one of entries) {
+    for (const record of entries) {
       const {
         table,
         isArchived,
         value: { conversation, seq, at_ms },
-      } = one
+      } = record
       const group = isArchived ? `${table} ${conversation}` : table
       let page = open.get(group)
-      if (!page || page.bytes + one.bytes > PAGE_BYTES) {
-        page = { name: `${table}-${++this.#last}`, table, entries: [], bytes: 0 }
+      if (!page || page.bytes + record.bytes > PAGE_BYTES) {
+        page = { name: `${table}-${++this.#lastPageNumber}`, table, entries: [], bytes: 0 }
         open.set(group, page)
         pages.push(page)
       }
-      page.entries.push(one)
-      page.bytes += one.bytes
+      page.entries.push(record)
+      page.bytes += record.bytes
       const [, first = seq, last = seq, oldest = at_ms] = page.span ?? []
       if (isArchived)
         page.span = [
@@ -261,13 +261,13 @@ export class Pages {
 
   /** @param {Page} page */
   #index(page) {
-    for (const one of page.entries) {
-      this.entries.set(one.key, one)
-      this.#pageOf.set(one.key, page)
+    for (const record of page.entries) {
+      this.entries.set(record.key, record)
+      this.#pageOf.set(record.key, page)
     }
   }
 
-  #collect() {
+  #removeGarbage() {
     return this.#remove(this.#garbage.splice(0))
   }
 
@@ -313,7 +313,7 @@ export function checksum(text) {
 }
 
 /** Serializes a value as JSON, prefixed with its checksum. @param {unknown} value */
-export function sealed(value) {
+export function encodeChecked(value) {
   // Older engines do not escape lone surrogates, which a UTF-8 storage would corrupt.
   const text = JSON.stringify(value).replace(/[\ud800-\udbff][\udc00-\udfff]|[\ud800-\udfff]/g, (units) =>
     units.length > 1 ? units : `\\u${units.charCodeAt(0).toString(16)}`,
@@ -322,10 +322,10 @@ export function sealed(value) {
 }
 
 /**
- * Verifies and parses the output of `sealed`.
+ * Verifies and parses the output of `encodeChecked`.
  * @param {unknown} stored @returns {any} `undefined` if it is missing or damaged
  */
-export function unsealed(stored) {
+export function decodeChecked(stored) {
   if (typeof stored !== 'string') return
   const text = stored.slice(8)
   if (text && stored.startsWith(checksum(text))) return JSON.parse(text)

@@ -47,7 +47,7 @@ const RECENT = 50
 const FULL_RETRY_MS = 3_000
 
 /** The open stores of each storage, by name. @type {WeakMap<object, Map<string, KeyValueStore>>} */
-const opened = new WeakMap()
+const openStores = new WeakMap()
 
 /** @param {{ conversation: string, seq: number }} message */
 const messageKey = ({ conversation, seq }) => `m ${conversation} ${seq}`
@@ -63,7 +63,7 @@ const messageEntry = (message, row) =>
 const isMessage = ({ table }) => table === 'history' || table === 'kept'
 
 /** @param {string} what @param {any} error */
-const failure = (what, error) =>
+const storageError = (what, error) =>
   new RoostError('storage', `${what}: ${error?.message ?? error}`, { retry_after_ms: FULL_RETRY_MS })
 
 /** @implements {Store} */
@@ -82,14 +82,14 @@ export class KeyValueStore {
   /** The maximum size of the `history` table, in bytes. It is lowered when the storage fills up. */
   #historyLimit = Infinity
   /** The end of the promise chain that serializes operations. @type {Promise<unknown>} */
-  #last = Promise.resolve()
+  #lastOperation = Promise.resolve()
   #isClosed = false
   #isReplaced = false
   #pages
   #limit
   #events
   #newDevice
-  #forget
+  #unregister
   #folder
   /** The numbers of the outbox entries that have stored attachments. @type {Set<number>} */
   #withFiles = new Set()
@@ -110,22 +110,26 @@ export class KeyValueStore {
     this.#newDevice = newDevice
     this.#limit = limit
     this.#events = events
-    const stores = opened.get(storage) ?? new Map()
-    const before = /** @type {KeyValueStore | undefined} */ (stores.get(name))
-    opened.set(storage, stores.set(name, this))
-    this.#forget = () => stores.get(name) === this && stores.delete(name)
-    if (!before) return
-    before.#isReplaced = true
-    this.#last = before.close()
-    before.#events.gone(new RoostError('replaced', 'a newer client of this user has taken over the storage'))
+    const stores = openStores.get(storage) ?? new Map()
+    const previous = /** @type {KeyValueStore | undefined} */ (stores.get(name))
+    openStores.set(storage, stores.set(name, this))
+    this.#unregister = () => stores.get(name) === this && stores.delete(name)
+    if (!previous) return
+    previous.#isReplaced = true
+    this.#lastOperation = previous.close()
+    previous.#events.gone(
+      new RoostError('replaced', 'a newer client of this user has taken over the storage'),
+    )
   }
 
   load() {
     return this.#serialized(async () => {
       const { head, damage } = await this.#pages.load().catch((error) => {
-        throw error instanceof RoostError ? error : failure('cannot read the storage', error)
+        throw error instanceof RoostError ? error : storageError('cannot read the storage', error)
       })
-      const entries = [...this.#pages.entries.values()].filter((one) => !this.#pages.placeholders.has(one))
+      const entries = [...this.#pages.entries.values()].filter(
+        (record) => !this.#pages.placeholders.has(record),
+      )
       const outbox = this.#outbox().map(({ value }) => /** @type {Outgoing} */ (value))
       // Without a root, it is unknown whose history was dropped. A new epoch marks all history as incomplete.
       const epoch = entries.reduce((newest, { value }) => Math.max(newest, (value.epoch ?? -1) + 1), 0)
@@ -135,7 +139,9 @@ export class KeyValueStore {
       if (damage) this.#head = { ...this.#head, position: undefined }
       const expired = this.#restore(entries)
       if (!head || damage || expired.size) await this.#pages.write(this.#head, expired).catch(() => {})
-      this.#withFiles = new Set(outbox.filter((one) => localFiles(one).length).map(({ place }) => place))
+      this.#withFiles = new Set(
+        outbox.filter((outgoing) => localFiles(outgoing).length).map(({ place }) => place),
+      )
       await this.#deleteUnusedFiles()
       if (damage) this.#events.damaged(damage)
       const { device, position } = this.#head
@@ -149,24 +155,26 @@ export class KeyValueStore {
       const all = this.#messages.get(conversation) ?? []
       const end = find(all, before)
       const page = all.slice(Math.max(0, end - limit), end)
-      const lacking = this.#archived(conversation, page.length < limit ? 0 : page[0]?.seq, before - 1)
-      if (!lacking.length) return page
-      await this.#serialized(() => this.#read(lacking.sort((a, b) => b.value.seq - a.value.seq).slice(0, 1)))
+      const unloaded = this.#unloadedPages(conversation, page.length < limit ? 0 : page[0]?.seq, before - 1)
+      if (!unloaded.length) return page
+      await this.#serialized(() =>
+        this.#loadPages(unloaded.sort((a, b) => b.value.seq - a.value.seq).slice(0, 1)),
+      )
     }
   }
 
   /** The unloaded archive pages that overlap this `seq` range. @param {string} id */
-  #archived(id, from = 0, to = Infinity) {
+  #unloadedPages(id, from = 0, to = Infinity) {
     return [...this.#pages.placeholders].filter(
       ({ value }) => value.conversation === id && value.seq >= from && value.first <= to,
     )
   }
 
   /** Loads archive pages into memory. @param {Entry[]} placeholders */
-  async #read(placeholders) {
-    for (const one of placeholders) {
-      if (!this.#pages.placeholders.has(one)) continue
-      const entries = await this.#pages.read(one)
+  async #loadPages(placeholders) {
+    for (const placeholder of placeholders) {
+      if (!this.#pages.placeholders.has(placeholder)) continue
+      const entries = await this.#pages.read(placeholder)
       if (entries) this.#applyToMemory({ messages: entries.map(({ value }) => value) })
       else this.#events.damaged({ outbox: false })
     }
@@ -189,11 +197,14 @@ export class KeyValueStore {
   /** @param {Changes} changes */
   commit(changes) {
     return this.#serialized(async () => {
-      const all = { ...changes, recalled: [...(changes.recalled ?? []), ...this.#surplus(changes)] }
+      const all = {
+        ...changes,
+        recalled: [...(changes.recalled ?? []), ...this.#pickMemoryEvictions(changes)],
+      }
       await this.#write(all, this.#historyLimit)
         .catch(() => this.#dropHistory().then(() => this.#write(all, 0)))
         .catch(() => this.#pages.release().then(() => this.#write(all, 0)))
-        .catch((error) => Promise.reject(failure('cannot write to the storage', error)))
+        .catch((error) => Promise.reject(storageError('cannot write to the storage', error)))
       if (changes.settled?.filter((place) => this.#withFiles.delete(place)).length)
         await this.#deleteUnusedFiles()
     })
@@ -214,7 +225,7 @@ export class KeyValueStore {
       const page = Math.max(
         bytes,
         copies ? PAGE_BYTES : Math.min(total, PAGE_BYTES),
-        ...waiting.map((one) => one.bytes),
+        ...waiting.map((record) => record.bytes),
       )
       const reserve = Math.min(MAX_VALUE_BYTES, 2 ** Math.ceil(Math.log2(2 * page + ROW_BYTES)))
       const write = async (/** @type {number} */ capacity) => {
@@ -231,7 +242,7 @@ export class KeyValueStore {
         )
       } catch (error) {
         await this.#deleteUnusedFiles()
-        throw Object(error).code === 'unreadable' ? error : failure('cannot write to the storage', error)
+        throw Object(error).code === 'unreadable' ? error : storageError('cannot write to the storage', error)
       }
       if (copies) this.#withFiles.add(added.place)
       return added
@@ -241,30 +252,30 @@ export class KeyValueStore {
   /** Resolves when all pending operations have finished. */
   close() {
     this.#isClosed = true
-    const last = this.#last
-    return last.then(() => last === this.#last && this.#forget())
+    const last = this.#lastOperation
+    return last.then(() => last === this.#lastOperation && this.#unregister())
   }
 
   async clear() {
     if (this.#isReplaced) throw closed()
     const { device } = this.#head
-    const cleared = this.#last.then(async () => {
+    const cleared = this.#lastOperation.then(async () => {
       await this.#pages.clear({ device, places: 0, epoch: 0 })
       this.#withFiles.clear()
       await this.#deleteUnusedFiles()
     })
-    this.#last = cleared.catch(() => {})
+    this.#lastOperation = cleared.catch(() => {})
     this.close()
     this.#rows.clear()
     this.#messages.clear()
-    await cleared.catch((error) => Promise.reject(failure('cannot clear the storage', error)))
+    await cleared.catch((error) => Promise.reject(storageError('cannot clear the storage', error)))
   }
 
   /** @template T @param {() => Promise<T>} operation */
   #serialized(operation) {
     if (this.#isClosed) return Promise.reject(closed())
-    const result = this.#last.then(operation)
-    this.#last = result.catch(() => {})
+    const result = this.#lastOperation.then(operation)
+    this.#lastOperation = result.catch(() => {})
     return result
   }
 
@@ -300,7 +311,7 @@ export class KeyValueStore {
    * one.
    * @param {Changes} changes
    */
-  #surplus({ position, reset, conversations = [] }) {
+  #pickMemoryEvictions({ position, reset, conversations = [] }) {
     return conversations.flatMap((row) => {
       const all = this.#messages.get(row.id) ?? []
       const older = all.length < 2 * IN_MEMORY ? [] : all.slice(0, -IN_MEMORY)
@@ -324,10 +335,16 @@ export class KeyValueStore {
       recalled = [],
     } = changes
     if (!reset && this.#pages.placeholders.size) {
-      const moved = conversations.filter((row) => keptTo(row) !== keptTo(this.#rows.get(row.id) ?? row))
-      await this.#read([...gone, ...moved.map(({ id }) => id)].flatMap((id) => this.#archived(id)))
-      await this.#read(
-        [...messages, ...recalled].flatMap(({ conversation, seq }) => this.#archived(conversation, seq, seq)),
+      const retentionChanged = conversations.filter(
+        (row) => keptTo(row) !== keptTo(this.#rows.get(row.id) ?? row),
+      )
+      await this.#loadPages(
+        [...gone, ...retentionChanged.map(({ id }) => id)].flatMap((id) => this.#unloadedPages(id)),
+      )
+      await this.#loadPages(
+        [...messages, ...recalled].flatMap(({ conversation, seq }) =>
+          this.#unloadedPages(conversation, seq, seq),
+        ),
       )
     }
     const rows = new Map(reset ? [] : this.#rows)
@@ -345,8 +362,8 @@ export class KeyValueStore {
     for (const id of [...conversations.map(({ id }) => id), ...gone]) putRow(id)
     const evicted = this.#pickEvictions(edits, capacity)
     // Load archive pages before evicting them, since the running client still expects their messages.
-    if (evicted.some((one) => this.#pages.placeholders.has(one)))
-      return this.#read(evicted).then(() => this.#write(changes, capacity))
+    if (evicted.some((record) => this.#pages.placeholders.has(record)))
+      return this.#loadPages(evicted).then(() => this.#write(changes, capacity))
     for (const { key, value } of evicted) {
       edits.set(key, undefined)
       floors.set(value.conversation, Math.max(floors.get(value.conversation) ?? 0, value.seq + 1))
@@ -357,7 +374,7 @@ export class KeyValueStore {
     const places = outbox.reduce((last, { place }) => Math.max(last, place), this.#head.places)
     const head = { ...this.#head, position: position ?? this.#head.position, places }
     // `kept` messages are never evicted, so reserve the space that deleting them will need.
-    const addsKept = [...edits.values()].some((one) => one?.table === 'kept')
+    const addsKept = [...edits.values()].some((record) => record?.table === 'kept')
     if (addsKept && !changes.settled?.length && this.#pages.bytes('kept') > PAGE_BYTES)
       await this.#pages.reserve(2 * PAGE_BYTES)
     if (edits.size || position) await this.#pages.write(head, edits)
@@ -377,12 +394,13 @@ export class KeyValueStore {
         this.#messages.get(id) ?? [],
         added.filter(({ conversation }) => conversation === id),
       )
-      const loose = all.map(messageKey).flatMap((key) => {
-        const one = (edits.has(key) ? edits : this.#pages.entries).get(key)
-        return one?.table === 'history' && !one.isArchived ? one : []
+      const unarchived = all.map(messageKey).flatMap((key) => {
+        const record = (edits.has(key) ? edits : this.#pages.entries).get(key)
+        return record?.table === 'history' && !record.isArchived ? record : []
       })
-      if (loose.length >= 2 * RECENT)
-        for (const one of loose.slice(0, -RECENT)) edits.set(one.key, { ...one, isArchived: true })
+      if (unarchived.length >= 2 * RECENT)
+        for (const record of unarchived.slice(0, -RECENT))
+          edits.set(record.key, { ...record, isArchived: true })
     }
   }
 
@@ -396,16 +414,16 @@ export class KeyValueStore {
   ) {
     /** @type {Edits} */
     const edits = new Map()
-    const put = (/** @type {Entry} */ one) => {
-      const old = this.#pages.entries.get(one.key)
+    const put = (/** @type {Entry} */ record) => {
+      const old = this.#pages.entries.get(record.key)
       // Skip unchanged `kept` messages: they may fill over half of the storage, leaving a reset no space to rewrite
       // them.
       const isStored =
-        one.table === 'kept' &&
+        record.table === 'kept' &&
         old?.table === 'kept' &&
-        JSON.stringify(old.value) === JSON.stringify(one.value)
-      if (isStored) edits.delete(one.key)
-      else edits.set(one.key, one)
+        JSON.stringify(old.value) === JSON.stringify(record.value)
+      if (isStored) edits.delete(record.key)
+      else edits.set(record.key, record)
     }
     if (reset)
       for (const { table, key } of this.#pages.entries.values())
@@ -416,11 +434,11 @@ export class KeyValueStore {
       for (const message of this.#messages.get(row.id) ?? []) put(messageEntry(message, row))
     }
     for (const message of messages) put(messageEntry(message, rows.get(message.conversation)))
-    const left = gone.flatMap((id) => [
+    const orphaned = gone.flatMap((id) => [
       ...(this.#messages.get(id) ?? []),
       ...messages.filter(({ conversation }) => conversation === id),
     ])
-    for (const message of [...recalled, ...left]) edits.set(messageKey(message), undefined)
+    for (const message of [...recalled, ...orphaned]) edits.set(messageKey(message), undefined)
     for (const waiting of outbox) put(entry('outbox', `o ${waiting.place}`, waiting))
     for (const place of settled) edits.set(`o ${place}`, undefined)
     return edits
@@ -454,18 +472,18 @@ export class KeyValueStore {
     }
     const max = Math.min(capacity, this.#limit - size.outbox - size.conversations - size.kept)
     if (size.history <= Math.max(0, max)) return []
-    const added = [...edits.values()].flatMap((one) => (one?.table === 'history' ? one : []))
+    const added = [...edits.values()].flatMap((record) => (record?.table === 'history' ? record : []))
     const all = added.concat(pages.of('history').filter(({ key }) => !edits.has(key)))
     all.sort(({ value: a }, { value: b }) => a.at_ms - b.at_ms || a.seq - b.seq)
     // Evict down to 7/8 of the limit, so that eviction is rare.
-    let [count, left] = [0, size.history]
-    while (count < all.length && left > (max * 7) / 8) left -= all[count++].bytes
+    let [count, remainingBytes] = [0, size.history]
+    while (count < all.length && remainingBytes > (max * 7) / 8) remainingBytes -= all[count++].bytes
     return all.slice(0, count)
   }
 
   /** Drops all history from a full storage. A new epoch records the loss, since updating each row would need space. */
   async #dropHistory() {
-    await this.#read([...this.#pages.placeholders])
+    await this.#loadPages([...this.#pages.placeholders])
     const history = this.#pages.of('history')
     if (!history.length) return
     const head = { ...this.#head, epoch: this.#head.epoch + 1 }
@@ -478,17 +496,17 @@ export class KeyValueStore {
   /** @param {Changes} changes */
   #applyToMemory({ reset, messages = [], recalled = [], gone = [] }) {
     if (reset) this.#messages.clear()
-    /** @type {Map<string, { fresh: Message[], taken: { seq: number }[] }>} */
+    /** @type {Map<string, { added: Message[], removed: { seq: number }[] }>} */
     const changed = new Map()
-    const of = (/** @type {{ conversation: string }} */ { conversation }) => {
-      const lists = changed.get(conversation) ?? { fresh: [], taken: [] }
+    const listsOf = (/** @type {{ conversation: string }} */ { conversation }) => {
+      const lists = changed.get(conversation) ?? { added: [], removed: [] }
       changed.set(conversation, lists)
       return lists
     }
-    for (const message of messages) of(message).fresh.push(message)
-    for (const place of recalled) of(place).taken.push(place)
-    for (const [id, { fresh, taken }] of changed)
-      this.#messages.set(id, merged(this.#messages.get(id) ?? [], fresh, taken))
+    for (const message of messages) listsOf(message).added.push(message)
+    for (const place of recalled) listsOf(place).removed.push(place)
+    for (const [id, { added, removed }] of changed)
+      this.#messages.set(id, merged(this.#messages.get(id) ?? [], added, removed))
     for (const id of gone) this.#messages.delete(id)
   }
 }

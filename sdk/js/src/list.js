@@ -145,16 +145,16 @@ export function find(messages, seq) {
 }
 
 /**
- * Copies a sorted list, inserting or replacing the `fresh` messages and removing the `taken` ones.
- * @param {Message[]} messages @param {Message[]} fresh @param {{ seq: number }[]} [taken]
+ * Copies a sorted list, inserting or replacing the `added` messages.
+ * @param {Message[]} messages @param {Message[]} added @param {{ seq: number }[]} [removed]
  */
-export function merged(messages, fresh, taken = []) {
+export function merged(messages, added, removed = []) {
   const copy = messages.slice()
-  for (const message of fresh) {
+  for (const message of added) {
     const at = find(copy, message.seq)
     copy.splice(at, copy[at]?.seq === message.seq ? 1 : 0, message)
   }
-  for (const { seq } of taken) {
+  for (const { seq } of removed) {
     const at = find(copy, seq)
     if (copy[at]?.seq === seq) copy.splice(at, 1)
   }

@@ -1,7 +1,7 @@
 // Local files: attachments that are passed to `send` before they are uploaded. The store keeps a copy of each for as
 // long as its outbox entry exists.
 
-import { pending } from './attachments.js'
+import { pendingFile } from './attachments.js'
 import { RoostError } from './errors.js'
 import { randomId } from './random.js'
 import { describe } from './upload.js'
@@ -52,24 +52,24 @@ export async function reopen(device, wanted) {
 
 /**
  * Measures a message's files, and checks the limits.
- * @param {Device} device @param {any[]} given as `send` takes them
+ * @param {Device} device @param {any[]} inputs as `send` takes them
  * @returns {Promise<{ files: Attachment[], copies: import('./types.js').Copies }>}
  */
-export async function prepare(device, given) {
+export async function prepare(device, inputs) {
   const { platform, state } = device
   if (!(await device.store()).file)
     throw new RoostError('unsupported', 'this store keeps no files: upload them first')
-  if (given.length > MAX_COUNT)
+  if (inputs.length > MAX_COUNT)
     throw new RoostError('too_large', `a message can have at most ${MAX_COUNT} files`)
   let total = [...state.outbox.values()].flatMap(localFiles).reduce((sum, { size }) => sum + size, 0)
   const [files, copies] = [/** @type {Attachment[]} */ ([]), new Map()]
-  for (const one of given) {
-    if (isUploaded(one)) {
-      files.push(pending(one))
+  for (const input of inputs) {
+    if (isUploaded(input)) {
+      files.push(pendingFile(input))
       continue
     }
-    const isStored = isLocal(one)
-    const options = isStored ? await reopen(device, one) : one.content ? one : { content: one }
+    const isStored = isLocal(input)
+    const options = isStored ? await reopen(device, input) : input.content ? input : { content: input }
     const content = await platform.content(options.content)
     if (content.size > MAX_FILE)
       throw new RoostError('too_large', `the file is longer than ${MAX_FILE} bytes`)

@@ -100,7 +100,7 @@ export class Logouts {
   /** Sends all pending logouts, and retries with backoff. Never rejects. */
   async flush(tries = 0) {
     const report = async (/** @type {[string, Logout]} */ [name, logout]) => {
-      if ([...open].some((one) => one.#device === logout.device)) return
+      if ([...open].some((other) => other.#device === logout.device)) return
       const outcome = await this.#post(logout)
       if (outcome === 'done') await this.#remove(name)
       return outcome
@@ -129,7 +129,7 @@ export class Logouts {
     try {
       const names = (await this.#storage.getAllKeys()).filter((name) => name.startsWith(PREFIX))
       for (const name of names.sort().reverse()) {
-        const logout = parsed(await this.#storage.getItem(name))
+        const logout = parseLogout(await this.#storage.getItem(name))
         if (logout && records.length < MAX_RECORDS) records.push([name, logout])
         else await this.#remove(name)
       }
@@ -169,7 +169,7 @@ export class Logouts {
 }
 
 /** @param {unknown} text @returns {Logout | undefined} */
-function parsed(text) {
+function parseLogout(text) {
   try {
     const logout = JSON.parse(String(text))
     return Array.isArray(logout.nodes) ? logout : undefined

@@ -1,11 +1,11 @@
 // Server queries for the sync loop. They fetch what the items of the user's delivery queue do not carry: conversation
 // summaries (rows), history pages, and which messages are still visible.
 //
-// Under `until_delivered` retention, the server deletes ("releases") a message once all devices have acknowledged it.
+// Under `until_delivered` retention, the server deletes a message once all devices have acknowledged it.
 // So up to `keptTo(row)` this device may have the only copy, which must survive every reload.
 
 import { conversation, isSkipped, keptTo, unknown } from './items.js'
-import { differ, follows, retained } from './review.js'
+import { matchesRetention, retentionDiffers, withRetention } from './review.js'
 import { inBatches } from './watches.js'
 
 /**
@@ -15,21 +15,20 @@ import { inBatches } from './watches.js'
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Item} Item
  * @typedef {import('./types.js').Message} Message
- * @typedef {import('./types.js').Store['page']} Stored
+ * @typedef {import('./types.js').Store['page']} ReadStored
  * @typedef {{ messages: Message[], from: number }} Page when paging backwards, `from` is the first `seq`, or 0 if nothing is older
- * @typedef {Conversation & { gone_to: number }} Shown a summary; the server shows no message up to `gone_to`
+ * @typedef {Conversation & { deleted_to: number }} Summary the server shows no message up to `deleted_to`
  */
 
-/** How many conversations are queried concurrently. */
-export const AT_A_TIME = 32
+export const CONCURRENCY = 32
 /** How many of the newest stored messages are checked against a conversation's retention. */
-const CHECKED = 50
+const RETENTION_SAMPLE = 50
 
 /**
  * Pages through the conversation list, most recently active first. The first page is about one screen.
  * @param {Connection} connection @param {string} user
  */
-async function* pages(connection, user) {
+async function* conversationPages(connection, user) {
   for (let after; ; ) {
     /** @type {{ conversations: object[], more: boolean, next?: string }} */
     const page = await connection.request('conversations', {
@@ -45,21 +44,20 @@ async function* pages(connection, user) {
 }
 
 /**
- * Fetches the whole conversation list.
- * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [onPage] gets each page
+ * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [onPage]
  */
-export async function all(connection, user, onPage) {
+export async function fetchConversations(connection, user, onPage) {
   /** @type {Map<string, Conversation>} */
   const listed = new Map()
   let isPaged = false
-  for await (const { rows, more } of pages(connection, user)) {
+  for await (const { rows, more } of conversationPages(connection, user)) {
     for (const row of rows) listed.set(row.id, row)
     isPaged ||= more
     await onPage?.(rows, more)
   }
   // A conversation that moved to the front between two page requests is on neither page, so read the front again.
   const front = []
-  for await (const { rows } of isPaged ? pages(connection, user) : []) {
+  for await (const { rows } of isPaged ? conversationPages(connection, user) : []) {
     const isUnmoved = rows.slice(-1).every(({ id, tail }) => listed.get(id)?.tail === tail)
     for (const { id } of rows) listed.delete(id)
     front.push(...rows)
@@ -69,10 +67,10 @@ export async function all(connection, user, onPage) {
 }
 
 /**
- * Fetches profiles, best effort: the list can be shown without them.
+ * Best effort: the list can be shown without them.
  * @param {Connection} connection @param {string[]} wanted
  */
-export async function profiles(connection, wanted) {
+export async function fetchProfiles(connection, wanted) {
   /** @type {[string, import('./types.js').Profile][]} */
   const found = []
   const fetchBatch = async (/** @type {string[]} */ users) =>
@@ -87,25 +85,25 @@ export async function profiles(connection, wanted) {
  * @param {Connection} connection @param {Item[]} items @param {import('./state.js').State} state
  * @param {Set<string>} absent conversations that the user was found to have left; kept up to date
  */
-export async function find(connection, items, state, absent) {
-  const { conversations, user: own } = state
-  const joined = items.filter(({ user, change }) => user === own && change === 'joined')
-  const sought = new Set(joined.map((item) => item.conversation ?? ''))
-  for (const id of sought) absent.delete(id)
-  const wanted = unknown(state, items)
-  for (const id of absent) wanted.delete(id)
-  for (const { conversation: id } of items.filter(isSkipped)) if (id) wanted.add(id)
-  for (const id of wanted) sought.add(id)
+export async function fetchMissing(connection, items, state, absent) {
+  const { conversations } = state
+  const joined = items.filter(({ user, change }) => user === state.user && change === 'joined')
+  const remaining = new Set(joined.map((item) => item.conversation ?? ''))
+  for (const id of remaining) absent.delete(id)
+  const missing = unknown(state, items)
+  for (const id of absent) missing.delete(id)
+  for (const { conversation: id } of items.filter(isSkipped)) if (id) missing.add(id)
+  for (const id of missing) remaining.add(id)
   const [found, listed] = /** @type {Conversation[][]} */ ([[], []])
-  if (sought.size) {
-    search: for await (const { rows } of pages(connection, own))
+  if (remaining.size) {
+    search: for await (const { rows } of conversationPages(connection, state.user))
       for (const row of rows) {
         listed.push(row)
-        if (wanted.delete(row.id)) found.push(row)
-        if (!sought.delete(row.id) && !sought.size && conversations.has(row.id)) break search
+        if (missing.delete(row.id)) found.push(row)
+        if (!remaining.delete(row.id) && !remaining.size && conversations.has(row.id)) break search
       }
   }
-  for (const id of wanted) absent.add(id)
+  for (const id of missing) absent.add(id)
   return { found, listed }
 }
 
@@ -114,97 +112,98 @@ export const queueTail = async (connection, linearizable) =>
   (await connection.request('pull', { after: 2 ** 52, limit: 1, linearizable })).tail
 
 /**
- * Swallows a permanent error: the user may have left, or the node may be too old for the request.
+ * The user may have left, or the node may be too old for the request.
  * @param {RoostError} error
  */
-function unlessRefused(error) {
+function ignorePermanentError(error) {
   if (error.retry) throw error
 }
 
 /**
- * Fetches one conversation's summary, or `undefined` if the server refuses.
+ * Returns `undefined` if the server refuses.
  * @param {Connection} connection @param {string} id @param {string} user
  */
-export async function one(connection, id, user) {
-  const answer = await connection
+export async function fetchConversation(connection, id, user) {
+  const response = await connection
     .request('conversation', { conversation: id, times: true })
-    .catch(unlessRefused)
-  return answer ? conversation(answer.conversation, user) : undefined
+    .catch(ignorePermanentError)
+  return response ? conversation(response.conversation, user) : undefined
 }
 
-/**
- * Converts a `history` response to the store's format.
- * @param {string} id @param {{ messages: object[], more?: boolean }} answer @returns {Page}
- */
-export function paged(id, answer) {
-  const messages = answer.messages.map((message) => /** @type {Message} */ ({ ...message, conversation: id }))
-  return { messages, from: answer.more && messages.length ? messages[0].seq : 0 }
+/** @param {string} id @param {{ messages: object[], more?: boolean }} response @returns {Page} */
+export function toPage(id, response) {
+  const messages = response.messages.map(
+    (message) => /** @type {Message} */ ({ ...message, conversation: id }),
+  )
+  return { messages, from: response.more && messages.length ? messages[0].seq : 0 }
 }
 
 /** @param {Connection} connection @param {string} id @param {{ before?: number, after?: number }} range */
-export async function page(connection, id, range) {
-  const asked = connection.request('history', { conversation: id, ...range, limit: 500 })
-  return paged(id, (await asked.catch(unlessRefused)) ?? { messages: [] })
+export async function fetchPage(connection, id, range) {
+  const request = connection.request('history', { conversation: id, ...range, limit: 500 })
+  return toPage(id, (await request.catch(ignorePermanentError)) ?? { messages: [] })
 }
 
 /**
  * The `seq` just below the oldest message that the server still shows.
- * @param {Connection} connection @param {Conversation} told
+ * @param {Connection} connection @param {Conversation} summary
  */
-async function goneTo(connection, { id, tail }) {
+async function fetchDeletedTo(connection, { id, tail }) {
   const oldest = await connection
     .request('history', { conversation: id, after: 0, limit: 1 })
-    .catch(unlessRefused)
+    .catch(ignorePermanentError)
   return oldest ? (oldest.messages[0]?.seq ?? tail + 1) - 1 : 0
 }
 
-/** The newest stored message that an earlier `until_delivered` retention released, or 0. @param {Conversation} row @param {Stored} stored */
-async function newestReleased({ id, delivered_to }, stored) {
-  return (delivered_to && (await stored(id, delivered_to + 1, 1))[0]?.seq) || 0
+/** The newest stored message that an earlier `until_delivered` retention deleted on the server, or 0. @param {Conversation} row @param {ReadStored} readStored */
+async function newestDelivered({ id, delivered_to }, readStored) {
+  return (delivered_to && (await readStored(id, delivered_to + 1, 1))[0]?.seq) || 0
 }
 
 /**
  * The messages to store for a conversation in a full resync: the newest one, those that the server would delete after
  * this device's first acknowledgement, and the stored ones that the server has already deleted on delivery.
  * @param {Connection} connection
- * @param {Conversation} row the server's summary; its `from`, `kept_to` and `review` are updated in place
- * @param {Conversation | undefined} known the previously stored row
- * @param {Stored} stored
+ * @param {Conversation} row the server's summary; its `from`, `kept_to` and `review` (a refetch is due) are updated in place
+ * @param {Conversation | undefined} local the previously stored row
+ * @param {ReadStored} readStored
  * @param {number} now
  */
-export async function beginning(connection, row, known, stored, now) {
+export async function initialMessages(connection, row, local, readStored, now) {
   let messages = row.last ? [row.last] : []
   if (keptTo(row)) {
     for (row.from = row.last?.seq ?? 0; row.from > 1; ) {
-      const older = await page(connection, row.id, { before: row.from })
+      const older = await fetchPage(connection, row.id, { before: row.from })
       messages = older.messages.concat(messages)
       row.from = older.from
     }
     row.review = undefined
   }
   // The retention may have changed to `until_delivered` while the device was away.
-  const mayKeepTo = known && Math.max(keptTo(known), keptTo(row), await newestReleased(row, stored))
-  if (!mayKeepTo) return messages
-  row.kept_to = Math.min(mayKeepTo, await goneTo(connection, row))
+  const maxKeptTo = local && Math.max(keptTo(local), keptTo(row), await newestDelivered(row, readStored))
+  if (!maxKeptTo) return messages
+  row.kept_to = Math.min(maxKeptTo, await fetchDeletedTo(connection, row))
   row.review = true
-  const kept = row.kept_to ? await stored(row.id, row.kept_to + 1, row.kept_to) : []
-  const shown = kept.filter(({ seq }) => seq > (row.cleared_to ?? 0))
-  return shown.map((message) => retained(message, known.retention, row.retention, now)).concat(messages)
+  const kept = row.kept_to ? await readStored(row.id, row.kept_to + 1, row.kept_to) : []
+  const visible = kept.filter(({ seq }) => seq > (row.cleared_to ?? 0))
+  return visible
+    .map((message) => withRetention(message, local.retention, row.retention, now))
+    .concat(messages)
 }
 
 /**
  * Fetches the current state of the conversations that these queue items report as changed.
  * @param {Connection} connection @param {Item[]} items @param {string} user
  */
-export async function shown(connection, items, user) {
-  /** @type {Map<string, Shown>} */
+export async function fetchChanged(connection, items, user) {
+  /** @type {Map<string, Summary>} */
   const found = new Map()
-  const look = async (/** @type {string} */ id) => {
-    const summary = await one(connection, id, user)
-    if (summary) found.set(id, { ...summary, gone_to: await goneTo(connection, summary) })
+  const fetchSummary = async (/** @type {string} */ id) => {
+    const summary = await fetchConversation(connection, id, user)
+    if (summary) found.set(id, { ...summary, deleted_to: await fetchDeletedTo(connection, summary) })
   }
   const changed = items.filter(({ kind }) => kind === 'conversation')
-  await Promise.all([...new Set(changed.map((item) => item.conversation ?? ''))].map(look))
+  await Promise.all([...new Set(changed.map((item) => item.conversation ?? ''))].map(fetchSummary))
   return found
 }
 
@@ -212,42 +211,45 @@ export async function shown(connection, items, user) {
  * Extends a transaction to delete the stored messages that are no longer visible. If a conversation's retention or
  * history access changed, all its messages are deleted and reloaded, except those that may exist only on this device.
  * @param {Changes} changes
- * @param {Map<string, Shown>} summaries
+ * @param {Map<string, Summary>} summaries
  * @param {Map<string, Conversation>} before the conversations before these changes
- * @param {Stored} stored
+ * @param {ReadStored} readStored
  * @param {number} now
  * @returns {Promise<Changes>}
  */
-export async function withStored(changes, summaries, before, stored, now) {
+export async function withDeletions(changes, summaries, before, readStored, now) {
   const { conversations = [], recalled = [] } = changes
   let { messages = [] } = changes
   /** @type {string[]} */
   const reloaded = []
   for (const row of conversations) {
     const { id, cleared_to = 0, retention, terms, version = 0 } = row
-    const [old = row, shown] = [before.get(id), summaries.get(id)]
-    if (!shown) continue
-    const released = await newestReleased(row, stored)
-    if (released > keptTo(row)) row.kept_to = released
-    const fresh = messages.filter((message) => message.conversation === id)
-    const retains = differ(old.retention, retention)
+    const [old = row, summary] = [before.get(id), summaries.get(id)]
+    if (!summary) continue
+    const delivered = await newestDelivered(row, readStored)
+    if (delivered > keptTo(row)) row.kept_to = delivered
+    const added = messages.filter((message) => message.conversation === id)
+    const retentionChanged = retentionDiffers(old.retention, retention)
     // A setting that was changed and reverted before this lookup still affects the messages sent in between.
-    const reloads =
-      retains ||
+    const mustReload =
+      retentionChanged ||
       old.terms?.history !== terms?.history ||
       version > (old.version ?? 0) + 1 ||
-      [...(await stored(id, Infinity, CHECKED)), ...fresh].some((message) => !follows(message, retention))
-    const goneTo = reloads ? Infinity : Math.max(cleared_to, shown.gone_to)
-    const older = goneTo ? await stored(id, goneTo + 1, goneTo) : []
-    const isGone = (/** @type {Message} */ { seq }) =>
-      seq <= cleared_to || (seq > keptTo(row) && seq <= goneTo)
-    for (const { seq } of [...older, ...fresh].filter(isGone)) recalled.push({ conversation: id, seq })
-    if (!reloads) continue
+      [...(await readStored(id, Infinity, RETENTION_SAMPLE)), ...added].some(
+        (message) => !matchesRetention(message, retention),
+      )
+    const deleteTo = mustReload ? Infinity : Math.max(cleared_to, summary.deleted_to)
+    const older = deleteTo ? await readStored(id, deleteTo + 1, deleteTo) : []
+    const isDeleted = (/** @type {Message} */ { seq }) =>
+      seq <= cleared_to || (seq > keptTo(row) && seq <= deleteTo)
+    for (const { seq } of [...older, ...added].filter(isDeleted)) recalled.push({ conversation: id, seq })
+    if (!mustReload) continue
     row.from = row.tail + 1
+    // Reload the expiry times of the unread messages too.
     row.ends_known = false
     reloaded.push(id)
-    const kept = retains ? older.filter((message) => !isGone(message)) : []
-    messages = kept.map((message) => retained(message, old.retention, retention, now)).concat(messages)
+    const kept = retentionChanged ? older.filter((message) => !isDeleted(message)) : []
+    messages = kept.map((message) => withRetention(message, old.retention, retention, now)).concat(messages)
   }
   return { ...changes, messages, recalled, reloaded }
 }

@@ -1,7 +1,7 @@
 // Downloads for platforms that cannot stream a response. A file is fetched in `Range` requests, each retried
 // separately.
 
-import { readable } from './attachments.js'
+import { downloadFields } from './attachments.js'
 import { RoostError } from './errors.js'
 import { Files } from './files.js'
 import { HttpError } from './http.js'
@@ -51,7 +51,7 @@ export class MobileFiles extends Files {
    */
   async ranges(file, { thumbnail, signal } = {}, read, onChunk) {
     const { http } = this
-    const { id, ...scope } = readable(file, thumbnail)
+    const { id, ...scope } = downloadFields(file, thumbnail)
     const query = Object.entries(scope).flatMap(([name, value]) =>
       value === undefined ? [] : `${name}=${encodeURIComponent(value)}`,
     )

@@ -134,7 +134,7 @@ export function inMemory(data) {
 }
 
 /** Extracts the path, name and media type from a file picker's result. @param {import('./types.js').LocalFile} file */
-export function described(file) {
+export function pickedFileInfo(file) {
   const path = file?.uri ?? file?.tempFilePath ?? file?.path
   if (!path)
     throw new TypeError(
@@ -142,8 +142,8 @@ export function described(file) {
     )
   const name = file.name ?? file.fileName ?? path.slice(path.lastIndexOf('/') + 1)
   // Some pickers' `type` is only "image" or "video".
-  const given = [file.mimeType, file.type].find((type) => type?.includes('/'))
-  return { path, name, type: given ?? TYPES.get(/\.(\w+)$/.exec(name.toLowerCase())?.[1] ?? '') ?? '' }
+  const declaredType = [file.mimeType, file.type].find((type) => type?.includes('/'))
+  return { path, name, type: declaredType ?? TYPES.get(/\.(\w+)$/.exec(name.toLowerCase())?.[1] ?? '') ?? '' }
 }
 
 /**

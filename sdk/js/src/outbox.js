@@ -4,7 +4,7 @@
 // stores it. So one whose answer was lost is known to be there, however late this device is back;
 // nodes know a `client_id` for a day only.
 
-import { sendable } from './attachments.js'
+import { sendFields } from './attachments.js'
 import { pause, sleep } from './backoff.js'
 import { RESTORED } from './errors.js'
 import { isLocal, localFiles } from './local-files.js'
@@ -256,7 +256,7 @@ async function ask(connection, entry) {
       mentions,
       data,
       silent,
-      files: files?.map(sendable),
+      files: files?.map(sendFields),
     })
     return {
       conversation: answer.conversation,

@@ -51,7 +51,7 @@ export class Purger {
     if (this.#next < next) this.#schedule()
   }
 
-  get #wait() {
+  get #delay() {
     return this.#next - Date.now() - this.parts.tokens.ahead_ms
   }
 
@@ -59,7 +59,7 @@ export class Purger {
   #schedule(pause = PAUSE_MS) {
     clearTimeout(this.#timer)
     if (!this.#clock || this.#isBusy || this.#next === Infinity) return
-    this.#timer = setTimeout(() => this.run(), Math.min(Math.max(this.#wait, pause), 2 ** 30))
+    this.#timer = setTimeout(() => this.run(), Math.min(Math.max(this.#delay, pause), 2 ** 30))
   }
 
   /** Purges what is due, and plans the next purge. */
@@ -68,7 +68,7 @@ export class Purger {
     try {
       await this.#scan()
       this.#findNext()
-      if (this.#clock && this.#wait <= 0) await this.#purge(await this.#clock())
+      if (this.#clock && this.#delay <= 0) await this.#purge(await this.#clock())
       this.#findNext()
     } catch {
       this.#next = 0

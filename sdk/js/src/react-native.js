@@ -2,7 +2,7 @@
 
 import { RoostError } from './errors.js'
 import { chunkFolder } from './key-value-files.js'
-import { described, inMemory, mobile } from './mobile.js'
+import { inMemory, mobile, pickedFileInfo } from './mobile.js'
 import { MobileFiles } from './mobile-files.js'
 import { getRandomValues } from './random.js'
 import { Roost as Base } from './roost.js'
@@ -78,7 +78,7 @@ async function content(data) {
   const bytes = inMemory(data)
   if (bytes) return bytes
   if (typeof data?.slice === 'function' && typeof data.size === 'number') return ofBlob(data)
-  const { path, name, type } = described(data)
+  const { path, name, type } = pickedFileInfo(data)
   const blob = await load(
     path.startsWith('/') ? `file://${path.split('/').map(encodeURIComponent).join('/')}` : path,
   )

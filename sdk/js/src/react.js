@@ -62,7 +62,7 @@ const EMPTY = {
 const LOADING = { ...EMPTY, loading: true }
 
 const ignore = () => {}
-const never = () => ignore
+const subscribeToNothing = () => ignore
 
 /**
  * The error that prevents loading, if any. A lost connection does not count while there is stored data to show.
@@ -141,15 +141,15 @@ export function RoostProvider({ client, children, ...options }) {
     const latest = { token }
     const create = (/** @type {() => void} */ replace) => {
       /** @type {string | undefined} */
-      let first
-      const fresh = async () => {
+      let firstUser
+      const getToken = async () => {
         const next = await /** @type {() => string | Promise<string>} */ (latest.token)()
-        first ??= userOf(next)
+        firstUser ??= userOf(next)
         // Do not switch users on a custom store: the next user would see this user's messages and send their outbox.
-        if (!user && !options.store && (userOf(next) ?? first) !== first) replace()
+        if (!user && !options.store && (userOf(next) ?? firstUser) !== firstUser) replace()
         return next
       }
-      const all = { ...options, token: typeof token === 'string' ? token : fresh }
+      const all = { ...options, token: typeof token === 'string' ? token : getToken }
       return options.store || options.platform ? new Roost(all) : openSuccessor(all, '')
     }
     return /** @type {const} */ ([
@@ -173,7 +173,7 @@ function useSession() {
 /** @template T @param {Live<T> | undefined} live @param {T} empty */
 const useLive = (live, empty) =>
   useSyncExternalStore(
-    live?.subscribe ?? never,
+    live?.subscribe ?? subscribeToNothing,
     () => (live ? live.value : empty),
     () => empty,
   )
@@ -239,7 +239,7 @@ export function usePresence(wanted) {
   }, [client, users])
   // The snapshot is a string, so that changes to other users cause no render.
   const known = useSyncExternalStore(
-    client?.online.subscribe ?? never,
+    client?.online.subscribe ?? subscribeToNothing,
     () =>
       JSON.stringify(
         users.map((user) => [user, client?.online.value[user]]).filter(([, on]) => typeof on === 'boolean'),
@@ -316,10 +316,10 @@ function historyStore(session, client, target, part) {
     if (list?.conversation) access = undefined
     else if (!access && target?.conversation) {
       /** @type {{ refusal?: Failure }} */
-      const asked = {}
-      access = asked
+      const check = {}
+      access = check
       client?.conversation(target.conversation).catch((error) => {
-        asked.refusal = error
+        check.refusal = error
         refresh()
       })
     }
@@ -334,18 +334,18 @@ function historyStore(session, client, target, part) {
   /** @param {() => void} listener */
   const subscribe = (listener) => {
     if (!client || !target) return ignore
-    const own = isExcerpt ? client.history(target, part) : client.history(target)
-    list = own
+    const subscribed = isExcerpt ? client.history(target, part) : client.history(target)
+    list = subscribed
     // A history sees a new conversation just after the conversation list does. Defer, or the history would appear
     // empty.
-    const listed = () =>
-      own.conversation && !state.value.conversation ? void Promise.resolve().then(changed) : changed()
-    const stops = [own, client.status].map((live) => live.subscribe(changed))
-    stops.push(client.conversations.subscribe(listed), state.subscribe(listener))
+    const onListChange = () =>
+      subscribed.conversation && !state.value.conversation ? void Promise.resolve().then(changed) : changed()
+    const stops = [subscribed, client.status].map((live) => live.subscribe(changed))
+    stops.push(client.conversations.subscribe(onListChange), state.subscribe(listener))
     return () => {
       for (const stop of stops) stop()
       // Another component may be showing the same excerpt.
-      if (isExcerpt && !own.isObserved) own.close()
+      if (isExcerpt && !subscribed.isObserved) subscribed.close()
     }
   }
 
@@ -354,10 +354,10 @@ function historyStore(session, client, target, part) {
     older: (limit) => load('older', limit),
     newer: (limit) => load('newer', limit),
     send: (message) => {
-      const sender = session.get()
-      if (!sender || !target)
-        return Promise.reject(new Error(`there is no ${sender ? 'conversation' : 'client'} to send with`))
-      return sender.send({
+      const roost = session.get()
+      if (!roost || !target)
+        return Promise.reject(new Error(`there is no ${roost ? 'conversation' : 'client'} to send with`))
+      return roost.send({
         thread: part.thread,
         ...(typeof message === 'string' ? { body: message } : message),
         ...target,
@@ -369,8 +369,10 @@ function historyStore(session, client, target, part) {
     read: async () => {
       const messages = list?.value.filter(({ place }) => !place) ?? []
       // Stop before a reply that is still streaming: it causes a notification only if it is unread when it completes.
-      const open = messages.findIndex(({ streaming, sender }) => streaming && sender !== client?.user)
-      const newest = messages[(open < 0 ? messages.length : open) - 1]
+      const firstStreaming = messages.findIndex(
+        ({ streaming, sender }) => streaming && sender !== client?.user,
+      )
+      const newest = messages[(firstStreaming < 0 ? messages.length : firstStreaming) - 1]
       if (newest) await client?.read(newest)
     },
   }
@@ -386,7 +388,7 @@ function historyStore(session, client, target, part) {
 export function useFileUrl(file, { thumbnail } = {}) {
   const client = useClient()
   const { id, conversation, seq, profile } = file ?? {}
-  const wanted = useMemo(
+  const request = useMemo(
     () => (client && id ? { client, file: { id, conversation, seq, profile }, thumbnail } : undefined),
     [client, id, conversation, seq, profile, thumbnail],
   )
@@ -394,11 +396,11 @@ export function useFileUrl(file, { thumbnail } = {}) {
     /** @type {{ wanted: unknown, url: string | null } | undefined} */ (undefined),
   )
   useEffect(
-    () => wanted?.client.files.watchUrl(wanted.file, (url) => setFound({ wanted, url }), wanted),
-    [wanted],
+    () => request?.client.files.watchUrl(request.file, (url) => setFound({ wanted: request, url }), request),
+    [request],
   )
   if (useStatus().error?.code === 'logged_out') return null
-  return found?.wanted === wanted ? found?.url : undefined
+  return found?.wanted === request ? found?.url : undefined
 }
 
 /**

@@ -25,7 +25,7 @@ export async function reclaimCleared({ state, page, commit }, connection) {
     }
   }
   if (![...state.conversations.values()].some(keptTo)) return
-  for (const { id, cleared_to } of await lookups.all(connection, state.user)) {
+  for (const { id, cleared_to } of await lookups.fetchConversations(connection, state.user)) {
     const cleared = cleared_to ? await page(id, cleared_to + 1, cleared_to) : []
     if (cleared.length) await remove(cleared.map(({ seq }) => ({ conversation: id, seq })))
   }

@@ -35,17 +35,14 @@ const REVIEWED = [
 const lifetime = (retention = 'forever') =>
   retention === 'forever' ? Infinity : retention === 'until_delivered' ? UNDELIVERED_MS : retention.ttl_ms
 
-/** Whether two retention settings differ. @param {Retention} [a] @param {Retention} [b] */
-export const differ = (a = 'forever', b = 'forever') => JSON.stringify(a) !== JSON.stringify(b)
+/** @param {Retention} [a] @param {Retention} [b] */
+export const retentionDiffers = (a = 'forever', b = 'forever') => JSON.stringify(a) !== JSON.stringify(b)
 
 /** @param {Message | null} message @param {number} now */
 export const hasExpired = (message, now) => (message?.expires_at_ms ?? Infinity) <= now
 
-/**
- * Whether a message's expiry is exactly the one that this retention gives it.
- * @param {Message} message @param {Retention} [retention]
- */
-export const follows = ({ at_ms, expires_at_ms = Infinity }, retention) =>
+/** @param {Message} message @param {Retention} [retention] */
+export const matchesRetention = ({ at_ms, expires_at_ms = Infinity }, retention) =>
   expires_at_ms === at_ms + lifetime(retention)
 
 /**
@@ -54,7 +51,7 @@ export const follows = ({ at_ms, expires_at_ms = Infinity }, retention) =>
  */
 export function isPurged(message, row, now) {
   const isKept = row && message.seq <= keptTo(row) && typeof row.retention !== 'object'
-  return hasExpired(message, now) && !(isKept && follows(message, 'until_delivered'))
+  return hasExpired(message, now) && !(isKept && matchesRetention(message, 'until_delivered'))
 }
 
 /**
@@ -66,17 +63,16 @@ export const isUnconfirmed = (row) => row.unconfirmed && !row.unsent
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export function reviewAt(row) {
   if (row.review || (row.unread && !row.ends_known)) return 0
-  const ends = [row.unread && row.ends?.[0], row.last?.expires_at_ms, row.muted_until_ms]
-  return Math.min(...ends.map((end) => end || Infinity))
+  const expiries = [row.unread && row.ends?.[0], row.last?.expires_at_ms, row.muted_until_ms]
+  return Math.min(...expiries.map((end) => end || Infinity))
 }
 
 /**
- * Merges the server's summary into a stored row.
  * @param {Conversation} local
  * @param {Conversation | undefined} summary the server's answer, if it gave one
  * @param {number} requested_ms when it was asked, in the server's time
  */
-export function reviewed(local, summary, requested_ms) {
+export function mergeSummary(local, summary, requested_ms) {
   const ends = local.ends?.filter((end) => end > requested_ms)
   const row = { ...local, review: undefined, ends }
   // `ends` is capped, so more unread messages may expire after its last entry.
@@ -158,9 +154,9 @@ export function isRankedBy(rows, items) {
  * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} after
  * @param {number} now
  */
-export function retained(message, before, after, now) {
+export function withRetention(message, before, after, now) {
   if (hasExpired(message, now)) return message
-  const own = follows(message, before) ? Infinity : (message.expires_at_ms ?? Infinity)
+  const own = matchesRetention(message, before) ? Infinity : (message.expires_at_ms ?? Infinity)
   const end = Math.min(own, message.at_ms + lifetime(after))
   return { ...message, expires_at_ms: end < Infinity ? end : undefined }
 }

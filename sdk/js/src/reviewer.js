@@ -3,7 +3,7 @@
 
 import { addEnds, keptTo } from './items.js'
 import * as lookups from './lookups.js'
-import { addKept, hasExpired, ranked, reviewAt, reviewed } from './review.js'
+import { addKept, hasExpired, mergeSummary, ranked, reviewAt } from './review.js'
 
 /**
  * @typedef {import('./connection.js').Connection} Connection
@@ -42,13 +42,13 @@ export class Reviewer {
     const { state, commit } = this.parts
     const requested_ms = this.now
     const position = state.position?.review && { ...state.position, review: undefined }
-    const listed = position ? await lookups.all(connection, state.user) : []
+    const listed = position ? await lookups.fetchConversations(connection, state.user) : []
     /** @type {Map<string, Responses>} */
     const responses = new Map(listed.map((remote) => [remote.id, { remote }]))
     const due = [...state.conversations.values()].filter((row) => reviewAt(row) <= requested_ms)
     const fetch = async (/** @type {Conversation} */ row) =>
       responses.set(row.id, await this.#fetch(connection, row))
-    await Promise.all(due.slice(0, lookups.AT_A_TIME).map(fetch))
+    await Promise.all(due.slice(0, lookups.CONCURRENCY).map(fetch))
     if (!position && !responses.size) return
     await commit(async () => {
       const [conversations, messages] = /** @type {[Conversation[], Message[]]} */ ([[], []])
@@ -68,20 +68,20 @@ export class Reviewer {
     const { id, from, read, unread, ends_known } = row
     /** @type {Responses} */
     const responses = {}
-    if (needsBackfill(row)) responses.older = await lookups.page(connection, id, { before: from })
-    const summary = () => lookups.one(connection, id, this.parts.state.user)
+    if (needsBackfill(row)) responses.older = await lookups.fetchPage(connection, id, { before: from })
+    const summary = () => lookups.fetchConversation(connection, id, this.parts.state.user)
     const remote = await summary()
     if (!unread || ends_known || (remote?.ends_known && remote.tail >= row.tail))
       return { ...responses, remote }
     // Nodes up to 0.1.3 report no next expiry. The counts are read last, since a message may expire in between.
-    responses.unread = (await lookups.page(connection, id, { after: read })).messages
+    responses.unread = (await lookups.fetchPage(connection, id, { after: read })).messages
     return { ...responses, remote: await summary() }
   }
 
-  /** @param {Conversation} local @param {Responses} answers @param {number} requested_ms */
+  /** @param {Conversation} local @param {Responses} responses @param {number} requested_ms */
   async #reviewed(local, { remote, unread, older }, requested_ms) {
     const { state, page } = this.parts
-    const row = reviewed(local, remote, requested_ms)
+    const row = mergeSummary(local, remote, requested_ms)
     if (unread) {
       row.ends_known = true
       addEnds(row, unread, requested_ms)

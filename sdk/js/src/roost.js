@@ -1,12 +1,12 @@
 // The client's public interface: one object for each tab or program.
 
 import { amended } from './amend.js'
-import { allPlaced, handedOut, lastPlaced, pending, pictureText } from './attachments.js'
+import { changesWithFileRefs, handedOut, pendingFile, pictureText, rowWithFileRefs } from './attachments.js'
 import { within } from './backoff.js'
 import { Device } from './device.js'
 import { Display } from './display.js'
 import { RoostError } from './errors.js'
-import { Excerpt, readOne, storedOne } from './excerpt.js'
+import { Excerpt, fetchMessage, storedMessage } from './excerpt.js'
 import { Files } from './files.js'
 import { History } from './history.js'
 import { conversation, readBy } from './items.js'
@@ -137,7 +137,7 @@ export class Roost {
   /** @param {Options} options */
   constructor(options) {
     this.#device = new Device(options, {
-      changed: (changes) => this.#isLoggedOut || this.#changed(allPlaced(changes)),
+      changed: (changes) => this.#isLoggedOut || this.#changed(changesWithFileRefs(changes)),
       noticed: (notice) => this.#isLoggedOut || this.#noticed(notice),
     })
     this.#display = new Display(this.#device, (conversation) => {
@@ -207,7 +207,7 @@ export class Roost {
     const local = all.every(isUploaded) ? undefined : all
     // Without a body, a message with files is stored with an empty one.
     const attached = all.length && {
-      files: local ? [] : /** @type {FileRef[]} */ (all).map(pending),
+      files: local ? [] : /** @type {FileRef[]} */ (all).map(pendingFile),
       body: body_base64 ? body : (body ?? ''),
     }
     return this.#enqueue({ conversation, ...given, ...attached }, write, local)
@@ -286,8 +286,9 @@ export class Roost {
    * @returns {Promise<Message | undefined>} `undefined` if it was recalled, has expired or is hidden from the user
    */
   async message(conversation, seq) {
-    const kept = this.status.value.state !== 'online' && (await storedOne(this.#device, conversation, seq))
-    const found = kept || (await readOne(this.#device, conversation, seq))
+    const kept =
+      this.status.value.state !== 'online' && (await storedMessage(this.#device, conversation, seq))
+    const found = kept || (await fetchMessage(this.#device, conversation, seq))
     const message = found && amended(found, this.#device.state.amendments(conversation))
     if (!message?.streaming) return message
     const text = await this.#device.once('partial', { conversation, seq }).catch(() => message)
@@ -441,7 +442,7 @@ export class Roost {
   async conversation(id) {
     const { conversation: told, banned = [] } = await this.request('conversation', { conversation: id })
     const { reads = {}, typing = [] } = this.#device.state.conversations.get(id) ?? {}
-    const row = lastPlaced(readBy(conversation(told, this.user), reads))
+    const row = rowWithFileRefs(readBy(conversation(told, this.user), reads))
     return { ...this.#display.conversation(row), typing, banned }
   }
 

@@ -1,6 +1,6 @@
 // The search types and response conversion, shared by the user client and the backend client.
 
-import { placed } from './attachments.js'
+import { withFileRefs } from './attachments.js'
 
 /**
  * `[start, end]` in string indices, for `text.slice(start, end)`. Ranges ascend and do not touch.
@@ -54,7 +54,7 @@ function inIndices(text, ranges) {
 export const searchPage = ({ hits, more, next, complete }) => ({
   hits: hits.map(({ conversation, message, ranges, files = [] }) => ({
     conversation,
-    message: placed({ ...message, conversation }),
+    message: withFileRefs({ ...message, conversation }),
     ranges: inIndices(message.body ?? '', ranges),
     files: files.map(({ index, ranges }) => ({
       index,

@@ -9,7 +9,7 @@ import { keptTo, readUpTo } from './items.js'
 import * as lookups from './lookups.js'
 import { usersOf } from './names.js'
 import { isUnsafe } from './outbox.js'
-import { differ, ranked } from './review.js'
+import { ranked, retentionDiffers } from './review.js'
 
 /**
  * @typedef {import('./connection.js').Connection} Connection
@@ -56,8 +56,8 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
   const skipsBacklog = tail - from > parts.maxBacklog
   const isUnknownDevice = state.position && !resumed && !restored && !cursor
   let isFirstPage = true
-  const listed = await lookups.all(connection, state.user, async (rows, more) => {
-    if (isFirstPage) names.learn(await lookups.profiles(connection, [...new Set(rows.flatMap(usersOf))]))
+  const listed = await lookups.fetchConversations(connection, state.user, async (rows, more) => {
+    if (isFirstPage) names.learn(await lookups.fetchProfiles(connection, [...new Set(rows.flatMap(usersOf))]))
     isFirstPage = false
     if (
       restored ||
@@ -81,7 +81,7 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
   const refusal = restored ? RESTORED : mayBeAnotherUser ? UNKNOWN_DEVICE : undefined
   const now = Date.now() + parts.tokens.ahead_ms
   const load = (/** @type {Conversation} */ row) =>
-    lookups.beginning(
+    lookups.initialMessages(
       connection,
       row,
       isNewOwner || reusedIds.has(row.id) ? undefined : state.conversations.get(row.id),
@@ -90,8 +90,8 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
     )
   /** @type {import('./types.js').Message[][]} */
   const loaded = []
-  for (let at = 0; at < listed.length; at += lookups.AT_A_TIME)
-    loaded.push(...(await Promise.all(listed.slice(at, at + lookups.AT_A_TIME).map(load))))
+  for (let at = 0; at < listed.length; at += lookups.CONCURRENCY)
+    loaded.push(...(await Promise.all(listed.slice(at, at + lookups.CONCURRENCY).map(load))))
   const window = resumed && start.limits?.dedup_window_ms
   const settled = await outbox.stored(connection, listed, window ? now - window / 2 : Infinity)
   if (isNewOwner) await parts.clearDrafts()
@@ -144,7 +144,8 @@ function keepUnsentRead(row, local) {
 function preview({ conversations: stored, position }, rows) {
   const conversations = rows.flatMap((summary) => {
     const local = stored.get(summary.id)
-    if (local && (local.tail === summary.tail || differ(local.retention, summary.retention))) return []
+    if (local && (local.tail === summary.tail || retentionDiffers(local.retention, summary.retention)))
+      return []
     if (local && local.delivered_to !== summary.delivered_to) return []
     const row = { ...summary, kept_to: local?.kept_to }
     keepUnsentRead(row, local)

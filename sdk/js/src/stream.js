@@ -10,7 +10,6 @@ import { randomId } from './random.js'
  * @typedef {AsyncIterable<string> | Iterable<string>} Pieces
  */
 
-/** The maximum size of a message body. */
 const MAX_BODY_BYTES = 65_536
 /**
  * The maximum and minimum interval between `append`s, in milliseconds. The leader interrupts a stream after 15 idle
@@ -170,22 +169,22 @@ export class Stream {
       const isKnown = (this.#device.state.conversations.get(conversation)?.tail ?? 0) >= seq
       try {
         const body = this.#text(offset, end)
-        const answer = await this.#device.once('append', { conversation, seq, offset, body })
-        const has = Math.min(answer.offset, this.#length)
+        const response = await this.#device.once('append', { conversation, seq, offset, body })
+        const accepted = Math.min(response.offset, this.#length)
         // Nodes do not push a piece to the device that wrote it.
-        if (has > offset)
-          this.#device.notify({ piece: { conversation, seq, offset, body: this.#text(offset, has) } })
-        offered = has < offset ? has : end
-        offset = has
+        if (accepted > offset)
+          this.#device.notify({ piece: { conversation, seq, offset, body: this.#text(offset, accepted) } })
+        offered = accepted < offset ? accepted : end
+        offset = accepted
         tries = 0
         await this.#wait(MIN_INTERVAL_MS)
-      } catch (failed) {
-        const { code, retry, retry_after_ms } = /** @type {RoostError} */ (failed)
+      } catch (error) {
+        const { code, retry, retry_after_ms } = /** @type {RoostError} */ (error)
         // The leader has marked the message as interrupted. It can still be completed or stopped.
         isInterrupted ||= code === 'bad_request'
         if (code === 'bad_request') continue
         this.#due = 0
-        if (!retry && (isKnown || code !== 'not_found' || tries > 8)) throw failed
+        if (!retry && (isKnown || code !== 'not_found' || tries > 8)) throw error
         await this.#wait(pause(Math.min(tries++, 3), retry_after_ms))
       }
     }

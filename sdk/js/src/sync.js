@@ -4,7 +4,7 @@
 // transaction and tells every tab.
 
 import { pause, sleep } from './backoff.js'
-import { accounted, Evictor } from './cache.js'
+import { Evictor, withSizes } from './cache.js'
 import { Calls } from './calls.js'
 import { Connection } from './connection.js'
 import { closed, lost, RESTORED } from './errors.js'
@@ -121,7 +121,7 @@ export class Sync {
     const { state, commit } = parts
     parts.commit = (change) =>
       commit(async () => {
-        const changes = accounted(await change(), state.conversations)
+        const changes = withSizes(await change(), state.conversations)
         return { ...changes, conversations: changes.conversations?.map(this.names.named) }
       })
     this.parts = parts
@@ -209,7 +209,7 @@ export class Sync {
     const before = this.state.conversations.get(id)?.from ?? 0
     if (before <= 1) return
     const answer = await this.#calls.make('history', { conversation: id, before, limit })
-    const { messages, from } = lookups.paged(id, answer)
+    const { messages, from } = lookups.toPage(id, answer)
     await this.parts.commit(async () => {
       const row = this.state.conversations.get(id)
       // Another page, a new beginning, or items that may change this page were faster.
@@ -585,14 +585,14 @@ export class Sync {
   /** @param {Connection} connection @param {Item[]} items @param {string | undefined} mark @param {number} applied */
   async #takeRun(connection, items, mark, applied) {
     const { state, parts } = this
-    const { found, listed } = await lookups.find(connection, items, state, this.#absent)
-    const shown = await lookups.shown(connection, items, state.user)
+    const { found, listed } = await lookups.fetchMissing(connection, items, state, this.#absent)
+    const shown = await lookups.fetchChanged(connection, items, state.user)
     await parts.commit(async () => {
       const expired = items.some(({ kind }) => kind === 'expired')
       if (expired || items.some(({ kind, message }) => kind === 'recall' && message?.sender === state.user))
         this.outbox.passed += 1
       const taken = takeOver(state, items, found, await this.#reacted(items), shown)
-      const changes = await lookups.withStored(
+      const changes = await lookups.withDeletions(
         taken,
         shown,
         state.conversations,

@@ -12,13 +12,12 @@ import { variant } from './variant.js'
  * @property {string} body
  * @property {number} bytes of `body`
  * @property {Piece[]} early pieces that came after a gap
- * @property {boolean} [isAsking]
+ * @property {boolean} [isFetching]
  * @property {ReturnType<typeof setTimeout>} [timer] for the next `partial`
  */
 
 /** The delay before a `partial` request, in milliseconds: when no piece arrives, and when a gap remains. */
 const [QUIET_MS, GAP_MS] = [3_000, 250]
-/** The maximum number of buffered out-of-order pieces. */
 const MAX_EARLY_PIECES = 256
 
 /** @param {{ conversation?: string, seq: number }} message */
@@ -107,12 +106,12 @@ export class Texts {
 
   /** @param {Text} text */
   async #fetchPartial(text) {
-    if (text.isAsking) return
-    text.isAsking = true
+    if (text.isFetching) return
+    text.isFetching = true
     clearTimeout(text.timer)
     const { conversation, seq } = text
     const response = await this.#device.once('partial', { conversation, seq }).catch((error) => ({ error }))
-    text.isAsking = false
+    text.isFetching = false
     if (this.#texts.get(key(text)) !== text) return
     if (response.streaming) this.#add(text, { offset: 0, body: response.body })
     else if (response.error && !response.error.retry) this.#forget(text)

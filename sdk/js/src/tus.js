@@ -135,7 +135,7 @@ export class Tus {
     this.#chunk = Math.max(MIN_CHUNK, Math.min(this.#largest, this.#chunk * factor))
   }
 
-  /** @param {{ headers: Headers }} answer */
+  /** @param {{ headers: Headers }} response */
   #updateOffset({ headers }) {
     const offset = Number(headers.get('upload-offset') ?? Number.NaN)
     if (!(offset >= 0 && offset <= this.#blob.size)) throw malformed('Upload-Offset')

@@ -5,9 +5,9 @@ import { tell } from './live.js'
 import { isLocal } from './local-files.js'
 
 /**
- * @typedef {ReturnType<typeof import('./attachments.js').readable>} Wanted
- * @typedef {{ file: Wanted, resolve: (path: string) => void, reject: (error: unknown) => void, key: string }} Pending
- * @typedef {{ file: Wanted, listener: (url: string | null) => void, url?: string | null }} Watcher
+ * @typedef {ReturnType<typeof import('./attachments.js').downloadFields>} FileRequest
+ * @typedef {{ file: FileRequest, resolve: (path: string) => void, reject: (error: unknown) => void, key: string }} Pending
+ * @typedef {{ file: FileRequest, listener: (url: string | null) => void, url?: string | null }} Watcher
  */
 
 /** The maximum number of URLs in one request. */
@@ -37,7 +37,7 @@ export class Urls {
     this.#http = http
   }
 
-  /** @param {Wanted} file @returns {Promise<string>} */
+  /** @param {FileRequest} file @returns {Promise<string>} */
   async get(file) {
     if (isLocal(file)) return this.previews.url(file, file.thumbnail)
     const key = JSON.stringify(file)
@@ -55,7 +55,7 @@ export class Urls {
     return this.#http.url(await entry.path)
   }
 
-  /** @param {Wanted} file @param {Watcher['listener']} listener */
+  /** @param {FileRequest} file @param {Watcher['listener']} listener */
   watch(file, listener) {
     const watcher = { file, listener }
     this.#watchers.add(watcher)

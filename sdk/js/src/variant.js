@@ -11,13 +11,12 @@ const variants = new WeakMap()
  * @returns {T}
  */
 export function variant(base, fields) {
-  const has = (/** @type {any} */ one) =>
-    one && Object.entries(fields).every(([name, value]) => one[name] === value)
+  const has = (/** @type {any} */ object) =>
+    object && Object.entries(fields).every(([name, value]) => object[name] === value)
   if (has(base)) return base
   if (!has(variants.get(base))) variants.set(base, { ...base, ...fields })
   return variants.get(base)
 }
 
-/** Whether two lists have the very same entries. @param {unknown[]} one @param {unknown[]} other */
-export const same = (one, other) =>
-  one.length === other.length && one.every((entry, at) => entry === other[at])
+/** Whether two lists have the very same entries. @param {unknown[]} a @param {unknown[]} b */
+export const same = (a, b) => a.length === b.length && a.every((entry, at) => entry === b[at])

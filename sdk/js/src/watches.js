@@ -81,14 +81,14 @@ export class Watches {
         const found = new Map(Object.entries(await this.connection.request('profiles', { users, watch })))
         const current = users.filter((user) => !this.pushed.has(user))
         return this.tell({ profiles: current.map((user) => [user, found.get(user) ?? {}]) })
-      } catch (failed) {
-        const { code, retry, retry_after_ms } = /** @type {import('./errors.js').RoostError} */ (failed)
+      } catch (error) {
+        const { code, retry, retry_after_ms } = /** @type {import('./errors.js').RoostError} */ (error)
         if (code === 'bad_request') {
           // Retry one by one, so that an invalid ID does not fail the whole batch.
           if (users.length > 1) for (const user of users) await this.#request([user], watch)
           return
         }
-        if (!retry || code === 'lost') throw failed
+        if (!retry || code === 'lost') throw error
         await sleep(pause(tries, retry_after_ms))
       }
     }

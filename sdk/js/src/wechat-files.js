@@ -4,7 +4,7 @@
 
 import { RoostError } from './errors.js'
 import { checksum } from './key-value-pages.js'
-import { described, inMemory } from './mobile.js'
+import { inMemory, pickedFileInfo } from './mobile.js'
 import { MobileFiles } from './mobile-files.js'
 import { randomId } from './random.js'
 
@@ -25,14 +25,14 @@ const THUMBNAIL_BYTES = 200_000
  * @param {string} [code] of its failure
  * @returns {Promise<T>}
  */
-export const called = (call, code = 'storage') =>
+export const callWx = (call, code = 'storage') =>
   new Promise((success, reject) => {
     call({ success, fail: ({ errMsg }) => reject(new RoostError(code, errMsg)) })
   })
 
 /** @param {string} filePath @returns {Promise<number>} */
 const sizeOf = (filePath) =>
-  called((callbacks) => wx.getFileSystemManager().getFileInfo({ filePath, ...callbacks }), 'unreadable').then(
+  callWx((callbacks) => wx.getFileSystemManager().getFileInfo({ filePath, ...callbacks }), 'unreadable').then(
     ({ size }) => size,
   )
 
@@ -40,12 +40,12 @@ const sizeOf = (filePath) =>
 export async function content(data) {
   const bytes = inMemory(data)
   if (bytes) return bytes
-  const { path, name, type } = described(data)
+  const { path, name, type } = pickedFileInfo(data)
   const size = await sizeOf(path)
   /** @param {number} position @param {number} length */
   const read = async (position, length) => {
     /** @type {WechatMiniprogram.ReadFileSuccessCallbackResult} */
-    const result = await called(
+    const result = await callWx(
       (callbacks) => wx.getFileSystemManager().readFile({ filePath: path, position, length, ...callbacks }),
       'unreadable',
     )
@@ -77,7 +77,7 @@ export async function examine({ path, video }, type, wantsThumbnail) {
   if (video) return video
   if (!path || !/^image\//i.test(type)) return {}
   /** @type {WechatMiniprogram.GetImageInfoSuccessCallbackResult | undefined} */
-  const info = await called((callbacks) => wx.getImageInfo({ src: path, ...callbacks })).catch(
+  const info = await callWx((callbacks) => wx.getImageInfo({ src: path, ...callbacks })).catch(
     () => undefined,
   )
   if (!info) return {}
@@ -88,7 +88,7 @@ export async function examine({ path, video }, type, wantsThumbnail) {
   const compressedWidth = Math.ceil(width * Math.min(1, THUMBNAIL / Math.max(width, height)))
   const shrink = async () => {
     /** @type {WechatMiniprogram.CompressImageSuccessCallbackResult} */
-    const { tempFilePath } = await called((callbacks) =>
+    const { tempFilePath } = await callWx((callbacks) =>
       wx.compressImage({ src: path, quality: 80, compressedWidth, ...callbacks }),
     )
     if ((await sizeOf(tempFilePath)) <= THUMBNAIL_BYTES) return { tempFilePath }
@@ -105,17 +105,17 @@ export function folderOf(store) {
   return {
     async write(name, /** @type {Content} */ { path: srcPath, slice, size }) {
       if (srcPath)
-        return called((callbacks) => files.copyFile({ srcPath, destPath: pathOf(name), ...callbacks }))
+        return callWx((callbacks) => files.copyFile({ srcPath, destPath: pathOf(name), ...callbacks }))
       const data = await slice(0, size).arrayBuffer()
-      return called((callbacks) => files.writeFile({ filePath: pathOf(name), data, ...callbacks }))
+      return callWx((callbacks) => files.writeFile({ filePath: pathOf(name), data, ...callbacks }))
     },
     open: async (name) => ({ path: pathOf(name) }),
     async list() {
       /** @type {WechatMiniprogram.ReaddirSuccessCallbackResult} */
-      const found = await called((callbacks) => files.readdir({ dirPath, ...callbacks }))
+      const found = await callWx((callbacks) => files.readdir({ dirPath, ...callbacks }))
       return found.files.flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : []))
     },
-    remove: (name) => called((callbacks) => files.unlink({ filePath: pathOf(name), ...callbacks })),
+    remove: (name) => callWx((callbacks) => files.unlink({ filePath: pathOf(name), ...callbacks })),
   }
 }
 
@@ -137,14 +137,14 @@ export class WeChatFiles extends MobileFiles {
     const files = wx.getFileSystemManager()
     const filePath = `${path}.${randomId(this.http.platform)}`
     const write = (/** @type {ArrayBuffer} */ data, /** @type {number} */ offset) =>
-      called((callbacks) => files[offset ? 'appendFile' : 'writeFile']({ filePath, data, ...callbacks }))
+      callWx((callbacks) => files[offset ? 'appendFile' : 'writeFile']({ filePath, data, ...callbacks }))
     const remove = (/** @type {string} */ filePath) =>
-      called((callbacks) => files.unlink({ filePath, ...callbacks })).catch(() => {})
+      callWx((callbacks) => files.unlink({ filePath, ...callbacks })).catch(() => {})
     try {
       await write(new ArrayBuffer(0), 0)
       await this.ranges(file, options, (response) => response.arrayBuffer(), write)
       await remove(path)
-      await called((callbacks) => files.rename({ oldPath: filePath, newPath: path, ...callbacks }))
+      await callWx((callbacks) => files.rename({ oldPath: filePath, newPath: path, ...callbacks }))
       return path
     } catch (error) {
       await remove(filePath)

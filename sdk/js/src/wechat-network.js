@@ -21,7 +21,7 @@ export class Socket {
   constructor(url, protocol) {
     // Deferred, since `connectSocket` may fail before the caller has set `onclose`.
     const fail = (/** @type {{ errMsg: string }} */ { errMsg }) =>
-      Promise.resolve().then(() => this.#ended(errMsg))
+      Promise.resolve().then(() => this.#onClosed(errMsg))
     this.#task = wx.connectSocket({
       url,
       protocols: [protocol],
@@ -36,14 +36,14 @@ export class Socket {
       this.onopen?.()
     })
     this.#task?.onMessage((event) => this.readyState === 1 && this.onmessage?.(event))
-    this.#task?.onClose(({ reason }) => this.#ended(reason))
+    this.#task?.onClose(({ reason }) => this.#onClosed(reason))
     // An error is not always followed by a close event.
-    this.#task?.onError(({ errMsg }) => this.#ended(errMsg))
+    this.#task?.onError(({ errMsg }) => this.#onClosed(errMsg))
   }
 
   /** @param {string} data */
   send(data) {
-    this.#task.send({ data, fail: ({ errMsg }) => this.#ended(errMsg) })
+    this.#task.send({ data, fail: ({ errMsg }) => this.#onClosed(errMsg) })
   }
 
   close() {
@@ -52,7 +52,7 @@ export class Socket {
   }
 
   /** @param {string} [reason] */
-  #ended(reason) {
+  #onClosed(reason) {
     if (this.readyState === 3) return
     this.readyState = 3
     this.onclose?.({ reason })

@@ -5,7 +5,7 @@
 import { mobile } from './mobile.js'
 import { getRandomValues } from './random.js'
 import { Roost as Base } from './roost.js'
-import { called, content, examine, folderOf, WeChatFiles } from './wechat-files.js'
+import { callWx, content, examine, folderOf, WeChatFiles } from './wechat-files.js'
 import { AbortController, request, Socket } from './wechat-network.js'
 
 export * from './index.js'
@@ -26,13 +26,13 @@ const storages = new WeakMap()
 function storageOf(api) {
   const storage = storages.get(api) ?? {
     getItem: (key) =>
-      called((callbacks) => api.getStorage({ key, ...callbacks })).then(
+      callWx((callbacks) => api.getStorage({ key, ...callbacks })).then(
         ({ data }) => data,
         (error) => (/not found/i.test(error.message) ? null : Promise.reject(error)),
       ),
-    setItem: (key, data) => called((callbacks) => api.setStorage({ key, data, ...callbacks })),
-    removeItem: (key) => called((callbacks) => api.removeStorage({ key, ...callbacks })),
-    getAllKeys: () => called((callbacks) => api.getStorageInfo(callbacks)).then(({ keys }) => keys),
+    setItem: (key, data) => callWx((callbacks) => api.setStorage({ key, data, ...callbacks })),
+    removeItem: (key) => callWx((callbacks) => api.removeStorage({ key, ...callbacks })),
+    getAllKeys: () => callWx((callbacks) => api.getStorageInfo(callbacks)).then(({ keys }) => keys),
   }
   storages.set(api, storage)
   return storage
@@ -47,7 +47,7 @@ function randomSource() {
   let isFetching = false
   const fetch = () => {
     isFetching = true
-    return called((callbacks) => wx.getRandomValues({ length: RANDOM_BYTES, ...callbacks })).then(
+    return callWx((callbacks) => wx.getRandomValues({ length: RANDOM_BYTES, ...callbacks })).then(
       ({ randomValues }) => {
         pool = new Uint8Array(randomValues)
         isFetching = false
@@ -81,21 +81,21 @@ function clock() {
 /** @param {(isInBackground: boolean) => void} listener */
 function watch(listener) {
   let isHidden = false
-  const move = (/** @type {boolean} */ hidden) => () => {
+  const setHidden = (/** @type {boolean} */ hidden) => () => {
     isHidden = hidden
     listener(hidden)
   }
-  const [show, hide] = [move(false), move(true)]
+  const [show, hide] = [setHidden(false), setHidden(true)]
   /** @type {any} the typings give `on` and `off` different listeners */
-  const network = (/** @type {{ isConnected: boolean }} */ { isConnected }) =>
+  const onNetworkChange = (/** @type {{ isConnected: boolean }} */ { isConnected }) =>
     isConnected && listener(isHidden)
   wx.onAppShow(show)
   wx.onAppHide(hide)
-  wx.onNetworkStatusChange(network)
+  wx.onNetworkStatusChange(onNetworkChange)
   return () => {
     wx.offAppShow(show)
     wx.offAppHide(hide)
-    wx.offNetworkStatusChange(network)
+    wx.offNetworkStatusChange(onNetworkChange)
   }
 }
 

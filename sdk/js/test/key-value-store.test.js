@@ -89,7 +89,7 @@ async function assertNoGaps({ store, loaded, reported }) {
 }
 
 /** A copy of the disk after each write, from now on. @param {Disk} disk */
-function record(disk) {
+function snapshotEachWrite(disk) {
   /** @type {Disk[]} */
   const copies = []
   disk.onwrite = () => void copies.push(disk.copy())
@@ -99,7 +99,7 @@ function record(disk) {
 test('killed after any write, it has the state before or after the operation, and leaves no page behind', async () => {
   const [disk, model] = [new Disk(), new MemoryStore()]
   const { store, loaded } = await open(disk)
-  const copies = record(disk)
+  const copies = snapshotEachWrite(disk)
   /** @type {((store: Store) => Promise<unknown>)[]} */
   const operations = [
     (store) => store.enqueue({ ...outgoing(), body: 'half a pair: \ud83d' }),
@@ -148,7 +148,7 @@ test('past its limit it evicts the oldest history, but not the outbox, kept mess
   const { store } = await open(disk, { limit: 200_000 })
   await store.enqueue(outgoing())
   await store.commit(messageBatch('b', 1, 20, { retention: 'until_delivered' }))
-  const copies = record(disk)
+  const copies = snapshotEachWrite(disk)
   for (let seq = 1; seq < 600; seq += 50) await store.commit(messageBatch('a', seq, seq + 49))
   for (const copy of copies) await assertNoGaps(await open(copy))
   assert.ok(disk.bytes > 150_000 && disk.bytes < 220_000, `${disk.bytes}`)
@@ -203,7 +203,7 @@ test('a full storage loses its history, then refuses to send, and still lets the
   await store.commit(messageBatch('a', 1, 400))
   await store.commit(messageBatch('b', 1, 5, { retention: 'until_delivered' }))
   disk.capacity = disk.bytes
-  const copies = record(disk)
+  const copies = snapshotEachWrite(disk)
   const waiting = []
   await assert.rejects(
     async () => {
@@ -229,7 +229,7 @@ test('a full storage loses its history, then refuses to send, and still lets the
   await store.enqueue(outgoing())
 })
 
-test('a write that fails changes nothing, and one that only reports a failure counts', async () => {
+test('a write that fails changes nothing, and one that succeeds but reports a failure is committed', async () => {
   const disk = new Disk()
   const { store } = await open(disk)
   await store.commit(messageBatch('b', 1, 5, { retention: 'until_delivered' }))
@@ -263,14 +263,14 @@ test('the outbox takes 1,000 messages or half of the limit, and no message that 
   })
 })
 
-test('damage to any key is reported once, and costs the position but nothing that is intact', async () => {
+test('damage to any key is reported once, and resets the sync position but keeps intact data', async () => {
   const disk = new Disk()
   const { store } = await open(disk)
   await store.commit(messageBatch('a', 1, 50))
   await store.commit(messageBatch('b', 1, 5, { retention: 'until_delivered' }))
   await store.enqueue(outgoing())
   /** @type {((text: string) => any)[]} */
-  const harms = [
+  const corruptions = [
     () => undefined,
     () => '',
     () => ({}),
@@ -278,10 +278,10 @@ test('damage to any key is reported once, and costs the position but nothing tha
     (text) => text.replace(/1(?=[^1]*$)/, '2'),
   ]
   for (const [key, text] of [...disk.items].filter(([key]) => !key.endsWith('reserve')))
-    for (const harm of harms) {
+    for (const corrupt of corruptions) {
       const copy = disk.copy()
-      if (harm(text) === undefined) copy.items.delete(key)
-      else copy.items.set(key, harm(text))
+      if (corrupt(text) === undefined) copy.items.delete(key)
+      else copy.items.set(key, corrupt(text))
       // This disk measures only strings.
       Object.defineProperty(copy, 'bytes', { value: 0 })
       const { store, loaded, reported } = await open(copy)
@@ -374,14 +374,14 @@ test('a start reads only recent messages; older ones are read, changed, evicted 
   const [disk, model] = [new Disk(), new MemoryStore()]
   const { store } = await open(disk)
   for (let seq = 1; seq < 1_000; seq += 50)
-    for (const one of [store, model]) await one.commit(messageBatch('a', seq, seq + 49, { length: 20 }))
+    for (const target of [store, model]) await target.commit(messageBatch('a', seq, seq + 49, { length: 20 }))
   const copy = disk.copy()
   const { mock } = test.mock.method(copy, 'getItem')
   const next = await open(copy)
   await next.store.page('a', Infinity, 50)
   assert.ok(mock.calls.map(({ result }) => result).join().length < disk.bytes / 10)
-  for (const one of [next.store, model])
-    await one.commit({ messages: [message('a', 7)], recalled: [message('a', 300)] })
+  for (const target of [next.store, model])
+    await target.commit({ messages: [message('a', 7)], recalled: [message('a', 300)] })
   for (const { store } of [next, await restart(copy)])
     for (const [before, limit] of [
       [320, 90],
@@ -408,8 +408,9 @@ test('a file is stored with its entry or not at all, also after a kill and with 
   const files = [{ id: 'local-1', name: '', content_type: '', size: 500_000 }]
   const enqueue = () =>
     store.enqueue({ ...outgoing(), files }, new Map([['local-1', new Blob([new Uint8Array(500_000)])]]))
-  const chunks = (/** @type {Disk} */ one) => one.getAllKeys().filter((key) => key.includes('local-1')).length
-  const copies = record(disk)
+  const chunks = (/** @type {Disk} */ storage) =>
+    storage.getAllKeys().filter((key) => key.includes('local-1')).length
+  const copies = snapshotEachWrite(disk)
   await store.commit({ settled: [(await enqueue()).place] })
   disk.capacity = 500_000
   await assert.rejects(enqueue(), { code: 'storage' })

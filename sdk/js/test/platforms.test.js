@@ -44,10 +44,10 @@ const assertInSync = (roost) =>
     assertSame(await onDevice(roost), await onServer((...request) => cluster.act(roost.user, ...request))),
   )
 /** An address at which nothing listens. */
-const nowhere = () => [`127.0.0.1:${freePort()}`]
+const unreachableNodes = () => [`127.0.0.1:${freePort()}`]
 
 /** @param {Test} test @param {string} user */
-async function inNode(test, user) {
+async function nodeClient(test, user) {
   const roost = new Roost({ nodes: cluster.addresses, token: await token(user) })
   test.after(() => roost.close())
   await online(roost)
@@ -57,7 +57,7 @@ async function inNode(test, user) {
 for (const platform of PLATFORMS)
   describe(platform, { concurrency: true }, () => {
     let users = 0
-    const pair = () => [`安-${platform}-${++users}`, `bob-${platform}-${users}`]
+    const newUserPair = () => [`安-${platform}-${++users}`, `bob-${platform}-${users}`]
 
     /** @param {Test} test @param {string} user @param {Partial<import('../src/wechat.js').Options> & { disk?: Disk, Socket?: typeof NodeWebSocket }} [options] */
     function start(test, user, { disk, Socket, ...options } = {}) {
@@ -70,7 +70,7 @@ for (const platform of PLATFORMS)
     }
 
     test('it has no browser globals and adds none; a logout leaves nothing', async (test) => {
-      const [ann, bob] = pair()
+      const [ann, bob] = newUserPair()
       let kind = ''
       class Socket extends NodeWebSocket {
         /** @override @param {string} text */
@@ -100,13 +100,13 @@ for (const platform of PLATFORMS)
     })
 
     test('history and outbox survive a kill, and show without a network', async (test) => {
-      const [[ann, bob], disk] = [pair(), new Disk()]
+      const [[ann, bob], disk] = [newUserPair(), new Disk()]
       const first = start(test, ann, { disk })
       await first.roost.send({ to: bob, body: 'one' })
       await cluster.act(bob, 'send', { to: ann, body: 'two' })
       await until('his answer', () => bodies(first.roost, bob).length === 2)
       first.runtime.kill()
-      const second = start(test, ann, { disk, nodes: nowhere(), token: () => new Promise(() => {}) })
+      const second = start(test, ann, { disk, nodes: unreachableNodes(), token: () => new Promise(() => {}) })
       second.roost.send({ to: bob, body: 'three' })
       await until('all three', () => bodies(second.roost, bob).join() === 'one,two,three')
       second.runtime.kill()
@@ -116,7 +116,7 @@ for (const platform of PLATFORMS)
     })
 
     test('killed after each number of writes, it loses and repeats nothing', async (test) => {
-      const [[ann, bob], disk] = [pair(), new Disk()]
+      const [[ann, bob], disk] = [newUserPair(), new Disk()]
       /** Messages that were on the screen. @type {Set<string | undefined>} */
       const shown = new Set()
       for (let writes = 1; writes <= 24; writes++) {
@@ -154,8 +154,8 @@ for (const platform of PLATFORMS)
       )
     })
 
-    test('evicted history is fetched again, and damaged storage is reported and filled again', async (test) => {
-      const [[ann, bob], disk] = [pair(), new Disk()]
+    test('evicted history is fetched again, and damaged storage is reported and resynced', async (test) => {
+      const [[ann, bob], disk] = [newUserPair(), new Disk()]
       const first = start(test, ann, { disk, storageLimit: 6_000 })
       await online(first.roost)
       for (let count = 0; count < 20; count++)
@@ -177,8 +177,8 @@ for (const platform of PLATFORMS)
       await assertInSync(roost)
     })
 
-    test('with full storage, a send fails at once and nothing is acknowledged; then it goes on', async (test) => {
-      const [ann, bob] = pair()
+    test('with full storage, a send fails at once and nothing is acknowledged until there is space', async (test) => {
+      const [ann, bob] = newUserPair()
       const { roost, runtime } = start(test, ann)
       await online(roost)
       const { capacity } = runtime.disk
@@ -191,22 +191,22 @@ for (const platform of PLATFORMS)
       await until('his message', () => bodies(roost, bob).join() === 'waits')
     })
 
-    test('in the background it is connected only while something waits', async (test) => {
-      const [ann, bob] = pair()
+    test('in the background it is connected only while a request is pending', async (test) => {
+      const [ann, bob] = newUserPair()
       const { roost, runtime } = start(test, ann)
-      const other = await inNode(test, bob)
+      const other = await nodeClient(test, bob)
       await Promise.all([online(roost), other.watch([ann])])
-      const isAway = () =>
+      const untilOffline = () =>
         until('she is away', () => !runtime.sockets.size && other.online.value[ann] === false)
       // Mini programs have no presence.
       await until('she is there', () => platform === 'wechat' || other.online.value[ann])
       const sent = roost.send({ to: bob, body: 'leaving' })
       runtime.emit('background')
       await sent
-      await isAway()
+      await untilOffline()
       assert.deepEqual({ ...roost.status.value }, { state: 'connecting' })
       await roost.setPush('a-new-token', 'apns')
-      await isAway()
+      await untilOffline()
       await other.send({ to: ann, body: 'meanwhile' })
       runtime.emit('network')
       await cluster.act(bob, 'unread')
@@ -215,7 +215,7 @@ for (const platform of PLATFORMS)
       await until('his message', () => bodies(roost, bob).join() === 'leaving,meanwhile')
     })
 
-    test('a network change and the foreground each end the pause between attempts', async (test) => {
+    test('a network change and the foreground each end the reconnect backoff', async (test) => {
       let attempts = 0
       const Socket = /** @type {any} */ (
         class {
@@ -225,7 +225,7 @@ for (const platform of PLATFORMS)
           }
         }
       )
-      const { roost, runtime } = start(test, pair()[0], { Socket })
+      const { roost, runtime } = start(test, newUserPair()[0], { Socket })
       // No timer fires, so only the events can cause an attempt.
       runtime.context.setTimeout = () => 0
       await until('the first failure', () => /no network/.test(roost.status.value.error?.message ?? ''))
@@ -248,7 +248,7 @@ for (const platform of PLATFORMS)
             Object.defineProperty(this, 'onopen', { set: (open) => late.push(open), get: () => null })
         }
       }
-      const { roost, runtime } = start(test, pair()[0], { Socket })
+      const { roost, runtime } = start(test, newUserPair()[0], { Socket })
       await online(roost)
       assert.ok(runtime.sockets.size > 1)
       late[0]()
@@ -256,7 +256,7 @@ for (const platform of PLATFORMS)
     })
 
     test('it writes and reads streamed text', async (test) => {
-      const [ann, bob] = pair()
+      const [ann, bob] = newUserPair()
       const [writer, reader] = [start(test, ann).roost, start(test, bob).roost]
       await online(reader)
       async function* pieces() {
@@ -269,8 +269,8 @@ for (const platform of PLATFORMS)
     })
 
     test('a picked file is uploaded and downloaded through failures', async (test) => {
-      const [ann, bob] = pair()
-      const [{ roost, runtime }, other] = [start(test, ann), await inNode(test, bob)]
+      const [ann, bob] = newUserPair()
+      const [{ roost, runtime }, other] = [start(test, ann), await nodeClient(test, bob)]
       const bytes = randomBytes(MIB + 7)
       const path = platform === 'wechat' ? 'wxfile://tmp_1.jpg' : 'file:///cache/1.jpg'
       runtime.files.set(path, bytes)
@@ -285,7 +285,7 @@ for (const platform of PLATFORMS)
           ? { tempFilePath: path, fileType: 'image' }
           : { uri: path, type: 'image', width: 3_000, height: 4_000 }
       const file = await roost.files.upload({ ...picked, name: '照片.JPG' })
-      const about = {
+      const metadata = {
         name: '照片.JPG',
         content_type: 'image/jpeg',
         size: bytes.length,
@@ -294,24 +294,27 @@ for (const platform of PLATFORMS)
       }
       assert.deepEqual(
         { ...file },
-        { id: file.id, ...about, ...(platform === 'wechat' && { thumbnail: true }) },
+        { id: file.id, ...metadata, ...(platform === 'wechat' && { thumbnail: true }) },
       )
       await roost.send({ to: bob, files: [file] })
-      const [got] = await until('the file', () => other.history({ to: ann }).value[0]?.files)
-      assert.equal(got.name, about.name)
-      assert.equal(sha256(await other.files.bytes(got)), sha256(bytes))
-      assert.equal(sha256(await roost.files.bytes(got)), sha256(bytes))
+      const [receivedFile] = await until('the file', () => other.history({ to: ann }).value[0]?.files)
+      assert.equal(receivedFile.name, metadata.name)
+      assert.equal(sha256(await other.files.bytes(receivedFile)), sha256(bytes))
+      assert.equal(sha256(await roost.files.bytes(receivedFile)), sha256(bytes))
       assert.equal(
-        sha256(new Uint8Array(await (await fetch(await roost.files.url(got))).arrayBuffer())),
+        sha256(new Uint8Array(await (await fetch(await roost.files.url(receivedFile))).arrayBuffer())),
         sha256(bytes),
       )
       if (platform === 'wechat') {
         assert.equal(
-          String(Buffer.from(await roost.files.bytes(got, { thumbnail: true }))),
+          String(Buffer.from(await roost.files.bytes(receivedFile, { thumbnail: true }))),
           '240 pixels wide',
         )
-        assert.equal(sha256(runtime.file(await roost.files.save(got, 'wxfile://usr/1.jpg'))), sha256(bytes))
-        await assert.rejects(roost.files.save({ ...got, seq: 9 }, 'wxfile://usr/1.jpg'), {
+        assert.equal(
+          sha256(runtime.file(await roost.files.save(receivedFile, 'wxfile://usr/1.jpg'))),
+          sha256(bytes),
+        )
+        await assert.rejects(roost.files.save({ ...receivedFile, seq: 9 }, 'wxfile://usr/1.jpg'), {
           code: 'not_found',
         })
         assert.deepEqual(
@@ -319,7 +322,7 @@ for (const platform of PLATFORMS)
           ['wxfile://usr/1.jpg'],
         )
       } else {
-        const again = await roost.files.upload(await /** @type {Client} */ (roost).files.blob(got))
+        const again = await roost.files.upload(await /** @type {Client} */ (roost).files.blob(receivedFile))
         assert.equal(sha256(await roost.files.bytes(again)), sha256(bytes))
       }
       // A proxy that ignores ranges.
@@ -327,11 +330,11 @@ for (const platform of PLATFORMS)
         delete sent.headers.range
         return pass()
       }
-      assert.equal(sha256(await roost.files.bytes(got)), sha256(bytes))
+      assert.equal(sha256(await roost.files.bytes(receivedFile)), sha256(bytes))
     })
 
     test('bytes, empty and missing files, and a cancelled upload', async (test) => {
-      const [ann] = pair()
+      const [ann] = newUserPair()
       const { roost, runtime } = start(test, ann)
       for (const bytes of [new Uint8Array(0), new Uint8Array([0, 1, 2, 3]).subarray(1)])
         assert.deepEqual([...(await roost.files.bytes(await roost.files.upload(bytes)))], [...bytes])
@@ -407,12 +410,12 @@ test("a node accepts React Native's Origin as it is, and WeChat's once they are 
         'sec-websocket-version': '13',
         'sec-websocket-key': key,
       }
-      const answered = (/** @type {import('node:http').IncomingMessage} */ { statusCode, socket }) => {
+      const onResponse = (/** @type {import('node:http').IncomingMessage} */ { statusCode, socket }) => {
         socket.destroy()
         resolve(statusCode)
       }
-      request(`http://${node}/v1/ws`, { headers, agent: false }, answered)
-        .on('upgrade', answered)
+      request(`http://${node}/v1/ws`, { headers, agent: false }, onResponse)
+        .on('upgrade', onResponse)
         .on('error', reject)
         .end()
     })
@@ -422,7 +425,7 @@ test("a node accepts React Native's Origin as it is, and WeChat's once they are 
   )
 })
 
-test("the replacements of browser functions give a browser's results", () => {
+test("the polyfills give a browser's results", () => {
   for (const text of ['', 'a', 'ab', '\ufeffé\u07ff\u0800文\uffff👋\u{10ffff}', '\ud800', 'a\udc00\ud83db']) {
     const bytes = web.encode(text)
     assert.deepEqual(mobile.encode(text), bytes)

@@ -55,7 +55,7 @@ async function setUp(test, options, group) {
   }
 }
 
-test('a local file can be read at once, and one past a limit is refused and holds up nothing', async (test) => {
+test('a local file can be read at once, and one past a limit is refused without blocking the outbox', async (test) => {
   const { phone, conversation, byBob } = await setUp(test)
   const { roost } = phone
   phone.use('down')
@@ -84,7 +84,7 @@ test('a local file can be read at once, and one past a limit is refused and hold
   await assert.rejects(fetch(url))
 })
 
-test('an upload that has expired is made again, and a discarded one frees its conversation', async (test) => {
+test('an expired upload is repeated, and a discarded one unblocks its conversation', async (test) => {
   let isStuck = false
   const { phone, conversation } = await setUp(test, {
     fetch: (url, init) => (isStuck && init.method === 'PATCH' ? new Promise(() => {}) : fetch(url, init)),
@@ -232,7 +232,7 @@ test('a new device shows its first page with names before the rest, and reads no
   )
 })
 
-test('in the background, sync passes a full window and acknowledges nothing; a logout spares a device that is back', async (test) => {
+test('in the background, sync passes a full window and acknowledges nothing; a new sign-in cancels a pending logout', async (test) => {
   const { settings, phone, fill, devices } = await setUp(test, { device: 'phone' })
   await phone.roost.close()
   const runtime = new Runtime('react-native', new Disk())
@@ -263,7 +263,7 @@ test('in the background, sync passes a full window and acknowledges nothing; a l
   )
 })
 
-test('a logout without a network is completed when that returns, with no other client', async (test) => {
+test('an offline logout completes when the network returns, with no other client', async (test) => {
   let isDown = true
   const { phone, devices } = await setUp(test, {
     fetch: async (url, init) => (isDown ? new Response('<html>A captive portal') : fetch(url, init)),

@@ -29,13 +29,13 @@ const random = (seed) => (/** @type {number} */ end) => {
 /** The message that a write request refers to, if any. @param {Record<string, any>} request */
 function target({ id: _, ...request }) {
   const [[operation, { conversation, seq, cleared_to, reply_to }]] = Object.entries(request)
-  const named = seq ?? cleared_to ?? reply_to
-  return conversation && named ? `${operation} ${conversation} ${named}` : undefined
+  const targetSeq = seq ?? cleared_to ?? reply_to
+  return conversation && targetSeq ? `${operation} ${conversation} ${targetSeq}` : undefined
 }
 
 export class Scenario {
   /** The steps taken, for the failure report. @type {string[]} */
-  done = []
+  stepLog = []
   /** The newest message of each conversation, as far as the steps know. @type {Map<string, number>} */
   #tails = new Map()
   /** Conversations that have had `until_delivered`. @type {Set<string>} */
@@ -55,7 +55,7 @@ export class Scenario {
   /** Requests that went out for a message that a restore had removed. @type {string[]} */
   #misdirected = []
   /** Messages that were sent between these times are lost. */
-  #lost = { from: Infinity, to: 0 }
+  #lostInterval = { from: Infinity, to: 0 }
   /** When the last short lifetime ends. */
   #lastExpiryAt = 0
 
@@ -92,7 +92,7 @@ export class Scenario {
     this.#token = await token(this.ann)
     if (this.randomBelow(4))
       this.#bobClient = new Roost({ nodes: this.cluster.addresses, token: await token(this.bob) })
-    await this.#group()
+    await this.#createGroup()
     this.#newPhone()
   }
 
@@ -114,24 +114,25 @@ export class Scenario {
     )
     this.#phone.hasOldNode = this.seed % 5 === 4
     this.#phone.onrequest = (request, since) => {
-      const meant = this.#intendedTargets.get(target(request) ?? '')
-      const { from, to } = this.#lost
+      const intendedTimes = this.#intendedTargets.get(target(request) ?? '')
+      const { from, to } = this.#lostInterval
       // The phone may not have noticed yet that the node of this connection was killed.
       if (since < to) return
-      if (meant?.every((at_ms) => from < at_ms && at_ms < to)) this.#misdirected.push(JSON.stringify(request))
+      if (intendedTimes?.every((at_ms) => from < at_ms && at_ms < to))
+        this.#misdirected.push(JSON.stringify(request))
     }
   }
 
   /** Does something without the SDK, as on another device. @param {string} user @param {string} operation @param {Record<string, any>} fields */
   async #act(user, operation, fields) {
-    const answer = await this.cluster.act(user, operation, fields).catch((error) => {
+    const response = await this.cluster.act(user, operation, fields).catch((error) => {
       if (!EXPECTED_ERRORS.includes(error.code)) throw error
-      this.done.push(`  ${user} ${operation}: ${error.code}`)
+      this.stepLog.push(`  ${user} ${operation}: ${error.code}`)
     })
-    if (!answer) return
-    this.done.push(`  ${user} ${operation} ${JSON.stringify(fields)}: ${answer.seq ?? ''}`)
-    const id = answer.conversation ?? fields.conversation
-    if (answer.conversation) this.#tails.set(id, answer.seq ?? 0)
+    if (!response) return
+    this.stepLog.push(`  ${user} ${operation} ${JSON.stringify(fields)}: ${response.seq ?? ''}`)
+    const id = response.conversation ?? fields.conversation
+    if (response.conversation) this.#tails.set(id, response.seq ?? 0)
     if (operation === 'recall') this.#recalled.add(`${id} ${fields.seq}`)
     if (fields.retention === 'until_delivered') this.#untilDelivered.add(id)
     if (fields.terms || fields.retention?.ttl_ms < 60_000) this.#ambiguous.add(id)
@@ -140,7 +141,7 @@ export class Scenario {
   #randomMessage() {
     const ttl_ms = this.#shortLifetime()
     return {
-      body: `m${this.done.length}`,
+      body: `m${this.stepLog.length}`,
       ...this.#pick([{}, {}, {}, { mentions: [this.ann] }, { silent: true }, { ttl_ms }]),
     }
   }
@@ -155,25 +156,25 @@ export class Scenario {
     return this.#pick(['forever', 'forever', 'until_delivered', { ttl_ms }, { ttl_ms: 3_600_000 }])
   }
 
-  #group() {
+  #createGroup() {
     const [owner, member] = this.randomBelow(3) ? [this.bob, this.ann] : [this.ann, this.bob]
-    const params = { kind: 'group', name: `group ${this.done.length}`, members: [member] }
+    const params = { kind: 'group', name: `group ${this.stepLog.length}`, members: [member] }
     return this.#act(owner, 'create_conversation', { ...params, retention: this.#retention() })
   }
 
   /** The steps of other users and devices. @returns {Record<string, (place: Place) => unknown>} */
-  #elsewhere() {
+  #remoteSteps() {
     const { ann, bob, cat } = this
-    const either = () => this.#pick([bob, bob, ann])
+    const randomUser = () => this.#pick([bob, bob, ann])
     return {
-      group: () => this.#group(),
+      group: () => this.#createGroup(),
       send: ({ conversation }) => this.#act(bob, 'send', { conversation, ...this.#randomMessage() }),
       direct: () => this.#act(bob, 'send', { to: ann, ...this.#randomMessage() }),
       own: ({ conversation }) => this.#act(ann, 'send', { conversation, ...this.#randomMessage() }),
-      edit: (place) => this.#act(bob, 'edit', { ...place, body: `edit ${this.done.length}` }),
-      recall: (place) => this.#act(either(), 'recall', place),
+      edit: (place) => this.#act(bob, 'edit', { ...place, body: `edit ${this.stepLog.length}` }),
+      recall: (place) => this.#act(randomUser(), 'recall', place),
       react: (place) =>
-        this.#act(either(), 'react', {
+        this.#act(randomUser(), 'react', {
           ...place,
           reaction: this.#pick(['a', 'b']),
           on: this.randomBelow(4) > 0,
@@ -195,9 +196,9 @@ export class Scenario {
       remove: ({ conversation }) =>
         this.#act(bob, 'remove_members', { conversation, members: [this.#pick([ann, cat])] }),
       add: ({ conversation }) =>
-        this.#act(either(), 'add_members', { conversation, members: [ann, this.#pick([bob, bob, cat])] }),
+        this.#act(randomUser(), 'add_members', { conversation, members: [ann, this.#pick([bob, bob, cat])] }),
       retain: ({ conversation }) =>
-        this.#act(either(), 'set_retention', { conversation, retention: this.#retention() }),
+        this.#act(randomUser(), 'set_retention', { conversation, retention: this.#retention() }),
       terms: ({ conversation }) =>
         this.#act(bob, 'change_conversation', {
           conversation,
@@ -207,18 +208,18 @@ export class Scenario {
   }
 
   /** The phone's steps, which do not wait for a response. @returns {Record<string, (place: Place) => unknown>} */
-  #onPhone() {
+  #phoneSteps() {
     const { phone } = this
     const { roost } = phone
     /** An action on a message on the screen. @param {string} operation @param {(message: Message) => Promise<unknown>} act */
-    const on =
+    const onVisibleMessage =
       (operation, act) =>
       (/** @type {Place} */ { conversation }) => {
         const shown = roost.history({ conversation }).value.filter(({ seq }) => seq)
         const message = shown[Math.max(0, shown.length - 1 - this.randomBelow(3))]
         if (!message) return
         const key = `${operation} ${conversation} ${message.seq}`
-        this.done.push(`  ${key}`)
+        this.stepLog.push(`  ${key}`)
         this.#intendedTargets.set(key, [...(this.#intendedTargets.get(key) ?? []), message.at_ms])
         act(message).catch(() => {})
       }
@@ -228,16 +229,18 @@ export class Scenario {
         void roost.send({
           conversation,
           ...this.#randomMessage(),
-          files: [new Uint8Array(this.done.length)],
+          files: [new Uint8Array(this.stepLog.length)],
         }),
-      replies: on('send', ({ conversation, seq }) =>
+      replies: onVisibleMessage('send', ({ conversation, seq }) =>
         roost.send({ conversation, body: 'reply', reply_to: seq }),
       ),
-      reads: on('read', (message) => roost.read(message)),
-      edits: on('edit', (message) => roost.edit({ ...message, body: 'changed' })),
-      recalls: on('recall', (message) => roost.recall(message)),
-      reacts: on('react', ({ conversation, seq }) => roost.react(conversation, seq, 'a')),
-      clears: on('arrange', ({ conversation, seq }) => roost.arrange(conversation, { cleared_to: seq })),
+      reads: onVisibleMessage('read', (message) => roost.read(message)),
+      edits: onVisibleMessage('edit', (message) => roost.edit({ ...message, body: 'changed' })),
+      recalls: onVisibleMessage('recall', (message) => roost.recall(message)),
+      reacts: onVisibleMessage('react', ({ conversation, seq }) => roost.react(conversation, seq, 'a')),
+      clears: onVisibleMessage('arrange', ({ conversation, seq }) =>
+        roost.arrange(conversation, { cleared_to: seq }),
+      ),
       looks: ({ conversation }) => void roost.history({ conversation }),
       connects: () => phone.use('up'),
       stalls: () => phone.network === 'up' && phone.use('stalled'),
@@ -251,16 +254,21 @@ export class Scenario {
   async steps(count, nodeIsUp = true) {
     for (let step = 0; step < count; step++) {
       /** @type {Record<string, (place: Place) => unknown>} */
-      const steps = { ...this.#onPhone(), ...(nodeIsUp && { ...this.#elsewhere(), ...this.#pauses() }) }
-      const often = nodeIsUp ? [...Array(12).fill('send'), 'add', 'add', 'add', 'looks', 'connects'] : []
-      const name = this.#pick([...Object.keys(steps), ...often])
+      const steps = {
+        ...this.#phoneSteps(),
+        ...(nodeIsUp && { ...this.#remoteSteps(), ...this.#blockingSteps() }),
+      }
+      const frequentSteps = nodeIsUp
+        ? [...Array(12).fill('send'), 'add', 'add', 'add', 'looks', 'connects']
+        : []
+      const name = this.#pick([...Object.keys(steps), ...frequentSteps])
       const [conversation, tail] = this.#pick([...this.#tails].slice(-3))
-      this.done.push(`${name} ${conversation}`)
+      this.stepLog.push(`${name} ${conversation}`)
       await steps[name]({ conversation, seq: Math.max(1, tail - this.randomBelow(4)) })
     }
   }
 
-  #pauses() {
+  #blockingSteps() {
     return {
       waits: () => this.phone.network === 'down' || this.phone.online(),
       replaced: async () => {
@@ -268,14 +276,14 @@ export class Scenario {
         const { roost, options } = this.phone
         await roost.close()
         if (this.randomBelow(2)) return this.#newPhone(options.device)
-        await this.#forget(options.device ?? '')
+        await this.#removeDevice(options.device ?? '')
         this.#newPhone()
       },
     }
   }
 
   /** A device that stays registered would hold back `until_delivered`. @param {string} device */
-  #forget(device) {
+  #removeDevice(device) {
     return this.cluster.call('DELETE', `/v1/users/${this.ann}/devices/${device}`).catch((error) => {
       if (error.code !== 'not_found') throw error
     })
@@ -283,21 +291,21 @@ export class Scenario {
 
   /** The cluster lost what happened between these times. @param {number} from @param {number} to */
   restored(from, to) {
-    this.done.push('RESTORED')
-    this.#lost = { from, to }
+    this.stepLog.push('RESTORED')
+    this.#lostInterval = { from, to }
     this.#recalled.clear()
     for (const id of this.#tails.keys()) this.#ambiguous.add(id)
   }
 
   /** Waits until the phone shows what the server answers, and with `fresh` a new device does too. */
   async compare({ fresh = false } = {}) {
-    this.done.push('COMPARE')
+    this.stepLog.push('COMPARE')
     await this.phone.online()
     await until('the short lifetimes have ended', () => Date.now() > this.#lastExpiryAt)
     await this.#assertInSync(this.phone.roost)
     assert.deepEqual(this.#misdirected, [])
     if (!fresh) return
-    this.done.push('COMPARE A NEW DEVICE')
+    this.stepLog.push('COMPARE A NEW DEVICE')
     const roost = new Roost({ nodes: this.cluster.addresses, token: this.#token })
     await this.#assertInSync(roost).finally(() => roost.close())
   }
@@ -306,7 +314,7 @@ export class Scenario {
   async #assertInSync(roost) {
     const ask = (/** @type {string} */ operation, /** @type {object} */ fields) =>
       this.cluster.act(this.ann, operation, fields)
-    const plain = (/** @type {{ id: string }} */ { id }) => !this.#untilDelivered.has(id)
+    const isServerRetained = (/** @type {{ id: string }} */ { id }) => !this.#untilDelivered.has(id)
     const mayKeep = (/** @type {Message} */ { conversation: id, seq, expires_at_ms = Infinity }) =>
       this.#untilDelivered.has(id) &&
       expires_at_ms > Date.now() &&
@@ -314,7 +322,7 @@ export class Scenario {
     // The list must be right before any history is opened, which asks the server too.
     await eventually(async () => {
       const expected = await listOnServer(ask)
-      assertSameList(roost.conversations.value.filter(plain), expected.filter(plain))
+      assertSameList(roost.conversations.value.filter(isServerRetained), expected.filter(isServerRetained))
     })
     await eventually(async () => {
       const [server, device] = await Promise.all([onServer(ask), onDevice(roost)])

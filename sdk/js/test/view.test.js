@@ -59,8 +59,8 @@ async function run(seeds) {
   )
   if (!reports.length) return
   // Only the first in full: with `--test-force-exit`, Node can lose a long report altogether.
-  const [[{ done }, cause]] = failed
-  throw new Error([...reports, ...done].join('\n'), { cause })
+  const [[{ stepLog }, cause]] = failed
+  throw new Error([...reports, ...stepLog].join('\n'), { cause })
 }
 
 for (let done = 0; done < SEEDS; done += CONCURRENT_SEEDS) {

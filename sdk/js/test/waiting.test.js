@@ -8,12 +8,12 @@ import { bodies, message, online, ScriptedNode, withBob } from './scripted.js'
 
 const conversation = 'd-bob'
 
-test('after a restore, nothing that waits hits the message that has its seq now', async () => {
+test('after a restore, no pending write affects a message that reuses its seq', async () => {
   const node = new ScriptedNode(withBob([message(1, 'after the backup')]))
   const roost = node.client()
   await online(roost)
   const messageRef = { conversation, seq: 1 }
-  const waiting = [
+  const pending = [
     roost.recall(messageRef),
     roost.edit({ ...messageRef, body: 'other' }),
     roost.react(conversation, 1, 'yes'),
@@ -22,7 +22,7 @@ test('after a restore, nothing that waits hits the message that has its seq now'
     roost.send({ conversation, body: 'an answer', reply_to: 1 }),
   ].map((call) => call.catch((error) => error.code))
   const [read, left] = [roost.read(messageRef), roost.leave(conversation)]
-  await until('the first were asked', () => node.count('recall') && node.count('read'))
+  await until('the first requests', () => node.count('recall') && node.count('read'))
   node.asked.length = 0
   Object.assign(node.answers, withBob([message(1, 'another')]), {
     connect: (/** @type {{ mark?: string }} */ { mark }) =>
@@ -30,42 +30,42 @@ test('after a restore, nothing that waits hits the message that has its seq now'
     leave: () => ({}),
   })
   node.socket.onclose({})
-  assert.deepEqual(await Promise.all(waiting), Array(6).fill('restored'))
+  assert.deepEqual(await Promise.all(pending), Array(6).fill('restored'))
   await Promise.all([read, left])
   for (const operation of ['recall', 'edit', 'react', 'pin', 'arrange', 'send', 'read'])
     assert.equal(node.count(operation), 0, operation)
   await roost.close()
 })
 
-test('after a restore, nothing that waits goes to the group that has the id of a lost one', async () => {
+test('after a restore, no pending write goes to a group that reuses the ID of a lost one', async () => {
   const group = (/** @type {string} */ name) =>
     withBob([], { id: 'g-1', kind: 'group', name, with: undefined })
   const node = new ScriptedNode(group('Surprise party'))
   const roost = node.client()
   await online(roost)
-  const waiting = [
+  const pending = [
     roost.send({ conversation: 'g-1', body: 'secret' }),
     roost.leave('g-1'),
     roost.addMembers('g-1', ['cy']),
   ].map((call) => call.catch((error) => error.code))
-  await until('both were asked', () => node.count('send') && node.count('add_members'))
+  await until('both requests', () => node.count('send') && node.count('add_members'))
   Object.assign(node.answers, group('Work'), {
     connect: (/** @type {{ mark?: string }} */ { mark }) =>
       mark === 'new' ? {} : { resumed: false, restored: true, mark: 'new' },
   })
   node.socket.onclose({})
-  assert.deepEqual(await Promise.all(waiting), Array(3).fill('restored'))
+  assert.deepEqual(await Promise.all(pending), Array(3).fill('restored'))
   await online(roost)
   assert.deepEqual([node.count('send'), node.count('leave'), node.count('add_members')], [1, 0, 1])
   await roost.close()
 })
 
 for (const isKilled of [false, true])
-  test(`what is done while a restore's changes are being stored is refused too${isKilled ? ', after a restart' : ''}`, async () => {
+  test(`writes made while a restore's changes are being stored are refused too${isKilled ? ', after a restart' : ''}`, async () => {
     const lists = (/** @type {string} */ name) => {
       const group = { id: 'g-1', kind: 'group', name, with: undefined }
       const both = [withBob([message(1, name)]), withBob([], group)]
-      const conversations = both.flatMap((one) => one.conversations().conversations)
+      const conversations = both.flatMap((script) => script.conversations().conversations)
       return { ...both[0], conversations: () => ({ conversations, more: false }) }
     }
     const [node, store] = [new ScriptedNode(lists('Surprise party')), new MemoryStore()]
@@ -112,7 +112,7 @@ test('a client that is closed while it opens a connection does not replace its s
   assert.equal(node.count('connect'), 0)
 })
 
-test('a read mark that got no answer is sent again after a restart, and then no more', async () => {
+test('an unconfirmed read position is resent after a restart, and cleared once confirmed', async () => {
   const store = new MemoryStore()
   const first = new ScriptedNode(withBob([message(1, 'hello')]))
   const before = first.client({ store })
@@ -131,7 +131,7 @@ test('a read mark that got no answer is sent again after a restart, and then no 
 })
 
 for (const isRestarted of [false, true])
-  test(`a read mark that a restore took before the queue had it is given up${isRestarted ? ', after a restart' : ''}`, async () => {
+  test(`a read position lost in a restore before its queue item arrived is rolled back${isRestarted ? ', after a restart' : ''}`, async () => {
     const unread = withBob([message(1, 'hello')], { tail: 1, read: 0, unread: 1 })
     const [row] = unread.conversations().conversations
     const answers = { ...unread, conversation: () => ({ conversation: row }), read: () => ({ seq: 1 }) }
@@ -180,14 +180,14 @@ test('a logout removes the push token first, and works without a network too', a
   assert.deepEqual(node.asked.find(({ operation }) => operation === 'set_push')?.fields, { token: null })
   const early = new ScriptedNode({ ...withBob([]), set_push: () => ({}) })
   await early.client().logout()
-  assert.equal(early.count('set_push'), 1, 'also before the first connection stands')
+  assert.equal(early.count('set_push'), 1, 'even before the first connection is established')
   const offline = new ScriptedNode({ connect: () => ({ code: 'not_available', retry: true }) }).client()
   await until('a failed attempt', () => offline.status.value.error)
   await offline.logout()
   assert.equal(offline.status.value.error?.code, 'logged_out')
 })
 
-test('the conversation with a deleted user is not the one with whoever has the name next', async () => {
+test('a conversation with a deleted user is not reused for the next owner of the name', async () => {
   const node = new ScriptedNode(withBob([message(1, 'hello')]))
   const roost = node.client()
   await online(roost)

@@ -22,11 +22,11 @@ export declare const handedOut: WeakSet<object>;
  * @param {string} [conversation]
  * @returns {T}
  */
-export declare function placed<T extends Omit<Message, 'conversation'> & {
+export declare function withFileRefs<T extends Omit<Message, 'conversation'> & {
     conversation?: string;
 }>(message: T, conversation?: string): T;
-/** Applies `placed` to a conversation's newest message. @param {import('./types.js').Conversation} row */
-export declare function lastPlaced(row: import('./types.js').Conversation): {
+/** @param {import('./types.js').Conversation} row */
+export declare function rowWithFileRefs(row: import('./types.js').Conversation): {
     id: import("./wire.js").components["schemas"]["Id"];
     kind: import("./wire.js").components["schemas"]["ConversationKind"];
     name: string | null;
@@ -75,25 +75,25 @@ export declare function lastPlaced(row: import('./types.js').Conversation): {
     kept_to?: number;
     last: import("./types.js").Message | null;
 };
-/** Applies `placed` to all messages of a transaction. @param {Changes} changes @returns {Changes} */
-export declare const allPlaced: (changes: Changes) => Changes;
-/** Fills in default metadata for a pending message's file. @param {FileRef | string} file @returns {Attachment} */
-export declare const pending: (file: FileRef | string) => Attachment;
-/** The fields that identify a file in a `send` request. @param {Attachment} file */
-export declare const sendable: ({ id, conversation, seq }: Attachment) => {
+/** @param {Changes} changes @returns {Changes} */
+export declare const changesWithFileRefs: (changes: Changes) => Changes;
+/** @param {FileRef | string} file @returns {Attachment} */
+export declare const pendingFile: (file: FileRef | string) => Attachment;
+/** @param {Attachment} file */
+export declare const sendFields: ({ id, conversation, seq }: Attachment) => {
     id: string;
     conversation: string | undefined;
     seq: number | undefined;
 };
-/** The fields that identify a file in a download request. @param {FileRef} file @param {boolean} [thumbnail] */
-export declare const readable: ({ id, conversation, seq, profile }: FileRef, thumbnail?: boolean) => {
+/** @param {FileRef} file @param {boolean} [thumbnail] */
+export declare const downloadFields: ({ id, conversation, seq, profile }: FileRef, thumbnail?: boolean) => {
     id: string;
     conversation: string | undefined;
     seq: number | undefined;
     profile: string | undefined;
     thumbnail: true | undefined;
 };
-/** Converts a `picture` to its wire format, a string. @param {string | { id: string } | undefined} picture */
+/** @param {string | { id: string } | undefined} picture */
 export declare const pictureText: (picture: string | {
     id: string;
 } | undefined) => string | undefined;

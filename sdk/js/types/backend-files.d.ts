@@ -16,7 +16,7 @@ export declare function upload(transport: Transport, source: string | import('./
  * @param {ReadOptions & { start?: number, onProgress?: OnProgress }} options
  * @returns {AsyncGenerator<Uint8Array, void, undefined>}
  */
-export declare function pieces(transport: Transport, { id, conversation, seq, profile }: FileRef, options: ReadOptions & {
+export declare function downloadChunks(transport: Transport, { id, conversation, seq, profile }: FileRef, options: ReadOptions & {
     start?: number;
     onProgress?: OnProgress;
 }): AsyncGenerator<Uint8Array, void, undefined>;

@@ -66,9 +66,9 @@ export declare class Transport {
      * @template T
      * @param {() => Promise<T>} attempt
      * @param {AbortSignal} [signal]
-     * @param {(error: RoostError) => void} [failed] called before each pause
+     * @param {(error: RoostError) => void} [onRetry] called before each pause
      * @param {number} [end_ms] by `performance.now()`
      * @returns {Promise<T>}
      */
-    persist<T>(attempt: () => Promise<T>, signal?: AbortSignal, failed?: (error: RoostError) => void, end_ms?: number): Promise<T>;
+    persist<T>(attempt: () => Promise<T>, signal?: AbortSignal, onRetry?: (error: RoostError) => void, end_ms?: number): Promise<T>;
 }

@@ -19,7 +19,7 @@ export declare const sizeOf: (messages: Message[], row: Conversation) => number;
  * until the next eviction.
  * @param {Changes} changes @param {Map<string, Conversation>} stored @returns {Changes}
  */
-export declare function accounted(changes: Changes, stored: Map<string, Conversation>): Changes;
+export declare function withSizes(changes: Changes, stored: Map<string, Conversation>): Changes;
 export declare class Evictor {
     #private;
     parts: Pick<{

@@ -59,6 +59,6 @@ export declare function readPage(device: Device, conversation: string, range: Ra
  * One message as a node has it; `undefined` if the user cannot see it.
  * @param {Device} device @param {string} conversation @param {number} seq
  */
-export declare function readOne(device: Device, conversation: string, seq: number): Promise<import("./types.js").Message | undefined>;
-/** One message from the store. @param {Device} device @param {string} conversation @param {number} seq */
-export declare function storedOne(device: Device, conversation: string, seq: number): Promise<import("./types.js").Message | undefined>;
+export declare function fetchMessage(device: Device, conversation: string, seq: number): Promise<import("./types.js").Message | undefined>;
+/** @param {Device} device @param {string} conversation @param {number} seq */
+export declare function storedMessage(device: Device, conversation: string, seq: number): Promise<import("./types.js").Message | undefined>;

@@ -38,8 +38,8 @@ export type Head = {
 export declare const PAGE_BYTES = 32768;
 /** @param {Table} table @param {string} key @param {unknown} value @returns {Entry} */
 export declare function entry(table: Table, key: string, value: unknown): Entry;
-/** @param {Iterable<{ bytes: number }>} all */
-export declare function bytesOf(all: Iterable<{
+/** @param {Iterable<{ bytes: number }>} items */
+export declare function bytesOf(items: Iterable<{
     bytes: number;
 }>): number;
 export declare class Pages {
@@ -78,9 +78,9 @@ export declare class Pages {
 /** 32-bit FNV-1a over UTF-16 code units. @param {string} text */
 export declare function checksum(text: string): string;
 /** Serializes a value as JSON, prefixed with its checksum. @param {unknown} value */
-export declare function sealed(value: unknown): string;
+export declare function encodeChecked(value: unknown): string;
 /**
- * Verifies and parses the output of `sealed`.
+ * Verifies and parses the output of `encodeChecked`.
  * @param {unknown} stored @returns {any} `undefined` if it is missing or damaged
  */
-export declare function unsealed(stored: unknown): any;
+export declare function decodeChecked(stored: unknown): any;

@@ -52,9 +52,9 @@ export declare class MessageList extends Live<Message[]> {
 /** Binary search: the index of `seq`, or its insertion point. @param {Message[]} messages @param {number} seq */
 export declare function find(messages: Message[], seq: number): number;
 /**
- * Copies a sorted list, inserting or replacing the `fresh` messages and removing the `taken` ones.
- * @param {Message[]} messages @param {Message[]} fresh @param {{ seq: number }[]} [taken]
+ * Copies a sorted list, inserting or replacing the `added` messages.
+ * @param {Message[]} messages @param {Message[]} added @param {{ seq: number }[]} [removed]
  */
-export declare function merged(messages: Message[], fresh: Message[], taken?: {
+export declare function merged(messages: Message[], added: Message[], removed?: {
     seq: number;
 }[]): import("./types.js").Message[];

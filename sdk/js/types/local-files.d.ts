@@ -42,10 +42,10 @@ export declare function reopen(device: Device, wanted: {
 }>;
 /**
  * Measures a message's files, and checks the limits.
- * @param {Device} device @param {any[]} given as `send` takes them
+ * @param {Device} device @param {any[]} inputs as `send` takes them
  * @returns {Promise<{ files: Attachment[], copies: import('./types.js').Copies }>}
  */
-export declare function prepare(device: Device, given: any[]): Promise<{
+export declare function prepare(device: Device, inputs: any[]): Promise<{
     files: Attachment[];
     copies: import('./types.js').Copies;
 }>;

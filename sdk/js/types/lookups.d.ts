@@ -4,13 +4,13 @@ export type Changes = import('./types.js').Changes;
 export type Conversation = import('./types.js').Conversation;
 export type Item = import('./types.js').Item;
 export type Message = import('./types.js').Message;
-export type Stored = import('./types.js').Store['page'];
+export type ReadStored = import('./types.js').Store['page'];
 export type Page = {
     messages: Message[];
     from: number;
 };
-export type Shown = Conversation & {
-    gone_to: number;
+export type Summary = Conversation & {
+    deleted_to: number;
 };
 /**
  * @typedef {import('./connection.js').Connection} Connection
@@ -19,22 +19,20 @@ export type Shown = Conversation & {
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Item} Item
  * @typedef {import('./types.js').Message} Message
- * @typedef {import('./types.js').Store['page']} Stored
+ * @typedef {import('./types.js').Store['page']} ReadStored
  * @typedef {{ messages: Message[], from: number }} Page when paging backwards, `from` is the first `seq`, or 0 if nothing is older
- * @typedef {Conversation & { gone_to: number }} Shown a summary; the server shows no message up to `gone_to`
+ * @typedef {Conversation & { deleted_to: number }} Summary the server shows no message up to `deleted_to`
  */
-/** How many conversations are queried concurrently. */
-export declare const AT_A_TIME = 32;
+export declare const CONCURRENCY = 32;
 /**
- * Fetches the whole conversation list.
- * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [onPage] gets each page
+ * @param {Connection} connection @param {string} user @param {(rows: Conversation[], more: boolean) => Promise<void>} [onPage]
  */
-export declare function all(connection: Connection, user: string, onPage?: (rows: Conversation[], more: boolean) => Promise<void>): Promise<import("./types.js").Conversation[]>;
+export declare function fetchConversations(connection: Connection, user: string, onPage?: (rows: Conversation[], more: boolean) => Promise<void>): Promise<import("./types.js").Conversation[]>;
 /**
- * Fetches profiles, best effort: the list can be shown without them.
+ * Best effort: the list can be shown without them.
  * @param {Connection} connection @param {string[]} wanted
  */
-export declare function profiles(connection: Connection, wanted: string[]): Promise<[string, {
+export declare function fetchProfiles(connection: Connection, wanted: string[]): Promise<[string, {
     name?: string;
     picture?: string;
     data?: {
@@ -47,27 +45,24 @@ export declare function profiles(connection: Connection, wanted: string[]): Prom
  * @param {Connection} connection @param {Item[]} items @param {import('./state.js').State} state
  * @param {Set<string>} absent conversations that the user was found to have left; kept up to date
  */
-export declare function find(connection: Connection, items: Item[], state: import('./state.js').State, absent: Set<string>): Promise<{
+export declare function fetchMissing(connection: Connection, items: Item[], state: import('./state.js').State, absent: Set<string>): Promise<{
     found: import("./types.js").Conversation[];
     listed: import("./types.js").Conversation[];
 }>;
 /** The `seq` of the queue's newest item. @param {Connection} connection @param {boolean} [linearizable] @returns {Promise<number>} */
 export declare const queueTail: (connection: Connection, linearizable?: boolean) => Promise<number>;
 /**
- * Fetches one conversation's summary, or `undefined` if the server refuses.
+ * Returns `undefined` if the server refuses.
  * @param {Connection} connection @param {string} id @param {string} user
  */
-export declare function one(connection: Connection, id: string, user: string): Promise<import("./types.js").Conversation | undefined>;
-/**
- * Converts a `history` response to the store's format.
- * @param {string} id @param {{ messages: object[], more?: boolean }} answer @returns {Page}
- */
-export declare function paged(id: string, answer: {
+export declare function fetchConversation(connection: Connection, id: string, user: string): Promise<import("./types.js").Conversation | undefined>;
+/** @param {string} id @param {{ messages: object[], more?: boolean }} response @returns {Page} */
+export declare function toPage(id: string, response: {
     messages: object[];
     more?: boolean;
 }): Page;
 /** @param {Connection} connection @param {string} id @param {{ before?: number, after?: number }} range */
-export declare function page(connection: Connection, id: string, range: {
+export declare function fetchPage(connection: Connection, id: string, range: {
     before?: number;
     after?: number;
 }): Promise<Page>;
@@ -75,25 +70,25 @@ export declare function page(connection: Connection, id: string, range: {
  * The messages to store for a conversation in a full resync: the newest one, those that the server would delete after
  * this device's first acknowledgement, and the stored ones that the server has already deleted on delivery.
  * @param {Connection} connection
- * @param {Conversation} row the server's summary; its `from`, `kept_to` and `review` are updated in place
- * @param {Conversation | undefined} known the previously stored row
- * @param {Stored} stored
+ * @param {Conversation} row the server's summary; its `from`, `kept_to` and `review` (a refetch is due) are updated in place
+ * @param {Conversation | undefined} local the previously stored row
+ * @param {ReadStored} readStored
  * @param {number} now
  */
-export declare function beginning(connection: Connection, row: Conversation, known: Conversation | undefined, stored: Stored, now: number): Promise<import("./types.js").Message[]>;
+export declare function initialMessages(connection: Connection, row: Conversation, local: Conversation | undefined, readStored: ReadStored, now: number): Promise<import("./types.js").Message[]>;
 /**
  * Fetches the current state of the conversations that these queue items report as changed.
  * @param {Connection} connection @param {Item[]} items @param {string} user
  */
-export declare function shown(connection: Connection, items: Item[], user: string): Promise<Map<string, Shown>>;
+export declare function fetchChanged(connection: Connection, items: Item[], user: string): Promise<Map<string, Summary>>;
 /**
  * Extends a transaction to delete the stored messages that are no longer visible. If a conversation's retention or
  * history access changed, all its messages are deleted and reloaded, except those that may exist only on this device.
  * @param {Changes} changes
- * @param {Map<string, Shown>} summaries
+ * @param {Map<string, Summary>} summaries
  * @param {Map<string, Conversation>} before the conversations before these changes
- * @param {Stored} stored
+ * @param {ReadStored} readStored
  * @param {number} now
  * @returns {Promise<Changes>}
  */
-export declare function withStored(changes: Changes, summaries: Map<string, Shown>, before: Map<string, Conversation>, stored: Stored, now: number): Promise<Changes>;
+export declare function withDeletions(changes: Changes, summaries: Map<string, Summary>, before: Map<string, Conversation>, readStored: ReadStored, now: number): Promise<Changes>;

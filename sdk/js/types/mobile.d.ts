@@ -23,7 +23,7 @@ export declare function base(node: string): string;
  */
 export declare function inMemory(data: unknown): import('./platform.js').Content | undefined;
 /** Extracts the path, name and media type from a file picker's result. @param {import('./types.js').LocalFile} file */
-export declare function described(file: import('./types.js').LocalFile): {
+export declare function pickedFileInfo(file: import('./types.js').LocalFile): {
     path: string;
     name: string;
     type: string;

@@ -1,15 +1,12 @@
 export type Conversation = import('./types.js').Conversation;
 export type Message = import('./types.js').Message;
 export type Retention = import('./types.js').Retention;
-/** Whether two retention settings differ. @param {Retention} [a] @param {Retention} [b] */
-export declare const differ: (a?: Retention, b?: Retention) => boolean;
+/** @param {Retention} [a] @param {Retention} [b] */
+export declare const retentionDiffers: (a?: Retention, b?: Retention) => boolean;
 /** @param {Message | null} message @param {number} now */
 export declare const hasExpired: (message: Message | null, now: number) => boolean;
-/**
- * Whether a message's expiry is exactly the one that this retention gives it.
- * @param {Message} message @param {Retention} [retention]
- */
-export declare const follows: ({ at_ms, expires_at_ms }: Message, retention?: Retention) => boolean;
+/** @param {Message} message @param {Retention} [retention] */
+export declare const matchesRetention: ({ at_ms, expires_at_ms }: Message, retention?: Retention) => boolean;
 /**
  * Whether a stored message is to be deleted. The 30 days of `until_delivered` limit only the server's copy.
  * @param {Message} message @param {Conversation | undefined} row @param {number} now a time that the cluster has reached
@@ -23,12 +20,11 @@ export declare const isUnconfirmed: (row: Conversation) => boolean | undefined;
 /** When a conversation needs its next review, in the server's time. @param {Conversation} row */
 export declare function reviewAt(row: Conversation): number;
 /**
- * Merges the server's summary into a stored row.
  * @param {Conversation} local
  * @param {Conversation | undefined} summary the server's answer, if it gave one
  * @param {number} requested_ms when it was asked, in the server's time
  */
-export declare function reviewed(local: Conversation, summary: Conversation | undefined, requested_ms: number): import("./types.js").Conversation;
+export declare function mergeSummary(local: Conversation, summary: Conversation | undefined, requested_ms: number): import("./types.js").Conversation;
 /**
  * Corrects the server's unread counts and last message for the messages that only this device still has.
  * @param {Conversation} row just reviewed
@@ -56,4 +52,4 @@ export declare function isRankedBy(rows: Iterable<Conversation>, items: import('
  * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} after
  * @param {number} now
  */
-export declare function retained(message: Message, before: Retention | undefined, after: Retention | undefined, now: number): import("./types.js").Message;
+export declare function withRetention(message: Message, before: Retention | undefined, after: Retention | undefined, now: number): import("./types.js").Message;

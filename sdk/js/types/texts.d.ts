@@ -17,7 +17,7 @@ export type Text = {
      * pieces that came after a gap
      */
     early: Piece[];
-    isAsking?: boolean;
+    isFetching?: boolean;
     /**
      * for the next `partial`
      */

@@ -1,12 +1,12 @@
-export type Wanted = ReturnType<typeof import('./attachments.js').readable>;
+export type FileRequest = ReturnType<typeof import('./attachments.js').downloadFields>;
 export type Pending = {
-    file: Wanted;
+    file: FileRequest;
     resolve: (path: string) => void;
     reject: (error: unknown) => void;
     key: string;
 };
 export type Watcher = {
-    file: Wanted;
+    file: FileRequest;
     listener: (url: string | null) => void;
     url?: string | null;
 };
@@ -15,10 +15,10 @@ export declare class Urls {
     previews: import("./previews.js").Previews;
     /** @param {import('./http.js').Http} http @param {import('./previews.js').Previews} previews */
     constructor(http: import('./http.js').Http, previews: import('./previews.js').Previews);
-    /** @param {Wanted} file @returns {Promise<string>} */
-    get(file: Wanted): Promise<string>;
-    /** @param {Wanted} file @param {Watcher['listener']} listener */
-    watch(file: Wanted, listener: Watcher['listener']): () => void;
+    /** @param {FileRequest} file @returns {Promise<string>} */
+    get(file: FileRequest): Promise<string>;
+    /** @param {FileRequest} file @param {Watcher['listener']} listener */
+    watch(file: FileRequest, listener: Watcher['listener']): () => void;
     /** Gives watchers another URL where theirs is about to expire, or names a node that is no longer in use. */
     refresh(): void;
     close(): void;

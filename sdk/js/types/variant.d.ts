@@ -6,5 +6,5 @@
  * @returns {T}
  */
 export declare function variant<T extends object>(base: T, fields: Partial<T>): T;
-/** Whether two lists have the very same entries. @param {unknown[]} one @param {unknown[]} other */
-export declare const same: (one: unknown[], other: unknown[]) => boolean;
+/** Whether two lists have the very same entries. @param {unknown[]} a @param {unknown[]} b */
+export declare const same: (a: unknown[], b: unknown[]) => boolean;

@@ -11,7 +11,7 @@ export type Content = import('./platform.js').Content & {
  * @param {string} [code] of its failure
  * @returns {Promise<T>}
  */
-export declare const called: <T>(call: (callbacks: {
+export declare const callWx: <T>(call: (callbacks: {
     success: (result: T) => void;
     fail: (error: {
         errMsg: string;

@@ -36,7 +36,7 @@ export function announcer(context, shouldAnnounce) {
 
   /** @type {typeof client.on} */
   const on = (name, listener) => client.on(name, listener, { onSkip: () => streaming.clear() })
-  context.own(
+  context.onClose(
     () => clearTimeout(timer),
     on('message', (message) => {
       if (message.streaming) streaming.add(`${message.conversation} ${message.seq}`)

@@ -11,10 +11,10 @@ import { openViewer } from './viewer.js'
 /**
  * @typedef {import('../types.js').Attachment} Attachment
  * @typedef {import('./context.js').Context} Context
- * @typedef {(show: (url: string | null) => void, thumbnail?: boolean) => () => void} Watch follows one file's URL
+ * @typedef {(show: (url: string | null) => void, thumbnail?: boolean) => () => void} WatchUrl follows one file's URL
  */
 
-export class Attached {
+export class AttachmentsView {
   #key = ''
   /** @type {HTMLElement | undefined} */
   #element
@@ -39,9 +39,9 @@ export class Attached {
    * @param {import('../types.js').Message} message
    */
   draw({ files = [], seq }) {
-    const { tag, say } = this.#context
+    const { locale, say } = this.#context
     const key = files.length
-      ? JSON.stringify([seq, tag, say('openPicture', { name: '' }), files.map(({ id }) => id)])
+      ? JSON.stringify([seq, locale, say('openPicture', { name: '' }), files.map(({ id }) => id)])
       : ''
     if (key !== this.#key) {
       this.close()
@@ -68,7 +68,7 @@ export class Attached {
     for (const file of files) {
       const kind = kindOf(file)
       const { files: source, uploads } = context.client
-      /** @type {Watch} */
+      /** @type {WatchUrl} */
       const watch = (show, thumbnail) => {
         // Request no URL for an unsent upload, since sending the message would invalidate it.
         const stop =
@@ -84,13 +84,13 @@ export class Attached {
           file,
           watch,
           small: el('img', { alt: '', draggable: false }),
-          link: (own) => link(context, file, own),
+          link: (watchUrl) => downloadLink(context, file, watchUrl),
         })
       else {
         const [media, line] = [
           kind !== 'file' &&
             player(context, kind, file, watch, kind === 'audio' ? players.shift() : undefined),
-          link(context, file, watch),
+          downloadLink(context, file, watch),
         ]
         if (media && isVoice(context.say, file)) {
           // The link remains for a recording that is gone, or that this browser cannot play.
@@ -109,24 +109,24 @@ export class Attached {
       others.push(bar)
     }
     const isGallery = pictures.length > 1
-    const tiles = pictures.map((one, at) =>
-      picture(context, one, isGallery, () => {
+    const tiles = pictures.map((item, at) =>
+      picture(context, item, isGallery, () => {
         this.#viewer = openViewer(context, pictures, at)
       }),
     )
-    const shown = isGallery
+    const preview = isGallery
       ? el('div', { class: 'gallery', part: 'gallery', 'data-rest': tiles.length % 3 }, ...tiles)
       : tiles[0]
-    return el('div', { class: 'files' }, shown, ...others)
+    return el('div', { class: 'files' }, preview, ...others)
   }
 }
 
-/** @param {Context} context @param {Attachment} file @param {Watch} watch */
-function link(context, file, watch) {
-  const extent = [file.duration_ms && durationOf(context, file.duration_ms), sizeOf(context.say, file.size)]
+/** @param {Context} context @param {Attachment} file @param {WatchUrl} watch */
+function downloadLink(context, file, watch) {
+  const details = [file.duration_ms && durationOf(context, file.duration_ms), sizeOf(context.say, file.size)]
     .filter(Boolean)
     .join(' · ')
-  const detail = el('span', { class: 'file-size' }, extent)
+  const detail = el('span', { class: 'file-size' }, details)
   // Use a new tab: browsers ignore `download` for another node's origin, and would navigate away.
   const node = el(
     'a',
@@ -139,7 +139,7 @@ function link(context, file, watch) {
   watch((url) => {
     if (url) node.href = url
     else node.removeAttribute('href')
-    detail.textContent = url ? extent : context.say('unavailable')
+    detail.textContent = url ? details : context.say('unavailable')
   })
   return node
 }

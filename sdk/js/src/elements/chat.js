@@ -10,7 +10,7 @@ import { MESSAGE_STYLE } from './message-style.js'
 import { flush, schedule } from './page.js'
 import { SearchPanel } from './search-panel.js'
 import { SEARCH_STYLE } from './search-style.js'
-import { Talk } from './talk.js'
+import { ChatPane } from './talk.js'
 
 /**
  * @typedef {import('../roost.js').Target} Target
@@ -41,7 +41,7 @@ export class RoostChat extends RoostElement {
     super(CHAT_STYLE + MESSAGE_STYLE + CONTENT_STYLE + COMPOSER_STYLE + SEARCH_STYLE, (context) => {
       const state = this.#state
       const { user } = context.client
-      if (state.user && state.user !== user && !state.isPending) state.target = this.#declared()
+      if (state.user && state.user !== user && !state.isPending) state.target = this.#targetFromAttributes()
       state.user = user
       return new ChatView(context, this, state)
     })
@@ -154,7 +154,7 @@ export class RoostChat extends RoostElement {
   /** Returns to the newest messages. */
   showNewest() {
     flush()
-    this.#view?.talk.showNewest()
+    this.#view?.mainPane.showNewest()
   }
 
   /**
@@ -174,8 +174,8 @@ export class RoostChat extends RoostElement {
   /** @override @param {string} name @param {string | null} before @param {string | null} value */
   attributeChangedCallback(name, before, value) {
     super.attributeChangedCallback(name, before, value)
-    if (name === 'to') this.open(value ? { to: value } : this.#declared())
-    if (name === 'conversation') this.open(value || this.#declared())
+    if (name === 'to') this.open(value ? { to: value } : this.#targetFromAttributes())
+    if (name === 'conversation') this.open(value || this.#targetFromAttributes())
   }
 
   get #view() {
@@ -183,7 +183,7 @@ export class RoostChat extends RoostElement {
   }
 
   /** @returns {Target | undefined} */
-  #declared() {
+  #targetFromAttributes() {
     const { conversation, to } = this
     return conversation ? { conversation } : to ? { to } : undefined
   }
@@ -192,17 +192,17 @@ export class RoostChat extends RoostElement {
 /** The chat's layout: a sidebar (list or search) next to the conversation, or one at a time in a narrow chat. */
 export class ChatView {
   #slot = el('slot')
-  #side = el('div', { class: 'side', part: 'sidebar' }, this.#slot)
-  #stage = el('div', { class: 'stage' })
-  #choose = el('p')
-  #nothing = el('div', { class: 'notice unchosen' }, icon('answer', 36), this.#choose)
+  #sidebar = el('div', { class: 'side', part: 'sidebar' }, this.#slot)
+  #paneContainer = el('div', { class: 'stage' })
+  #placeholderText = el('p')
+  #placeholder = el('div', { class: 'notice unchosen' }, icon('answer', 36), this.#placeholderText)
   /** @type {HTMLElement | undefined} */
-  #builtIn
+  #builtInList
   #chat
   #state
   #search
   /** The pane beside the conversation, which is in the page while a thread is open. */
-  #thread
+  #threadPane
   /** What a narrow chat returns to after a search. */
   #viewBefore = 'list'
 
@@ -212,46 +212,46 @@ export class ChatView {
     this.#chat = chat
     this.#state = state
     state.isPending = true
-    /** @type {import('./talk.js').Chat} */
-    const around = {
-      back: () => this.#toList(),
-      hidden: (conversation) => this.#hidden(conversation),
-      search: () => this.search(this.talk.row?.id),
+    /** @type {import('./talk.js').ChatCallbacks} */
+    const callbacks = {
+      back: () => this.#showList(),
+      hidden: (conversation) => this.#onConversationHidden(conversation),
+      search: () => this.search(this.mainPane.row?.id),
       jump: (seq) => this.jumpTo(seq, true),
       openThread: (root) => this.#openThread(root),
       showConversation: () => {
         this.#closeThread()
-        return this.talk
+        return this.mainPane
       },
       closeThread: () => this.#closeThread(),
       annotate: (message) => state.annotate?.(message),
     }
-    this.talk = new Talk(context, around)
-    this.#thread = new Talk(context, around)
-    this.#thread.element.part.add('thread-pane')
-    this.#stage.append(this.talk.element)
+    this.mainPane = new ChatPane(context, callbacks)
+    this.#threadPane = new ChatPane(context, callbacks)
+    this.#threadPane.element.part.add('thread-pane')
+    this.#paneContainer.append(this.mainPane.element)
     this.#search = new SearchPanel(context, {
       jump: (message) => chat.jumpTo(message),
       leave: () => this.#leaveSearch(),
     })
-    this.talk.element.addEventListener('keydown', (event) => {
+    this.mainPane.element.addEventListener('keydown', (event) => {
       if (event.key !== 'Escape' || isComposing(event) || !this.#search.isOpen) return
       event.preventDefault()
       event.stopPropagation()
-      this.#toList()
+      this.#showList()
     })
-    const speaks = (/** @type {string} */ conversation) => {
+    const shouldAnnounce = (/** @type {string} */ conversation) => {
       const list = context.host.partner
-      return conversation === this.talk.row?.id || Boolean(list && !isShown(list.element))
+      return conversation === this.mainPane.row?.id || Boolean(list && !isShown(list.element))
     }
     this.element = el(
       'div',
       { class: 'panes' },
-      this.#side,
+      this.#sidebar,
       this.#search.element,
-      this.#stage,
-      this.#nothing,
-      announcer(context, speaks),
+      this.#paneContainer,
+      this.#placeholder,
+      announcer(context, shouldAnnounce),
     )
   }
 
@@ -259,39 +259,40 @@ export class ChatView {
     const { host, say } = this.context
     const { target, isPending } = this.#state
     const list = host.partner
-    const needsList = (!list || list.element === this.#builtIn) && !this.#chat.to && !this.#chat.conversation
-    if (needsList && !this.#builtIn) {
-      this.#builtIn = el('roost-conversations', { exportparts: LIST_PARTS, for: '' })
-      this.#side.append(this.#builtIn)
+    const needsList =
+      (!list || list.element === this.#builtInList) && !this.#chat.to && !this.#chat.conversation
+    if (needsList && !this.#builtInList) {
+      this.#builtInList = el('roost-conversations', { exportparts: LIST_PARTS, for: '' })
+      this.#sidebar.append(this.#builtInList)
     } else if (!needsList) {
-      this.#builtIn?.remove()
-      this.#builtIn = undefined
+      this.#builtInList?.remove()
+      this.#builtInList = undefined
     }
     this.#slot.hidden = !list?.isNested || needsList
-    this.#stage.hidden = !target
-    this.#nothing.hidden = Boolean(target)
-    this.#choose.textContent = say('choose')
+    this.#paneContainer.hidden = !target
+    this.#placeholder.hidden = Boolean(target)
+    this.#placeholderText.textContent = say('choose')
     this.#state.isPending = false
     if (isPending) this.#viewBefore = this.element.dataset.view = target ? 'talk' : 'list'
-    const isNew = isPending && this.talk.open(target)
+    const isNew = isPending && this.mainPane.open(target)
     if (isNew && !list) this.#search.close()
     const { isOpen } = this.#search
-    this.#side.hidden = isOpen || (!needsList && this.#slot.hidden)
-    this.element.classList.toggle('split', isOpen || !this.#side.hidden)
+    this.#sidebar.hidden = isOpen || (!needsList && this.#slot.hidden)
+    this.element.classList.toggle('split', isOpen || !this.#sidebar.hidden)
     this.element.classList.toggle('searching', isOpen)
-    const hadFocus = hasFocus(this.#thread.element)
-    if (isNew || !this.talk.row) this.#removeThread()
-    this.talk.draw(isOpen)
-    this.#thread.draw(isOpen)
-    if (hadFocus && !this.#thread.thread) this.talk.focus()
-    this.#search.draw(this.talk.row?.id)
+    const hadFocus = hasFocus(this.#threadPane.element)
+    if (isNew || !this.mainPane.row) this.#removeThread()
+    this.mainPane.draw(isOpen)
+    this.#threadPane.draw(isOpen)
+    if (hadFocus && !this.#threadPane.thread) this.mainPane.focus()
+    this.#search.draw(this.mainPane.row?.id)
     if (isPending) list?.view?.context.changed()
     if (isNew) host.emit('roost-open', target ?? null)
   }
 
   /** @param {string} [conversation] by default all @param {string} [text] */
   search(conversation, text) {
-    const scope = this.context.host.partner ? (conversation ?? '') : this.talk.row?.id
+    const scope = this.context.host.partner ? (conversation ?? '') : this.mainPane.row?.id
     if (scope === undefined) return false
     if (!this.#search.isOpen) this.#viewBefore = this.element.dataset.view ?? 'list'
     this.#search.open(scope, text)
@@ -303,32 +304,32 @@ export class ChatView {
 
   /** @param {number} seq @param {boolean} takesFocus */
   jumpTo(seq, takesFocus) {
-    if (!isShown(this.talk.element)) this.#removeThread()
-    return this.talk.jumpTo(seq, takesFocus)
+    if (!isShown(this.mainPane.element)) this.#removeThread()
+    return this.mainPane.jumpTo(seq, takesFocus)
   }
 
   focus() {
-    if (isShown(this.talk.element)) this.talk.focus()
-    else if (isShown(this.#thread.element)) this.#thread.focus()
-    else this.#toList()
+    if (isShown(this.mainPane.element)) this.mainPane.focus()
+    else if (isShown(this.#threadPane.element)) this.#threadPane.focus()
+    else this.#showList()
   }
 
   moved() {
-    this.talk.moved()
-    this.#thread.moved()
+    this.mainPane.moved()
+    this.#threadPane.moved()
   }
 
   close() {
     this.#search.close()
-    this.talk.close()
-    this.#thread.close()
+    this.mainPane.close()
+    this.#threadPane.close()
   }
 
   /** @param {number} root */
   #openThread(root) {
-    const pane = this.#thread
+    const pane = this.#threadPane
     pane.open(this.#state.target, root)
-    if (!pane.element.parentNode) this.#stage.append(pane.element)
+    if (!pane.element.parentNode) this.#paneContainer.append(pane.element)
     this.draw()
     pane.focus()
     return pane
@@ -336,19 +337,19 @@ export class ChatView {
 
   /** Returns whether a thread was open. */
   #closeThread() {
-    const root = this.#thread.thread
+    const root = this.#threadPane.thread
     if (!root) return false
     this.#removeThread()
-    this.talk.focusMessage(root)
+    this.mainPane.focusMessage(root)
     return true
   }
 
   #removeThread() {
-    this.#thread.open(undefined)
-    this.#thread.element.remove()
+    this.#threadPane.open(undefined)
+    this.#threadPane.element.remove()
   }
 
-  #toList() {
+  #showList() {
     this.element.dataset.view = 'list'
     if (this.#search.isOpen) this.#search.focus('hit')
     else this.context.host.partner?.view?.focus()
@@ -361,11 +362,11 @@ export class ChatView {
     this.focus()
   }
 
-  /** @param {string} hidden */
-  #hidden(hidden) {
+  /** @param {string} hiddenId */
+  #onConversationHidden(hiddenId) {
     if (!this.context.host.partner) return this.focus()
-    this.#chat.open(this.context.client.conversations.value.find(({ id }) => id !== hidden)?.id)
+    this.#chat.open(this.context.client.conversations.value.find(({ id }) => id !== hiddenId)?.id)
     flush()
-    this.#toList()
+    this.#showList()
   }
 }

@@ -21,13 +21,13 @@ import { claims, userOf } from '../token.js'
 const TOKEN_TIMEOUT_MS = 15_000
 
 /** @type {Set<SharedClient>} */
-const open = new Set()
+const sharedClients = new Set()
 
 class SharedClient {
   /** The static tokens currently set on the elements that share this client. @type {Set<string>} */
-  offered = new Set()
+  staticTokens = new Set()
   /** @type {Set<string>} */
-  #refused = new Set()
+  #refusedTokens = new Set()
   #currentToken = ''
   /** The user of the first token. @type {string | undefined} */
   #user
@@ -39,10 +39,10 @@ class SharedClient {
 
   /**
    * @param {string} key @param {string[]} nodes @param {Settings} settings @param {string | undefined} user of a fixed token
-   * @param {() => void} replaced its elements need another client
+   * @param {() => void} onReplaced its elements need another client
    */
-  constructor(key, nodes, { cluster, token, url }, user, replaced) {
-    this.#onReplaced = replaced
+  constructor(key, nodes, { cluster, token, url }, user, onReplaced) {
+    this.#onReplaced = onReplaced
     this.key = key
     this.source = typeof token === 'function' ? token : undefined
     const getToken = this.source ?? (() => fetchToken(url ?? '', () => this.#setSignedOut(true)))
@@ -67,21 +67,21 @@ class SharedClient {
    * client.
    * @param {string} [token]
    */
-  takes(token) {
+  acceptsToken(token) {
     return (
       !token ||
       this.client.status.value.state !== 'closed' ||
       token === this.#currentToken ||
-      this.#refused.has(token)
+      this.#refusedTokens.has(token)
     )
   }
 
   /** The longest-lived token that no node has refused. Without one, the client stops trying. */
   #pickStaticToken() {
     const { error } = this.client.status.value
-    if (error?.code === 'unauthorized') this.#refused.add(this.#currentToken)
-    const usable = [...this.offered].filter((token) => !this.#refused.has(token))
-    const [token] = usable.sort((one, other) => claims(other, web).exp - claims(one, web).exp)
+    if (error?.code === 'unauthorized') this.#refusedTokens.add(this.#currentToken)
+    const usable = [...this.staticTokens].filter((token) => !this.#refusedTokens.has(token))
+    const [token] = usable.sort((a, b) => claims(b, web).exp - claims(a, web).exp)
     if (!token) {
       this.problem = { code: 'unauthorized', detail: error?.message }
       this.client.close()
@@ -99,7 +99,7 @@ class SharedClient {
     const tokenUser = userOf(token)
     this.#user ??= tokenUser
     if (tokenUser === this.#user) this.#setSignedOut(false)
-    if (!tokenUser || tokenUser === this.#user || !open.delete(this)) return
+    if (!tokenUser || tokenUser === this.#user || !sharedClients.delete(this)) return
     handOver(this.client)
     this.#onReplaced()
   }
@@ -121,28 +121,28 @@ class SharedClient {
 
 /**
  * Fetches a token. The response is the token itself, or JSON with a `token` field.
- * @param {string} url @param {() => void} refused
+ * @param {string} url @param {() => void} onRefused
  */
-async function fetchToken(url, refused) {
+async function fetchToken(url, onRefused) {
   const response = await fetch(url, { cache: 'no-store', signal: AbortSignal.timeout(TOKEN_TIMEOUT_MS) })
-  if (response.status === 401 || response.status === 403) refused()
+  if (response.status === 401 || response.status === 403) onRefused()
   if (!response.ok) throw new Error(`${url} answered with status ${response.status}`)
   const text = (await response.text()).trim()
-  const answer = /^["{]/.test(text) ? JSON.parse(text) : text
-  return answer.token ?? answer
+  const body = /^["{]/.test(text) ? JSON.parse(text) : text
+  return body.token ?? body
 }
 
 /** The node that served this module, or else the page's origin. */
 const defaultNode = () =>
   /^(https?:.+)\/sdk\/elements(\/clients)?\.js(\?|$)/.exec(import.meta.url)?.[1] ?? location.host
 
-/** @param {Settings} settings @param {() => void} replaced @returns {Source} */
-function sourceFor(settings, replaced) {
+/** @param {Settings} settings @param {() => void} onReplaced @returns {Source} */
+function sourceFor(settings, onReplaced) {
   const { cluster, token, url } = settings
   if (!token && !url) return { problem: { code: 'missing_token' } }
-  const fixed = token && typeof token !== 'function' ? String(token).trim() : undefined
-  const user = userOf(fixed)
-  if (fixed !== undefined && !user) return { problem: { code: 'bad_token' } }
+  const staticToken = token && typeof token !== 'function' ? String(token).trim() : undefined
+  const user = userOf(staticToken)
+  if (staticToken !== undefined && !user) return { problem: { code: 'bad_token' } }
   const nodes = settings.nodes?.match(/[^\s,]+/g) ?? [defaultNode()]
   const bad = nodes.find((node) => !isAddress(node))
   if (bad !== undefined) return { problem: { code: 'bad_nodes', detail: bad } }
@@ -150,10 +150,12 @@ function sourceFor(settings, replaced) {
   const key = JSON.stringify([nodes, cluster, user, token ? null : url])
   const source = typeof token === 'function' ? token : undefined
   const shared =
-    [...open].find((one) => one.key === key && one.source === source && one.takes(fixed)) ??
-    new SharedClient(key, nodes, settings, user, replaced)
-  open.add(shared)
-  if (fixed) shared.offered.add(fixed)
+    [...sharedClients].find(
+      (candidate) =>
+        candidate.key === key && candidate.source === source && candidate.acceptsToken(staticToken),
+    ) ?? new SharedClient(key, nodes, settings, user, onReplaced)
+  sharedClients.add(shared)
+  if (staticToken) shared.staticTokens.add(staticToken)
   return shared
 }
 
@@ -168,23 +170,24 @@ function isAddress(node) {
 
 /** Checks each client's user again, since someone else may have signed in from another tab. */
 export function recheckUsers() {
-  if (document.visibilityState === 'visible') for (const shared of open) shared.recheck().catch(() => {})
+  if (document.visibilityState === 'visible')
+    for (const shared of sharedClients) shared.recheck().catch(() => {})
 }
 
 /**
  * Finds or makes a client for each of these settings.
- * @param {(Settings | undefined)[]} all those of every element in the page @param {() => void} replaced asks for another call
+ * @param {(Settings | undefined)[]} all those of every element in the page @param {() => void} onReplaced asks for another call
  */
-export function sourcesFor(all, replaced) {
-  for (const shared of open) shared.offered.clear()
-  return all.map((settings) => settings && sourceFor(settings, replaced))
+export function sourcesFor(all, onReplaced) {
+  for (const shared of sharedClients) shared.staticTokens.clear()
+  return all.map((settings) => settings && sourceFor(settings, onReplaced))
 }
 
 /** Closes the clients that no element uses any more. @param {(Source | undefined)[]} used */
-export function closeOthers(used) {
-  for (const shared of open) {
+export function closeUnused(used) {
+  for (const shared of sharedClients) {
     if (used.includes(shared)) continue
-    open.delete(shared)
+    sharedClients.delete(shared)
     shared.client.close()
   }
 }

@@ -5,7 +5,7 @@
 import { isLocal, localFiles } from '../local-files.js'
 import { button, iconButton } from './controls.js'
 import { el, icon, isComposing, isTouch } from './dom.js'
-import { joined } from './draft.js'
+import { mergeDrafts } from './draft.js'
 import { textOf } from './facts.js'
 import { fileChooser } from './file-input.js'
 import { splitMentions } from './links.js'
@@ -25,7 +25,7 @@ import { Tray } from './tray.js'
  * @property {() => boolean} leave Escape was pressed with nothing to cancel; returns whether that did something
  * @property {() => Message | undefined} lastOwn the newest message that the user may edit
  * @property {(seq: number) => Message | null | undefined} find a message as it is now: `null` if it is gone, `undefined` until it is read
- * @typedef {{ draft: Draft, address: import('../roost.js').Target & { thread?: number } }} Place
+ * @typedef {{ draft: Draft, address: import('../roost.js').Target & { thread?: number } }} Destination
  */
 
 export class Composer {
@@ -36,7 +36,7 @@ export class Composer {
   #actions
   #tray
   #mentions
-  /** @type {Place | undefined} */
+  /** @type {Destination | undefined} */
   #destination
   /**
    * The voice recording in progress. `attached` resolves with whether it produced a file for the attachment tray.
@@ -52,7 +52,10 @@ export class Composer {
     this.#actions = actions
     this.#tray = new Tray(context, () => this.input.focus())
     this.#mentions = new Mentions(context, this.input, (user, name) => {
-      this.#set({ mentions: [...(this.#draftValue.mentions ?? []), [user, name]], body: this.input.value })
+      this.#updateDraft({
+        mentions: [...(this.#draftValue.mentions ?? []), [user, name]],
+        body: this.input.value,
+      })
     })
     this.element.onsubmit = (event) => {
       event.preventDefault()
@@ -65,7 +68,7 @@ export class Composer {
       [window, 'focus'],
     ])) {
       target.addEventListener(type, this.#refresh)
-      context.own(() => target.removeEventListener(type, this.#refresh))
+      context.onClose(() => target.removeEventListener(type, this.#refresh))
     }
   }
 
@@ -79,7 +82,7 @@ export class Composer {
 
   /**
    * Switches to another draft, or none. A running recording stops, and is attached to the previous draft.
-   * @param {Place} [destination]
+   * @param {Destination} [destination]
    */
   open(destination) {
     const old = this.#destination
@@ -106,7 +109,7 @@ export class Composer {
     const { say } = context
     const { input } = this
     const { draft } = this.#destination
-    this.#fill()
+    this.#syncField()
     const [statusText, recording, { edit }] = [this.#statusText(draft), this.#voice?.recording, draft.value]
     if (input.placeholder !== placeholder) input.placeholder = placeholder
     if (input.ariaLabel !== name) input.ariaLabel = name
@@ -115,7 +118,7 @@ export class Composer {
     input.readOnly = draft.isBusy && Boolean(edit)
     input.hidden = Boolean(recording)
     const send = say(edit ? 'save' : 'send')
-    const tool = (/** @type {string} */ part) => ({
+    const toolAttributes = (/** @type {string} */ part) => ({
       class: 'icon-button attach',
       part,
       disabled: draft.isBusy,
@@ -146,16 +149,21 @@ export class Composer {
             say('recording', { time: durationOf(context, recording.elapsed) }),
           ),
         recording
-          ? iconButton('close', say('discardRecording'), discard, tool('discard-recording'))
+          ? iconButton('close', say('discardRecording'), discard, toolAttributes('discard-recording'))
           : iconButton('attach', say('attach'), () => this.#chooser.click(), {
-              ...tool('attach'),
+              ...toolAttributes('attach'),
               hidden: Boolean(edit),
             }),
         recording
-          ? iconButton('stop', say('stopRecording'), () => this.stopRecording(), tool('stop-recording'))
+          ? iconButton(
+              'stop',
+              say('stopRecording'),
+              () => this.stopRecording(),
+              toolAttributes('stop-recording'),
+            )
           : !edit &&
               canRecord() &&
-              iconButton('microphone', say('record'), () => this.#record(draft), tool('record')),
+              iconButton('microphone', say('record'), () => this.#record(draft), toolAttributes('record')),
         // Cancelling `mousedown` keeps the focus in the field, so a phone's keyboard stays open.
         h(
           'button',
@@ -175,12 +183,12 @@ export class Composer {
 
   /** Starts editing a message. The draft's own text is kept for later. @param {Message} [message] */
   edit(message) {
-    if (message && this.#isFree()) this.#begin({ edit: { seq: message.seq } })
+    if (message && this.#canStartAction()) this.#updateAndFocus({ edit: { seq: message.seq } })
   }
 
   /** Makes the next message a reply to this one. @param {Message} message */
-  answer({ seq }) {
-    if (this.#isFree()) this.#begin({ edit: undefined, answered: seq })
+  replyTo({ seq }) {
+    if (this.#canStartAction()) this.#updateAndFocus({ edit: undefined, answered: seq })
   }
 
   /** Adds a refused message to the draft. Resolves with whether it did. @param {Message} message */
@@ -189,25 +197,25 @@ export class Composer {
     await draft?.loaded
     const local = localFiles(message)
     const contents = await Promise.all(local.map((file) => this.#context.client.files.blob(file)))
-    if (!draft || draft !== this.#destination?.draft || !this.#isFree()) return false
+    if (!draft || draft !== this.#destination?.draft || !this.#canStartAction()) return false
     for (const [at, { name, content_type: type, duration_ms }] of local.entries())
       this.#tray.upload(draft, new File([contents[at]], name, { type }), duration_ms)
-    const both = joined(this.#draftValue, {
+    const merged = mergeDrafts(this.#draftValue, {
       body: message.body,
       answered: message.reply_to,
       files: message.files?.filter((file) => !isLocal(file)),
       mentions: message.mentions?.map((user) => [user, this.#context.nameOf(user)]),
     })
-    this.#begin({ ...both, edit: undefined })
+    this.#updateAndFocus({ ...merged, edit: undefined })
     return true
   }
 
   /** Adds files to the next message. @param {File[]} files */
   attach(files) {
-    if (!this.#destination || this.element.hidden || !this.#isFree()) return
+    if (!this.#destination || this.element.hidden || !this.#canStartAction()) return
     this.#tray.add(this.#destination.draft, files)
     // An edit cannot add files.
-    this.#begin({ edit: undefined })
+    this.#updateAndFocus({ edit: undefined })
   }
 
   /** Turns the microphone off, and attaches what was recorded. */
@@ -219,29 +227,29 @@ export class Composer {
   }
 
   /** Makes the field as high as its text, up to a limit that the style sheet sets. */
-  fit() {
+  fitHeight() {
     this.input.style.height = 'auto'
     if (this.input.value && this.input.scrollHeight) this.input.style.height = `${this.input.scrollHeight}px`
   }
 
-  /** @param {import('./draft.js').Written} change */
-  #set(change, draft = this.#destination?.draft) {
+  /** @param {import('./draft.js').DraftContent} change */
+  #updateDraft(change, draft = this.#destination?.draft) {
     if (!draft) return
     draft.failure = ''
     draft.set(change)
     this.#context.changed()
   }
 
-  /** @param {import('./draft.js').Written} change */
-  #begin(change) {
+  /** @param {import('./draft.js').DraftContent} change */
+  #updateAndFocus(change) {
     this.stopRecording()
-    this.#set(change)
+    this.#updateDraft(change)
     this.#context.host.view?.draw()
     this.input.focus()
   }
 
   /** Whether another action may start without losing an unsaved edit. An unsaved edit causes a warning. */
-  #isFree() {
+  #canStartAction() {
     const draft = this.#destination?.draft
     if (!draft || draft.isBusy) return false
     if (draft.value.edit?.body === undefined) return true
@@ -251,14 +259,14 @@ export class Composer {
   }
 
   /** Copies the draft's text into the field, unless the text came from the field. */
-  #fill() {
+  #syncField() {
     const { edit, body = '' } = this.#draftValue
     const edited = edit && this.#actions.find(edit.seq)
-    if (edited === null && edit?.body === undefined) this.#set({ edit: undefined })
+    if (edited === null && edit?.body === undefined) this.#updateDraft({ edit: undefined })
     const text = edit ? (edit.body ?? edited?.body ?? '') : body
     if (text === this.#text) return
     this.input.value = this.#text = text
-    this.fit()
+    this.fitHeight()
   }
 
   /** @param {Draft} draft */
@@ -267,29 +275,29 @@ export class Composer {
     const { say, nameOf } = context
     if (value.edit) return say(isBusy ? 'saving' : 'editing')
     if (!value.answered) return ''
-    const answered = this.#actions.find(value.answered)
-    if (!answered) return say(answered === null ? 'absent' : 'earlier')
-    return say('answering', { name: nameOf(answered.sender), body: textOf(context, answered) })
+    const original = this.#actions.find(value.answered)
+    if (!original) return say(original === null ? 'absent' : 'earlier')
+    return say('answering', { name: nameOf(original.sender), body: textOf(context, original) })
   }
 
   #onInput() {
     const [body, row, { edit, mentions }] = [this.input.value, this.#actions.row(), this.#draftValue]
     this.#text = body
-    this.#set(
+    this.#updateDraft(
       edit
         ? { edit: { ...edit, body } }
         : { body, mentions: mentions?.filter(([, name]) => body.includes(`@${name}`)) },
     )
-    this.fit()
+    this.fitHeight()
     // An edit cannot change whom a message mentions.
-    if (!edit) this.#mentions.typed(row)
+    if (!edit) this.#mentions.onInput(row)
     if (body && row) this.#context.client.typing(row.id)
   }
 
   /** @param {KeyboardEvent} event */
   #onKeyDown(event) {
     if (isComposing(event)) return
-    if (!this.#mentions.pressed(event)) {
+    if (!this.#mentions.handleKey(event)) {
       const sends = event.ctrlKey || event.metaKey || (!event.shiftKey && !isTouch())
       if (event.key === 'Enter' && sends) this.#submit()
       else if (event.key === 'ArrowUp' && !this.input.value) this.edit(this.#actions.lastOwn())
@@ -304,7 +312,7 @@ export class Composer {
     const { edit, answered } = this.#draftValue
     if (!edit && !answered) return this.#actions.leave()
     if (edit && this.#destination) this.#destination.draft.isBusy = false
-    this.#begin(edit ? { edit: undefined } : { answered: undefined })
+    this.#updateAndFocus(edit ? { edit: undefined } : { answered: undefined })
     return true
   }
 
@@ -327,7 +335,7 @@ export class Composer {
         },
       )
     this.#voice = { recording, attached }
-    this.#set({})
+    this.#updateDraft({})
   }
 
   /** @param {Draft} draft */
@@ -351,9 +359,9 @@ export class Composer {
     draft.failure = ''
     draft.isBusy = true
     try {
-      await (edit ? this.#save(draft, edit) : this.#send(destination))
+      await (edit ? this.#saveEdit(draft, edit) : this.#send(destination))
     } catch (error) {
-      draft.failure = this.#context.why(error)
+      draft.failure = this.#context.errorText(error)
     }
     if (isCurrent()) draft.isBusy = false
     if (edit && isCurrent() && !draft.failure) draft.set({ edit: undefined })
@@ -364,18 +372,18 @@ export class Composer {
    * Saves an edit. If the server refuses it, the text stays in the field or is put back.
    * @param {Draft} draft @param {{ seq: number, body?: string }} edit
    */
-  async #save(draft, { seq, body }) {
+  async #saveEdit(draft, { seq, body }) {
     if (body === undefined || body.trim() === this.#actions.find(seq)?.body) return
     const context = this.#context
     const saved = context.client.edit({ conversation: this.#actions.row()?.id ?? '', seq, body: body.trim() })
-    await context.queued(saved, (error) => {
+    await context.awaitQueued(saved, (error) => {
       const isInUse = draft.value.edit || draft.value.body
-      this.#set(isInUse ? joined({ body }, draft.value) : { edit: { seq, body } }, draft)
-      draft.failure = context.why(error)
+      this.#updateDraft(isInUse ? mergeDrafts({ body }, draft.value) : { edit: { seq, body } }, draft)
+      draft.failure = context.errorText(error)
     })
   }
 
-  /** @param {Place} place */
+  /** @param {Destination} place */
   async #send({ draft, address }) {
     const { body = '', answered, mentions = [] } = draft.value
     // A reply to a message that is gone becomes an ordinary message.
@@ -395,22 +403,22 @@ export class Composer {
     const beforeSend = this.#context.host.extension('beforeSend')
     const verdict = beforeSend && (await beforeSend(message))
     if (verdict === false || verdict === null || this.#context.isClosed) return
-    const chosen = typeof verdict === 'object' ? verdict : message
+    const approved = typeof verdict === 'object' ? verdict : message
 
     // Restore the target if `beforeSend` dropped it, or the send would fail where the user cannot see it.
-    const addressed = chosen.to || chosen.conversation ? chosen : Object.assign({}, chosen, address)
+    const addressed = approved.to || approved.conversation ? approved : Object.assign({}, approved, address)
     const accepted = this.#actions.send(addressed, draft === this.#destination?.draft)
     // Unfinished uploads stay in the tray until the outbox has their files. A text leaves the field at once.
     if (files.some(({ id }) => !id)) await accepted
     accepted.catch((error) => {
-      this.#set(joined({ body, answered, mentions, files }, draft.value), draft)
-      draft.failure = this.#context.why(error)
+      this.#updateDraft(mergeDrafts({ body, answered, mentions, files }, draft.value), draft)
+      draft.failure = this.#context.errorText(error)
     })
     this.#tray.release(draft)
     // Keep whatever the user typed while the send was pending.
-    const now = draft.value.body ?? ''
-    const rest = now.startsWith(body) ? now.slice(body.length) : now
-    this.#set(
+    const currentBody = draft.value.body ?? ''
+    const rest = currentBody.startsWith(body) ? currentBody.slice(body.length) : currentBody
+    this.#updateDraft(
       { body: rest, answered: undefined, mentions: rest ? draft.value.mentions : [], files: [] },
       draft,
     )

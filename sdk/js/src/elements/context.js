@@ -23,7 +23,7 @@ const [ONLINE_MS, OFFLINE_MS] = [2_000, 200]
 
 export class Context {
   /** @type {(() => void)[]} */
-  #stops = []
+  #cleanups = []
   /**
    * The profiles of all users shown so far.
    * @type {Map<string, import('../live.js').Live<import('../types.js').Profile>>}
@@ -50,14 +50,14 @@ export class Context {
     this.foundNames = namesByClient.get(client) ?? new Map()
     namesByClient.set(client, this.foundNames)
     this.searchable = searchable(client)
-    this.own(this.searchable.subscribe(this.changed))
+    this.onClose(this.searchable.subscribe(this.changed))
   }
 
   /**
-   * Waits briefly for an edit or a leave in the outbox. A later failure goes to `failedLater`.
-   * @param {Promise<void>} write @param {(error: unknown) => void} [failedLater]
+   * Waits briefly for an edit or a leave in the outbox. A later failure goes to `onLateFailure`.
+   * @param {Promise<void>} write @param {(error: unknown) => void} [onLateFailure]
    */
-  async queued(write, failedLater = () => {}) {
+  async awaitQueued(write, onLateFailure = () => {}) {
     const ended = () => true
     if (
       await within(
@@ -66,12 +66,12 @@ export class Context {
       )
     )
       return write
-    write.catch((error) => error.code === 'closed' || failedLater(error))
+    write.catch((error) => error.code === 'closed' || onLateFailure(error))
   }
 
   /** The locale, for dates and numbers. */
-  get tag() {
-    return this.host.tag
+  get locale() {
+    return this.host.locale
   }
 
   get headingLevel() {
@@ -82,7 +82,7 @@ export class Context {
   say = (key, values) => this.host.say(key, values)
 
   /** The user-facing text for an error. @param {unknown} error */
-  why(error) {
+  errorText(error) {
     return this.say('failed', { why: Object(error).message ?? String(error) })
   }
 
@@ -106,14 +106,14 @@ export class Context {
    * Calls `draw` now, and on each redraw until the element leaves the document.
    * @param {Element} element @param {() => void} draw
    */
-  follow(element, draw) {
+  keepDrawn(element, draw) {
     this.#extraViews.set(element, draw)
     draw()
   }
 
   /** Registers cleanup functions, which run when the view closes. @param {(() => void)[]} stops */
-  own(...stops) {
-    this.#stops.push(...stops)
+  onClose(...stops) {
+    this.#cleanups.push(...stops)
   }
 
   /** The profile's name, or the application's name for the user, or the ID. @param {string} user */
@@ -184,13 +184,13 @@ export class Context {
     const attempt = async (/** @type {Promise<unknown>} */ action) => {
       failure = await action.then(
         () => '',
-        (error) => this.why(error),
+        (error) => this.errorText(error),
       )
       if (failure) dialog.scrollTop = 0
       this.changed()
     }
     for (const stop of stops) dialog.addEventListener('close', stop)
-    this.follow(content, () => {
+    this.keepDrawn(content, () => {
       const [children, hadFocus] = [draw(attempt), hasFocus(content)]
       if (!children) return dialog.close()
       render(content, [h('p', { class: 'failure', role: 'alert' }, failure), ...children])
@@ -201,7 +201,7 @@ export class Context {
 
   close() {
     this.isClosed = true
-    for (const stop of this.#stops.splice(0)) stop()
+    for (const stop of this.#cleanups.splice(0)) stop()
     this.#avatars.close()
     this.host.closeDialogs()
     this.outlets.sweep()
@@ -214,7 +214,7 @@ export class Context {
       live = this.client.profile(user)
       this.#profiles.set(user, live)
       const first = live.value
-      this.own(live.subscribe((profile) => profile === first || this.changed()))
+      this.onClose(live.subscribe((profile) => profile === first || this.changed()))
     }
     return live?.value ?? {}
   }

@@ -18,14 +18,14 @@ export const iconButton = (name, text, onclick, attributes) =>
   )
 
 /**
- * A dialog that stays open until `act` has succeeded.
+ * A dialog that stays open until `perform` has succeeded.
  * @template T
  * @param {Context} context
  * @param {{ title: string, action: string, fields: (Node | false)[], isDestructive?: boolean }} form
- * @param {() => Promise<T>} act
- * @param {(result: T) => void} [done]
+ * @param {() => Promise<T>} perform
+ * @param {(result: T) => void} [onSuccess]
  */
-export function ask(context, { title, action, fields, isDestructive }, act, done) {
+export function openFormDialog(context, { title, action, fields, isDestructive }, perform, onSuccess) {
   const { say } = context
   const failure = el('p', { class: 'failure', role: 'alert' })
   const submit = el('button', { class: `button primary${isDestructive ? ' danger' : ''}` }, action)
@@ -40,12 +40,12 @@ export function ask(context, { title, action, fields, isDestructive }, act, done
     if (submit.ariaDisabled) return
     submit.ariaDisabled = 'true'
     try {
-      const result = await act()
+      const result = await perform()
       if (!dialog.open) return
       dialog.close()
-      done?.(result)
+      onSuccess?.(result)
     } catch (error) {
-      failure.textContent = context.why(error)
+      failure.textContent = context.errorText(error)
       submit.ariaDisabled = null
     }
   }
@@ -54,10 +54,15 @@ export function ask(context, { title, action, fields, isDestructive }, act, done
 /**
  * A confirmation dialog for an irreversible action.
  * @param {Context} context @param {{ title: string, text: string, action: string }} question
- * @param {() => Promise<unknown>} act @param {() => void} [done]
+ * @param {() => Promise<unknown>} perform @param {() => void} [onSuccess]
  */
-export const confirm = (context, { text, ...question }, act, done) =>
-  ask(context, { ...question, fields: [el('p', {}, text)], isDestructive: true }, act, done)
+export const confirm = (context, { text, ...question }, perform, onSuccess) =>
+  openFormDialog(
+    context,
+    { ...question, fields: [el('p', {}, text)], isDestructive: true },
+    perform,
+    onSuccess,
+  )
 
 /** Copies a text, also in a page without HTTPS, which has no Clipboard API. @param {string} text */
 export async function copy(text) {

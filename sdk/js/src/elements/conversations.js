@@ -8,7 +8,7 @@ import { textOf } from './facts.js'
 import { LIST_STYLE } from './list-style.js'
 import { openNewChat, openNewGroup } from './new-chat.js'
 import { flush } from './page.js'
-import { portrait } from './portrait.js'
+import { drawAvatar } from './portrait.js'
 import { h, render } from './render.js'
 import { Rows } from './rows.js'
 import { whenOf } from './time.js'
@@ -74,7 +74,7 @@ class ListView {
     const { client } = context
     const shouldAnnounce = (/** @type {string} */ conversation) => {
       const chat = /** @type {import('./chat.js').ChatView | undefined} */ (context.host.partner?.view)
-      return conversation !== chat?.talk.row?.id || !isShown(chat.element)
+      return conversation !== chat?.mainPane.row?.id || !isShown(chat.element)
     }
     const actions = [el('slot', { name: 'actions' }), this.#search, this.#newChat, this.#newGroup]
     this.element = el(
@@ -85,11 +85,11 @@ class ListView {
       this.#empty,
       announcer(context, shouldAnnounce),
     )
-    const started = (/** @type {Target} */ target) => this.#select(target, true)
+    const onStarted = (/** @type {Target} */ target) => this.#select(target, true)
     this.#search.onclick = () => this.#chat?.search()
-    this.#newChat.onclick = () => openNewChat(context, started)
-    this.#newGroup.onclick = () => openNewGroup(context, people(), started)
-    context.own(client.conversations.subscribe(context.changed))
+    this.#newChat.onclick = () => openNewChat(context, onStarted)
+    this.#newGroup.onclick = () => openNewGroup(context, people(), onStarted)
+    context.onClose(client.conversations.subscribe(context.changed))
   }
 
   get #chat() {
@@ -146,15 +146,15 @@ class ListView {
     const target = this.#chat ? this.#chat.target : this.#selected
     const isOpen = row.id === target?.conversation || (row.with !== undefined && row.with === target?.to)
     const subject = context.subjectOf(row)
-    const isBare = last?.sender === client.user || last?.system || row.with
+    const omitsSender = last?.sender === client.user || last?.system || row.with
     const text = last ? textOf(context, last) : ''
-    const said = last && !isBare ? say('said', { name: nameOf(last.sender), body: text }) : text
+    const preview = last && !omitsSender ? say('said', { name: nameOf(last.sender), body: text }) : text
     const typists = typing.map(nameOf).map(isolate).join(', ')
     node.className = 'chat'
     node.part.value = isOpen ? 'conversation selected' : 'conversation'
     node.ariaSelected = String(isOpen)
     render(node, [
-      portrait(context, node, subject),
+      drawAvatar(context, node, subject),
       h('span', { class: 'title', dir: 'auto' }, subject.title),
       h(
         'span',
@@ -167,7 +167,7 @@ class ListView {
       h(
         'span',
         { class: 'said', dir: !typists && directionOf(text) },
-        typists ? say('typing', { name: typists }) : said,
+        typists ? say('typing', { name: typists }) : preview,
       ),
       h(
         'span',

@@ -1,11 +1,11 @@
 // The conversation details dialog: name, notifications and members, with the actions that the user's role allows.
 
-import { ask, button, confirm, iconButton } from './controls.js'
+import { button, confirm, iconButton, openFormDialog } from './controls.js'
 import { el, icon } from './dom.js'
 import { openMenu } from './menu.js'
 import { nameField, openAddMembers } from './new-chat.js'
-import { Paged } from './paged.js'
-import { person, portrait } from './portrait.js'
+import { PagedList } from './paged.js'
+import { drawAvatar, drawPerson } from './portrait.js'
 import { h } from './render.js'
 import { isMuted, may, moderates } from './rights.js'
 
@@ -18,7 +18,7 @@ import { isMuted, may, moderates } from './rights.js'
  */
 
 /** @param {Parameters<typeof icon>[0]} name @param {string} text @param {() => void} onclick @param {object} attributes */
-const entry = (name, text, onclick, attributes) =>
+const actionButton = (name, text, onclick, attributes) =>
   h('button', { type: 'button', onclick, ...attributes }, icon(name), h('span', { class: 'who' }, text))
 
 /** @param {Context} context @param {Conversation} opened @param {{ markUnread: () => void, left: () => void }} chat */
@@ -28,7 +28,7 @@ export function openDetails(context, { id, kind, with: other }, chat) {
   const rename = () => {
     const name = nameField(context.rowOf(id)?.name ?? '')
     const fields = [el('label', { class: 'labelled' }, say('groupName'), name)]
-    ask(context, { title: say('rename'), action: say('save'), fields }, () =>
+    openFormDialog(context, { title: say('rename'), action: say('save'), fields }, () =>
       client.changeConversation(id, { name: name.value.trim() }),
     )
     name.select()
@@ -45,7 +45,7 @@ export function openDetails(context, { id, kind, with: other }, chat) {
     const question = { title: say('hide'), text: say('hideText'), action: say('hideAction') }
     confirm(context, question, () => client.arrange(id, { hidden: true }), left)
   }
-  const blocking = other && other !== client.user ? blockSwitch(context, other) : undefined
+  const drawBlockSwitch = other && other !== client.user ? blockSwitch(context, other) : undefined
   const draw = (/** @type {Attempt} */ attempt) => {
     const conversation = context.rowOf(id)
     if (!conversation) return undefined
@@ -57,13 +57,13 @@ export function openDetails(context, { id, kind, with: other }, chat) {
         text: say('leaveText'),
         action: say('leave'),
       }
-      confirm(context, question, () => context.queued(client.leave(id)), left)
+      confirm(context, question, () => context.awaitQueued(client.leave(id)), left)
     }
     return [
       h(
         'div',
         { class: 'identity' },
-        portrait(context, 'details', subject),
+        drawAvatar(context, 'details', subject),
         h('p', { class: 'who' }, subject.title),
         members &&
           may(conversation, 'change') &&
@@ -72,31 +72,36 @@ export function openDetails(context, { id, kind, with: other }, chat) {
       h(
         'div',
         { class: 'people' },
-        entry('silent', say('muteChat'), () => attempt(client.setNotifications(id, isSilent)), {
+        actionButton('silent', say('muteChat'), () => attempt(client.setNotifications(id, isSilent)), {
           part: 'mute-chat',
           role: 'switch',
           'aria-checked': String(isSilent),
         }),
-        conversation.last && entry('unread', say('markUnread'), markUnread, { part: 'mark-unread' }),
+        conversation.last && actionButton('unread', say('markUnread'), markUnread, { part: 'mark-unread' }),
         // Pinning and hiding only have an effect on a list.
         ...(context.host.partner
           ? [
-              entry('pin', say('pin'), () => attempt(client.arrange(id, { pinned: !conversation.pinned })), {
-                part: 'pin',
-                role: 'switch',
-                'aria-checked': String(conversation.pinned ?? false),
-              }),
-              entry('hide', say('hide'), hide, { part: 'hide' }),
+              actionButton(
+                'pin',
+                say('pin'),
+                () => attempt(client.arrange(id, { pinned: !conversation.pinned })),
+                {
+                  part: 'pin',
+                  role: 'switch',
+                  'aria-checked': String(conversation.pinned ?? false),
+                },
+              ),
+              actionButton('hide', say('hide'), hide, { part: 'hide' }),
             ]
           : []),
-        blocking?.(attempt),
+        drawBlockSwitch?.(attempt),
         members &&
           may(conversation, 'add') &&
-          entry('plus', say('addMembers'), () => openAddMembers(context, id, members.refresh), {
+          actionButton('plus', say('addMembers'), () => openAddMembers(context, id, members.refresh), {
             part: 'add-members',
           }),
         members &&
-          entry('leave', say(kind === 'channel' ? 'leaveChannel' : 'leaveGroup'), leave, {
+          actionButton('leave', say(kind === 'channel' ? 'leaveChannel' : 'leaveGroup'), leave, {
             class: 'danger',
             part: 'leave',
           }),
@@ -116,13 +121,13 @@ export function openDetails(context, { id, kind, with: other }, chat) {
 function blockSwitch({ client, say, changed }, user) {
   let isBlocked = false
   const load = async () => {
-    isBlocked = (await client.relations()).some((one) => one.user === user && one.blocked)
+    isBlocked = (await client.relations()).some((relation) => relation.user === user && relation.blocked)
     changed()
   }
   load().catch(() => {})
   const toggle = () => client.setRelation(user, { blocked: !isBlocked }).then(load)
   return (/** @type {Attempt} */ attempt) =>
-    entry('ban', say('block'), () => attempt(toggle()), {
+    actionButton('ban', say('block'), () => attempt(toggle()), {
       part: 'block',
       role: 'switch',
       'aria-checked': String(isBlocked),
@@ -132,8 +137,8 @@ function blockSwitch({ client, say, changed }, user) {
 /** A group's members, and those who are banned from it. */
 class Members {
   /** @type {{ banned: string[], member_count?: number }} */
-  #about = { banned: [] }
-  /** @type {Paged<Member>} */
+  #summary = { banned: [] }
+  /** @type {PagedList<Member>} */
   #list
   #context
 
@@ -141,12 +146,12 @@ class Members {
   constructor(context, conversation) {
     const { client } = context
     this.#context = context
-    this.#list = new Paged(context, async (range) => {
-      const [{ members, next }, about] = await Promise.all([
+    this.#list = new PagedList(context, async (range) => {
+      const [{ members, next }, summary] = await Promise.all([
         client.request('members', { conversation, ...range }),
-        range.after ? this.#about : client.conversation(conversation),
+        range.after ? this.#summary : client.conversation(conversation),
       ])
-      this.#about = about
+      this.#summary = summary
       return { items: members, next }
     })
     this.refresh = this.#list.refresh
@@ -156,7 +161,7 @@ class Members {
   draw(conversation, attempt) {
     const context = this.#context
     const { client, say, nameOf } = context
-    const { banned, member_count: n = conversation.member_count ?? 1 } = this.#about
+    const { banned, member_count: n = conversation.member_count ?? 1 } = this.#summary
     /** @type {Attempt} */
     const change = (action) => attempt(action.then(this.refresh))
     const drawMember = (/** @type {Member} */ member) => {
@@ -175,7 +180,7 @@ class Members {
       return h(
         'li',
         { key: user, part: 'member' },
-        ...person(context, 'member', user, notes.filter(Boolean).join(' · ')),
+        ...drawPerson(context, 'member', user, notes.filter(Boolean).join(' · ')),
         actions.length && iconButton('more', title, manage, { 'aria-haspopup': 'menu' }),
       )
     }
@@ -183,7 +188,7 @@ class Members {
       h(
         'li',
         { key: user },
-        ...person(context, 'banned', user),
+        ...drawPerson(context, 'banned', user),
         button(say('unban'), () => change(client.ban(conversation.id, user, false)), {
           class: 'text-button',
         }),
@@ -211,7 +216,11 @@ class Members {
     const { client, say } = context
     const { user, role } = member
     if (!moderates(conversation) || user === client.user || role === 'owner') return []
-    const [isOwner, isPlain, on] = [conversation.role === 'owner', role === 'member', !isMuted(member)]
+    const [isOwner, isOrdinaryMember, on] = [
+      conversation.role === 'owner',
+      role === 'member',
+      !isMuted(member),
+    ]
     /** @param {'remove' | 'ban'} key @param {() => Promise<void>} act @returns {Action} */
     const destructive = (key, act) => {
       const question = {
@@ -230,19 +239,20 @@ class Members {
     /** @type {(Action | false)[]} */
     const actions = [
       isOwner && {
-        label: say(isPlain ? 'makeAdmin' : 'dismissAdmin'),
+        label: say(isOrdinaryMember ? 'makeAdmin' : 'dismissAdmin'),
         icon: 'group',
         part: 'set-role',
-        run: () => change(client.setRole(conversation.id, user, isPlain ? 'admin' : 'member')),
+        run: () => change(client.setRole(conversation.id, user, isOrdinaryMember ? 'admin' : 'member')),
       },
-      isPlain && {
+      isOrdinaryMember && {
         label: say(on ? 'mute' : 'unmute'),
         icon: 'silent',
         part: 'mute-member',
         run: () => change(client.mute(conversation.id, user, { on })),
       },
-      (isPlain || isOwner) && destructive('remove', () => client.removeMembers(conversation.id, [user])),
-      isPlain && destructive('ban', () => client.ban(conversation.id, user)),
+      (isOrdinaryMember || isOwner) &&
+        destructive('remove', () => client.removeMembers(conversation.id, [user])),
+      isOrdinaryMember && destructive('ban', () => client.ban(conversation.id, user)),
     ]
     return actions.filter((action) => action !== false)
   }

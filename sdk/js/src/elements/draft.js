@@ -2,7 +2,7 @@
 
 /**
  * @typedef {import('../roost.js').Roost} Roost
- * @typedef {object} Written
+ * @typedef {object} DraftContent
  * @property {string} [body]
  * @property {number} [answered] the `seq` of the message being replied to; not a copy, which would survive a recall
  * @property {[user: string, name: string][]} [mentions]
@@ -14,8 +14,8 @@
 /** @type {WeakMap<Roost, Map<string, Draft>>} */
 const drafts = new WeakMap()
 
-/** Merges two drafts. @param {Written} first @param {Written} second @returns {Written} */
-export const joined = (first, second) => ({
+/** Merges two drafts. @param {DraftContent} first @param {DraftContent} second @returns {DraftContent} */
+export const mergeDrafts = (first, second) => ({
   body: [first.body, second.body].filter(Boolean).join('\n'),
   answered: first.answered ?? second.answered,
   files: [...(first.files ?? []), ...(second.files ?? [])],
@@ -23,7 +23,7 @@ export const joined = (first, second) => ({
 })
 
 export class Draft {
-  /** @type {Written} */
+  /** @type {DraftContent} */
   value = {}
   /** Whether an edit or the page's `beforeSend` is being waited for. */
   isBusy = false
@@ -52,7 +52,7 @@ export class Draft {
     this.loaded = this.#load()
   }
 
-  /** @param {Written} change */
+  /** @param {DraftContent} change */
   set(change) {
     this.value = { ...this.value, ...change }
     // If saving fails, the draft still lives in memory as long as the client.

@@ -1,8 +1,8 @@
-// Computes the view model ("facts") of a message's row, such as grouping, permissions and delivery status. Also
+// Computes the view model of a message's row, such as grouping, permissions and delivery status. Also
 // summarizes a message as one line of text.
 
 import { summaryOf } from './file-words.js'
-import { formatOf, wordsOf } from './markdown.js'
+import { formatOf, plainTextOf } from './markdown.js'
 import { isMuted, isStored, may, mayChange, mayStop, moderates } from './rights.js'
 import { dayOf, sameDay } from './time.js'
 
@@ -11,7 +11,7 @@ import { dayOf, sameDay } from './time.js'
  * @typedef {import('../types.js').Conversation} Conversation
  * @typedef {import('./context.js').Context} Context
  * @typedef {import('./words.js').Say} Say
- * @typedef {'waiting' | 'stored' | 'read' | 'refused' | ''} Tick
+ * @typedef {'waiting' | 'stored' | 'read' | 'refused' | ''} DeliveryStatus
  */
 
 /** The maximum length of a quote. More would never be visible. */
@@ -21,7 +21,7 @@ const GROUP_GAP_MS = 5 * 60_000
 
 /**
  * Everything besides the message that determines how its row looks.
- * @typedef {object} Facts
+ * @typedef {object} RowModel
  * @property {string} name the sender's name
  * @property {string} picture the URL of the sender's avatar, if it is shown
  * @property {boolean} mine
@@ -31,19 +31,19 @@ const GROUP_GAP_MS = 5 * 60_000
  * @property {boolean} pinned
  * @property {boolean} firstUnread
  * @property {boolean} stored whether the cluster has stored the message, so that it can be replied to
- * @property {{ name: string, text: string, there: boolean }} [quote] the message that it replies to; if `there`, a click jumps to it
+ * @property {{ name: string, text: string, canJump: boolean }} [quote] the message that it replies to; if `canJump`, a click jumps to it
  * @property {boolean} first of a group of bubbles
  * @property {boolean} last
  * @property {string} day the date divider, if this is the day's first message
- * @property {number} gone the number of messages that were recalled or have expired before it
- * @property {number} goneAfter and after it
+ * @property {number} missingBefore the number of messages that were recalled or have expired before it
+ * @property {number} missingAfter the number of such messages after it
  * @property {string} label the label from `annotate`, unless the previous message has the same one
  * @property {string} part the application's part names for the bubble
  * @property {boolean} highlighted
- * @property {Tick} tick
+ * @property {DeliveryStatus} tick
  * @property {boolean} edited
- * @property {boolean} named whether the sender's name is shown, as in a group
- * @property {boolean} threads whether the row links to its thread; false inside a thread
+ * @property {boolean} showsSender whether the sender's name is shown, as in a group
+ * @property {boolean} linksToThread whether the row links to its thread; false inside a thread
  */
 
 /**
@@ -59,38 +59,44 @@ const GROUP_GAP_MS = 5 * 60_000
  * @param {number} view.highlighted a sequence, or 0
  * @param {number} view.firstUnread a sequence, or 0
  * @param {(message: Message) => import('./chat.js').Annotation | undefined} view.annotate
- * @returns {Facts}
+ * @returns {RowModel}
  */
-export function factsOf(context, messages, index, view) {
+export function rowModelOf(context, messages, index, view) {
   const { row, more, moreNewer, isThread, find, highlighted, annotate } = view
   const { user } = context.client
   const message = messages[index]
   const [before, after] = [messages[index - 1], messages[index + 1]]
   const mine = message.sender === user && !message.system
   // A gap in the sequence numbers means recalled or expired messages, but does not say which of the two.
-  const gap = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ next) =>
-    !one?.seq || one.place || isThread || (!next && moreNewer)
+  const gap = (/** @type {Message | undefined} */ previous, /** @type {Message | undefined} */ next) =>
+    !previous?.seq || previous.place || isThread || (!next && moreNewer)
       ? 0
-      : Math.max(0, (next?.seq || (row?.tail ?? 0) + 1) - one.seq - 1)
+      : Math.max(0, (next?.seq || (row?.tail ?? 0) + 1) - previous.seq - 1)
   const day = before && sameDay(before, message) ? '' : dayOf(context, message)
   // Count a leading gap only in direct conversations: a member who joined a group late never had its first messages.
-  const first = !before && !more && !isThread && row?.kind === 'direct'
-  const gone = first ? Math.max(0, message.seq - 1 - (row.cleared_to ?? 0)) : gap(before, message)
-  const labelOf = (/** @type {Message | undefined} */ one) => (one && annotate(one)?.label) ?? ''
-  const startsNewGroup = (/** @type {Message | undefined} */ one, /** @type {Message | undefined} */ other) =>
-    !one ||
-    !other ||
-    one.sender !== other.sender ||
-    Boolean(one.system || other.system) ||
-    other.at_ms - one.at_ms > GROUP_GAP_MS ||
-    gap(one, other) > 0 ||
-    !sameDay(one, other) ||
-    labelOf(one) !== labelOf(other)
-  const named = (row !== undefined && row.kind !== 'direct') || Boolean(message.system)
+  const isOldestDirect = !before && !more && !isThread && row?.kind === 'direct'
+  const missingBefore = isOldestDirect
+    ? Math.max(0, message.seq - 1 - (row.cleared_to ?? 0))
+    : gap(before, message)
+  const labelOf = (/** @type {Message | undefined} */ labelled) =>
+    (labelled && annotate(labelled)?.label) ?? ''
+  const startsNewGroup = (
+    /** @type {Message | undefined} */ previous,
+    /** @type {Message | undefined} */ next,
+  ) =>
+    !previous ||
+    !next ||
+    previous.sender !== next.sender ||
+    Boolean(previous.system || next.system) ||
+    next.at_ms - previous.at_ms > GROUP_GAP_MS ||
+    gap(previous, next) > 0 ||
+    !sameDay(previous, next) ||
+    labelOf(previous) !== labelOf(next)
+  const showsSender = (row !== undefined && row.kind !== 'direct') || Boolean(message.system)
   const [stored, write, isOwn] = [isStored(message), !row || may(row, 'write'), mayChange(message, user)]
   return {
     name: context.nameOf(message.sender),
-    picture: named && !mine ? context.pictureOf(message.sender) : '',
+    picture: showsSender && !mine ? context.pictureOf(message.sender) : '',
     mine,
     may: {
       write,
@@ -102,8 +108,8 @@ export function factsOf(context, messages, index, view) {
       stop: mayStop(messages, index, user, view),
     },
     format: formatOf(context, message),
-    mentions: (message.mentions ?? []).flatMap((one) =>
-      [context.nameOf(one), one].map((name) => ({ name, isMe: one === user })),
+    mentions: (message.mentions ?? []).flatMap((mentioned) =>
+      [context.nameOf(mentioned), mentioned].map((name) => ({ name, isMe: mentioned === user })),
     ),
     pinned: Boolean(row?.pins?.includes(message.seq)),
     firstUnread: stored && message.seq === view.firstUnread,
@@ -112,15 +118,15 @@ export function factsOf(context, messages, index, view) {
     first: startsNewGroup(before, message),
     last: startsNewGroup(message, after),
     day,
-    gone,
-    goneAfter: after ? 0 : gap(message, undefined),
+    missingBefore,
+    missingAfter: after ? 0 : gap(message, undefined),
     label: labelOf(message) === labelOf(before) ? '' : labelOf(message),
     part: annotate(message)?.part ?? '',
     highlighted: highlighted > 0 && message.seq === highlighted,
-    tick: mine ? tickOf(message, row) : '',
+    tick: mine ? deliveryStatusOf(message, row) : '',
     edited: message.edited_at_ms !== undefined,
-    named,
-    threads: !isThread,
+    showsSender,
+    linksToThread: !isThread,
   }
 }
 
@@ -134,13 +140,13 @@ function quoteOf(context, message) {
     return {
       name: context.nameOf(message.sender),
       text: textOf(context, message).slice(0, MAX_QUOTE_LENGTH),
-      there: true,
+      canJump: true,
     }
-  return { name: '', text: say(message === null ? 'absent' : 'earlier'), there: message !== null }
+  return { name: '', text: say(message === null ? 'absent' : 'earlier'), canJump: message !== null }
 }
 
-/** @param {Message} message @param {Conversation | undefined} row @returns {Tick} */
-function tickOf(message, row) {
+/** @param {Message} message @param {Conversation | undefined} row @returns {DeliveryStatus} */
+function deliveryStatusOf(message, row) {
   if (message.error) return 'refused'
   if (!message.seq) return 'waiting'
   // Nobody else reads a note to oneself.
@@ -149,7 +155,7 @@ function tickOf(message, row) {
 
 /** A message in one line: its body, or its files if it has only those. @param {Context} context @param {Message} message */
 export const textOf = (context, message) =>
-  (wordsOf(context, message) ?? bodyOf(context.say, message)) || summaryOf(context.say, message.files)
+  (plainTextOf(context, message) ?? bodyOf(context.say, message)) || summaryOf(context.say, message.files)
 
 /** The body, or a placeholder with the size of a binary body. @param {Say} say @param {Message} message */
 export const bodyOf = (say, { body, body_base64 = '' }) =>

@@ -19,7 +19,7 @@ export function fileChooser(onFiles) {
 }
 
 /** The element has the class `dropping` while files are dragged over it. @param {HTMLElement} element @param {OnFiles} onFiles */
-export function takeDropped(element, onFiles) {
+export function onFilesDropped(element, onFiles) {
   element.ondragenter = element.ondragover = (event) => {
     if (!hasFiles(event)) return
     event.preventDefault()
@@ -40,7 +40,7 @@ export function takeDropped(element, onFiles) {
 }
 
 /** @param {HTMLElement} element @param {OnFiles} onFiles */
-export function takePasted(element, onFiles) {
+export function onFilesPasted(element, onFiles) {
   element.onpaste = (event) => {
     const { files, types } = event.clipboardData ?? new DataTransfer()
     // Paste rich text as text, although office programs add an image of it.

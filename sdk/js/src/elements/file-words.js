@@ -40,11 +40,11 @@ export function summaryOf(say, files = []) {
 }
 
 /** @param {Say} say @param {File} file @param {{ code?: string, message: string }} error */
-export function whyNotUploaded(say, file, { code, message }) {
+export function uploadErrorText(say, file, { code, message }) {
   const name = fileName(say, file)
   // The size limit and the quota share one error code, so the message tells them apart.
-  const most = code === 'too_large' && /file is longer than (\d+) bytes/.exec(message)?.[1]
-  if (most) return say('tooLarge', { name, size: sizeOf(say, Number(most)) })
+  const maxBytes = code === 'too_large' && /file is longer than (\d+) bytes/.exec(message)?.[1]
+  if (maxBytes) return say('tooLarge', { name, size: sizeOf(say, Number(maxBytes)) })
   if (code === 'too_large' && message.includes('quota')) return say('overQuota', { name })
   return say('uploadFailed', { name, why: message })
 }

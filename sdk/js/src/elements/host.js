@@ -33,7 +33,7 @@ export class Host {
   properties = {}
   /** @type {Source | undefined} */
   source
-  tag = 'en'
+  locale = 'en'
   /** Counts the changes of attributes and properties, after which all rows are drawn again. */
   revision = 0
   wasMoved = false
@@ -44,12 +44,12 @@ export class Host {
    * The timer of the grace period, which runs while there is no connection.
    * @type {ReturnType<typeof setTimeout> | undefined}
    */
-  #grace
+  #graceTimer
   #isGraceOver = false
   /** The code of the last `roost-error`. */
-  #reported = ''
+  #lastErrorCode = ''
   /** Calls that wait for a view. @type {(() => void)[]} */
-  #waiting = []
+  #viewWaiters = []
   #banner = el('p', { class: 'connection', part: 'connection', role: 'status' })
   #progress = el('p', { class: 'notice' })
   #alert = el('div', { class: 'problem', role: 'alert' })
@@ -64,7 +64,7 @@ export class Host {
     if (isSupported()) shadow.adoptedStyleSheets = sheetsFor(style)
     shadow.append(this.#root)
     for (const type of /** @type {const} */ (['keydown', 'keypress', 'keyup']))
-      this.#root.addEventListener(type, keepTyping)
+      this.#root.addEventListener(type, stopTypedKeys)
     // A modal drawer's scroll lock does not see what scrolls in a shadow root, and would cancel these.
     for (const type of ['wheel', 'touchmove'])
       this.#root.addEventListener(type, (event) => this.#isInDrawer && event.stopPropagation(), {
@@ -80,13 +80,13 @@ export class Host {
    * Stops an Escape that closes one of our dialogs from also closing the host page's drawer.
    * @param {KeyboardEvent} event
    */
-  #keepEscape = (event) => {
+  #stopEscape = (event) => {
     if (event.key === 'Escape' && this.#isInDrawer && this.frame.querySelector('dialog[open]'))
       event.stopPropagation()
   }
 
   /** The `client` property as a source. @returns {Source | undefined} */
-  get given() {
+  get providedSource() {
     if (!isSupported()) return UNSUPPORTED
     const { client } = this.properties
     return client && (typeof client.history === 'function' ? { client } : { problem: { code: 'bad_client' } })
@@ -120,7 +120,7 @@ export class Host {
   }
 
   /** @type {import('./words.js').Say} */
-  say = (key, values) => translate(this.tag, this.extension('labels'), key, values)
+  say = (key, values) => translate(this.locale, this.extension('labels'), key, values)
 
   /** Whether it is a list inside its chat. */
   get isNested() {
@@ -144,7 +144,7 @@ export class Host {
   /** Resolves once there is a view, or a reason why there is none. @returns {Promise<void>} */
   async settled() {
     if (this.source && !this.#progress.hidden)
-      await new Promise((resolve) => this.#waiting.push(() => resolve(0)))
+      await new Promise((resolve) => this.#viewWaiters.push(() => resolve(0)))
   }
 
   closeDialogs() {
@@ -162,19 +162,19 @@ export class Host {
     const before = this.source
     this.source = source
     this.revision += 1
-    if (source) addEventListener('keydown', this.#keepEscape, true)
-    else removeEventListener('keydown', this.#keepEscape, true)
+    if (source) addEventListener('keydown', this.#stopEscape, true)
+    else removeEventListener('keydown', this.#stopEscape, true)
     // A drawer's focus trap does not look into a shadow root.
     if (this.#isInDrawer && !this.element.hasAttribute('tabindex')) this.element.tabIndex = 0
-    this.tag = localeFor(this.attribute('lang') ?? inheritedLanguage(this.element))
-    this.#root.lang = languageOf(this.tag, this.extension('labels'))
+    this.locale = localeFor(this.attribute('lang') ?? inheritedLanguage(this.element))
+    this.#root.lang = languageOf(this.locale, this.extension('labels'))
     this.#root.dataset.theme = this.attribute('theme') ?? ''
     this.frame.classList.toggle('nested', this.isNested)
     if (source?.client !== before?.client || !source) {
       this.#unsubscribe()
       this.#closeView()
       this.#resetGrace()
-      this.#reported = ''
+      this.#lastErrorCode = ''
       this.#unsubscribe = source?.client?.status.subscribe(() => this.#draw()) ?? (() => {})
     }
     if (this.wasMoved) {
@@ -187,8 +187,8 @@ export class Host {
   }
 
   #resetGrace() {
-    clearTimeout(this.#grace)
-    this.#grace = undefined
+    clearTimeout(this.#graceTimer)
+    this.#graceTimer = undefined
     this.#isGraceOver = false
   }
 
@@ -222,7 +222,7 @@ export class Host {
     const state = client?.status.value.state
     if (state === 'online') this.#resetGrace()
     else if (this.source)
-      this.#grace ??= setTimeout(() => {
+      this.#graceTimer ??= setTimeout(() => {
         this.#isGraceOver = true
         this.#draw()
       }, GRACE_MS)
@@ -235,20 +235,21 @@ export class Host {
     const problem = this.#problem()
     const text = problem ? this.say(problem.label ?? problem.code) : ''
     // A paired list shows no connection notice, since its chat does.
-    const isSecond = Boolean(this.partner) && this.element.localName === 'roost-conversations'
+    const isPairedList = Boolean(this.partner) && this.element.localName === 'roost-conversations'
     this.#progress.hidden = Boolean(this.view || problem)
     this.#progress.textContent = this.say('connecting')
     // Screen readers repeat a live region whenever it is written.
-    const banner = this.view && !isSecond ? text : ''
+    const banner = this.view && !isPairedList ? text : ''
     if (this.#banner.textContent !== banner) this.#banner.textContent = banner
     const [title, detail] = this.view || !problem ? ['', ''] : [text, problem.detail ?? '']
     if (this.#alert.textContent !== title + detail) this.#showAlert(title, detail)
 
     this.view?.draw()
-    if (!this.source || this.#progress.hidden) for (const resume of this.#waiting.splice(0)) resume()
-    const isNew = problem && problem.code !== this.#reported
-    this.#reported = problem?.code ?? ''
-    if (isNew && !isSecond) this.emit('roost-error', { code: problem.code, message: problem.detail ?? text })
+    if (!this.source || this.#progress.hidden) for (const resume of this.#viewWaiters.splice(0)) resume()
+    const isNew = problem && problem.code !== this.#lastErrorCode
+    this.#lastErrorCode = problem?.code ?? ''
+    if (isNew && !isPairedList)
+      this.emit('roost-error', { code: problem.code, message: problem.detail ?? text })
   }
 
   /** @param {string} title @param {string} detail */
@@ -278,7 +279,7 @@ function inheritedLanguage(element) {
  * treat them as shortcuts.
  * @param {KeyboardEvent} event
  */
-function keepTyping(event) {
+function stopTypedKeys(event) {
   const target = /** @type {Element} */ (event.target)
   const isField = target.matches('input, textarea') && !target.closest('[slot]')
   const isText = isComposing(event) || event.key?.length === 1

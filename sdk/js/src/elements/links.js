@@ -23,7 +23,7 @@ const OPENING = new Map([
 ])
 
 /** An address without the sentence's punctuation after it. @param {string} text */
-function trimmed(text) {
+function trimPunctuation(text) {
   const count = (/** @type {string} */ mark) => text.split(mark).length
   const unmatched = new Map([...OPENING].map(([close, open]) => [close, count(close) - count(open)]))
   for (let end = text.length; ; end--) {
@@ -67,7 +67,7 @@ export function link(address, children) {
   // The query of a mail address can name more recipients.
   if (url.protocol === 'mailto:') url.search = ''
   const destination = url.host || url.pathname
-  const isPlain =
+  const showsDestination =
     children.length === 1 &&
     typeof text === 'string' &&
     address.endsWith(text) &&
@@ -85,11 +85,11 @@ export function link(address, children) {
       title: url.href,
       target: '_blank',
       rel,
-      dir: isPlain && 'ltr',
+      dir: showsDestination && 'ltr',
     },
     h('span', {}, ...children),
-    !isPlain && ' ',
-    !isPlain && h('span', { class: 'destination', dir: 'ltr' }, `(${destination})`),
+    !showsDestination && ' ',
+    !showsDestination && h('span', { class: 'destination', dir: 'ltr' }, `(${destination})`),
   )
 }
 
@@ -97,7 +97,7 @@ export function link(address, children) {
 export function splitMentions(text, names) {
   if (!names.length) return [text]
   const patterns = [...names]
-    .sort((one, other) => other.length - one.length)
+    .sort((a, b) => b.length - a.length)
     .map((name) => name.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
   return text.split(new RegExp(`(?<!\\w)@(${patterns.join('|')})(?!\\w)`))
 }
@@ -114,16 +114,16 @@ const withMentions = (text, mentions) =>
   })
 
 /** @param {string} text @param {Mention[]} mentions @returns {Content[]} */
-export function linked(text, mentions) {
+export function linkify(text, mentions) {
   /** @type {Content[]} */
   const parts = []
-  let done = 0
+  let offset = 0
   const addresses = new RegExp(ADDRESS)
   for (let match = addresses.exec(text); match; match = addresses.exec(text)) {
-    const shown = trimmed(match[0].replace(SENTENCE, '$1'))
-    parts.push(...withMentions(text.slice(done, match.index), mentions))
-    parts.push(link(shown.replace(/^(?=www\.)/i, 'https://'), [shown]))
-    done = addresses.lastIndex = match.index + shown.length
+    const address = trimPunctuation(match[0].replace(SENTENCE, '$1'))
+    parts.push(...withMentions(text.slice(offset, match.index), mentions))
+    parts.push(link(address.replace(/^(?=www\.)/i, 'https://'), [address]))
+    offset = addresses.lastIndex = match.index + address.length
   }
-  return [...parts, ...withMentions(text.slice(done), mentions)]
+  return [...parts, ...withMentions(text.slice(offset), mentions)]
 }

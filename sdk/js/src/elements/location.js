@@ -22,7 +22,7 @@ export async function withoutLocation(file) {
     // A marker may have fill bytes before it.
     const length = marker === 0xffff ? 1 : 2 + head.getUint16(2)
     if (marker === APP1) {
-      parts.push(file.slice(copied, at), cleaned(await read(at, length)))
+      parts.push(file.slice(copied, at), scrubSegment(await read(at, length)))
       copied = at + length
     }
     at += length
@@ -31,7 +31,7 @@ export async function withoutLocation(file) {
 }
 
 /** XMP with a location, and Exif that cannot be read, become an empty comment. @param {DataView<ArrayBuffer>} segment */
-function cleaned(segment) {
+function scrubSegment(segment) {
   const blank = () => {
     segment.setUint16(0, COMMENT)
     new Uint8Array(segment.buffer).fill(0, 4)

@@ -22,27 +22,27 @@ const isPlaying = (row) =>
 
 /**
  * @template Item
- * @typedef {{ node: HTMLElement, item: Item, state: string, place: number }} Drawn
+ * @typedef {{ node: HTMLElement, item: Item, state: string, place: number }} RenderedRow
  */
 
 /** @template Item */
-export class Log {
+export class VirtualList {
   /** Oldest first. @type {Item[]} */
   #items = []
-  /** `#sums[n]` is the height of the newest n rows. */
+  /** `#heightSums[n]` is the height of the newest n rows. */
   #heightSums = new Float64Array(1)
   /** @type {Map<string, number>} */
   #heights = new Map()
-  /** @type {Map<string, Drawn<Item>>} */
-  #drawn = new Map()
+  /** @type {Map<string, RenderedRow<Item>>} */
+  #renderedRows = new Map()
   /** @type {WeakMap<Element, string>} */
   #keys = new WeakMap()
   #canvas = el('div', { class: 'canvas', role: 'presentation' })
   #observer = new ResizeObserver((entries) => {
     if (!this.element.clientHeight) this.#wasHidden = true
     this.#isMeasuring = true
-    this.#measured(entries.map(({ target, borderBoxSize }) => [target, borderBoxSize[0].blockSize]))
-    if (this.#pendingScroll) this.lead(this.#pendingScroll.item, { toTop: this.#pendingScroll.toTop })
+    this.#applyHeights(entries.map(({ target, borderBoxSize }) => [target, borderBoxSize[0].blockSize]))
+    if (this.#pendingScroll) this.scrollToItem(this.#pendingScroll.item, { toTop: this.#pendingScroll.toTop })
     this.#isMeasuring = false
   })
   /** True during the observer's callback, in which observing a new row would raise an error on the window. */
@@ -55,9 +55,9 @@ export class Log {
   #isComplete = true
   /** The scroll distance from the end at the last render. */
   #position = 0
-  /** A `lead` call that is deferred until the list is visible. @type {{ item: Item, toTop: boolean } | undefined} */
+  /** A `scrollToItem` call that is deferred until the list is visible. @type {{ item: Item, toTop: boolean } | undefined} */
   #pendingScroll
-  /** The row that `lead` scrolled to. It is the scroll anchor until the user scrolls. */
+  /** The row that `scrollToItem` scrolled to. It is the scroll anchor until the user scrolls. */
   #anchorKey = ''
   /** A hidden element cannot be scrolled, so `#position` is restored when it is shown again. */
   #wasHidden = false
@@ -69,11 +69,11 @@ export class Log {
    * @param {(item: Item, index: number) => string} options.state what the row looks like; it is drawn again when that changes
    * @param {(item: Item, index: number, node: HTMLElement) => void} options.draw fills a row
    * @param {(node: HTMLElement) => boolean} options.isInUse a row must stay, however far it is scrolled away
-   * @param {(node: HTMLElement) => void} options.drop a row is no longer drawn
-   * @param {() => void} options.top the oldest row is near
-   * @param {() => void} options.bottom the last row is near
-   * @param {() => void} options.end the End key was pressed
-   * @param {(end: boolean) => void} options.moved whether the newest row is visible
+   * @param {(node: HTMLElement) => void} options.onRowRemoved
+   * @param {() => void} options.onNearTop
+   * @param {() => void} options.onNearBottom
+   * @param {() => void} options.onEndKey
+   * @param {(end: boolean) => void} options.onScroll whether the newest row is visible
    */
   constructor(element, options) {
     this.element = element
@@ -82,7 +82,7 @@ export class Log {
     element.addEventListener('scroll', () => this.#draw(), { passive: true })
     element.addEventListener('keydown', (event) => this.#onKeyDown(event))
     element.addEventListener('focusin', (event) => {
-      const row = [...this.#drawn].find(([, { node }]) => event.composedPath().includes(node))
+      const row = [...this.#renderedRows].find(([, { node }]) => event.composedPath().includes(node))
       if (!row || row[0] === this.#tabStop) return
       this.#tabStop = row[0]
       this.#draw()
@@ -98,27 +98,29 @@ export class Log {
     return this.#isComplete && this.#distance < FOLLOW_THRESHOLD_PX
   }
 
-  /** The items that have a row now. */
-  get drawn() {
-    return [...this.#drawn.values()].map(({ item }) => item)
+  get renderedItems() {
+    return [...this.#renderedRows.values()].map(({ item }) => item)
   }
 
   /** The first and the last item whose lower edge is visible. @returns {(Item | undefined)[]} */
-  get inSight() {
-    const places = [this.#find(this.#position + this.element.clientHeight), this.#find(this.#position) + 1]
+  get visibleRange() {
+    const places = [
+      this.#placeAtDistance(this.#position + this.element.clientHeight),
+      this.#placeAtDistance(this.#position) + 1,
+    ]
     return places.map((place) => this.#items[this.#items.length - 1 - place])
   }
 
   get #distance() {
     const isHidden = !this.element.clientHeight
-    if (this.#wasHidden && !isHidden) this.restore()
+    if (this.#wasHidden && !isHidden) this.restoreScroll()
     this.#wasHidden = isHidden
     return isHidden ? this.#position : Math.max(0, -this.element.scrollTop)
   }
 
   set #distance(distance) {
     this.#position = Math.max(0, distance)
-    this.restore()
+    this.restoreScroll()
   }
 
   /** @param {Item[]} items @param {boolean} [isComplete] false if newer ones are still to be loaded: those are not followed */
@@ -133,31 +135,31 @@ export class Log {
   clear() {
     this.#heights.clear()
     this.#tabStop = ''
-    this.end()
+    this.scrollToEnd()
     this.show([])
   }
 
-  end() {
+  scrollToEnd() {
     this.#pendingScroll = undefined
     this.#anchorKey = ''
     this.#distance = 0
   }
 
   /** Restores the scroll position, which an element loses when it is moved in the DOM. */
-  restore() {
+  restoreScroll() {
     this.element.scrollTop = -this.#position
   }
 
   close() {
     this.#observer.disconnect()
-    for (const { node } of this.#drawn.values()) this.options.drop(node)
-    this.#drawn.clear()
+    for (const { node } of this.#renderedRows.values()) this.options.onRowRemoved(node)
+    this.#renderedRows.clear()
     this.#items = []
   }
 
   /** Focuses an item's row if it is drawn, and returns whether it is. @param {Item} item */
   focus(item) {
-    const node = this.#drawn.get(this.options.key(item))?.node
+    const node = this.#renderedRows.get(this.options.key(item))?.node
     node?.focus({ preventScroll: true })
     return Boolean(node)
   }
@@ -166,15 +168,18 @@ export class Log {
    * Scrolls an item to the middle or the top, without scrolling the surrounding page.
    * @param {Item} item @param {{ takesFocus?: boolean, toTop?: boolean }} how
    */
-  lead(item, { takesFocus, toTop = false }) {
+  scrollToItem(item, { takesFocus, toTop = false }) {
     const { element } = this
     this.#pendingScroll = element.clientHeight ? undefined : { item, toTop }
     if (this.#pendingScroll || !this.#items.length) return
-    const place = Math.max(0, this.#place(item, 0))
+    const place = Math.max(0, this.#placeOf(item, 0))
     // Each round replaces guessed heights, which moves the row.
     for (let round = 0; round < 3; round++) {
-      this.#measured(
-        [...this.#drawn.values()].map(({ node }) => [node, Number.parseFloat(getComputedStyle(node).height)]),
+      this.#applyHeights(
+        [...this.#renderedRows.values()].map(({ node }) => [
+          node,
+          Number.parseFloat(getComputedStyle(node).height),
+        ]),
       )
       const [bottom, top] = [this.#heightSums[place], this.#heightSums[place + 1]]
       this.#distance = Math.max(
@@ -183,7 +188,7 @@ export class Log {
       )
       this.#draw()
     }
-    this.#anchorKey = this.#id(place)
+    this.#anchorKey = this.#keyAt(place)
     if (takesFocus) this.focus(item)
   }
 
@@ -196,7 +201,8 @@ export class Log {
     if (Math.abs(distance - this.#position) > 1) this.#anchorKey = ''
     const [items, middle] = [
       this.#items,
-      this.#drawn.get(this.#anchorKey)?.place ?? this.#find(distance + this.element.clientHeight / 2),
+      this.#renderedRows.get(this.#anchorKey)?.place ??
+        this.#placeAtDistance(distance + this.element.clientHeight / 2),
     ]
     // The adjacent rows are fallback anchors, in case the middle one is removed.
     const anchors = (
@@ -205,9 +211,10 @@ export class Log {
     change()
     this.#canvas.style.height = `${this.#heightSums[this.#items.length]}px`
     for (const { place, item, top } of anchors) {
-      const now = item ? this.#place(item, place) : -1
-      if (now < 0) continue
-      if (this.#heightSums[now + 1] !== top) this.#distance = distance + this.#heightSums[now + 1] - top
+      const newPlace = item ? this.#placeOf(item, place) : -1
+      if (newPlace < 0) continue
+      if (this.#heightSums[newPlace + 1] !== top)
+        this.#distance = distance + this.#heightSums[newPlace + 1] - top
       break
     }
     this.#draw()
@@ -217,7 +224,7 @@ export class Log {
    * An item's current index, counted from the newest; -1 if it is gone.
    * @param {Item} item @param {number} before its previous index, which is tried first: loading older messages does not change it
    */
-  #place(item, before) {
+  #placeOf(item, before) {
     const { length } = this.#items
     if (this.#items[length - 1 - before] === item) return before
     const same = this.#items.lastIndexOf(item)
@@ -268,7 +275,7 @@ export class Log {
   }
 
   /** The row at this distance from the end, counted from the newest. @param {number} distance */
-  #find(distance) {
+  #placeAtDistance(distance) {
     let [low, high] = [0, this.#items.length - 1]
     while (low < high) {
       const middle = (low + high) >> 1
@@ -283,40 +290,42 @@ export class Log {
     const distance = this.#distance
     if (Math.abs(distance - this.#position) > 1) this.#anchorKey = ''
     this.#position = distance
-    const lowest = this.#find(distance - OVERSCAN_PX)
-    const highest = length ? this.#find(distance + this.element.clientHeight + OVERSCAN_PX) : -1
+    const lowest = this.#placeAtDistance(distance - OVERSCAN_PX)
+    const highest = length ? this.#placeAtDistance(distance + this.element.clientHeight + OVERSCAN_PX) : -1
     const places = Array.from({ length: highest - lowest + 1 }, (_, index) => lowest + index)
-    const within = hasFocus(this.#canvas)
-    places.push(...this.#inUse(new Set(places.map((place) => this.#id(place)))))
-    places.sort((one, other) => one - other)
+    const hadFocus = hasFocus(this.#canvas)
+    places.push(...this.#placesInUse(new Set(places.map((place) => this.#keyAt(place)))))
+    places.sort((a, b) => a - b)
 
-    const ids = places.map((place) => this.#id(place))
+    const ids = places.map((place) => this.#keyAt(place))
     const wanted = new Set(ids)
-    for (const [id, { node }] of this.#drawn) {
+    for (const [id, { node }] of this.#renderedRows) {
       if (wanted.has(id)) continue
       this.#observer.unobserve(node)
       node.remove()
-      this.options.drop(node)
-      this.#drawn.delete(id)
+      this.options.onRowRemoved(node)
+      this.#renderedRows.delete(id)
     }
-    if (length && (!within || !wanted.has(this.#tabStop))) this.#tabStop = this.#id(this.#find(distance))
+    if (length && (!hadFocus || !wanted.has(this.#tabStop)))
+      this.#tabStop = this.#keyAt(this.#placeAtDistance(distance))
     /** @type {HTMLElement | null} */
     let below = null
     for (const [index, place] of places.entries()) below = this.#drawRow(ids[index], place, below)
     // The focused row may be gone, such as after a recall.
-    if (within && !hasFocus(this.#canvas)) this.#drawn.get(this.#tabStop)?.node.focus({ preventScroll: true })
-    if (length - 1 - highest < 60) this.options.top()
-    if (lowest < 60) this.options.bottom()
+    if (hadFocus && !hasFocus(this.#canvas))
+      this.#renderedRows.get(this.#tabStop)?.node.focus({ preventScroll: true })
+    if (length - 1 - highest < 60) this.options.onNearTop()
+    if (lowest < 60) this.options.onNearBottom()
     // Reuse `distance`, since reading the scroll position again would force a layout.
-    this.options.moved(this.#isComplete && distance < FOLLOW_THRESHOLD_PX)
+    this.options.onScroll(this.#isComplete && distance < FOLLOW_THRESHOLD_PX)
   }
 
   /**
    * The indexes of off-screen rows that must stay rendered: focused, selected, playing or typed in.
    * @param {Set<string>} near
    */
-  #inUse(near) {
-    const far = [...this.#drawn].filter(([id]) => !near.has(id))
+  #placesInUse(near) {
+    const far = [...this.#renderedRows].filter(([id]) => !near.has(id))
     if (!far.length) return []
     // Chromium's shadow roots have their own selection.
     const selection = /** @type {Document} */ (this.element.getRootNode()).getSelection?.() ?? getSelection()
@@ -332,20 +341,20 @@ export class Log {
           this.#editedRows.has(node) ||
           this.options.isInUse(node),
       )
-      .map(([, { item, place }]) => this.#place(item, place))
+      .map(([, { item, place }]) => this.#placeOf(item, place))
       .filter((place) => place >= 0)
   }
 
   /** @param {number} place counted from the newest */
-  #id(place) {
+  #keyAt(place) {
     return this.options.key(this.#items[this.#items.length - 1 - place])
   }
 
   /** The place of the row with the focus; -1 for none. */
-  #focused() {
-    const row = this.#drawn.get(this.#tabStop)
+  #focusedPlace() {
+    const row = this.#renderedRows.get(this.#tabStop)
     if (!row || !hasFocus(row.node)) return -1
-    if (row.place < this.#items.length && this.#id(row.place) === this.#tabStop) return row.place
+    if (row.place < this.#items.length && this.#keyAt(row.place) === this.#tabStop) return row.place
     const index = this.#indexOf(this.#tabStop)
     return index < 0 ? -1 : this.#items.length - 1 - index
   }
@@ -355,11 +364,11 @@ export class Log {
     const { state, draw } = this.options
     const index = this.#items.length - 1 - place
     const item = this.#items[index]
-    const row = this.#drawn.get(id) ?? this.#add(id, item)
-    const look = state(item, index)
-    const stale = row.state !== look || row.item !== item
+    const row = this.#renderedRows.get(id) ?? this.#createRow(id, item)
+    const nextState = state(item, index)
+    const stale = row.state !== nextState || row.item !== item
     if (stale) draw(item, index, row.node)
-    row.state = look
+    row.state = nextState
     row.item = item
     row.place = place
     row.node.style.transform = `translateY(${-this.#heightSums[place]}px)`
@@ -375,38 +384,38 @@ export class Log {
     return row.node
   }
 
-  /** @param {string} id @param {Item} item @returns {Drawn<Item>} */
-  #add(id, item) {
+  /** @param {string} id @param {Item} item @returns {RenderedRow<Item>} */
+  #createRow(id, item) {
     const row = { node: el('article', { class: 'row' }), item, state: '', place: 0 }
     this.#keys.set(row.node, id)
-    this.#drawn.set(id, row)
+    this.#renderedRows.set(id, row)
     // Observe the border box, to include the row's padding.
     const observe = () =>
-      this.#drawn.get(id) === row && this.#observer.observe(row.node, { box: 'border-box' })
+      this.#renderedRows.get(id) === row && this.#observer.observe(row.node, { box: 'border-box' })
     if (this.#isMeasuring) requestAnimationFrame(observe)
     else observe()
     return row
   }
 
   /** Replaces estimated heights with measured ones, before the next paint. @param {[Element, number][]} entries */
-  #measured(entries) {
+  #applyHeights(entries) {
     this.#withScrollAnchor(() => {
       /** @type {Map<number, number>} */
-      const grown = new Map()
+      const heightDeltas = new Map()
       for (const [target, exact] of entries) {
         // Round, since scroll positions are whole pixels and the errors would accumulate.
         const height = Math.round(exact)
         const id = this.#keys.get(target) ?? ''
-        const place = this.#drawn.get(id)?.place
+        const place = this.#renderedRows.get(id)?.place
         // A row that is hidden has no height.
         if (place === undefined || !height) continue
         this.#heights.set(id, height)
-        grown.set(place, height - (this.#heightSums[place + 1] - this.#heightSums[place]))
+        heightDeltas.set(place, height - (this.#heightSums[place + 1] - this.#heightSums[place]))
       }
-      let more = 0
-      for (let place = Math.min(...grown.keys()); place < this.#items.length; place++) {
-        more += grown.get(place) ?? 0
-        this.#heightSums[place + 1] += more
+      let totalDelta = 0
+      for (let place = Math.min(...heightDeltas.keys()); place < this.#items.length; place++) {
+        totalDelta += heightDeltas.get(place) ?? 0
+        this.#heightSums[place + 1] += totalDelta
       }
     })
   }
@@ -416,16 +425,16 @@ export class Log {
     // Leave the keys to media players, where they set the volume, and to custom content, which may have fields.
     if (/** @type {Element} */ (event.target).closest('audio, video, [slot]')) return
     const move = { ArrowUp: 1, ArrowDown: -1 }[event.key]
-    const place = this.#focused()
+    const place = this.#focusedPlace()
     if (event.key === 'End' && place >= 0) {
       event.preventDefault()
-      return this.options.end()
+      return this.options.onEndKey()
     }
     if (!move || place < 0 || !this.#items[this.#items.length - 1 - place - move]) return
     event.preventDefault()
-    this.#tabStop = this.#id(place + move)
+    this.#tabStop = this.#keyAt(place + move)
     this.#draw()
-    const node = this.#drawn.get(this.#tabStop)?.node
+    const node = this.#renderedRows.get(this.#tabStop)?.node
     node?.focus({ preventScroll: true })
     node?.scrollIntoView({ block: 'nearest' })
   }

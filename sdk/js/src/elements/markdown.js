@@ -1,7 +1,7 @@
 // Renders `text/markdown` messages with a fixed set of safe elements. Raw HTML stays text, and an image becomes a link.
 
 import { button, copy } from './controls.js'
-import { link, linked } from './links.js'
+import { link, linkify } from './links.js'
 import { h } from './render.js'
 import { lookbehind } from './support.js'
 
@@ -33,9 +33,9 @@ let parser
 let isRequested = false
 let hasFailed = false
 /** The redraw callbacks to call when the parser has loaded. @type {Set<() => void>} */
-const waiting = new Set()
+const loadListeners = new Set()
 /** @type {WeakMap<Message, Token[] | undefined>} */
-const parsed = new WeakMap()
+const tokenCache = new WeakMap()
 
 /**
  * A parser rule that keeps underscores in a URL literal. As emphasis, they would cut the link short.
@@ -61,8 +61,8 @@ async function load() {
     hasFailed = true
     setTimeout(() => (isRequested = false), RETRY_MS)
   }
-  for (const changed of waiting) changed()
-  waiting.clear()
+  for (const changed of loadListeners) changed()
+  loadListeners.clear()
 }
 
 /**
@@ -72,7 +72,7 @@ async function load() {
 export function formatOf(context, { content_type, body }) {
   if (body === undefined || !/^text\/markdown\s*(;|$)/i.test(content_type ?? '')) return 'text'
   if (parser) return 'markdown'
-  waiting.add(context.changed)
+  loadListeners.add(context.changed)
   if (!isRequested) load()
   return hasFailed ? 'text' : 'pending'
 }
@@ -108,7 +108,7 @@ function closeOpenSyntax(text, isStreaming) {
  */
 function tokensOf(context, message) {
   if (formatOf(context, message) !== 'markdown' || !parser) return undefined
-  if (!parsed.has(message)) {
+  if (!tokenCache.has(message)) {
     const { body = '', streaming, interrupted } = message
     const tokens = parser
       .parse(streaming || interrupted ? closeOpenSyntax(body, streaming) : body, {})
@@ -118,13 +118,13 @@ function tokensOf(context, message) {
       depth += nesting
       return depth <= MAX_DEPTH
     }
-    parsed.set(message, tokens.length <= MAX_TOKENS && tokens.every(isShallow) ? tokens : undefined)
+    tokenCache.set(message, tokens.length <= MAX_TOKENS && tokens.every(isShallow) ? tokens : undefined)
   }
-  return parsed.get(message)
+  return tokenCache.get(message)
 }
 
 /** A Markdown message as one line of plain text. @param {Context} context @param {Message} message */
-export const wordsOf = (context, message) =>
+export const plainTextOf = (context, message) =>
   tokensOf(context, message)
     ?.map(({ type, content }) => (/^(text|strong|em|s|link)(_|$)/.test(type) ? content : content || ' '))
     .join('')
@@ -137,14 +137,14 @@ export function drawMarkdown(context, message, mentions) {
   if (!tokens) return undefined
   let isInTable = false
   /** Takes tokens up to the one that closes their parent. @param {boolean} isInLink @returns {Content[]} */
-  const take = (isInLink) => {
+  const renderChildren = (isInLink) => {
     /** @type {Content[]} */
     const children = []
     for (let token = tokens.next().value; token && token.nesting >= 0; token = tokens.next().value) {
       const { type, tag, content, nesting } = token
       if (nesting) {
         isInTable ||= tag === 'table'
-        children.push(container(context, token, take(isInLink || tag === 'a')))
+        children.push(container(context, token, renderChildren(isInLink || tag === 'a')))
         isInTable &&= tag !== 'table'
       } else if (type === 'code_inline') children.push(h('code', {}, content))
       else if (tag === 'code') children.push(codeBlock(context, token))
@@ -155,14 +155,14 @@ export function drawMarkdown(context, message, mentions) {
     }
     return children
   }
-  return take(false)
+  return renderChildren(false)
 }
 
 /** A table's cell has no other line break than `<br>`. @param {string} text @param {boolean} isInTable @param {Mention[]} mentions */
 const lines = (text, isInTable, mentions) =>
   (isInTable ? text.split(/<br ?\/?>/i) : [text]).flatMap((line, index) => [
     ...(index ? [h('br')] : []),
-    ...linked(line, mentions),
+    ...linkify(line, mentions),
   ])
 
 /** @param {Context} context @param {Token} token @param {Content[]} children */
@@ -186,7 +186,7 @@ function container(context, token, children) {
 /** @param {Context} context @param {Token} token */
 function codeBlock({ say }, { content, info }) {
   const code = content.replace(/\n$/, '')
-  const press = async (/** @type {Event} */ { currentTarget }) => {
+  const onCopy = async (/** @type {Event} */ { currentTarget }) => {
     const text = /** @type {Text} */ (/** @type {Element} */ (currentTarget).firstChild)
     text.data = await copy(code).then(
       () => say('copied'),
@@ -201,7 +201,7 @@ function codeBlock({ say }, { content, info }) {
       'div',
       {},
       h('span', {}, /^\S{0,20}/.exec(info.trim())?.[0]),
-      button(say('copyCode'), press, { class: 'text-button', part: 'copy-code' }),
+      button(say('copyCode'), onCopy, { class: 'text-button', part: 'copy-code' }),
     ),
     h('pre', { tabindex: 0 }, h('code', {}, code)),
   )

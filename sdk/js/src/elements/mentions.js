@@ -1,8 +1,8 @@
 // Suggests members while the user types `@` and a name.
 
 import { hasFocus } from './dom.js'
-import { distinction, Finder } from './people.js'
-import { person } from './portrait.js'
+import { idIfAmbiguous, PeopleSearch } from './people.js'
+import { drawPerson } from './portrait.js'
 import { h } from './render.js'
 import { lookbehind } from './support.js'
 
@@ -15,7 +15,7 @@ const MENTION_PREFIX = lookbehind('(?<![\\w./])[@＠]((?:[^\\s@＠][^\\n@＠]{0,
 let count = 0
 
 /** Removes case and accents, for matching. @param {string} text */
-const folded = (text) => text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase()
+const normalize = (text) => text.normalize('NFD').replace(/\p{M}/gu, '').toLowerCase()
 
 export class Mentions {
   #id = `mentions-${++count}`
@@ -34,19 +34,19 @@ export class Mentions {
 
   /**
    * @param {import('./context.js').Context} context @param {HTMLTextAreaElement} input
-   * @param {(user: string, name: string) => void} chosen the name was put into the field
+   * @param {(user: string, name: string) => void} onChoose the name was put into the field
    */
-  constructor(context, input, chosen) {
+  constructor(context, input, onChoose) {
     this.#context = context
     this.#input = input
-    this.#onChoose = chosen
-    this.#finder = new Finder(context)
+    this.#onChoose = onChoose
+    this.#finder = new PeopleSearch(context)
     input.ariaAutoComplete = 'list'
     for (const type of ['blur', 'pointerdown']) input.addEventListener(type, () => this.close())
   }
 
   /** Call it after each input. @param {import('../types.js').Conversation | undefined} conversation */
-  typed(conversation) {
+  onInput(conversation) {
     const text = this.#beforeCaret()
     if (!conversation || text === undefined) return this.close()
     const isNew = this.#text === undefined
@@ -66,7 +66,7 @@ export class Mentions {
   }
 
   /** Returns whether the key was for the suggestions. @param {KeyboardEvent} event */
-  pressed({ key, shiftKey }) {
+  handleKey({ key, shiftKey }) {
     if (this.#beforeCaret() !== this.#text) this.close()
     const users = this.#suggested
     if (!users.length || shiftKey) return false
@@ -102,7 +102,7 @@ export class Mentions {
           'aria-selected': String(at === active),
           onclick: () => this.#choose(user),
         },
-        ...person(context, this.#id, user, distinction(context, user, users)),
+        ...drawPerson(context, this.#id, user, idIfAmbiguous(context, user, users)),
       ),
     )
     return (
@@ -130,11 +130,11 @@ export class Mentions {
   #matching() {
     if (this.#text === undefined || !this.#members || !hasFocus(this.#input)) return []
     const { client, nameOf } = this.#context
-    const [text, { users, more }] = [folded(this.#text), this.#members]
+    const [text, { users, more }] = [normalize(this.#text), this.#members]
     // Match Latin text at word starts, and other text anywhere, since some scripts have no spaces.
     const start = /^[a-z]/.test(text) ? ' ' : ''
     const matches = (/** @type {string} */ user) =>
-      folded(` ${nameOf(user)}\n ${user}`).includes(start + text)
+      normalize(` ${nameOf(user)}\n ${user}`).includes(start + text)
     const found = text.endsWith(' ') ? [] : this.#finder.users.filter((user) => more || users.includes(user))
     return [...new Set([...users.filter(matches), ...found])]
       .filter((user) => user !== client.user)

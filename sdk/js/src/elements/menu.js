@@ -96,10 +96,10 @@ function listen(dialog) {
 }
 
 /**
- * Calls `pressed` on a long press, and sets the class `touch` while the element is used by touch.
- * @param {HTMLElement} element @param {(path: EventTarget[]) => void} pressed
+ * Calls `listener` on a long press, and sets the class `touch` while the element is used by touch.
+ * @param {HTMLElement} element @param {(path: EventTarget[]) => void} listener
  */
-export function watchTouch(element, pressed) {
+export function onLongPress(element, listener) {
   /** @type {{ x: number, y: number, fire: () => void, timer: ReturnType<typeof setTimeout> } | undefined} */
   let press
   const cancel = () => {
@@ -118,7 +118,7 @@ export function watchTouch(element, pressed) {
     const path = event.composedPath()
     const fire = () => {
       cancel()
-      pressed(path)
+      listener(path)
     }
     press = { x: event.x, y: event.y, fire, timer: setTimeout(fire, LONG_PRESS_MS) }
   })

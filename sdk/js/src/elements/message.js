@@ -2,22 +2,22 @@
 
 import { localFiles } from '../local-files.js'
 import { actionsFor, pageActionsFor, reactionsFor } from './actions.js'
-import { Attached } from './attached.js'
+import { AttachmentsView } from './attached.js'
 import { button, iconButton } from './controls.js'
 import { isolate } from './direction.js'
 import { drawing, hasFocus, icon } from './dom.js'
 import { bodyOf, textOf } from './facts.js'
 import { summaryOf } from './file-words.js'
-import { linked } from './links.js'
+import { linkify } from './links.js'
 import { drawMarkdown } from './markdown.js'
 import { openMenu } from './menu.js'
-import { portrait } from './portrait.js'
+import { drawAvatar } from './portrait.js'
 import { h, render } from './render.js'
 import { timeOf } from './time.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
- * @typedef {import('./facts.js').Facts} Facts
+ * @typedef {import('./facts.js').RowModel} RowModel
  * @typedef {import('./words.js').Say} Say
  */
 
@@ -78,20 +78,20 @@ export class MessageRow {
   #files
 
   /**
-   * @param {import('./context.js').Context} context @param {import('./actions.js').Pane} pane
-   * @param {HTMLElement} node @param {Message} message @param {Facts} facts
+   * @param {import('./context.js').Context} context @param {import('./actions.js').PaneCallbacks} pane
+   * @param {HTMLElement} node @param {Message} message @param {RowModel} model
    */
-  constructor(context, pane, node, message, facts) {
+  constructor(context, pane, node, message, model) {
     this.#context = context
     this.#pane = pane
     this.#node = node
-    this.#files = new Attached(context)
+    this.#files = new AttachmentsView(context)
     this.message = message
-    this.facts = facts
+    this.model = model
     const addActionBar = () => {
       if (this.#hasActionBar) return
       this.#hasActionBar = true
-      this.draw(this.message, this.facts)
+      this.draw(this.message, this.model)
     }
     for (const type of ['pointerenter', 'focusin']) node.addEventListener(type, addActionBar)
   }
@@ -124,17 +124,17 @@ export class MessageRow {
     this.#menu.addEventListener('close', () => this.#node.removeAttribute('data-chosen'))
   }
 
-  /** @param {Message} message @param {Facts} facts */
-  draw(message, facts) {
+  /** @param {Message} message @param {RowModel} model */
+  draw(message, model) {
     this.message = message
-    this.facts = facts
+    this.model = model
     const [context, pane, node] = [this.#context, this.#pane, this.#node]
     const { client, say } = context
-    const { mine, first, last, highlighted } = facts
+    const { mine, first, last, highlighted } = model
     const { system } = message
-    const portrayed = facts.named && !mine && !system
+    const hasAvatar = model.showsSender && !mine && !system
     const kind = system ? 'system' : mine ? 'own' : 'other'
-    const thread = facts.threads && threadOf(say, message)
+    const thread = model.linksToThread && threadOf(say, message)
     for (const [name, isOn] of Object.entries({
       mine,
       theirs: !mine,
@@ -142,27 +142,27 @@ export class MessageRow {
       last,
       system,
       highlighted,
-      portrayed,
+      portrayed: hasAvatar,
     }))
       node.classList.toggle(name, Boolean(isOn))
     node.part.value = `message ${kind}${highlighted ? ' highlighted' : ''}`
     node.ariaBusy = message.streaming ? 'true' : null
     node.ariaLabel = this.#accessibleName(thread)
-    const gone = (/** @type {number} */ n) =>
+    const gapDivider = (/** @type {number} */ n) =>
       n > 0 && divider(n === 1 ? say('gone') : say('goneMany', { n }), 'gone')
     const stop = () => pane.attempt(client.stop(message))
     const hadFocus = hasFocus(node)
     render(node, [
-      facts.day && divider(facts.day, 'day'),
-      gone(facts.gone),
-      facts.firstUnread && divider(say('newMessages'), 'fresh', 'unread-divider'),
-      facts.label && divider(facts.label),
+      model.day && divider(model.day, 'day'),
+      gapDivider(model.missingBefore),
+      model.firstUnread && divider(say('newMessages'), 'fresh', 'unread-divider'),
+      model.label && divider(model.label),
       h(
         'div',
         { class: 'line' },
-        portrayed && first && portrait(context, node, context.personOf(message.sender), 'person-avatar'),
+        hasAvatar && first && drawAvatar(context, node, context.personOf(message.sender), 'person-avatar'),
         this.#bubble(kind),
-        facts.stored && h('div', { class: 'spot' }, this.#bar()),
+        model.stored && h('div', { class: 'spot' }, this.#actionBar()),
       ),
       h(
         'div',
@@ -179,7 +179,7 @@ export class MessageRow {
           button(thread, () => pane.thread(message.thread ?? message.seq), {
             class: 'text-button to-thread',
           }),
-        facts.may.stop &&
+        model.may.stop &&
           h(
             'button',
             { class: 'pill', part: 'stop', type: 'button', onclick: stop },
@@ -188,7 +188,7 @@ export class MessageRow {
           ),
       ),
       message.error && this.#sendError(),
-      gone(facts.goneAfter),
+      gapDivider(model.missingAfter),
     ])
     if (hadFocus && !hasFocus(node)) node.focus({ preventScroll: true })
   }
@@ -199,50 +199,50 @@ export class MessageRow {
    * @param {string | false} thread
    */
   #accessibleName(thread) {
-    const [context, { message, facts }] = [this.#context, this]
+    const [context, { message, model }] = [this.#context, this]
     const { say } = context
-    const told = [
+    const details = [
       bodyOf(say, message) && summaryOf(say, message.files),
       timeOf(context, message),
       message.system && say('system'),
       message.streaming && say('streaming'),
       message.interrupted && say('interrupted'),
-      facts.pinned && say('pinned'),
-      facts.edited && say('edited'),
-      sendErrorTexts(say, message)[0] || (facts.tick && say(facts.tick)),
-      facts.quote?.name && say('answers', { name: facts.quote.name }),
+      model.pinned && say('pinned'),
+      model.edited && say('edited'),
+      sendErrorTexts(say, message)[0] || (model.tick && say(model.tick)),
+      model.quote?.name && say('answers', { name: model.quote.name }),
       thread,
       ...(message.reactions ?? []).map(({ text, count }) => `${text} ${count}`),
     ]
     return say('said', {
-      name: facts.name,
-      body: `${isolate(textOf(context, message))} ${told.filter(Boolean).join(', ')}`,
+      name: model.name,
+      body: `${isolate(textOf(context, message))} ${details.filter(Boolean).join(', ')}`,
     })
   }
 
   /** @param {string} kind */
   #bubble(kind) {
-    const [context, { message, facts }] = [this.#context, this]
+    const [context, { message, model }] = [this.#context, this]
     const { say, host, outlets } = context
-    const { quote, mentions, tick } = facts
+    const { quote, mentions, tick } = model
     // Leave out reactions and replies, so that they do not render the custom content again.
-    const own = outlets.draw(this, host.extension('renderMessage'), message, {
+    const custom = outlets.draw(this, host.extension('renderMessage'), message, {
       ...message,
       reactions: 0,
       reply_count: 0,
       last_reply: 0,
     })
-    const blocks = own ? undefined : drawMarkdown(context, message, mentions)
-    const traits = `${own ? ' custom' : ''}${mentions.some(({ isMe }) => isMe) ? ' mentioned' : ''}`
-    const look = `text${blocks ? ' markdown' : ''}${message.streaming ? ' growing' : ''}${facts.format === 'pending' ? ' pending' : ''}`
+    const blocks = custom ? undefined : drawMarkdown(context, message, mentions)
+    const modifiers = `${custom ? ' custom' : ''}${mentions.some(({ isMe }) => isMe) ? ' mentioned' : ''}`
+    const textClasses = `text${blocks ? ' markdown' : ''}${message.streaming ? ' growing' : ''}${model.format === 'pending' ? ' pending' : ''}`
     const jump = () => this.#pane.jump(message.reply_to ?? 0)
     return h(
       'div',
-      { class: `bubble${traits}`, part: `bubble ${kind}${traits} ${facts.part}` },
+      { class: `bubble${modifiers}`, part: `bubble ${kind}${modifiers} ${model.part}` },
       h(
         'span',
-        { class: facts.first && facts.named && !facts.mine ? 'sender' : 'hidden-text' },
-        `${facts.name} `,
+        { class: model.first && model.showsSender && !model.mine ? 'sender' : 'hidden-text' },
+        `${model.name} `,
       ),
       quote &&
         h(
@@ -250,25 +250,29 @@ export class MessageRow {
           {
             class: 'quote',
             type: 'button',
-            disabled: !quote.there,
-            title: quote.there && say('toOriginal'),
+            disabled: !quote.canJump,
+            title: quote.canJump && say('toOriginal'),
             onclick: jump,
           },
           h('b', {}, quote.name),
           h('span', { dir: 'auto' }, quote.text),
         ),
-      own ?? this.#files.draw(message),
+      custom ?? this.#files.draw(message),
       h(
         'div',
         { class: 'content', dir: 'auto' },
-        !own &&
-          h(blocks ? 'div' : 'span', { class: look }, ...(blocks ?? linked(bodyOf(say, message), mentions))),
+        !custom &&
+          h(
+            blocks ? 'div' : 'span',
+            { class: textClasses },
+            ...(blocks ?? linkify(bodyOf(say, message), mentions)),
+          ),
         h(
           'span',
           { class: 'meta', part: 'time' },
-          facts.pinned && icon('pin', 13),
+          model.pinned && icon('pin', 13),
           message.interrupted && h('b', {}, `${say('interrupted')} `),
-          facts.edited && h('span', {}, `${say('edited')} `),
+          model.edited && h('span', {}, `${say('edited')} `),
           h('span', { dir: 'auto' }, timeOf(context, message)),
           tick && drawing(TICKS[tick], 15, '0 0 15 11'),
           tick && !message.error && h('span', { class: 'hidden-text' }, `, ${say(tick)}`),
@@ -277,9 +281,9 @@ export class MessageRow {
     )
   }
 
-  #bar() {
+  #actionBar() {
     const [context, pane] = [this.#context, this.#pane]
-    const quick = this.facts.mine ? OWN_ACTIONS : OTHER_ACTIONS
+    const quick = this.model.mine ? OWN_ACTIONS : OTHER_ACTIONS
     const [reactions, actions] = this.#hasActionBar
       ? [reactionsFor(context, pane, this), actionsFor(context, pane, this)]
       : [[], []]
@@ -336,7 +340,7 @@ export class MessageRow {
   }
 
   #sendError() {
-    const [{ client, say }, pane, { message, facts }] = [this.#context, this.#pane, this]
+    const [{ client, say }, pane, { message, model }] = [this.#context, this.#pane, this]
     const [summary, cause] = sendErrorTexts(say, message)
     const action = (/** @type {string} */ part) => ({ class: 'text-button', part })
     return h(
@@ -344,10 +348,10 @@ export class MessageRow {
       { class: 'error' },
       h('p', {}, summary),
       cause && h('p', { class: 'cause' }, cause),
-      facts.may.write &&
+      model.may.write &&
         message.body !== undefined &&
         button(say('edit'), () => pane.rewrite(message), action('rewrite')),
-      facts.may.write && button(say('resend'), () => pane.resend(message), action('resend')),
+      model.may.write && button(say('resend'), () => pane.resend(message), action('resend')),
       button(say('discard'), () => pane.attempt(client.discard(message)), action('discard')),
     )
   }

@@ -1,6 +1,6 @@
 // The dialogs that start a direct conversation or a group, and add members. Without `findPeople` they ask for user IDs.
 
-import { ask } from './controls.js'
+import { openFormDialog } from './controls.js'
 import { el } from './dom.js'
 import { peoplePicker } from './people.js'
 
@@ -15,48 +15,48 @@ const MAX_CHECKBOXES = 50
 /** @param {Record<string, unknown>} properties */
 const field = (properties) => el('input', { class: 'field', autocomplete: 'off', dir: 'auto', ...properties })
 /** The properties of a field for user IDs. */
-const IDS = { autocapitalize: 'none', spellcheck: false }
+const ID_FIELD = { autocapitalize: 'none', spellcheck: false }
 
 export const nameField = (value = '') => field({ required: true, maxLength: 60, pattern: '.*\\S.*', value })
 
-/** @param {Context} context @param {(target: Target) => void} started */
-export function openNewChat(context, started) {
+/** @param {Context} context @param {(target: Target) => void} onStarted */
+export function openNewChat(context, onStarted) {
   const { say } = context
   if (context.host.extension('findPeople')) {
     const picker = peoplePicker(context, (to) => {
       dialog.close()
-      started({ to })
+      onStarted({ to })
     })
     const dialog = context.dialog(say('newChat'), picker)
     return
   }
-  const user = field({ ...IDS, required: true, pattern: '.*\\S.*' })
+  const user = field({ ...ID_FIELD, required: true, pattern: '.*\\S.*' })
   const fields = [el('label', { class: 'labelled' }, say('userId'), user)]
-  ask(
+  openFormDialog(
     context,
     { title: say('newChat'), action: say('start'), fields },
     async () => ({ to: user.value.trim() }),
-    started,
+    onStarted,
   )
 }
 
-/** @param {Context} context @param {string[]} people the users that the application suggests, which are preselected @param {(target: Target) => void} started */
-export function openNewGroup(context, people, started) {
+/** @param {Context} context @param {string[]} people the users that the application suggests, which are preselected @param {(target: Target) => void} onStarted */
+export function openNewGroup(context, people, onStarted) {
   const { client, say } = context
   const [name, members] = [nameField(), membersField(context, people)]
   const fields = [el('label', { class: 'labelled' }, say('groupName'), name), ...members.fields]
   const create = async () => ({
     conversation: await client.createConversation({ name: name.value.trim(), members: members.chosen() }),
   })
-  ask(context, { title: say('newGroup'), action: say('create'), fields }, create, started)
+  openFormDialog(context, { title: say('newGroup'), action: say('create'), fields }, create, onStarted)
 }
 
-/** @param {Context} context @param {string} conversation @param {() => void} added */
-export function openAddMembers(context, conversation, added) {
+/** @param {Context} context @param {string} conversation @param {() => void} onAdded */
+export function openAddMembers(context, conversation, onAdded) {
   const { client, say } = context
   const { fields, chosen } = membersField(context, [])
   const add = async () => chosen().length && client.addMembers(conversation, chosen())
-  ask(context, { title: say('addMembers'), action: say('add'), fields }, add, added)
+  openFormDialog(context, { title: say('addMembers'), action: say('add'), fields }, add, onAdded)
 }
 
 /** @param {Context} context @param {string[]} people those who are chosen at first */
@@ -71,17 +71,17 @@ function membersField(context, people) {
   const boxes = others([...people, ...client.conversations.value.flatMap((row) => row.with ?? [])])
     .slice(0, MAX_CHECKBOXES)
     .map((user) => el('input', { type: 'checkbox', value: user, checked: people.includes(user) }))
-  const typed = field(IDS)
+  const idsField = field(ID_FIELD)
   const labels = boxes.map((box) => el('label', {}, box, nameOf(box.value)))
   return {
     fields: [
       boxes.length > 0 && el('fieldset', { class: 'choices' }, el('legend', {}, say('groupWith')), ...labels),
-      el('label', { class: 'labelled' }, say('groupOthers'), typed),
+      el('label', { class: 'labelled' }, say('groupOthers'), idsField),
     ],
     chosen: () =>
       others([
         ...boxes.filter((box) => box.checked).map((box) => box.value),
-        ...typed.value.split(/[,，、]/).map((user) => user.trim()),
+        ...idsField.value.split(/[,，、]/).map((user) => user.trim()),
       ]),
   }
 }

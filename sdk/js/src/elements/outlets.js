@@ -15,7 +15,7 @@ import { el } from './dom.js'
 let count = 0
 
 /** Calls a callback of the host page. An exception is reported and not propagated. @template T @param {() => T} call */
-export function guarded(call) {
+export function callHostPage(call) {
   try {
     return call()
   } catch (error) {
@@ -41,17 +41,17 @@ export class Outlets {
    * @param {unknown} slotKey
    * @param {import('./extensions.js').Renderer<Subject> | undefined} renderer
    * @param {Subject} subject
-   * @param {unknown} [facts] the renderer is called again when these change
+   * @param {unknown} [dependencies] the renderer is called again when these change
    */
-  draw(slotKey, renderer, subject, facts = subject) {
+  draw(slotKey, renderer, subject, dependencies = subject) {
     this.sweep()
     if (!renderer) return undefined
-    const state = JSON.stringify(facts)
+    const state = JSON.stringify(dependencies)
     let outlet = this.#outlets.get(slotKey)
     if (outlet?.renderer === renderer && outlet.state === state) return outlet.slot
     const aborter = outlet?.aborter ?? new AbortController()
     const previous = outlet?.holders.at(-1)?.firstChild ?? undefined
-    const content = guarded(() => renderer(subject, { previous, signal: aborter.signal }))
+    const content = callHostPage(() => renderer(subject, { previous, signal: aborter.signal }))
     if (!content) return undefined
     outlet ??= this.#create(aborter)
     this.#outlets.set(slotKey, Object.assign(outlet, { renderer, state }))

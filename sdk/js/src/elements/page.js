@@ -3,7 +3,7 @@
 // Changes are collected and applied together in a microtask. So an element that is moved, or gets several attributes in
 // a row, keeps its connection and what it shows.
 
-import { closeOthers, recheckUsers, sourcesFor } from './clients.js'
+import { closeUnused, recheckUsers, sourcesFor } from './clients.js'
 
 /** @typedef {import('./host.js').Host} Host */
 
@@ -12,7 +12,7 @@ const hosts = new Set()
 let isScheduled = false
 let isUpdating = false
 /** @type {MutationObserver | undefined} */
-let languages
+let languageObserver
 
 /** Schedules an update after an element has changed. @param {Host} [host] */
 export function schedule(host) {
@@ -40,24 +40,24 @@ function update() {
     host.partner = undefined
     if (!host.element.isConnected) hosts.delete(host)
   }
-  const connected = [...hosts].sort((one, other) =>
-    one.element.compareDocumentPosition(other.element) & Node.DOCUMENT_POSITION_FOLLOWING ? -1 : 1,
+  const connected = [...hosts].sort((a, b) =>
+    a.element.compareDocumentPosition(b.element) & Node.DOCUMENT_POSITION_FOLLOWING ? -1 : 1,
   )
   pair(connected)
   const owners = connected.map((host) => (host.hasCredentials ? host : (host.partner ?? host)))
   const sources = sourcesFor(
-    owners.map((owner) => (owner.given ? undefined : owner.settings)),
+    owners.map((owner) => (owner.providedSource ? undefined : owner.settings)),
     schedule,
   )
   for (const host of all) {
     const at = connected.indexOf(host)
-    host.update(at < 0 ? undefined : (sources[at] ?? owners[at].given))
+    host.update(at < 0 ? undefined : (sources[at] ?? owners[at].providedSource))
   }
-  closeOthers(sources)
+  closeUnused(sources)
   document.addEventListener('visibilitychange', recheckUsers)
-  languages ??= new MutationObserver(() => schedule())
-  if (hosts.size) languages.observe(document, { subtree: true, attributeFilter: ['lang'] })
-  else languages.disconnect()
+  languageObserver ??= new MutationObserver(() => schedule())
+  if (hosts.size) languageObserver.observe(document, { subtree: true, attributeFilter: ['lang'] })
+  else languageObserver.disconnect()
 }
 
 /** Gives each list the chat that contains it, the one that it names, or the nearest one that is free. @param {Host[]} connected */
@@ -65,22 +65,22 @@ function pair(connected) {
   const unpaired = (/** @type {string} */ name) =>
     connected.filter(({ element, partner }) => element.localName === name && !partner)
   /** @param {(list: Host, chats: Host[]) => Host | undefined} choose */
-  const round = (choose) => {
+  const pairBy = (choose) => {
     for (const list of unpaired('roost-conversations')) {
       list.partner = choose(list, unpaired('roost-chat'))
       if (list.partner) list.partner.partner = list
     }
   }
-  round(({ element }, chats) => chats.find((chat) => chat.element === element.parentNode))
-  round(({ element }, chats) =>
+  pairBy(({ element }, chats) => chats.find((chat) => chat.element === element.parentNode))
+  pairBy(({ element }, chats) =>
     chats.find(
       ({ element: chat }) =>
         chat.id && chat.id === element.getAttribute('for') && chat.getRootNode() === element.getRootNode(),
     ),
   )
-  round((list, chats) => (list.element.hasAttribute('for') ? undefined : nearest(list, chats)))
+  pairBy((list, chats) => (list.element.hasAttribute('for') ? undefined : nearest(list, chats)))
   // Built-in lists are paired last, so that the page's own list takes precedence.
-  round(({ element }, chats) => chats.find((chat) => chat.element.shadowRoot === element.getRootNode()))
+  pairBy(({ element }, chats) => chats.find((chat) => chat.element.shadowRoot === element.getRootNode()))
 }
 
 /**
@@ -88,9 +88,10 @@ function pair(connected) {
  * @param {Host} list @param {Host[]} chats
  */
 function nearest(list, chats) {
-  const mine = list.identity
+  const listIdentity = list.identity
   const candidates = chats.filter(
-    ({ identity }) => !mine || mine.kind !== identity?.kind || mine.id === identity.id,
+    ({ identity }) =>
+      !listIdentity || listIdentity.kind !== identity?.kind || listIdentity.id === identity.id,
   )
   for (let node = list.element.parentNode; node; node = node.parentNode) {
     const inside = candidates.filter(({ element }) => node.contains(element))

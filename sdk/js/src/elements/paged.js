@@ -8,7 +8,7 @@ const PAGE = 50
 const REFRESH_DELAY_MS = 300
 
 /** @template Item */
-export class Paged {
+export class PagedList {
   /** @type {Item[] | undefined} */
   #items
   /** @type {string | undefined} */
@@ -70,7 +70,7 @@ export class Paged {
       this.#next = next
       this.#failure = ''
     } catch (error) {
-      this.#failure = this.#context.why(error)
+      this.#failure = this.#context.errorText(error)
     }
     this.#context.changed()
   }

@@ -1,7 +1,7 @@
 // Choosing people by name, with the page's `findPeople`.
 
 import { el, icon, isComposing } from './dom.js'
-import { person } from './portrait.js'
+import { drawPerson } from './portrait.js'
 import { h, render } from './render.js'
 
 /** @typedef {import('./context.js').Context} Context */
@@ -12,7 +12,7 @@ const DEBOUNCE_MS = 150
 const MAX_RESULTS = 50
 
 /** Calls `findPeople` as the user types, and ignores outdated results. */
-export class Finder {
+export class PeopleSearch {
   /** @type {string[]} */
   users = []
   isBusy = false
@@ -46,7 +46,7 @@ export class Finder {
     } catch (error) {
       if (signal.aborted) return
       this.users = []
-      this.failure = context.why(error)
+      this.failure = context.errorText(error)
     }
     this.isBusy = false
     context.changed()
@@ -59,7 +59,7 @@ export class Finder {
 }
 
 /** The ID, if another of these users has the same name. @param {Context} context @param {string} user @param {string[]} users */
-export const distinction = ({ nameOf }, user, users) =>
+export const idIfAmbiguous = ({ nameOf }, user, users) =>
   users.some((other) => other !== user && nameOf(other) === nameOf(user)) && user
 
 /**
@@ -69,7 +69,7 @@ export const distinction = ({ nameOf }, user, users) =>
  */
 export function peoplePicker(context, choice) {
   const { say, nameOf, changed } = context
-  const finder = new Finder(context)
+  const finder = new PeopleSearch(context)
   const input = el('input', { class: 'field', role: 'searchbox', autocomplete: 'off', dir: 'auto' })
   const element = el('div', { class: 'picker', part: 'people' })
   const chosen = choice instanceof Set ? choice : undefined
@@ -100,7 +100,7 @@ export function peoplePicker(context, choice) {
         'aria-checked': chosen && String(chosen.has(user)),
         onclick: pick(user),
       },
-      ...person(context, 'found', user, distinction(context, user, finder.users)),
+      ...drawPerson(context, 'found', user, idIfAmbiguous(context, user, finder.users)),
       chosen && h('span', { class: 'tickbox' }, icon('check', 16)),
     )
   input.oninput = () => finder.find(input.value.trim())
@@ -112,7 +112,7 @@ export function peoplePicker(context, choice) {
     pick(finder.users[0])()
   }
   finder.find('')
-  context.follow(element, () => {
+  context.keepDrawn(element, () => {
     const { users, failure, isBusy } = finder
     const status = isBusy ? say('searching') : input.value && say('nobodyFound')
     render(element, [

@@ -6,7 +6,7 @@ import { fileName } from './file-words.js'
 /**
  * @typedef {import('../types.js').Attachment} Attachment
  * @typedef {import('./context.js').Context} Context
- * @typedef {import('./attached.js').Watch} Watch
+ * @typedef {import('./attached.js').WatchUrl} Watch
  */
 
 /** The longest and the shortest side of a picture in a message, in pixels. */
@@ -20,12 +20,12 @@ const ANIMATED_BYTES = 5 * 2 ** 20
  * Sizes an element from the uploader's dimensions, which are untrusted and so are clamped.
  * @param {HTMLElement} node @param {Attachment} file
  */
-export function reserve(node, { width = 0, height = 0 }) {
+export function reserveSpace(node, { width = 0, height = 0 }) {
   const sides = width && height ? [width, height] : [MAX_SIDE, (MAX_SIDE * 3) / 4]
   const scale = Math.min(1, MAX_SIDE / Math.max(...sides))
-  const [across, down] = sides.map((side) => Math.max(MIN_SIDE, Math.round(side * scale)))
-  node.style.width = `${across}px`
-  node.style.aspectRatio = `${across} / ${down}`
+  const [boxWidth, boxHeight] = sides.map((side) => Math.max(MIN_SIDE, Math.round(side * scale)))
+  node.style.width = `${boxWidth}px`
+  node.style.aspectRatio = `${boxWidth} / ${boxHeight}`
 }
 
 /**
@@ -50,10 +50,10 @@ export function picture(context, { file, small: image, watch, link, local }, isT
     local ? localPicture(local) : image,
   )
   const element = el('div', {}, button)
-  if (!isTile) reserve(button, file)
+  if (!isTile) reserveSpace(button, file)
   /** @type {HTMLElement | undefined} */
   let fallback
-  load(
+  loadImage(
     image,
     (show) => watch(show, file.thumbnail && !isAnimated),
     (isLoaded) => {
@@ -84,9 +84,9 @@ export function localPicture(content) {
 
 /**
  * Loads an image with retries, following renewed URLs until one has loaded.
- * @param {HTMLImageElement} image @param {Watch} watch @param {(isLoaded: boolean) => void} settled
+ * @param {HTMLImageElement} image @param {Watch} watch @param {(isLoaded: boolean) => void} onSettled
  */
-export function load(image, watch, settled) {
+export function loadImage(image, watch, onSettled) {
   let tries = 0
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer
@@ -94,15 +94,15 @@ export function load(image, watch, settled) {
     clearTimeout(timer)
     tries = 0
     if (url) image.src = url
-    else settled(false)
+    else onSettled(false)
   })
   image.onload = () => {
     stop()
-    settled(true)
+    onSettled(true)
   }
   image.onerror = () => {
     const retry = () => image.isConnected && image.setAttribute('src', image.src)
     if (tries < RETRY_DELAYS_MS.length) timer = setTimeout(retry, RETRY_DELAYS_MS[tries++])
-    else settled(false)
+    else onSettled(false)
   }
 }

@@ -9,12 +9,12 @@ import { may } from './rights.js'
 
 /**
  * @typedef {import('./context.js').Context} Context
- * @typedef {import('./talk.js').Talk} Talk
+ * @typedef {import('./talk.js').ChatPane} ChatPane
  */
 
-/** The pinned messages, newest first, without those that are deleted or not loaded yet. @param {Talk} talk */
-const pinsOf = (talk) =>
-  [...(talk.row?.pins ?? [])].sort((one, other) => other - one).flatMap((seq) => talk.find(seq) ?? [])
+/** The pinned messages, newest first, without those that are deleted or not loaded yet. @param {ChatPane} pane */
+const pinsOf = (pane) =>
+  [...(pane.row?.pins ?? [])].sort((a, b) => b - a).flatMap((seq) => pane.find(seq) ?? [])
 
 /** @param {Context} context @param {import('../types.js').Message} message @param {() => void} onclick */
 const entry = (context, message, onclick) =>
@@ -32,38 +32,38 @@ const entry = (context, message, onclick) =>
     ),
   )
 
-/** @param {Context} context @param {Talk} talk */
-export function drawPins(context, talk) {
-  const pins = pinsOf(talk)
+/** @param {Context} context @param {ChatPane} pane */
+export function drawPins(context, pane) {
+  const pins = pinsOf(pane)
   return (
     pins.length > 0 &&
     h(
       'div',
       { class: 'pins', part: 'pins' },
-      entry(context, pins[0], () => talk.jumpTo(pins[0].seq, true)),
+      entry(context, pins[0], () => pane.jumpTo(pins[0].seq, true)),
       h(
         'button',
-        { class: 'text-button', type: 'button', onclick: () => openPins(context, talk) },
+        { class: 'text-button', type: 'button', onclick: () => openPins(context, pane) },
         context.say('allPins', { n: pins.length }),
       ),
     )
   )
 }
 
-/** @param {Context} context @param {Talk} talk */
-function openPins(context, talk) {
+/** @param {Context} context @param {ChatPane} pane */
+function openPins(context, pane) {
   const { client, say } = context
   const dialog = context.liveDialog(say('pinnedMessages'), (attempt) => {
-    const rows = pinsOf(talk).map((message) =>
+    const rows = pinsOf(pane).map((message) =>
       h(
         'li',
         { key: String(message.seq) },
         entry(context, message, () => {
           dialog.close()
-          talk.jumpTo(message.seq, true)
+          pane.jumpTo(message.seq, true)
         }),
-        talk.row &&
-          may(talk.row, 'change') &&
+        pane.row &&
+          may(pane.row, 'change') &&
           iconButton('close', say('unpinMessage'), () => attempt(client.pin(message, false))),
       ),
     )

@@ -2,7 +2,7 @@
 
 import { el } from './dom.js'
 import { fileName } from './file-words.js'
-import { reserve } from './picture.js'
+import { reserveSpace } from './picture.js'
 
 /** After this many failures with one URL, the format is assumed to be unsupported. */
 const MAX_ATTEMPTS = 3
@@ -11,7 +11,7 @@ const RETRY_DELAY_MS = 1_000
 
 /**
  * @param {import('./context.js').Context} context @param {'audio' | 'video'} kind
- * @param {import('../types.js').Attachment} file @param {import('./attached.js').Watch} watch
+ * @param {import('../types.js').Attachment} file @param {import('./attached.js').WatchUrl} watch
  * @param {HTMLMediaElement} [playing] the file's previous player, which is kept if it plays
  */
 export function player({ say }, kind, file, watch, playing) {
@@ -24,7 +24,7 @@ export function player({ say }, kind, file, watch, playing) {
           playsInline: true,
           ariaLabel: fileName(say, file),
         })
-  if (kind === 'video') reserve(node, file)
+  if (kind === 'video') reserveSpace(node, file)
   let [latestUrl, failures, position, isPlaying] = [node.src, 0, 0, !node.paused]
 
   const load = () => {

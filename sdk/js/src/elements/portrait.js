@@ -11,10 +11,10 @@ const hide = (/** @type {Event} */ { target }) =>
  * @param {Context} context @param {unknown} slotKey a key that is unique among the avatars on the screen
  * @param {import('./extensions.js').AvatarSubject} subject @param {string} [part]
  */
-export function portrait(context, slotKey, subject, part = 'avatar') {
+export function drawAvatar(context, slotKey, subject, part = 'avatar') {
   const { id, title, url } = subject
-  const own = context.outlets.draw(slotKey, context.host.extension('renderAvatar'), subject)
-  if (own) return h('span', { class: 'portrait custom', part }, own)
+  const custom = context.outlets.draw(slotKey, context.host.extension('renderAvatar'), subject)
+  if (custom) return h('span', { class: 'portrait custom', part }, custom)
   const hue = [...id].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0) * 47) % 360, 0)
   return h(
     'span',
@@ -31,7 +31,7 @@ export function portrait(context, slotKey, subject, part = 'avatar') {
 }
 
 /** A user's picture and name, for a row of a list. @param {Context} context @param {string} list @param {string} user @param {string | false} [note] */
-export const person = (context, list, user, note) => [
-  portrait(context, `${list} ${user}`, context.personOf(user), 'person-avatar'),
+export const drawPerson = (context, list, user, note) => [
+  drawAvatar(context, `${list} ${user}`, context.personOf(user), 'person-avatar'),
   h('span', { class: 'who' }, h('span', {}, context.nameOf(user)), note && ' ', note && h('small', {}, note)),
 ]

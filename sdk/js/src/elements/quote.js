@@ -3,7 +3,7 @@
 /** @typedef {import('../types.js').Message} Message */
 
 /** Finds a message by `seq`, with a binary search. @param {Message[]} messages @param {number} seq */
-export function find(messages, seq) {
+export function findBySeq(messages, seq) {
   // Pending messages, which have a `place` in the outbox, sort last whatever their `seq`.
   const at = (/** @type {Message} */ message) => (message.place ? Infinity : message.seq)
   let [from, to] = [0, messages.length]
@@ -20,7 +20,7 @@ export function find(messages, seq) {
  * The newest message that may be marked as read: the one before the first that somebody else still streams.
  * @param {Message[]} messages @param {string} user @param {number} read how far the user has read
  */
-export function readable(messages, user, read) {
+export function newestReadable(messages, user, read) {
   let newest
   for (let at = messages.length - 1; at >= 0; at--) {
     const message = messages[at]
@@ -33,7 +33,7 @@ export function readable(messages, user, read) {
 }
 
 /** Fetches and caches the quoted messages and thread roots that are outside the loaded range. */
-export class Quoted {
+export class QuoteCache {
   /** `null` for a deleted message, and `undefined` while loading. @type {Map<string, Message | null | undefined>} */
   #messages = new Map()
   /** Timers that redraw when a cached message expires. @type {Map<string, ReturnType<typeof setTimeout>>} */
@@ -53,10 +53,10 @@ export class Quoted {
       this.renew({ conversation, seq })
     }
     const message = this.#messages.get(key)
-    const left = (message?.expires_at_ms ?? Infinity) - Date.now()
-    if (left <= 0) return null
+    const remainingMs = (message?.expires_at_ms ?? Infinity) - Date.now()
+    if (remainingMs <= 0) return null
     clearTimeout(this.#timers.get(key))
-    if (left < 2 ** 31) this.#timers.set(key, setTimeout(this.changed, left))
+    if (remainingMs < 2 ** 31) this.#timers.set(key, setTimeout(this.changed, remainingMs))
     return message
   }
 

@@ -3,7 +3,7 @@
 import { counts } from '../items.js'
 import { find } from '../list.js'
 import { isShown } from './dom.js'
-import { readable } from './quote.js'
+import { newestReadable } from './quote.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
@@ -17,7 +17,7 @@ const READ_DELAY_MS = 500
  * The messages after `seq`, without the pending ones (which have a `place` in the outbox).
  * @param {Message[]} messages @param {number} seq
  */
-export function after(messages, seq) {
+export function messagesAfter(messages, seq) {
   let end = messages.length
   while (messages[end - 1]?.place) end--
   const stored = end < messages.length ? messages.slice(0, end) : messages
@@ -25,14 +25,14 @@ export function after(messages, seq) {
 }
 
 /** Whether a list has everything from the message after `seq` on. @param {Pick<History, 'value' | 'more'>} list @param {number} seq */
-export const reaches = ({ value: [first], more }, seq) =>
+export const isLoadedAfter = ({ value: [first], more }, seq) =>
   !more || Boolean(first && !first.place && first.seq <= seq + 1)
 
-export class Reading {
+export class ReadTracker {
   /** The "New messages" divider follows this sequence. @type {number | undefined} */
   divider
   /** The user has marked the conversation as unread, so nothing is marked as read. */
-  isHeld = false
+  isPaused = false
   /** The conversation's tail when it was last drawn. @type {number | undefined} */
   #tail
   /** Since when the client has been online with the message list visible, by the local clock. */
@@ -40,7 +40,7 @@ export class Reading {
   /** Whether the end of the message list is in the viewport. */
   #isInView = false
   /** Whether the conversation was marked as unread when it was opened. */
-  #wasMarked = false
+  #wasMarkedUnread = false
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
   /** The sequence that `#timer` waits to mark. @type {number | undefined} */
@@ -60,12 +60,12 @@ export class Reading {
     this.#view = view
     const observer = new IntersectionObserver((entries) => {
       this.#isInView = entries[entries.length - 1].isIntersecting
-      this.glance()
+      this.scheduleMarkRead()
     })
     observer.observe(end)
-    document.addEventListener('visibilitychange', this.glance)
-    context.own(() => {
-      document.removeEventListener('visibilitychange', this.glance)
+    document.addEventListener('visibilitychange', this.scheduleMarkRead)
+    context.onClose(() => {
+      document.removeEventListener('visibilitychange', this.scheduleMarkRead)
       observer.disconnect()
       clearTimeout(this.#timer)
     })
@@ -74,7 +74,7 @@ export class Reading {
   /** Resets the state when a conversation is opened. */
   reset() {
     this.divider = this.#tail = this.#pendingSeq = undefined
-    this.isHeld = false
+    this.isPaused = false
     clearTimeout(this.#timer)
   }
 
@@ -84,22 +84,22 @@ export class Reading {
    * @param {History} history @param {boolean} isAtEnd
    */
   update({ conversation: row, value, device }, isAtEnd) {
-    const before = this.#tail
+    const previousTail = this.#tail
     this.#tail = row?.tail
-    if (!row || row.tail === before || this.isHeld) return false
-    if (before === undefined) this.#wasMarked = Boolean(row.marked_unread)
-    if (!row.unread) return before === undefined && this.#wasMarked
-    const [next] = after(value, before ?? row.tail)
+    if (!row || row.tail === previousTail || this.isPaused) return false
+    if (previousTail === undefined) this.#wasMarkedUnread = Boolean(row.marked_unread)
+    if (!row.unread) return previousTail === undefined && this.#wasMarkedUnread
+    const [next] = messagesAfter(value, previousTail ?? row.tail)
     const isMissed = !next || next.at_ms - device.tokens.ahead_ms < this.#presentSince
-    if (isAtEnd ? isMissed : row.read >= (before ?? 0)) this.divider = row.read
+    if (isAtEnd ? isMissed : row.read >= (previousTail ?? 0)) this.divider = row.read
     return isAtEnd && isMissed
   }
 
   /** Marks the newest complete message as read after it has been visible for a moment. */
-  glance = () => {
+  scheduleMarkRead = () => {
     const isPresent = this.#isVisible && this.#client.status.value.state === 'online'
     this.#presentSince = isPresent ? Math.min(this.#presentSince, Date.now()) : Infinity
-    const next = this.#next()
+    const next = this.#nextReadPosition()
     // Keep the timer running while the candidate is unchanged, such as while a later message streams.
     if (next?.seq === this.#pendingSeq) return
     clearTimeout(this.#timer)
@@ -108,8 +108,9 @@ export class Reading {
     this.#timer = setTimeout(() => {
       this.#pendingSeq = undefined
       // No event tells when a style stops hiding the element.
-      if (!isShown(this.#end.parentElement ?? this.#end) || !this.#next()) return this.glance()
-      this.#wasMarked = false
+      if (!isShown(this.#end.parentElement ?? this.#end) || !this.#nextReadPosition())
+        return this.scheduleMarkRead()
+      this.#wasMarkedUnread = false
       this.#client.read(next).catch(() => {})
     }, READ_DELAY_MS)
   }
@@ -119,22 +120,25 @@ export class Reading {
   }
 
   /** @returns {import('../roost.js').Place | undefined} */
-  #next() {
-    const view = this.#isVisible && !this.isHeld ? this.#view() : undefined
+  #nextReadPosition() {
+    const view = this.#isVisible && !this.isPaused ? this.#view() : undefined
     const row = view?.history.conversation
     if (!view || !row) return undefined
     const { user } = this.#client
-    const newest = readable(view.messages, user, row.read)
+    const newest = newestReadable(view.messages, user, row.read)
     if (!view.thread)
       return (
-        newest ?? (this.#wasMarked && row.marked_unread ? { conversation: row.id, seq: row.read } : undefined)
+        newest ??
+        (this.#wasMarkedUnread && row.marked_unread ? { conversation: row.id, seq: row.read } : undefined)
       )
     // A conversation has a single read position, so a thread advances it only up to the first unread message outside
     // the thread.
-    if (!newest || row.marked_unread || !reaches(view.history, row.read)) return undefined
-    const unread = after(view.history.value, row.read)
+    if (!newest || row.marked_unread || !isLoadedAfter(view.history, row.read)) return undefined
+    const unread = messagesAfter(view.history.value, row.read)
     const outside = unread.findIndex(
-      (one) => one.seq > newest.seq || ((one.thread ?? one.seq) !== view.thread && counts(one, user)),
+      (message) =>
+        message.seq > newest.seq ||
+        ((message.thread ?? message.seq) !== view.thread && counts(message, user)),
     )
     return unread[(outside < 0 ? unread.length : outside) - 1]
   }

@@ -1,7 +1,7 @@
 // The dialogs that say who reacted to a message, and who has read it.
 
-import { Paged } from './paged.js'
-import { person } from './portrait.js'
+import { PagedList } from './paged.js'
+import { drawPerson } from './portrait.js'
 import { h } from './render.js'
 
 /**
@@ -12,14 +12,14 @@ import { h } from './render.js'
 /** @param {Context} context @param {Place} message */
 export function openReactions(context, { conversation, seq }) {
   const { client, say } = context
-  /** @type {Paged<{ user: string, texts: string[] }>} */
-  const list = new Paged(context, async (range) => {
+  /** @type {PagedList<{ user: string, texts: string[] }>} */
+  const list = new PagedList(context, async (range) => {
     const { reactions, next } = await client.request('reactions', { conversation, seq, ...range })
     return { items: reactions, next }
   })
   const draw = () => [
     list.draw(say('reactions'), ({ user, texts }) =>
-      h('li', { key: user }, ...person(context, 'reacted', user), h('span', {}, texts.join(' '))),
+      h('li', { key: user }, ...drawPerson(context, 'reacted', user), h('span', {}, texts.join(' '))),
     ),
   ]
   context.liveDialog(say('whoReacted'), draw, [
@@ -37,12 +37,12 @@ export function openReaders(context, message) {
   const sections = /** @type {const} */ (['readBy', 'notReadBy']).map((key) => {
     const unread = key === 'notReadBy'
     let n = 0
-    const list = new Paged(context, async (range) => {
+    const list = new PagedList(context, async (range) => {
       const page = await client.readers(message, { ...range, unread })
       n = unread ? page.unread_count : page.read_count
       return { items: page.users, next: page.next }
     })
-    const row = (/** @type {string} */ user) => h('li', { key: user }, ...person(context, key, user))
+    const row = (/** @type {string} */ user) => h('li', { key: user }, ...drawPerson(context, key, user))
     return {
       draw: () => h('div', {}, h('h3', {}, say(key, { n })), list.draw(say(key, { n }), row)),
       stop: client.on('read', ({ conversation }) => conversation === message.conversation && list.refresh(), {

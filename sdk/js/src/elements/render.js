@@ -27,19 +27,19 @@ const asVirtualNode = (content) =>
 export function render(parent, children) {
   const before = rendered.get(parent)
   /** @type {Map<unknown, Rendered>} */
-  const now = new Map()
+  const current = new Map()
   for (const [index, content] of children.entries()) {
     const key = asVirtualNode(content)?.attributes.key ?? index
-    if (content) now.set(key, { content, node: update(content, before?.get(key)) })
+    if (content) current.set(key, { content, node: update(content, before?.get(key)) })
   }
   for (const [key, { node }] of before ?? [])
-    if (now.get(key)?.node !== node && node.parentNode === parent) parent.removeChild(node)
+    if (current.get(key)?.node !== node && node.parentNode === parent) parent.removeChild(node)
   let next = parent.firstChild
-  for (const { node } of now.values()) {
+  for (const { node } of current.values()) {
     if (node === next) next = next.nextSibling
     else parent.insertBefore(node, next)
   }
-  rendered.set(parent, now)
+  rendered.set(parent, current)
 }
 
 /** @param {VirtualNode | Node | string} content @param {Rendered} [old] @returns {Node} */
@@ -55,10 +55,10 @@ function update(content, old) {
   const previous = asVirtualNode(old?.content)
   const isSame = previous?.tag === content.tag
   const node = isSame ? /** @type {HTMLElement} */ (old?.node) : document.createElement(content.tag)
-  const had = isSame ? previous.attributes : {}
-  for (const name of Object.keys({ ...had, ...content.attributes })) {
+  const oldAttributes = isSame ? previous.attributes : {}
+  for (const name of Object.keys({ ...oldAttributes, ...content.attributes })) {
     const value = content.attributes[name]
-    if (value === had[name] || name === 'key') continue
+    if (value === oldAttributes[name] || name === 'key') continue
     // A Content-Security-Policy may forbid the attribute `style`, but not the property.
     if (name.startsWith('on') || name === 'style') Reflect.set(node, name, value)
     else if (value === undefined || value === false) node.removeAttribute(name)

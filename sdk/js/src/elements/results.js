@@ -23,7 +23,7 @@ export class Results {
   /** Newest first. @type {Hit[]} */
   hits = []
   /** Whether a page has arrived. */
-  isKnown = false
+  hasLoaded = false
   isComplete = true
   /** Why the last request failed. @type {import('../errors.js').RoostError | undefined} */
   error
@@ -124,7 +124,7 @@ export class Results {
       this.hits = hits
       this.#next = next
       this.isComplete = isComplete
-      this.isKnown = true
+      this.hasLoaded = true
       this.error = undefined
     } catch (error) {
       if (this.#loading !== concurrentChanges) return
@@ -153,9 +153,9 @@ export class Results {
   /** Removes expired hits, now and when the next one expires. */
   #expire() {
     const now = Date.now()
-    const endOf = (/** @type {Hit} */ { message }) => message.expires_at_ms ?? Infinity
-    this.hits = this.hits.filter((hit) => endOf(hit) > now)
-    const wait = this.hits.reduce((least, hit) => Math.min(least, endOf(hit) - now), Infinity)
+    const expiryOf = (/** @type {Hit} */ { message }) => message.expires_at_ms ?? Infinity
+    this.hits = this.hits.filter((hit) => expiryOf(hit) > now)
+    const wait = this.hits.reduce((least, hit) => Math.min(least, expiryOf(hit) - now), Infinity)
     clearTimeout(this.#expiry)
     if (wait < LONGEST_TIMEOUT) this.#expiry = setTimeout(() => this.#expire(), wait)
     this.#changed()

@@ -52,13 +52,13 @@ export function mayStop(messages, index, user, { row, find }) {
 }
 
 /** Why the user cannot write; empty if the user can. @param {import('./context.js').Context} context @param {Conversation | undefined} conversation */
-export function whyReadOnly({ say, tag }, conversation) {
+export function whyReadOnly({ say, locale }, conversation) {
   if (!conversation || may(conversation, 'write')) return ''
   if (!isMuted(conversation)) return say('readOnly')
   const until = new Date(conversation.muted_until_ms ?? 0)
   // An indefinite mute has an end time beyond any real date.
   if (!(until.getFullYear() < 9_999)) return say('youAreMuted')
   return say('youAreMutedUntil', {
-    time: until.toLocaleString(tag, { dateStyle: 'medium', timeStyle: 'short' }),
+    time: until.toLocaleString(locale, { dateStyle: 'medium', timeStyle: 'short' }),
   })
 }

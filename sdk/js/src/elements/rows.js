@@ -114,7 +114,7 @@ export class Rows {
    * focus.
    */
   #sort() {
-    const rows = [...this.#drawn.values()].sort((one, other) => other.index - one.index)
+    const rows = [...this.#drawn.values()].sort((a, b) => b.index - a.index)
     /** @type {HTMLElement | null} */
     let below = null
     for (const { node } of rows) {
@@ -150,15 +150,15 @@ export class Rows {
 
   /** @param {KeyboardEvent} event */
   #onKeyDown(event) {
-    const now = this.#index(this.#tabStop)
+    const current = this.#index(this.#tabStop)
     const page = Math.max(1, Math.floor(this.element.clientHeight / this.options.height) - 1)
     /** @type {Record<string, number>} */
-    const moves = { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, Home: -now, End: Infinity }
+    const moves = { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, Home: -current, End: Infinity }
     if (event.key === 'Enter' || event.key === ' ') {
       if (!this.options.press || event.target !== this.#drawn.get(this.#tabStop)?.node) return
-      this.options.press(this.#items[now])
+      this.options.press(this.#items[current])
     } else if (event.key in moves) {
-      this.#focus(Math.max(0, Math.min(this.#items.length - 1, now + moves[event.key])))
+      this.#focus(Math.max(0, Math.min(this.#items.length - 1, current + moves[event.key])))
     } else return
     event.preventDefault()
   }

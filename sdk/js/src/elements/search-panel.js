@@ -164,7 +164,7 @@ export class SearchPanel {
     setText(this.#incomplete, isIncomplete ? say('searchIncomplete') : '')
     setText(this.#failure, results?.error ? errorText(say, results.error) : '')
     this.#hint.textContent = say('searchHint')
-    this.#hint.hidden = Boolean(results && (!results.isKnown || results.error || this.#hits.length))
+    this.#hint.hidden = Boolean(results && (!results.hasLoaded || results.error || this.#hits.length))
     this.#retryButton.textContent = say('searchAgain')
     this.#retryButton.hidden = !isIncomplete && !results?.error?.retry
     this.#more.textContent = say('moreResults')
@@ -178,7 +178,7 @@ export class SearchPanel {
     const { client, say } = this.#context
     const [results, n] = [this.#results, this.#hits.length]
     if (!results || results.error) return ''
-    if (!results.isKnown) return say(client.status.value.state === 'online' ? 'searching' : 'searchOffline')
+    if (!results.hasLoaded) return say(client.status.value.state === 'online' ? 'searching' : 'searchOffline')
     if (results.more) return say('resultsSoFar', { n })
     return n ? say(n === 1 ? 'oneResult' : 'manyResults', { n }) : say('noResults')
   }
@@ -254,9 +254,13 @@ export class SearchPanel {
     const isPlaceKnown = this.#filters.conversation || title === name
     const place = [!isPlaceKnown && title, message.thread && say('inThread')].filter(Boolean)
     const file = files[0] && message.files?.[files[0].index]
-    const lead = file && message.body ? SHORT_CONTEXT_WIDTH : CONTEXT_WIDTH
+    const contextWidth = file && message.body ? SHORT_CONTEXT_WIDTH : CONTEXT_WIDTH
     const line = (/** @type {import('./dom.js').Child[]} */ ...pieces) =>
-      el('span', { class: lead === CONTEXT_WIDTH ? 'excerpt' : 'excerpt short', dir: 'auto' }, ...pieces)
+      el(
+        'span',
+        { class: contextWidth === CONTEXT_WIDTH ? 'excerpt' : 'excerpt short', dir: 'auto' },
+        ...pieces,
+      )
     const isChosen = keyOf(message) === this.#chosen
     node.className = 'hit'
     node.part.value = isChosen ? 'result selected' : 'result'
@@ -271,7 +275,7 @@ export class SearchPanel {
       el('span', { class: 'when' }, whenOf(context, message)),
     )
     if (message.body || !file)
-      node.append(line(...marked(message.body || textOf(context, message), ranges, lead)))
-    if (file) node.append(line(icon('file', 14), ...markedName(file, files[0].ranges, lead)))
+      node.append(line(...marked(message.body || textOf(context, message), ranges, contextWidth)))
+    if (file) node.append(line(icon('file', 14), ...markedName(file, files[0].ranges, contextWidth)))
   }
 }

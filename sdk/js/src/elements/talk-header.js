@@ -2,7 +2,7 @@
 
 import { iconButton } from './controls.js'
 import { el, icon } from './dom.js'
-import { portrait } from './portrait.js'
+import { drawAvatar } from './portrait.js'
 import { h, render } from './render.js'
 import { showUnread, unreadBadge, unreadOf } from './unread.js'
 
@@ -11,7 +11,7 @@ import { showUnread, unreadBadge, unreadOf } from './unread.js'
  * @typedef {Record<'back' | 'search' | 'closeThread', () => void> & Record<'details', (row: Conversation) => void>} Actions
  */
 
-export class TalkHeader {
+export class PaneHeader {
   title = el('p', { class: 'heading', role: 'heading', part: 'title', dir: 'auto', tabIndex: -1 })
   #otherUnread = unreadBadge()
   /** The user whose presence was last requested. */
@@ -72,7 +72,7 @@ export class TalkHeader {
     showUnread(
       say,
       this.#otherUnread,
-      others.reduce((sum, one) => sum + unreadOf(one), 0),
+      others.reduce((sum, row) => sum + unreadOf(row), 0),
     )
     return h(
       'div',
@@ -84,7 +84,7 @@ export class TalkHeader {
         h('span', { class: 'hidden-text' }, say(isSearching ? 'results' : 'backToChats')),
         this.#otherUnread,
       ),
-      title && !custom && portrait(context, this.title, subject),
+      title && !custom && drawAvatar(context, this.title, subject),
       h('div', { class: 'subject' }, this.title, custom || this.#detail(conversation, other)),
       h('slot', { name: 'actions' }),
       conversation &&

@@ -6,33 +6,33 @@ import { openDetails } from './details.js'
 import { isolate } from './direction.js'
 import { el, hasFocus, icon, isTouch, watchFocus } from './dom.js'
 import { Draft } from './draft.js'
-import { takeDropped, takePasted } from './file-input.js'
+import { onFilesDropped, onFilesPasted } from './file-input.js'
 import { drawPins } from './pins.js'
-import { find } from './quote.js'
-import { after, Reading, reaches } from './reading.js'
+import { findBySeq } from './quote.js'
+import { isLoadedAfter, messagesAfter, ReadTracker } from './reading.js'
 import { h, render } from './render.js'
 import { mayChange, whyReadOnly } from './rights.js'
-import { TalkHeader } from './talk-header.js'
+import { PaneHeader } from './talk-header.js'
 import { Transcript } from './transcript.js'
 import { showUnread, unreadBadge } from './unread.js'
 
 /**
  * @typedef {import('../types.js').Message} Message
  * @typedef {import('../roost.js').Target} Target
- * @typedef {object} Chat callbacks into the chat that contains the pane
+ * @typedef {object} ChatCallbacks callbacks into the chat that contains the pane
  * @property {() => void} back shows the list
  * @property {(conversation: string) => void} hidden the conversation has left the list
  * @property {() => void} search
  * @property {(seq: number) => void} jump shows a message in the conversation's pane
- * @property {(root: number) => Talk} openThread
- * @property {() => Talk} showConversation closes a thread
+ * @property {(root: number) => ChatPane} openThread
+ * @property {() => ChatPane} showConversation closes a thread
  * @property {() => boolean} closeThread returns whether one was open
  * @property {(message: Message) => import('./chat.js').Annotation | undefined} annotate
  */
 
 const LONGEST_TIMEOUT = 2 ** 31 - 1
 
-export class Talk {
+export class ChatPane {
   element = el('section', { class: 'talk' })
   /** The `seq` of the thread's root, if this pane shows a thread. @type {number | undefined} */
   thread
@@ -46,7 +46,7 @@ export class Talk {
    */
   #access
   /** Whether the user has scrolled down from the first unread message. Jumping past it marks nothing as read. */
-  #isReadingOn = false
+  #isScrollingThroughUnread = false
   #sawFirstUnread = false
   /** Jumps that wait for the conversation to be known. @type {(() => void)[]} */
   #pendingJumps = []
@@ -61,12 +61,12 @@ export class Talk {
   #end = el('div', { class: 'end' }, this.#typing)
   #failure = el('p', { class: 'failure', role: 'alert' })
   #unreadBelow = unreadBadge()
-  #toNewest = el('span', { class: 'hidden-text' })
-  #newest = el(
+  #newestLabel = el('span', { class: 'hidden-text' })
+  #newestButton = el(
     'button',
     { class: 'newest', part: 'newest', type: 'button', hidden: true },
     icon('down'),
-    this.#toNewest,
+    this.#newestLabel,
     this.#unreadBelow,
   )
   #context
@@ -74,17 +74,20 @@ export class Talk {
   #header
   #composer
   #transcript
-  #reading
+  #readTracker
 
-  /** @param {import('./context.js').Context} context @param {Chat} chat */
+  /** @param {import('./context.js').Context} context @param {ChatCallbacks} chat */
   constructor(context, chat) {
     const { client } = context
     this.#context = context
     this.#chat = chat
-    this.#header = new TalkHeader(context, {
+    this.#header = new PaneHeader(context, {
       ...chat,
       details: (row) =>
-        openDetails(context, row, { markUnread: () => this.#markUnread(), left: this.#leaving(row.id) }),
+        openDetails(context, row, {
+          markUnread: () => this.#markUnread(),
+          left: this.#onLeftCallback(row.id),
+        }),
     })
     this.#composer = new Composer(context, {
       row: () => this.row,
@@ -93,32 +96,32 @@ export class Talk {
       lastOwn: () => this.#transcript.messages.filter((message) => mayChange(message, client.user)).pop(),
       find: (seq) => this.find(seq),
     })
-    this.#transcript = new Transcript(context, this.#pane(), {
+    this.#transcript = new Transcript(context, this.#rowCallbacks(), {
       annotate: chat.annotate,
-      divider: () => this.#reading.divider,
-      end: () => {
+      dividerSeq: () => this.#readTracker.divider,
+      onEndKey: () => {
         this.showNewest()
         this.#composer.input.focus()
       },
-      moved: (isAtEnd) => {
-        if (isAtEnd && hasFocus(this.#newest)) this.focus()
-        this.#newest.hidden = isAtEnd
-        this.#reading.glance()
+      onScroll: (isAtEnd) => {
+        if (isAtEnd && hasFocus(this.#newestButton)) this.focus()
+        this.#newestButton.hidden = isAtEnd
+        this.#readTracker.scheduleMarkRead()
       },
     })
-    this.#reading = new Reading(context, this.#end, () => {
-      const { messages, seeking } = this.#transcript
-      if (!this.#target || seeking) return undefined
+    this.#readTracker = new ReadTracker(context, this.#end, () => {
+      const { messages, pendingNavigation } = this.#transcript
+      if (!this.#target || pendingNavigation) return undefined
       const history = client.history(this.#target)
-      if (this.#newest.hidden) return { history, messages, thread: this.thread }
-      const [[first, last], { list }, read] = [
-        this.#transcript.log.inSight,
+      if (this.#newestButton.hidden) return { history, messages, thread: this.thread }
+      const [[first, last], { source }, read] = [
+        this.#transcript.log.visibleRange,
         this.#transcript,
         this.row?.read ?? 0,
       ]
-      if (!this.thread && first && list && reaches(list, read))
-        this.#sawFirstUnread ||= first.seq <= (after(messages, read)[0]?.seq ?? 0)
-      return last && this.#isReadingOn
+      if (!this.thread && first && source && isLoadedAfter(source, read))
+        this.#sawFirstUnread ||= first.seq <= (messagesAfter(messages, read)[0]?.seq ?? 0)
+      return last && this.#isScrollingThroughUnread
         ? { history, messages: messages.slice(0, messages.lastIndexOf(last) + 1) }
         : undefined
     })
@@ -129,51 +132,51 @@ export class Talk {
     const { element } = this
     const { client, changed } = this.#context
     const attach = (/** @type {File[]} */ files) => this.#composer.attach(files)
-    takeDropped(element, attach)
-    takePasted(element, attach)
-    this.#newest.onclick = () => this.showNewest()
+    onFilesDropped(element, attach)
+    onFilesPasted(element, attach)
+    this.#newestButton.onclick = () => this.showNewest()
     this.#transcript.element.addEventListener('keydown', (event) => {
       if (event.key !== 'Escape' || !this.#chat.closeThread()) return
       event.preventDefault()
       event.stopPropagation()
     })
-    const scrolls = () => {
-      this.#isReadingOn = this.#sawFirstUnread
-      this.#reading.glance()
+    const onUserScroll = () => {
+      this.#isScrollingThroughUnread = this.#sawFirstUnread
+      this.#readTracker.scheduleMarkRead()
     }
     for (const type of ['pointerdown', 'wheel', 'keydown'])
-      this.#transcript.element.addEventListener(type, scrolls, { passive: true })
+      this.#transcript.element.addEventListener(type, onUserScroll, { passive: true })
     // Use the capture phase, to run before an action's own handler sets a new highlight or error.
     for (const type of ['click', 'keydown'])
-      element.addEventListener(type, () => this.#dismiss(), { capture: true })
+      element.addEventListener(type, () => this.#clearHighlightAndError(), { capture: true })
     // Refit the composer when the width changes. Stop recording when the pane is hidden, so the microphone is never on
     // unseen.
-    const size = new ResizeObserver(() =>
-      element.clientWidth ? this.#composer.fit() : this.#composer.stopRecording(),
+    const resizeObserver = new ResizeObserver(() =>
+      element.clientWidth ? this.#composer.fitHeight() : this.#composer.stopRecording(),
     )
-    size.observe(element)
-    this.#context.own(
-      () => size.disconnect(),
+    resizeObserver.observe(element)
+    this.#context.onClose(
+      () => resizeObserver.disconnect(),
       client.conversations.subscribe(changed),
       client.online.subscribe(changed),
     )
-    if (client.outbox) this.#context.own(client.outbox.subscribe(changed))
+    if (client.outbox) this.#context.onClose(client.outbox.subscribe(changed))
   }
 
-  /** @returns {import('./actions.js').Pane} */
-  #pane() {
+  /** @returns {import('./actions.js').PaneCallbacks} */
+  #rowCallbacks() {
     const chat = this.#chat
     return {
-      answer: (message) => this.#composer.answer(message),
+      answer: (message) => this.#composer.replyTo(message),
       edit: (message) => this.#composer.edit(message),
       rewrite: (message) => this.#retry(message, () => this.#paneFor(message).#composer.restore(message)),
       resend: (message) =>
         this.#retry(message, async () => {
-          const { conversation: _, seq, place, client_id, error, error_message, ...written } = message
+          const { conversation: _, seq, place, client_id, error, error_message, ...content } = message
           await this.#send(
             /** @type {import('./extensions.js').Outgoing} */ ({
               files: [],
-              ...written,
+              ...content,
               to: undefined,
               ...this.#target,
             }),
@@ -182,7 +185,7 @@ export class Talk {
           return true
         }),
       jump: (seq) =>
-        this.thread && !find(this.#transcript.messages, seq) ? chat.jump(seq) : this.jumpTo(seq, true),
+        this.thread && !findBySeq(this.#transcript.messages, seq) ? chat.jump(seq) : this.jumpTo(seq, true),
       thread: chat.openThread,
       markUnread: (seq) => this.#markUnread(seq),
       attempt: (action) => this.#attempt(action),
@@ -194,7 +197,7 @@ export class Talk {
    * @returns {import('../types.js').Conversation | undefined}
    */
   get row() {
-    return this.#transcript.list?.conversation
+    return this.#transcript.source?.conversation
   }
 
   /**
@@ -214,17 +217,17 @@ export class Talk {
     const isSame = target?.to
       ? target.to === (this.#target?.to ?? row?.with)
       : target?.conversation === (this.#target?.conversation ?? row?.id) && !target === !this.#target
-    this.#reading.isHeld = false
+    this.#readTracker.isPaused = false
     if (isSame && thread === this.thread) return false
     this.#target = target
     this.thread = thread
     this.#access = this.#draft = undefined
-    this.#dismiss()
-    this.#reading.reset()
-    this.#isReadingOn = this.#sawFirstUnread = false
+    this.#clearHighlightAndError()
+    this.#readTracker.reset()
+    this.#isScrollingThroughUnread = this.#sawFirstUnread = false
     this.#composer.open()
     this.#transcript.open(target, thread)
-    this.#resume()
+    this.#resumeJumps()
     return true
   }
 
@@ -242,12 +245,12 @@ export class Talk {
 
   /** Focuses a message if it is on the screen, or else the pane. @param {number} seq */
   focusMessage(seq) {
-    const message = find(this.#transcript.messages, seq)
+    const message = findBySeq(this.#transcript.messages, seq)
     if (!message || !this.#transcript.log.focus(message)) this.focus()
   }
 
   moved() {
-    this.#transcript.log.restore()
+    this.#transcript.log.restoreScroll()
   }
 
   close() {
@@ -258,7 +261,7 @@ export class Talk {
   }
 
   showNewest() {
-    this.#dismiss()
+    this.#clearHighlightAndError()
     this.#transcript.showNewest()
   }
 
@@ -267,17 +270,17 @@ export class Talk {
     const { client, say } = this.#context
     const target = this.#target
     if (!target) return false
-    const isWanted = this.#transcript.navigate('jump')
-    this.#isReadingOn = this.#sawFirstUnread = false
+    const isCurrent = this.#transcript.startNavigation('jump')
+    this.#isScrollingThroughUnread = this.#sawFirstUnread = false
     const isUnknown = () =>
       !this.row && (target.to ? client.status.value.state !== 'online' : this.#access !== 'refused')
-    while (isWanted() && isUnknown())
+    while (isCurrent() && isUnknown())
       await new Promise((resolve) => this.#pendingJumps.push(() => resolve(0)))
-    if (!isWanted()) return false
-    const isShown = Boolean(this.row) && (await this.#transcript.jumpTo(seq, takesFocus, isWanted))
-    if (!isWanted()) return false
-    this.#transcript.navigate()
-    this.#reading.glance()
+    if (!isCurrent()) return false
+    const isShown = Boolean(this.row) && (await this.#transcript.jumpTo(seq, takesFocus, isCurrent))
+    if (!isCurrent()) return false
+    this.#transcript.startNavigation()
+    this.#readTracker.scheduleMarkRead()
     if (!isShown && this.row) this.#failure.textContent = say('absent')
     return isShown
   }
@@ -300,7 +303,7 @@ export class Talk {
     render(this.element, [
       this.#header.draw(row, other, { isThread: Boolean(thread), isSearching }),
       !thread && drawPins(context, this),
-      h('div', { class: 'scene' }, this.#transcript.element, this.#empty, this.#newest),
+      h('div', { class: 'scene' }, this.#transcript.element, this.#empty, this.#newestButton),
       this.#end,
       this.#failure,
       !thread && this.#drawRefused(),
@@ -311,15 +314,16 @@ export class Talk {
       say(thread ? 'writeThread' : 'write'),
       say(thread ? 'writeThreadTo' : 'writeTo', names),
     )
-    if (!thread) this.#findUnread(target, draft)
+    if (!thread) this.#updateUnreadDivider(target, draft)
     this.#drawMessages(target, names)
     this.element.ariaLabel = say(thread ? 'threadOf' : 'chatWith', names)
     this.element.dataset.drop = readOnly || say('dropHere')
     clearTimeout(this.#muteTimer)
-    const muted = (row?.muted_until_ms ?? 0) - Date.now()
-    if (muted >= 0) this.#muteTimer = setTimeout(context.changed, Math.min(muted + 1, LONGEST_TIMEOUT))
+    const muteRemainingMs = (row?.muted_until_ms ?? 0) - Date.now()
+    if (muteRemainingMs >= 0)
+      this.#muteTimer = setTimeout(context.changed, Math.min(muteRemainingMs + 1, LONGEST_TIMEOUT))
     if (hasLostFocus()) this.focus({ preventScroll: true })
-    this.#resume()
+    this.#resumeJumps()
   }
 
   /** Shows a refused edit, recall or reaction that was queued before this page load. */
@@ -333,7 +337,7 @@ export class Talk {
       h(
         'div',
         { class: 'failure refused', role: 'alert' },
-        h('p', {}, this.#context.why(entry.error_message)),
+        h('p', {}, this.#context.errorText(entry.error_message)),
         h('p', { dir: 'auto' }, entry.fields?.body),
         button(say('close'), () => this.#attempt(client.discard(entry)), { class: 'text-button' }),
       )
@@ -345,20 +349,20 @@ export class Talk {
     const { client, say, nameOf } = this.#context
     const { row, thread } = this
     this.#transcript.draw()
-    const { element: log, messages, list } = this.#transcript
+    const { element: log, messages, source } = this.#transcript
     const isRefused = this.#access === 'refused'
-    const isLoading = row ? list?.more : !target.to || client.status.value.state !== 'online'
+    const isLoading = row ? source?.more : !target.to || client.status.value.state !== 'online'
     this.#empty.hidden = messages.length > 0
     this.#empty.role = isRefused ? 'alert' : null
-    const nothing = thread && this.find(thread) === null ? 'absent' : 'nothing'
-    render(this.#empty, [say(isRefused ? 'notMember' : isLoading ? 'loading' : nothing)])
+    const emptyLabel = thread && this.find(thread) === null ? 'absent' : 'nothing'
+    render(this.#empty, [say(isRefused ? 'notMember' : isLoading ? 'loading' : emptyLabel)])
     const typists = (row?.typing ?? []).map(nameOf).map(isolate).join(', ')
     this.#typing.classList.toggle('nobody', !typists)
     if (typists) this.#typist.textContent = say('typing', { name: typists })
     // The ARIA role `feed` requires at least one article.
     log.role = messages.length ? 'feed' : 'group'
     log.ariaLabel = say(thread ? 'threadMessages' : 'messages', names)
-    this.#toNewest.textContent = say('newest')
+    this.#newestLabel.textContent = say('newest')
     showUnread(say, this.#unreadBelow, thread ? 0 : (row?.unread ?? 0))
   }
 
@@ -379,37 +383,37 @@ export class Talk {
   }
 
   /** @param {Target} target @param {Draft} draft */
-  #findUnread(target, draft) {
-    const [reading, transcript, { row }] = [this.#reading, this.#transcript, this]
+  #updateUnreadDivider(target, draft) {
+    const [readTracker, transcript, { row }] = [this.#readTracker, this.#transcript, this]
     if (
-      !reading.update(this.#context.client.history(target), transcript.log.atEnd) ||
-      transcript.seeking === 'jump'
+      !readTracker.update(this.#context.client.history(target), transcript.log.atEnd) ||
+      transcript.pendingNavigation === 'jump'
     )
       return
     // The server knows only that the conversation was marked as unread. The local draft records at which message.
-    const placeMark = () => {
+    const placeDivider = () => {
       if (target !== this.#target || !row) return
-      reading.divider = Math.min(
-        reading.divider ?? Infinity,
+      readTracker.divider = Math.min(
+        readTracker.divider ?? Infinity,
         row.read,
         (draft.value.unreadFrom ?? (row.last?.seq || row.tail)) - 1,
       )
       if (draft.value.unreadFrom) draft.set({ unreadFrom: undefined })
     }
-    transcript.seekUnread(row?.marked_unread ? draft.loaded.then(placeMark) : undefined)
+    transcript.scrollToUnread(row?.marked_unread ? draft.loaded.then(placeDivider) : undefined)
   }
 
   /** @param {number} [seq] */
   #markUnread(seq = this.row?.last?.seq || this.row?.tail) {
     if (!this.row || !seq) return
-    this.#reading.isHeld = true
-    this.#reading.divider = seq - 1
+    this.#readTracker.isPaused = true
+    this.#readTracker.divider = seq - 1
     this.#draft?.set({ unreadFrom: seq })
     this.#context.changed()
     this.#attempt(this.#context.client.arrange(this.row.id, { unread: true }))
   }
 
-  #resume() {
+  #resumeJumps() {
     for (const resume of this.#pendingJumps.splice(0)) resume()
   }
 
@@ -434,7 +438,7 @@ export class Talk {
    * Returns a callback that tells the chat that this conversation has left the list, unless another is open by then.
    * @param {string} id
    */
-  #leaving(id) {
+  #onLeftCallback(id) {
     const target = this.#target
     return () => {
       if (target === this.#target) this.#chat.hidden(id)
@@ -450,8 +454,8 @@ export class Talk {
     // A client of an older release never calls `onAccepted`.
     if (!client.outbox) onAccepted()
     if (isOpen) {
-      this.#reading.isHeld = false
-      this.#reading.divider = undefined
+      this.#readTracker.isPaused = false
+      this.#readTracker.divider = undefined
       this.showNewest()
     }
     host.emit('roost-send', { message, sent })
@@ -460,7 +464,7 @@ export class Talk {
 
   /**
    * The pane in which to rewrite a refused message. A thread accepts no replies once its root is gone.
-   * @param {Message} message @returns {Talk}
+   * @param {Message} message @returns {ChatPane}
    */
   #paneFor({ thread }) {
     if (!thread) return this
@@ -483,15 +487,15 @@ export class Talk {
   /** Shows the error if an action fails. @param {Promise<unknown>} action */
   #attempt(action) {
     action.catch((error) => {
-      this.#failure.textContent = this.#context.why(error)
+      this.#failure.textContent = this.#context.errorText(error)
     })
   }
 
   /** Removes the highlight and the last failure. */
-  #dismiss() {
+  #clearHighlightAndError() {
     this.#failure.textContent = ''
-    if (!this.#transcript.highlighted) return
-    this.#transcript.highlighted = 0
+    if (!this.#transcript.highlightedSeq) return
+    this.#transcript.highlightedSeq = 0
     this.#context.changed()
   }
 }

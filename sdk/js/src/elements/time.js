@@ -8,17 +8,17 @@
 /** The longest possible day, with a daylight saving change. */
 const DAY = 25 * 3_600_000
 
-/** @param {Dated} one @param {Dated} other */
-export const sameDay = (one, other) =>
-  Math.abs(one.at_ms - other.at_ms) < DAY && new Date(one.at_ms).getDate() === new Date(other.at_ms).getDate()
+/** @param {Dated} a @param {Dated} b */
+export const sameDay = (a, b) =>
+  Math.abs(a.at_ms - b.at_ms) < DAY && new Date(a.at_ms).getDate() === new Date(b.at_ms).getDate()
 
 /** @param {Context} context @param {Dated} message */
-export function dayOf({ say, tag }, { at_ms }) {
+export function dayOf({ say, locale }, { at_ms }) {
   const [date, today] = [new Date(at_ms), new Date()]
   if (date.toDateString() === today.toDateString()) return say('today')
   today.setDate(today.getDate() - 1)
   if (date.toDateString() === today.toDateString()) return say('yesterday')
-  return date.toLocaleDateString(tag, { dateStyle: 'long' })
+  return date.toLocaleDateString(locale, { dateStyle: 'long' })
 }
 
 /**
@@ -28,9 +28,9 @@ export function dayOf({ say, tag }, { at_ms }) {
 const formatters = new Map()
 
 /** @param {Context} context @param {Dated} message */
-export function timeOf({ tag }, { at_ms }) {
-  const formatter = formatters.get(tag) ?? new Intl.DateTimeFormat(tag, { timeStyle: 'short' })
-  formatters.set(tag, formatter)
+export function timeOf({ locale }, { at_ms }) {
+  const formatter = formatters.get(locale) ?? new Intl.DateTimeFormat(locale, { timeStyle: 'short' })
+  formatters.set(locale, formatter)
   return formatter.format(at_ms)
 }
 
@@ -39,11 +39,11 @@ export function whenOf(context, message) {
   const [date, today] = [new Date(message.at_ms), new Date()]
   if (date.toDateString() === today.toDateString()) return timeOf(context, message)
   const year = date.getFullYear() === today.getFullYear() ? undefined : 'numeric'
-  return date.toLocaleDateString(context.tag, { year, month: 'short', day: 'numeric' })
+  return date.toLocaleDateString(context.locale, { year, month: 'short', day: 'numeric' })
 }
 
 /** Minutes and seconds. @param {Context} context @param {number} ms */
-export function durationOf({ tag }, ms) {
+export function durationOf({ locale }, ms) {
   const seconds = Math.round(ms / 1_000)
-  return `${Math.floor(seconds / 60).toLocaleString(tag)}:${(seconds % 60).toLocaleString(tag, { minimumIntegerDigits: 2 })}`
+  return `${Math.floor(seconds / 60).toLocaleString(locale)}:${(seconds % 60).toLocaleString(locale, { minimumIntegerDigits: 2 })}`
 }

@@ -5,9 +5,9 @@ import { randomId } from '../random.js'
 import { PAUSED } from '../upload.js'
 import { iconButton } from './controls.js'
 import { el, icon } from './dom.js'
-import { fileName, kindOf, sizeOf, whyNotUploaded } from './file-words.js'
+import { fileName, kindOf, sizeOf, uploadErrorText } from './file-words.js'
 import { withoutLocation } from './location.js'
-import { load, localPicture } from './picture.js'
+import { loadImage, localPicture } from './picture.js'
 import { player } from './player.js'
 import { h } from './render.js'
 
@@ -19,11 +19,11 @@ import { h } from './render.js'
  * @property {File} file
  * @property {Promise<File>} content as it is sent
  * @property {{ client_id: string, duration_ms?: number }} options
- * @property {number} turn
+ * @property {number} position
  * @property {AbortController} aborter
  * @property {Promise<void>} [done]
  * @property {number} [progress]
- * @property {boolean} [waits]
+ * @property {boolean} [isRetrying]
  * @typedef {{ uploads: Set<Upload>, problems: ((say: Say) => string)[] }} Pending problems are translated when they are shown
  */
 
@@ -51,7 +51,7 @@ export class Tray {
 
   /** @param {Draft} draft */
   count(draft) {
-    return (draft.value.files?.length ?? 0) + this.#of(draft).uploads.size
+    return (draft.value.files?.length ?? 0) + this.#pendingOf(draft).uploads.size
   }
 
   /** Cancels the uploads of all conversations. */
@@ -63,7 +63,7 @@ export class Tray {
   /** Whether `more` additional files fit. If not, shows an error. @param {Draft} draft @param {number} more */
   hasRoom(draft, more) {
     const fits = this.count(draft) + more <= MAX_FILES
-    this.#of(draft).problems = fits ? [] : [tooMany]
+    this.#pendingOf(draft).problems = fits ? [] : [tooMany]
     this.#context.changed()
     return fits
   }
@@ -78,24 +78,24 @@ export class Tray {
 
   /** The draft's files in their order, as `send` takes them. @param {Draft} draft @returns {Promise<Attachment[]>} */
   async files(draft) {
-    const { uploads } = this.#of(draft)
+    const { uploads } = this.#pendingOf(draft)
     // A page may give the elements a client of an older release, whose outbox takes no files.
     if (!this.#context.client.outbox) await Promise.all([...uploads].map(({ done }) => done))
     const all = [
-      ...(draft.value.files ?? []).map((file) => ({ turn: this.#positionOf(file), file })),
+      ...(draft.value.files ?? []).map((file) => ({ position: this.#positionOf(file), file })),
       ...(await Promise.all(
-        [...uploads].map(async ({ turn, file: { name, size, type }, content, options }) => ({
-          turn,
+        [...uploads].map(async ({ position, file: { name, size, type }, content, options }) => ({
+          position,
           file: { id: '', name, size, content_type: type, ...options, content: await content },
         })),
       )),
     ]
-    return all.sort((one, other) => one.turn - other.turn).map(({ file }) => file)
+    return all.sort((a, b) => a.position - b.position).map(({ file }) => file)
   }
 
   /** Leaves the unfinished uploads to the outbox. @param {Draft} draft */
   release(draft) {
-    for (const { aborter } of this.#of(draft).uploads) aborter.abort(PAUSED)
+    for (const { aborter } of this.#pendingOf(draft).uploads) aborter.abort(PAUSED)
     this.#pending.delete(draft)
   }
 
@@ -107,35 +107,35 @@ export class Tray {
         : withoutLocation(file)
     const options = { client_id: randomId(), ...(duration_ms && { duration_ms }) }
     /** @type {Upload} */
-    const upload = { file, content, options, turn: ++this.#lastPosition, aborter: new AbortController() }
+    const upload = { file, content, options, position: ++this.#lastPosition, aborter: new AbortController() }
     upload.done = this.#run(draft, upload)
   }
 
   /** @param {Draft} draft @param {Upload} upload */
   async #run(draft, upload) {
-    const { client, changed, uploaded: latest } = this.#context
-    const [pending, { file, options }, { signal }] = [this.#of(draft), upload, upload.aborter]
+    const { client, changed, uploaded: recentUploads } = this.#context
+    const [pending, { file, options }, { signal }] = [this.#pendingOf(draft), upload, upload.aborter]
     pending.uploads.add(upload)
     changed()
     try {
       const onProgress = (/** @type {import('../types.js').Progress} */ { sent, total, error }) => {
-        Object.assign(upload, { progress: total ? sent / total : 1, waits: Boolean(error) })
+        Object.assign(upload, { progress: total ? sent / total : 1, isRetrying: Boolean(error) })
         changed()
       }
       const uploaded = await client.files.upload(await upload.content, { ...options, signal, onProgress })
       signal.throwIfAborted()
       pending.uploads.delete(upload)
-      latest.set(uploaded.id, file)
-      for (const id of [...latest.keys()].slice(0, -MAX_FILES)) latest.delete(id)
-      this.#positions.set(uploaded, upload.turn)
+      recentUploads.set(uploaded.id, file)
+      for (const id of [...recentUploads.keys()].slice(0, -MAX_FILES)) recentUploads.delete(id)
+      this.#positions.set(uploaded, upload.position)
       draft.set({
         files: [...(draft.value.files ?? []), uploaded].sort(
-          (one, other) => this.#positionOf(one) - this.#positionOf(other),
+          (a, b) => this.#positionOf(a) - this.#positionOf(b),
         ),
       })
     } catch (error) {
       if (signal.aborted) return
-      pending.problems.push((say) => whyNotUploaded(say, file, /** @type {Error} */ (error)))
+      pending.problems.push((say) => uploadErrorText(say, file, /** @type {Error} */ (error)))
       // Keep a failed voice message, since there is no other copy. Send retries it.
       if (options.duration_ms) upload.progress = 0
       else pending.uploads.delete(upload)
@@ -147,12 +147,12 @@ export class Tray {
   /** @param {Draft} draft */
   draw(draft) {
     const { say } = this.#context
-    const [{ uploads, problems }, { files = [] }] = [this.#of(draft), draft.value]
+    const [{ uploads, problems }, { files = [] }] = [this.#pendingOf(draft), draft.value]
     this.#keepPreviews([...files, ...uploads])
     const rows = [
-      ...files.map((file) => ({ turn: this.#positionOf(file), row: this.#drawFile(draft, file) })),
-      ...[...uploads].map((upload) => ({ turn: upload.turn, row: this.#drawUpload(draft, upload) })),
-    ].sort((one, other) => one.turn - other.turn)
+      ...files.map((file) => ({ position: this.#positionOf(file), row: this.#drawFile(draft, file) })),
+      ...[...uploads].map((upload) => ({ position: upload.position, row: this.#drawUpload(draft, upload) })),
+    ].sort((a, b) => a.position - b.position)
     return h(
       'div',
       { class: 'tray' },
@@ -170,7 +170,7 @@ export class Tray {
       client.files.delete(file).catch(() => {})
       draft.set({ files: draft.value.files?.filter((other) => other !== file) })
     }
-    return line(
+    return trayRow(
       this.#positionOf(file) || file.id,
       kindOf(file) === 'picture' && this.#thumbnail(file),
       name,
@@ -185,17 +185,17 @@ export class Tray {
   /** @param {Draft} draft @param {Upload} upload */
   #drawUpload(draft, upload) {
     const { say } = this.#context
-    const { file, turn, aborter, waits, progress } = upload
+    const { file, position, aborter, isRetrying, progress } = upload
     const name = fileName(say, file)
     const cancel = () => {
       aborter.abort()
-      this.#of(draft).uploads.delete(upload)
+      this.#pendingOf(draft).uploads.delete(upload)
     }
-    return line(
-      turn,
+    return trayRow(
+      position,
       kindOf({ content_type: file.type }) === 'picture' && this.#preview(upload, () => localPicture(file)),
       name,
-      waits ? say('uploadWaits') : sizeOf(say, file.size),
+      isRetrying ? say('uploadWaits') : sizeOf(say, file.size),
       h('progress', { value: progress, 'aria-label': say('uploading', { name }) }),
       iconButton('close', say('cancelUpload', { name }), () => this.#remove(draft, cancel), {
         disabled: draft.isBusy,
@@ -207,7 +207,7 @@ export class Tray {
   #remove(draft, remove) {
     this.#moveFocus()
     remove()
-    this.#of(draft).problems = []
+    this.#pendingOf(draft).problems = []
     this.#context.changed()
   }
 
@@ -222,7 +222,7 @@ export class Tray {
       const content = this.#context.uploaded.get(file.id)
       if (content) return localPicture(content)
       const image = el('img', { class: 'local', alt: '' })
-      load(
+      loadImage(
         image,
         (show) => watch(show, file.thumbnail),
         () => {},
@@ -231,7 +231,7 @@ export class Tray {
     })
   }
 
-  /** @param {Attachment | Upload} file @param {(watch: import('./attached.js').Watch) => HTMLElement} create */
+  /** @param {Attachment | Upload} file @param {(watch: import('./attached.js').WatchUrl) => HTMLElement} create */
   #preview(file, create) {
     if (!this.#previews.has(file)) {
       const { files } = this.#context.client
@@ -259,7 +259,7 @@ export class Tray {
   }
 
   /** @param {Draft} draft */
-  #of(draft) {
+  #pendingOf(draft) {
     const pending = this.#pending.get(draft) ?? { uploads: new Set(), problems: [] }
     this.#pending.set(draft, pending)
     return pending
@@ -267,7 +267,7 @@ export class Tray {
 }
 
 /** @param {string | number} key @param {import('./render.js').Content} thumbnail @param {string} name @param {string} state @param {import('./render.js').Content[]} controls */
-const line = (key, thumbnail, name, state, ...controls) =>
+const trayRow = (key, thumbnail, name, state, ...controls) =>
   h(
     'li',
     { key: String(key) },

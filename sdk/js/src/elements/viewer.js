@@ -3,11 +3,11 @@
 import { iconButton } from './controls.js'
 import { el } from './dom.js'
 import { fileName } from './file-words.js'
-import { load } from './picture.js'
+import { loadImage } from './picture.js'
 import { h, render } from './render.js'
 
 /**
- * @typedef {import('./attached.js').Watch} Watch
+ * @typedef {import('./attached.js').WatchUrl} Watch
  * @typedef {{ file: import('../types.js').Attachment, small: HTMLImageElement, local?: Blob | Promise<Blob>, watch: Watch, link: (watch: Watch) => HTMLElement }} Picture
  */
 
@@ -40,7 +40,7 @@ export function openViewer(context, pictures, first) {
     const preview = el('canvas', { width: small.naturalWidth, height: small.naturalHeight })
     if (small.naturalWidth) preview.getContext('2d')?.drawImage(small, 0, 0)
     const image = el('img', { alt: fileName(say, file), hidden: true, draggable: false })
-    load(image, whileShown, (isLoaded) => {
+    loadImage(image, whileShown, (isLoaded) => {
       image.hidden = !isLoaded
       preview.hidden = isLoaded
     })

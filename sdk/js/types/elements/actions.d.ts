@@ -1,7 +1,7 @@
 export type Message = import('../types.js').Message;
 export type Context = import('./context.js').Context;
 export type Action = import('./menu.js').Action;
-export type Pane = {
+export type PaneCallbacks = {
     answer: (message: Message) => void;
     edit: (message: Message) => void;
     /**
@@ -17,16 +17,16 @@ export type Pane = {
      */
     attempt: (action: Promise<unknown>) => void;
 };
-export type Shown = {
+export type RowContent = {
     message: Message;
-    facts: import('./facts.js').Facts;
+    model: import('./facts.js').RowModel;
 };
-/** @param {Context} context @param {Pane} pane @param {Shown} shown @returns {import('./menu.js').Toggle[]} */
-export declare function reactionsFor({ client, host, say }: Context, pane: Pane, { message, facts }: Shown): import('./menu.js').Toggle[];
-/** @param {Context} context @param {Pane} pane @param {Shown} shown @returns {Action[]} */
-export declare function actionsFor(context: Context, pane: Pane, shown: Shown): Action[];
+/** @param {Context} context @param {PaneCallbacks} pane @param {RowContent} shown @returns {import('./menu.js').Toggle[]} */
+export declare function reactionsFor({ client, host, say }: Context, pane: PaneCallbacks, { message, model }: RowContent): import('./menu.js').Toggle[];
+/** @param {Context} context @param {PaneCallbacks} pane @param {RowContent} row @returns {Action[]} */
+export declare function actionsFor(context: Context, pane: PaneCallbacks, row: RowContent): Action[];
 /**
  * The custom actions from the host page's `messageActions`.
- * @param {Context} context @param {Pane} pane @param {Shown} shown @returns {Action[]}
+ * @param {Context} context @param {PaneCallbacks} pane @param {RowContent} row @returns {Action[]}
  */
-export declare const pageActionsFor: ({ host }: Context, pane: Pane, shown: Shown) => Action[];
+export declare const pageActionsFor: ({ host }: Context, pane: PaneCallbacks, row: RowContent) => Action[];

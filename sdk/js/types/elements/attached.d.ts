@@ -1,12 +1,12 @@
 export type Attachment = import('../types.js').Attachment;
 export type Context = import('./context.js').Context;
-export type Watch = (show: (url: string | null) => void, thumbnail?: boolean) => () => void;
+export type WatchUrl = (show: (url: string | null) => void, thumbnail?: boolean) => () => void;
 /**
  * @typedef {import('../types.js').Attachment} Attachment
  * @typedef {import('./context.js').Context} Context
- * @typedef {(show: (url: string | null) => void, thumbnail?: boolean) => () => void} Watch follows one file's URL
+ * @typedef {(show: (url: string | null) => void, thumbnail?: boolean) => () => void} WatchUrl follows one file's URL
  */
-export declare class Attached {
+export declare class AttachmentsView {
     #private;
     /** @param {Context} context */
     constructor(context: Context);

@@ -1,5 +1,5 @@
 import { RoostElement } from './element.js';
-import { Talk } from './talk.js';
+import { ChatPane } from './talk.js';
 export type Target = import('../roost.js').Target;
 export type Message = import('../types.js').Message;
 export type Extensions = import('./extensions.js').Extensions;
@@ -88,7 +88,7 @@ export declare class RoostChat extends RoostElement {
 export declare class ChatView {
     #private;
     context: import("./context.js").Context;
-    talk: Talk;
+    mainPane: ChatPane;
     element: HTMLDivElement;
     /** @param {import('./context.js').Context} context @param {RoostChat} chat @param {State} state */
     constructor(context: import('./context.js').Context, chat: RoostChat, state: State);

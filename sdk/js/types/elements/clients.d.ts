@@ -26,8 +26,8 @@ export type Source = {
 export declare function recheckUsers(): void;
 /**
  * Finds or makes a client for each of these settings.
- * @param {(Settings | undefined)[]} all those of every element in the page @param {() => void} replaced asks for another call
+ * @param {(Settings | undefined)[]} all those of every element in the page @param {() => void} onReplaced asks for another call
  */
-export declare function sourcesFor(all: (Settings | undefined)[], replaced: () => void): (Source | undefined)[];
+export declare function sourcesFor(all: (Settings | undefined)[], onReplaced: () => void): (Source | undefined)[];
 /** Closes the clients that no element uses any more. @param {(Source | undefined)[]} used */
-export declare function closeOthers(used: (Source | undefined)[]): void;
+export declare function closeUnused(used: (Source | undefined)[]): void;

@@ -20,7 +20,7 @@ export type Actions = {
      */
     find: (seq: number) => Message | null | undefined;
 };
-export type Place = {
+export type Destination = {
     draft: Draft;
     address: import('../roost.js').Target & {
         thread?: number;
@@ -36,7 +36,7 @@ export type Place = {
  * @property {() => boolean} leave Escape was pressed with nothing to cancel; returns whether that did something
  * @property {() => Message | undefined} lastOwn the newest message that the user may edit
  * @property {(seq: number) => Message | null | undefined} find a message as it is now: `null` if it is gone, `undefined` until it is read
- * @typedef {{ draft: Draft, address: import('../roost.js').Target & { thread?: number } }} Place
+ * @typedef {{ draft: Draft, address: import('../roost.js').Target & { thread?: number } }} Destination
  */
 export declare class Composer {
     #private;
@@ -47,16 +47,16 @@ export declare class Composer {
     get isEditing(): boolean;
     /**
      * Switches to another draft, or none. A running recording stops, and is attached to the previous draft.
-     * @param {Place} [destination]
+     * @param {Destination} [destination]
      */
-    open(destination?: Place): void;
+    open(destination?: Destination): void;
     close(): void;
     /** @param {string} placeholder @param {string} name of the field, for screen readers */
     draw(placeholder: string, name: string): void;
     /** Starts editing a message. The draft's own text is kept for later. @param {Message} [message] */
     edit(message?: Message): void;
     /** Makes the next message a reply to this one. @param {Message} message */
-    answer({ seq }: Message): void;
+    replyTo({ seq }: Message): void;
     /** Adds a refused message to the draft. Resolves with whether it did. @param {Message} message */
     restore(message: Message): Promise<boolean>;
     /** Adds files to the next message. @param {File[]} files */
@@ -64,5 +64,5 @@ export declare class Composer {
     /** Turns the microphone off, and attaches what was recorded. */
     stopRecording(): void;
     /** Makes the field as high as its text, up to a limit that the style sheet sets. */
-    fit(): void;
+    fitHeight(): void;
 }

@@ -14,26 +14,26 @@ export declare class Context {
     /** @param {import('./host.js').Host} host @param {import('../roost.js').Roost} client */
     constructor(host: import('./host.js').Host, client: import('../roost.js').Roost);
     /**
-     * Waits briefly for an edit or a leave in the outbox. A later failure goes to `failedLater`.
-     * @param {Promise<void>} write @param {(error: unknown) => void} [failedLater]
+     * Waits briefly for an edit or a leave in the outbox. A later failure goes to `onLateFailure`.
+     * @param {Promise<void>} write @param {(error: unknown) => void} [onLateFailure]
      */
-    queued(write: Promise<void>, failedLater?: (error: unknown) => void): Promise<void>;
+    awaitQueued(write: Promise<void>, onLateFailure?: (error: unknown) => void): Promise<void>;
     /** The locale, for dates and numbers. */
-    get tag(): string;
+    get locale(): string;
     get headingLevel(): number;
     /** Returns a translated label. @type {import('./words.js').Say} */
     say: import('./words.js').Say;
     /** The user-facing text for an error. @param {unknown} error */
-    why(error: unknown): string;
+    errorText(error: unknown): string;
     /** Schedules a redraw. Calls before the next microtask are coalesced. */
     changed: () => void;
     /**
      * Calls `draw` now, and on each redraw until the element leaves the document.
      * @param {Element} element @param {() => void} draw
      */
-    follow(element: Element, draw: () => void): void;
+    keepDrawn(element: Element, draw: () => void): void;
     /** Registers cleanup functions, which run when the view closes. @param {(() => void)[]} stops */
-    own(...stops: (() => void)[]): void;
+    onClose(...stops: (() => void)[]): void;
     /** The profile's name, or the application's name for the user, or the ID. @param {string} user */
     nameOf: (user: string) => string;
     /** The URL of a user's picture; empty for none. @param {string} user */

@@ -6,28 +6,28 @@ export declare const button: (text: string, onclick: (event: MouseEvent) => void
 /** @param {Parameters<typeof icon>[0]} name @param {string} text @param {(event: MouseEvent) => void} onclick @param {object} [attributes] */
 export declare const iconButton: (name: Parameters<typeof icon>[0], text: string, onclick: (event: MouseEvent) => void, attributes?: object) => import("./render.js").VirtualNode;
 /**
- * A dialog that stays open until `act` has succeeded.
+ * A dialog that stays open until `perform` has succeeded.
  * @template T
  * @param {Context} context
  * @param {{ title: string, action: string, fields: (Node | false)[], isDestructive?: boolean }} form
- * @param {() => Promise<T>} act
- * @param {(result: T) => void} [done]
+ * @param {() => Promise<T>} perform
+ * @param {(result: T) => void} [onSuccess]
  */
-export declare function ask<T>(context: Context, { title, action, fields, isDestructive }: {
+export declare function openFormDialog<T>(context: Context, { title, action, fields, isDestructive }: {
     title: string;
     action: string;
     fields: (Node | false)[];
     isDestructive?: boolean;
-}, act: () => Promise<T>, done?: (result: T) => void): void;
+}, perform: () => Promise<T>, onSuccess?: (result: T) => void): void;
 /**
  * A confirmation dialog for an irreversible action.
  * @param {Context} context @param {{ title: string, text: string, action: string }} question
- * @param {() => Promise<unknown>} act @param {() => void} [done]
+ * @param {() => Promise<unknown>} perform @param {() => void} [onSuccess]
  */
 export declare const confirm: (context: Context, { text, ...question }: {
     title: string;
     text: string;
     action: string;
-}, act: () => Promise<unknown>, done?: () => void) => void;
+}, perform: () => Promise<unknown>, onSuccess?: () => void) => void;
 /** Copies a text, also in a page without HTTPS, which has no Clipboard API. @param {string} text */
 export declare function copy(text: string): Promise<void>;

@@ -1,5 +1,5 @@
 export type Roost = import('../roost.js').Roost;
-export type Written = {
+export type DraftContent = {
     body?: string;
     /**
      * the `seq` of the message being replied to; not a copy, which would survive a recall
@@ -22,13 +22,13 @@ export type Written = {
      */
     unreadFrom?: number;
 };
-/** Merges two drafts. @param {Written} first @param {Written} second @returns {Written} */
-export declare const joined: (first: Written, second: Written) => Written;
+/** Merges two drafts. @param {DraftContent} first @param {DraftContent} second @returns {DraftContent} */
+export declare const mergeDrafts: (first: DraftContent, second: DraftContent) => DraftContent;
 export declare class Draft {
     #private;
     loaded: Promise<void>;
-    /** @type {Written} */
-    value: Written;
+    /** @type {DraftContent} */
+    value: DraftContent;
     /** Whether an edit or the page's `beforeSend` is being waited for. */
     isBusy: boolean;
     /** The error text to show for this draft. */
@@ -37,8 +37,8 @@ export declare class Draft {
     static of(client: Roost, { conversation, to }: import('../roost.js').Target, thread?: number): Draft;
     /** @param {Roost} client @param {string} key */
     constructor(client: Roost, key: string);
-    /** @param {Written} change */
-    set(change: Written): void;
+    /** @param {DraftContent} change */
+    set(change: DraftContent): void;
     /** Reloads the draft if another tab has changed or sent it. */
     refresh(): Promise<void>;
 }

@@ -3,8 +3,8 @@ export type Message = import('../types.js').Message;
 export type Conversation = import('../types.js').Conversation;
 export type Context = import('./context.js').Context;
 export type Say = import('./words.js').Say;
-export type Tick = 'waiting' | 'stored' | 'read' | 'refused' | '';
-export type Facts = {
+export type DeliveryStatus = 'waiting' | 'stored' | 'read' | 'refused' | '';
+export type RowModel = {
     /**
      * the sender's name
      */
@@ -27,12 +27,12 @@ export type Facts = {
      */
     stored: boolean;
     /**
-     * the message that it replies to; if `there`, a click jumps to it
+     * the message that it replies to; if `canJump`, a click jumps to it
      */
     quote?: {
         name: string;
         text: string;
-        there: boolean;
+        canJump: boolean;
     };
     /**
      * of a group of bubbles
@@ -46,11 +46,11 @@ export type Facts = {
     /**
      * the number of messages that were recalled or have expired before it
      */
-    gone: number;
+    missingBefore: number;
     /**
-     * and after it
+     * the number of such messages after it
      */
-    goneAfter: number;
+    missingAfter: number;
     /**
      * the label from `annotate`, unless the previous message has the same one
      */
@@ -60,20 +60,20 @@ export type Facts = {
      */
     part: string;
     highlighted: boolean;
-    tick: Tick;
+    tick: DeliveryStatus;
     edited: boolean;
     /**
      * whether the sender's name is shown, as in a group
      */
-    named: boolean;
+    showsSender: boolean;
     /**
      * whether the row links to its thread; false inside a thread
      */
-    threads: boolean;
+    linksToThread: boolean;
 };
 /**
  * Everything besides the message that determines how its row looks.
- * @typedef {object} Facts
+ * @typedef {object} RowModel
  * @property {string} name the sender's name
  * @property {string} picture the URL of the sender's avatar, if it is shown
  * @property {boolean} mine
@@ -83,19 +83,19 @@ export type Facts = {
  * @property {boolean} pinned
  * @property {boolean} firstUnread
  * @property {boolean} stored whether the cluster has stored the message, so that it can be replied to
- * @property {{ name: string, text: string, there: boolean }} [quote] the message that it replies to; if `there`, a click jumps to it
+ * @property {{ name: string, text: string, canJump: boolean }} [quote] the message that it replies to; if `canJump`, a click jumps to it
  * @property {boolean} first of a group of bubbles
  * @property {boolean} last
  * @property {string} day the date divider, if this is the day's first message
- * @property {number} gone the number of messages that were recalled or have expired before it
- * @property {number} goneAfter and after it
+ * @property {number} missingBefore the number of messages that were recalled or have expired before it
+ * @property {number} missingAfter the number of such messages after it
  * @property {string} label the label from `annotate`, unless the previous message has the same one
  * @property {string} part the application's part names for the bubble
  * @property {boolean} highlighted
- * @property {Tick} tick
+ * @property {DeliveryStatus} tick
  * @property {boolean} edited
- * @property {boolean} named whether the sender's name is shown, as in a group
- * @property {boolean} threads whether the row links to its thread; false inside a thread
+ * @property {boolean} showsSender whether the sender's name is shown, as in a group
+ * @property {boolean} linksToThread whether the row links to its thread; false inside a thread
  */
 /**
  * @param {Context} context
@@ -110,9 +110,9 @@ export type Facts = {
  * @param {number} view.highlighted a sequence, or 0
  * @param {number} view.firstUnread a sequence, or 0
  * @param {(message: Message) => import('./chat.js').Annotation | undefined} view.annotate
- * @returns {Facts}
+ * @returns {RowModel}
  */
-export declare function factsOf(context: Context, messages: Message[], index: number, view: {
+export declare function rowModelOf(context: Context, messages: Message[], index: number, view: {
     row?: Conversation;
     more: boolean;
     moreNewer: boolean;
@@ -121,7 +121,7 @@ export declare function factsOf(context: Context, messages: Message[], index: nu
     highlighted: number;
     firstUnread: number;
     annotate: (message: Message) => import('./chat.js').Annotation | undefined;
-}): Facts;
+}): RowModel;
 /** A message in one line: its body, or its files if it has only those. @param {Context} context @param {Message} message */
 export declare const textOf: (context: Context, message: Message) => string;
 /** The body, or a placeholder with the size of a binary body. @param {Say} say @param {Message} message */

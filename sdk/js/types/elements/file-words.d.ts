@@ -17,7 +17,7 @@ export declare const sizeOf: (say: Say, bytes: number) => string;
 /** @param {Say} say @param {Attachment[]} [files] */
 export declare function summaryOf(say: Say, files?: Attachment[]): string;
 /** @param {Say} say @param {File} file @param {{ code?: string, message: string }} error */
-export declare function whyNotUploaded(say: Say, file: File, { code, message }: {
+export declare function uploadErrorText(say: Say, file: File, { code, message }: {
     code?: string;
     message: string;
 }): string;

@@ -27,7 +27,7 @@ export declare class Host {
     } & Extensions;
     /** @type {Source | undefined} */
     source: Source | undefined;
-    tag: string;
+    locale: string;
     /** Counts the changes of attributes and properties, after which all rows are drawn again. */
     revision: number;
     wasMoved: boolean;
@@ -35,7 +35,7 @@ export declare class Host {
     /** @param {HTMLElement} element @param {string} style @param {(context: Context) => View} create */
     constructor(element: HTMLElement, style: string, create: (context: Context) => View);
     /** The `client` property as a source. @returns {Source | undefined} */
-    get given(): Source | undefined;
+    get providedSource(): Source | undefined;
     /** @returns {import('./clients.js').Settings} */
     get settings(): import('./clients.js').Settings;
     get hasCredentials(): boolean;

@@ -12,4 +12,4 @@ export declare function link(address: string, children: Content[]): import("./re
 /** Splits a text so that every odd piece is one of these names after an `@`. @param {string} text @param {string[]} names */
 export declare function splitMentions(text: string, names: string[]): string[];
 /** @param {string} text @param {Mention[]} mentions @returns {Content[]} */
-export declare function linked(text: string, mentions: Mention[]): Content[];
+export declare function linkify(text: string, mentions: Mention[]): Content[];

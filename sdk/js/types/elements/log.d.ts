@@ -1,4 +1,4 @@
-export type Drawn<Item> = {
+export type RenderedRow<Item> = {
     node: HTMLElement;
     item: Item;
     state: string;
@@ -6,10 +6,10 @@ export type Drawn<Item> = {
 };
 /**
  * @template Item
- * @typedef {{ node: HTMLElement, item: Item, state: string, place: number }} Drawn
+ * @typedef {{ node: HTMLElement, item: Item, state: string, place: number }} RenderedRow
  */
 /** @template Item */
-export declare class Log<Item> {
+export declare class VirtualList<Item> {
     #private;
     element: HTMLElement;
     options: {
@@ -17,11 +17,11 @@ export declare class Log<Item> {
         state: (item: Item, index: number) => string;
         draw: (item: Item, index: number, node: HTMLElement) => void;
         isInUse: (node: HTMLElement) => boolean;
-        drop: (node: HTMLElement) => void;
-        top: () => void;
-        bottom: () => void;
-        end: () => void;
-        moved: (end: boolean) => void;
+        onRowRemoved: (node: HTMLElement) => void;
+        onNearTop: () => void;
+        onNearBottom: () => void;
+        onEndKey: () => void;
+        onScroll: (end: boolean) => void;
     };
     /**
      * @param {HTMLElement} element
@@ -30,36 +30,35 @@ export declare class Log<Item> {
      * @param {(item: Item, index: number) => string} options.state what the row looks like; it is drawn again when that changes
      * @param {(item: Item, index: number, node: HTMLElement) => void} options.draw fills a row
      * @param {(node: HTMLElement) => boolean} options.isInUse a row must stay, however far it is scrolled away
-     * @param {(node: HTMLElement) => void} options.drop a row is no longer drawn
-     * @param {() => void} options.top the oldest row is near
-     * @param {() => void} options.bottom the last row is near
-     * @param {() => void} options.end the End key was pressed
-     * @param {(end: boolean) => void} options.moved whether the newest row is visible
+     * @param {(node: HTMLElement) => void} options.onRowRemoved
+     * @param {() => void} options.onNearTop
+     * @param {() => void} options.onNearBottom
+     * @param {() => void} options.onEndKey
+     * @param {(end: boolean) => void} options.onScroll whether the newest row is visible
      */
     constructor(element: HTMLElement, options: {
         key: (item: Item) => string;
         state: (item: Item, index: number) => string;
         draw: (item: Item, index: number, node: HTMLElement) => void;
         isInUse: (node: HTMLElement) => boolean;
-        drop: (node: HTMLElement) => void;
-        top: () => void;
-        bottom: () => void;
-        end: () => void;
-        moved: (end: boolean) => void;
+        onRowRemoved: (node: HTMLElement) => void;
+        onNearTop: () => void;
+        onNearBottom: () => void;
+        onEndKey: () => void;
+        onScroll: (end: boolean) => void;
     });
     /** Whether the newest message is visible. */
     get atEnd(): boolean;
-    /** The items that have a row now. */
-    get drawn(): Item[];
+    get renderedItems(): Item[];
     /** The first and the last item whose lower edge is visible. @returns {(Item | undefined)[]} */
-    get inSight(): (Item | undefined)[];
+    get visibleRange(): (Item | undefined)[];
     /** @param {Item[]} items @param {boolean} [isComplete] false if newer ones are still to be loaded: those are not followed */
     show(items: Item[], isComplete?: boolean): void;
     /** Resets the list for another conversation, scrolled to the end. */
     clear(): void;
-    end(): void;
+    scrollToEnd(): void;
     /** Restores the scroll position, which an element loses when it is moved in the DOM. */
-    restore(): void;
+    restoreScroll(): void;
     close(): void;
     /** Focuses an item's row if it is drawn, and returns whether it is. @param {Item} item */
     focus(item: Item): boolean;
@@ -67,7 +66,7 @@ export declare class Log<Item> {
      * Scrolls an item to the middle or the top, without scrolling the surrounding page.
      * @param {Item} item @param {{ takesFocus?: boolean, toTop?: boolean }} how
      */
-    lead(item: Item, { takesFocus, toTop }: {
+    scrollToItem(item: Item, { takesFocus, toTop }: {
         takesFocus?: boolean;
         toTop?: boolean;
     }): void;

@@ -8,6 +8,6 @@ import type { Message } from '../types.js';
  */
 export declare function formatOf(context: Context, { content_type, body }: Message): "markdown" | "pending" | "text";
 /** A Markdown message as one line of plain text. @param {Context} context @param {Message} message */
-export declare const wordsOf: (context: Context, message: Message) => string | undefined;
+export declare const plainTextOf: (context: Context, message: Message) => string | undefined;
 /** @param {Context} context @param {Message} message @param {Mention[]} mentions @returns {Content[] | undefined} */
 export declare function drawMarkdown(context: Context, message: Message, mentions: Mention[]): Content[] | undefined;

@@ -24,7 +24,7 @@ export declare function openMenu(context: import('./context.js').Context, anchor
     toggles?: Toggle[];
 }): HTMLDialogElement;
 /**
- * Calls `pressed` on a long press, and sets the class `touch` while the element is used by touch.
- * @param {HTMLElement} element @param {(path: EventTarget[]) => void} pressed
+ * Calls `listener` on a long press, and sets the class `touch` while the element is used by touch.
+ * @param {HTMLElement} element @param {(path: EventTarget[]) => void} listener
  */
-export declare function watchTouch(element: HTMLElement, pressed: (path: EventTarget[]) => void): void;
+export declare function onLongPress(element: HTMLElement, listener: (path: EventTarget[]) => void): void;

@@ -9,7 +9,7 @@ export type Outlet = {
     state?: string;
 };
 /** Calls a callback of the host page. An exception is reported and not propagated. @template T @param {() => T} call */
-export declare function guarded<T>(call: () => T): T | undefined;
+export declare function callHostPage<T>(call: () => T): T | undefined;
 export declare class Outlets {
     #private;
     /** @param {import('./host.js').Host} host */
@@ -20,9 +20,9 @@ export declare class Outlets {
      * @param {unknown} slotKey
      * @param {import('./extensions.js').Renderer<Subject> | undefined} renderer
      * @param {Subject} subject
-     * @param {unknown} [facts] the renderer is called again when these change
+     * @param {unknown} [dependencies] the renderer is called again when these change
      */
-    draw<Subject>(slotKey: unknown, renderer: import('./extensions.js').Renderer<Subject> | undefined, subject: Subject, facts?: unknown): HTMLSlotElement | undefined;
+    draw<Subject>(slotKey: unknown, renderer: import('./extensions.js').Renderer<Subject> | undefined, subject: Subject, dependencies?: unknown): HTMLSlotElement | undefined;
     /** Schedules the removal of content whose slot is no longer rendered. */
     sweep(): void;
 }

@@ -1,5 +1,5 @@
 /** @template Item */
-export declare class Paged<Item> {
+export declare class PagedList<Item> {
     #private;
     /**
      * @param {import('./context.js').Context} context

@@ -1,6 +1,6 @@
 export type Context = import('./context.js').Context;
 /** Calls `findPeople` as the user types, and ignores outdated results. */
-export declare class Finder {
+export declare class PeopleSearch {
     #private;
     /** @type {string[]} */
     users: string[];
@@ -13,7 +13,7 @@ export declare class Finder {
     stop(): void;
 }
 /** The ID, if another of these users has the same name. @param {Context} context @param {string} user @param {string[]} users */
-export declare const distinction: ({ nameOf }: Context, user: string, users: string[]) => string | false;
+export declare const idIfAmbiguous: ({ nameOf }: Context, user: string, users: string[]) => string | false;
 /**
  * A search field with its results. The caller must insert it into the document immediately.
  * @param {Context} context

@@ -1,11 +1,11 @@
 export type Attachment = import('../types.js').Attachment;
 export type Context = import('./context.js').Context;
-export type Watch = import('./attached.js').Watch;
+export type Watch = import('./attached.js').WatchUrl;
 /**
  * Sizes an element from the uploader's dimensions, which are untrusted and so are clamped.
  * @param {HTMLElement} node @param {Attachment} file
  */
-export declare function reserve(node: HTMLElement, { width, height }: Attachment): void;
+export declare function reserveSpace(node: HTMLElement, { width, height }: Attachment): void;
 /**
  * @param {Context} context
  * @param {import('./viewer.js').Picture} shown its link stands in for a picture that does not load
@@ -17,6 +17,6 @@ export declare function picture(context: Context, { file, small: image, watch, l
 export declare function localPicture(content: Blob | Promise<Blob>): HTMLCanvasElement;
 /**
  * Loads an image with retries, following renewed URLs until one has loaded.
- * @param {HTMLImageElement} image @param {Watch} watch @param {(isLoaded: boolean) => void} settled
+ * @param {HTMLImageElement} image @param {Watch} watch @param {(isLoaded: boolean) => void} onSettled
  */
-export declare function load(image: HTMLImageElement, watch: Watch, settled: (isLoaded: boolean) => void): void;
+export declare function loadImage(image: HTMLImageElement, watch: Watch, onSettled: (isLoaded: boolean) => void): void;

@@ -1,4 +1,4 @@
 export type Context = import('./context.js').Context;
-export type Talk = import('./talk.js').Talk;
-/** @param {Context} context @param {Talk} talk */
-export declare function drawPins(context: Context, talk: Talk): false | import("./render.js").VirtualNode;
+export type ChatPane = import('./talk.js').ChatPane;
+/** @param {Context} context @param {ChatPane} pane */
+export declare function drawPins(context: Context, pane: ChatPane): false | import("./render.js").VirtualNode;

@@ -1,14 +1,14 @@
 export type Message = import('../types.js').Message;
 /** @typedef {import('../types.js').Message} Message */
 /** Finds a message by `seq`, with a binary search. @param {Message[]} messages @param {number} seq */
-export declare function find(messages: Message[], seq: number): import("../types.js").Message | undefined;
+export declare function findBySeq(messages: Message[], seq: number): import("../types.js").Message | undefined;
 /**
  * The newest message that may be marked as read: the one before the first that somebody else still streams.
  * @param {Message[]} messages @param {string} user @param {number} read how far the user has read
  */
-export declare function readable(messages: Message[], user: string, read: number): import("../types.js").Message | undefined;
+export declare function newestReadable(messages: Message[], user: string, read: number): import("../types.js").Message | undefined;
 /** Fetches and caches the quoted messages and thread roots that are outside the loaded range. */
-export declare class Quoted {
+export declare class QuoteCache {
     #private;
     read: (conversation: string, seq: number) => Promise<Message | undefined>;
     changed: () => void;

@@ -4,15 +4,15 @@ export type History = import('../history.js').History;
  * The messages after `seq`, without the pending ones (which have a `place` in the outbox).
  * @param {Message[]} messages @param {number} seq
  */
-export declare function after(messages: Message[], seq: number): import("../types.js").Message[];
+export declare function messagesAfter(messages: Message[], seq: number): import("../types.js").Message[];
 /** Whether a list has everything from the message after `seq` on. @param {Pick<History, 'value' | 'more'>} list @param {number} seq */
-export declare const reaches: ({ value: [first], more }: Pick<History, 'value' | 'more'>, seq: number) => boolean;
-export declare class Reading {
+export declare const isLoadedAfter: ({ value: [first], more }: Pick<History, 'value' | 'more'>, seq: number) => boolean;
+export declare class ReadTracker {
     #private;
     /** The "New messages" divider follows this sequence. @type {number | undefined} */
     divider: number | undefined;
     /** The user has marked the conversation as unread, so nothing is marked as read. */
-    isHeld: boolean;
+    isPaused: boolean;
     /**
      * @param {import('./context.js').Context} context
      * @param {HTMLElement} end what follows the log
@@ -32,5 +32,5 @@ export declare class Reading {
      */
     update({ conversation: row, value, device }: History, isAtEnd: boolean): boolean;
     /** Marks the newest complete message as read after it has been visible for a moment. */
-    glance: () => void;
+    scheduleMarkRead: () => void;
 }

@@ -14,7 +14,7 @@ export declare class Results {
     /** Newest first. @type {Hit[]} */
     hits: Hit[];
     /** Whether a page has arrived. */
-    isKnown: boolean;
+    hasLoaded: boolean;
     isComplete: boolean;
     /** Why the last request failed. @type {import('../errors.js').RoostError | undefined} */
     error: import('../errors.js').RoostError | undefined;

@@ -29,4 +29,4 @@ export declare function mayStop(messages: Message[], index: number, user: string
     find: (seq: number) => Message | null | undefined;
 }): boolean;
 /** Why the user cannot write; empty if the user can. @param {import('./context.js').Context} context @param {Conversation | undefined} conversation */
-export declare function whyReadOnly({ say, tag }: import('./context.js').Context, conversation: Conversation | undefined): string;
+export declare function whyReadOnly({ say, locale }: import('./context.js').Context, conversation: Conversation | undefined): string;

@@ -4,7 +4,7 @@ export type Actions = Record<'back' | 'search' | 'closeThread', () => void> & Re
  * @typedef {import('../types.js').Conversation} Conversation
  * @typedef {Record<'back' | 'search' | 'closeThread', () => void> & Record<'details', (row: Conversation) => void>} Actions
  */
-export declare class TalkHeader {
+export declare class PaneHeader {
     #private;
     title: HTMLParagraphElement;
     /** @param {import('./context.js').Context} context @param {Actions} actions */

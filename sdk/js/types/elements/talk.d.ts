@@ -1,6 +1,6 @@
 export type Message = import('../types.js').Message;
 export type Target = import('../roost.js').Target;
-export type Chat = {
+export type ChatCallbacks = {
     /**
      * shows the list
      */
@@ -14,24 +14,24 @@ export type Chat = {
      * shows a message in the conversation's pane
      */
     jump: (seq: number) => void;
-    openThread: (root: number) => Talk;
+    openThread: (root: number) => ChatPane;
     /**
      * closes a thread
      */
-    showConversation: () => Talk;
+    showConversation: () => ChatPane;
     /**
      * returns whether one was open
      */
     closeThread: () => boolean;
     annotate: (message: Message) => import('./chat.js').Annotation | undefined;
 };
-export declare class Talk {
+export declare class ChatPane {
     #private;
     element: HTMLElement;
     /** The `seq` of the thread's root, if this pane shows a thread. @type {number | undefined} */
     thread: number | undefined;
-    /** @param {import('./context.js').Context} context @param {Chat} chat */
-    constructor(context: import('./context.js').Context, chat: Chat);
+    /** @param {import('./context.js').Context} context @param {ChatCallbacks} chat */
+    constructor(context: import('./context.js').Context, chat: ChatCallbacks);
     /**
      * The conversation's entry in the list. A direct conversation has none before its first message.
      * @returns {import('../types.js').Conversation | undefined}

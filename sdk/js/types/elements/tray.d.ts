@@ -11,11 +11,11 @@ export type Upload = {
         client_id: string;
         duration_ms?: number;
     };
-    turn: number;
+    position: number;
     aborter: AbortController;
     done?: Promise<void>;
     progress?: number;
-    waits?: boolean;
+    isRetrying?: boolean;
 };
 export type Pending = {
     uploads: Set<Upload>;

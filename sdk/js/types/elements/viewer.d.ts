@@ -1,4 +1,4 @@
-export type Watch = import('./attached.js').Watch;
+export type Watch = import('./attached.js').WatchUrl;
 export type Picture = {
     file: import('../types.js').Attachment;
     small: HTMLImageElement;

@@ -7,7 +7,7 @@ export type Labels = {
 };
 /** A valid locale. One without a region takes the browser's, so that `en` has 24 hours in Britain. @param {string} wanted */
 export declare function localeFor(wanted: string): string;
-/** The language of the labels. @param {string} tag @param {Labels | undefined} labels */
-export declare const languageOf: (tag: string, labels: Labels | undefined) => string;
-/** @param {string} tag @param {Labels | undefined} labels @param {Key} key @param {Values} [values] */
-export declare function translate(tag: string, labels: Labels | undefined, key: Key, values?: Values): string;
+/** The language of the labels. @param {string} locale @param {Labels | undefined} labels */
+export declare const languageOf: (locale: string, labels: Labels | undefined) => string;
+/** @param {string} locale @param {Labels | undefined} labels @param {Key} key @param {Values} [values] */
+export declare function translate(locale: string, labels: Labels | undefined, key: Key, values?: Values): string;
