@@ -58,7 +58,8 @@ export function tryItForm(context, operation) {
   }
   fillExample()
 
-  const buildRequest = () => request(operation, (one) => inputs[parameters.indexOf(one)].value(), body.value)
+  const buildRequest = () =>
+    request(operation, (parameter) => inputs[parameters.indexOf(parameter)].value(), body.value)
   const updateTexts = () =>
     terminal.replaceChildren(copyable(curl(buildRequest(), location.origin, callers.length > 0), 'curl'))
   const submit = el(

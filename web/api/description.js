@@ -66,7 +66,7 @@ export class Description {
         $name: nameOf(reference),
       }
     if (!allOf) return own
-    const parts = [...allOf.map((/** @type {Schema} */ one) => this.resolve(one, visited)), own]
+    const parts = [...allOf.map((/** @type {Schema} */ member) => this.resolve(member, visited)), own]
     return {
       ...Object.assign({}, ...parts),
       $name: parts.length === 2 ? parts[0].$name : undefined,
@@ -86,8 +86,8 @@ export class Description {
   #operation(path, method, item) {
     const definition = item[method]
     /** @type {Parameter[]} */
-    const parameters = [...(item.parameters ?? []), ...(definition.parameters ?? [])].map((one) => {
-      const { name, in: location, required = false, description = '', schema = {} } = this.resolve(one)
+    const parameters = [...(item.parameters ?? []), ...(definition.parameters ?? [])].map((declared) => {
+      const { name, in: location, required = false, description = '', schema = {} } = this.resolve(declared)
       return { name, in: location, required, description, schema }
     })
     const body = definition.requestBody && this.resolve(definition.requestBody)
@@ -102,13 +102,15 @@ export class Description {
       deprecated: Boolean(definition.deprecated),
       // An operation's parameter overrides the path's parameter of the same name and location.
       parameters: parameters.filter(
-        (one, index) =>
-          !parameters.some((other, at) => at > index && other.name === one.name && other.in === one.in),
+        (parameter, index) =>
+          !parameters.some(
+            (other, at) => at > index && other.name === parameter.name && other.in === parameter.in,
+          ),
       ),
       body: content && { required: Boolean(body.required), description: body.description ?? '', ...content },
       answers: Object.entries(definition.responses ?? {}).map(([status, response]) => {
-        const answer = this.resolve(response)
-        return { status, description: answer.description ?? '', content: this.#content(answer) }
+        const resolved = this.resolve(response)
+        return { status, description: resolved.description ?? '', content: this.#content(resolved) }
       }),
       callers: this.#callers(definition.security ?? this.document.security ?? []),
     }
@@ -116,8 +118,8 @@ export class Description {
     const fields = [
       ...operation.parameters.map(({ name }) => name),
       // Index only successful responses, since all errors have the same fields.
-      ...[operation.body, ...operation.answers.flatMap(successContent)].flatMap((one) =>
-        one ? [...this.#fieldNames(one.schema)] : [],
+      ...[operation.body, ...operation.answers.flatMap(successContent)].flatMap((payload) =>
+        payload ? [...this.#fieldNames(payload.schema)] : [],
       ),
     ]
     return { ...operation, words: [...searchTerms, ...new Set(fields)].join(' ').toLowerCase() }
@@ -152,8 +154,8 @@ export class Description {
     seen.add(identity)
     const { properties = {}, items, additionalProperties, oneOf = [], anyOf = [] } = this.resolve(schema)
     for (const name of Object.keys(properties)) names.add(name)
-    for (const one of [...Object.values(properties), items, additionalProperties, ...oneOf, ...anyOf])
-      if (one && typeof one === 'object') this.#fieldNames(one, names, seen)
+    for (const child of [...Object.values(properties), items, additionalProperties, ...oneOf, ...anyOf])
+      if (child && typeof child === 'object') this.#fieldNames(child, names, seen)
     return names
   }
 }

@@ -18,7 +18,7 @@ export function notation(api, schema, ancestors = []) {
   if ('const' in resolved) return JSON.stringify(resolved.const)
   if (resolved.enum) return union(resolved.enum.map((/** @type {unknown} */ value) => JSON.stringify(value)))
   const alternatives = variants(resolved)
-  if (alternatives.length) return union(alternatives.map((one) => notation(api, one, lineage)))
+  if (alternatives.length) return union(alternatives.map((variant) => notation(api, variant, lineage)))
   const types = [resolved.type ?? (resolved.properties ? 'object' : resolved.items ? 'array' : 'any')].flat()
   if (resolved.nullable) types.push('null')
   return union(types.map((type) => ofType(api, resolved, type, lineage)))
@@ -46,7 +46,7 @@ const isMap = (resolved) => typeof resolved.additionalProperties === 'object'
 
 /** The alternatives of a `oneOf` or `anyOf`, except those that only list required fields. @param {Schema} resolved */
 export const variants = (resolved) =>
-  /** @type {Schema[]} */ (resolved.oneOf ?? resolved.anyOf ?? []).filter((one) => !isChoice(one))
+  /** @type {Schema[]} */ (resolved.oneOf ?? resolved.anyOf ?? []).filter((variant) => !isChoice(variant))
 
 /** Alternative sets of required fields, such as `body` or `body_base64`. @param {Schema} resolved */
 export const choices = (resolved) => [
@@ -58,8 +58,8 @@ export const choices = (resolved) => [
   ),
 ]
 
-/** @param {Schema} one */
-const isChoice = (one) => Object.keys(one).join() === 'required'
+/** @param {Schema} variant */
+const isChoice = (variant) => Object.keys(variant).join() === 'required'
 
 /**
  * A schema's constraints and default, each as a text with an optional translation key.
@@ -110,7 +110,7 @@ export function nestedEntries(api, schema, ancestors = []) {
   if (isMap(resolved)) fields.push({ name: '[key]', schema: resolved.additionalProperties, required: false })
   if (fields.length) return fields
   if (resolved.items) return nestedEntries(api, resolved.items, lineage)
-  const parts = variants(resolved).filter((one) => nestedEntries(api, one, lineage).length)
+  const parts = variants(resolved).filter((variant) => nestedEntries(api, variant, lineage).length)
   if (parts.length === 1) return nestedEntries(api, parts[0], lineage)
-  return parts.map((one) => ({ name: '', schema: one, required: false }))
+  return parts.map((variant) => ({ name: '', schema: variant, required: false }))
 }

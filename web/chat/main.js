@@ -51,7 +51,7 @@ function start({ people: signedIn, nodes, expires_at_ms, dev }) {
   for (const person of people) person.element.addEventListener('focusin', () => announceOnly(person))
   announceOnly(people[0])
   byId('people').replaceChildren(...people.map(({ element }) => element))
-  switcher(people)
+  addUserSwitcher(people)
   setUpSidePanel(lines, dev ? new Nodes(people, nodes, { tally, announce }).element : undefined)
 
   const [ada, bo] = people
@@ -87,12 +87,12 @@ function ignoreStrayDrops() {
 }
 
 /** The buttons that choose whose chat is shown in a narrow window. @param {Person[]} people */
-function switcher(people) {
+function addUserSwitcher(people) {
   if (people.length < 2) return
-  const show = (/** @type {Person} */ shown) => {
+  const show = (/** @type {Person} */ selected) => {
     for (const [index, person] of people.entries()) {
-      person.element.classList.toggle('shown', person === shown)
-      buttons[index].ariaPressed = String(person === shown)
+      person.element.classList.toggle('shown', person === selected)
+      buttons[index].ariaPressed = String(person === selected)
     }
   }
   const buttons = people.map((person) => {
@@ -116,7 +116,7 @@ function switcher(people) {
  */
 function setUpSidePanel(lines, nodes) {
   const aside = byId('behind')
-  const [title, how, api] = [el('h2'), el('p'), el('a', { href: '/api' })]
+  const [title, explanation, api] = [el('h2'), el('p'), el('a', { href: '/api' })]
   const close = el('button', { class: 'icon-button leave', type: 'button' }, icon('close'))
   const label = el('span')
   const button = el(
@@ -125,7 +125,11 @@ function setUpSidePanel(lines, nodes) {
     icon('code', 18),
     label,
   )
-  aside.append(close, ...(nodes ? [nodes] : []), el('section', { class: 'how' }, title, how, lines, api))
+  aside.append(
+    close,
+    ...(nodes ? [nodes] : []),
+    el('section', { class: 'how' }, title, explanation, lines, api),
+  )
   byId('tools').prepend(button)
   const toggle = (/** @type {boolean} */ open) => {
     aside.classList.toggle('open', open)
@@ -139,7 +143,7 @@ function setUpSidePanel(lines, nodes) {
   }
   onLanguage(() => {
     title.textContent = say('how')
-    how.textContent = say('howLong')
+    explanation.textContent = say('howLong')
     api.textContent = say('api')
     label.textContent = say('behindOpen')
     button.ariaLabel = say('behindOpen')

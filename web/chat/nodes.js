@@ -39,19 +39,19 @@ export class Nodes {
     this.list = el('ul', { class: 'nodes' })
     this.counters = el('dl', { class: 'tally numbers' })
     this.count = el('input', { class: 'switch', type: 'checkbox', role: 'switch', id: 'count' })
-    const [title, how, label] = [el('h2'), el('p'), el('label', { htmlFor: 'count' })]
+    const [title, explanation, label] = [el('h2'), el('p'), el('label', { htmlFor: 'count' })]
     this.element = el(
       'section',
       { class: 'cluster' },
       title,
-      how,
+      explanation,
       this.list,
       this.counters,
       el('div', { class: 'counting' }, label, this.count),
     )
     onLanguage(() => {
       title.textContent = say('nodes')
-      how.textContent = say('nodesHow')
+      explanation.textContent = say('nodesHow')
       label.textContent = say('count')
       label.title = say('countHow')
       this.#draw()
@@ -64,7 +64,7 @@ export class Nodes {
     this.#poll()
     setInterval(() => {
       tally.advance(250, (user) =>
-        people.some((one) => one.user === user && one.roost.status.value.state === 'online'),
+        people.some((person) => person.user === user && person.roost.status.value.state === 'online'),
       )
       this.#drawCounters()
     }, 250)
@@ -116,7 +116,7 @@ export class Nodes {
   #draw() {
     for (const node of this.#nodes) {
       const { id, up, leads } = node
-      const row = this.#rows.get(id) ?? this.#add(id)
+      const row = this.#rows.get(id) ?? this.#addRow(id)
       row.kill.onclick = () => this.#kill(node)
       const alive = up && (this.#killed.get(id) ?? 0) < Date.now()
       row.node.dataset.state = alive ? 'up' : 'down'
@@ -141,7 +141,7 @@ export class Nodes {
   }
 
   /** @param {number} id */
-  #add(id) {
+  #addRow(id) {
     const [name, state, perch] = [
       el('span', { class: 'name' }),
       el('span', { class: 'state' }),
@@ -172,17 +172,17 @@ export class Nodes {
    * Generates traffic while the switch is on: the two users count up, each replying when the other's number arrives.
    */
   async #generateTraffic() {
-    const [one, other] = this.people
-    if (!other) return
-    one.onInput()
-    const last = one.roost
-      .history({ to: other.user })
+    const [first, second] = this.people
+    if (!second) return
+    first.onInput()
+    const last = first.roost
+      .history({ to: second.user })
       .value.findLast(({ body }) => /^\d{1,9}$/.test(body ?? ''))
     for (let number = Number(last?.body ?? 0) + 1; this.count.checked; number++) {
       const [from, to] =
-        (last?.sender === one.user) !== (number % 2 === Number(last?.body ?? 0) % 2)
-          ? [other, one]
-          : [one, other]
+        (last?.sender === first.user) !== (number % 2 === Number(last?.body ?? 0) % 2)
+          ? [second, first]
+          : [first, second]
       const arrived = new Promise((resolve) => {
         const stop = to.roost.on('message', ({ sender, body }) => {
           if (sender !== from.user || body !== String(number)) return

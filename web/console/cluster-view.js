@@ -66,7 +66,7 @@ export function healthSummary(found, { isAvailable, view }) {
 /** @param {Cluster} cluster */
 function nodeSummary({ nodes, up, voters, needed, leader, at, isAvailable }) {
   const replicas = nodes.filter((node) => node.replica)
-  const serving = replicas.filter((node) => node.up && !node.why)
+  const serving = replicas.filter((node) => node.up && !node.readyError)
   const spare = up - needed
   const parts = [
     say('of_nodes', { up, all: voters }),
@@ -80,7 +80,7 @@ function nodeSummary({ nodes, up, voters, needed, leader, at, isAvailable }) {
 
 /** The cluster-wide metrics, with a chart of the recent send rate. */
 function metricsCard() {
-  const now = el('strong', { class: 'big numbers' }, '–')
+  const currentRate = el('strong', { class: 'big numbers' }, '–')
   const rateChart = chart()
   const span = el('span', { class: 'hint' })
   /** @type {[Parameters<typeof say>[0], (cluster: Cluster) => string][]} */
@@ -96,7 +96,7 @@ function metricsCard() {
   const node = el(
     'section',
     { class: 'ledger card', 'aria-label': say('messages_rate') },
-    el('div', { class: 'flow' }, el('p', {}, say('messages_rate'), span), now, rateChart.node),
+    el('div', { class: 'flow' }, el('p', {}, say('messages_rate'), span), currentRate, rateChart.node),
     el('dl', {}, ...stats.map(([name], index) => el('div', {}, el('dt', {}, say(name)), values[index]))),
   )
   return {
@@ -104,11 +104,14 @@ function metricsCard() {
     /** @param {Cluster} cluster */
     show(cluster) {
       const current = formatRate(total(cluster.nodes, ({ samples }) => rate(samples, 'sent_total')))
-      const line = cluster.sendRates
-      const most = formatRate(Math.max(0, ...line))
-      setText(span, say('last_minutes', { duration: duration(Math.max(MIN_POINTS, line.length) * 2), most }))
-      setText(now, current)
-      rateChart.draw(line, say('chart', { now: current, most }))
+      const rates = cluster.sendRates
+      const peak = formatRate(Math.max(0, ...rates))
+      setText(
+        span,
+        say('last_minutes', { duration: duration(Math.max(MIN_POINTS, rates.length) * 2), most: peak }),
+      )
+      setText(currentRate, current)
+      rateChart.draw(rates, say('chart', { now: current, most: peak }))
       for (const [index, [, value]] of stats.entries()) setText(values[index], value(cluster))
     },
   }
@@ -120,5 +123,5 @@ function metricsCard() {
  */
 function total(nodes, metric) {
   const reported = nodes.filter((node) => node.up).flatMap((node) => metric(node) ?? [])
-  return reported.length ? reported.reduce((nodeSummary, value) => nodeSummary + value, 0) : undefined
+  return reported.length ? reported.reduce((sum, value) => sum + value, 0) : undefined
 }

@@ -8,9 +8,9 @@ import { ApiError, path } from './api.js'
 import { messageDetails, messagePreview } from './body.js'
 import { detailsCard } from './conversation-about.js'
 import { filesButton } from './files.js'
-import { membersOf } from './members.js'
+import { membersCard } from './members.js'
 import { confirmChange, errorNotice, jumpForm, notFoundNotice, setText } from './parts.js'
-import { Sequence } from './sequence.js'
+import { SequenceList } from './sequence.js'
 import { count, duration, say, time } from './words.js'
 
 /** @typedef {import('./body.js').Message} Message */
@@ -28,7 +28,7 @@ export function conversationView({ api }, conversation, query) {
   const files = filesButton(api, { conversation })
   let tail = 0
 
-  const messages = new Sequence({
+  const messages = new SequenceList({
     label: say('messages'),
     empty: say('no_messages'),
     height: 44,
@@ -51,9 +51,9 @@ export function conversationView({ api }, conversation, query) {
     press: (/** @type {Message} */ message) => openMessage(message),
   })
 
-  const members = membersOf(api, conversation, () => loadDetails())
+  const members = membersCard(api, conversation, () => loadDetails())
   const detailsView = detailsCard(api, conversation, {
-    open: (seq) => openPinned(seq),
+    open: (seq) => openMessageAt(seq),
     changed: () => loadDetails(),
   })
 
@@ -80,8 +80,8 @@ export function conversationView({ api }, conversation, query) {
   }
 
   /** Shows a message that may be far from those on the screen. @param {number} seq */
-  async function openPinned(seq) {
-    messages.go(seq)
+  async function openMessageAt(seq) {
+    messages.scrollToSeq(seq)
     const page = await api.get(`${base}/messages?after=${seq - 1}&limit=1`).catch(() => undefined)
     if (page?.messages[0]?.seq === seq) openMessage(page.messages[0])
   }
@@ -104,10 +104,10 @@ export function conversationView({ api }, conversation, query) {
       messages.show({ head: 1, tail })
       members.show(details)
       detailsView.show(details)
-      const others = details.members
+      const memberNames = details.members
         .map((/** @type {import('./members.js').Member} */ { user }) => isolate(user))
         .join(' · ')
-      setText(heading, details.name ?? (details.kind === 'direct' ? others : conversation))
+      setText(heading, details.name ?? (details.kind === 'direct' ? memberNames : conversation))
       setText(kind, say(/** @type {'group'} */ (details.kind)))
       const ttl = details.retention?.ttl_ms
       const parts = [
@@ -145,14 +145,14 @@ export function conversationView({ api }, conversation, query) {
         'div',
         { class: 'card-head' },
         el('h2', {}, say('messages')),
-        jumpForm((seq) => messages.go(seq)),
+        jumpForm((seq) => messages.scrollToSeq(seq)),
       ),
       messages.node,
     ),
     el('div', { class: 'side' }, detailsView.node, members.node),
   )
   loadDetails().then(() => {
-    if (query.has('seq') && heading.isConnected) openPinned(Number(query.get('seq')))
+    if (query.has('seq') && heading.isConnected) openMessageAt(Number(query.get('seq')))
   })
   const timer = setInterval(() => !document.hidden && pollTail(), POLL_MS)
   const node = el(

@@ -112,7 +112,7 @@ function nodeFindings(node, { up, needed, isAvailable, voters }) {
   if (ahead) add(ahead > 0 ? 'ahead' : 'late', 'warn', { seconds: Math.round(Math.abs(ahead) / 1000) })
   // A node that refuses clients reports the reason in its own warning.
   const notServing = view.warnings?.some(({ code }) => code.endsWith('_not_serving'))
-  if (isAvailable && node.why && !notServing) add('catching', 'info')
+  if (isAvailable && node.readyError && !notServing) add('catching', 'info')
   else if ((node.behind ?? 0) > LAG_WARNING_ENTRIES) add('behind', 'warn', { behind: node.behind ?? 0 })
 
   const { disk_free, disk_size } = samples.at(-1) ?? {}

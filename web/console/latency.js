@@ -9,7 +9,7 @@ const time = (ms) =>
 
 /**
  * The latency rows. Empty for an older node, which reports none.
- * @param {Pick<import('./watch.js').View, 'latency'>} view @returns {[string, string][]}
+ * @param {Pick<import('./watch.js').NodeStatus, 'latency'>} view @returns {[string, string][]}
  */
 export function latencyFacts({ latency }) {
   if (!latency) return []

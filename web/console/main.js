@@ -28,11 +28,11 @@ import { searchView } from './search-view.js'
 import { tokensView } from './tokens-view.js'
 import { userView } from './user-view.js'
 import { usersView } from './users-view.js'
-import { Watch } from './watch.js'
+import { ClusterMonitor } from './watch.js'
 import { webhooksView } from './webhooks-view.js'
 import { say } from './words.js'
 
-/** @typedef {{ api: Api, watch: Watch }} Context */
+/** @typedef {{ api: Api, watch: ClusterMonitor }} Context */
 /** @typedef {{ node: HTMLElement, title: string, stop: () => void }} View */
 
 /** @type {Record<string, (context: Context, id: string, query: URLSearchParams) => View>} */
@@ -54,7 +54,7 @@ const VIEWS_WITHOUT_ID = ['users', 'search', 'reports', 'filter', 'webhooks', 'p
 const ENDED = 'ended'
 
 /** @param {Context} context @returns {View} */
-function view(context) {
+function currentView(context) {
   const [, name, id, query] = /^#\/(\w+)(?:\/(.+?))?(\?seq=\d+)?$/.exec(location.hash) ?? []
   if (VIEWS_WITHOUT_ID.includes(name) || (id && name in VIEWS))
     return VIEWS[name](context, id ? decodeURIComponent(id) : '', new URLSearchParams(query))
@@ -72,7 +72,7 @@ function run(context) {
   const show = (navigated) => {
     document.querySelector('dialog')?.close()
     current?.stop()
-    current = view(context)
+    current = currentView(context)
     main.replaceChildren(current.node)
     document.title = `${isolate(current.title)} · Roost`
     header.markCurrentLink()
@@ -86,11 +86,11 @@ function run(context) {
     header.stop()
     const next = pageHeader(context)
     // The language switch is in the header that is being replaced, so restore its focus.
-    const switched = header.node.contains(document.activeElement)
+    const hadFocus = header.node.contains(document.activeElement)
     header.node.replaceWith(next.node)
     header = next
     show(false)
-    if (switched) next.language.focus()
+    if (hadFocus) next.language.focus()
   })
 }
 
@@ -133,7 +133,7 @@ function pageHeader({ api, watch }) {
   const node = el(
     'header',
     { class: 'frame' },
-    el('a', { class: 'skip', href: '#main', onclick: skip }, say('skip')),
+    el('a', { class: 'skip', href: '#main', onclick: skipToContent }, say('skip')),
     el(
       'a',
       { class: 'mark', href: '#/' },
@@ -147,9 +147,9 @@ function pageHeader({ api, watch }) {
     el('div', { class: 'end' }, language, signOutButton),
   )
   const stop = watch.subscribe((cluster) => {
-    const now = healthSummary(findings(cluster), cluster)
-    dot.className = `dot ${now.level}`
-    setText(sentence, now.sentence)
+    const health = healthSummary(findings(cluster), cluster)
+    dot.className = `dot ${health.level}`
+    setText(sentence, health.sentence)
   })
   const markCurrentLink = () => {
     for (const { link, pattern } of links) link.ariaCurrent = pattern.test(location.hash) ? 'page' : null
@@ -158,7 +158,7 @@ function pageHeader({ api, watch }) {
 }
 
 /** Handles the skip link, since the router would treat `#main` as a view. @param {Event} event */
-function skip(event) {
+function skipToContent(event) {
   event.preventDefault()
   document.querySelector('h1')?.focus()
 }
@@ -204,7 +204,7 @@ async function start() {
     if (!session) return showSignIn(history.state === ENDED ? 'sign_in_ended' : 'sign_in_how')
     history.replaceState(null, '')
     const api = new Api(session, () => endSession(ENDED))
-    run({ api, watch: new Watch(api, session.nodes) })
+    run({ api, watch: new ClusterMonitor(api, session.nodes) })
   } catch (error) {
     showSignIn(error instanceof SignInError && error.code === 'unauthorized' ? 'sign_in_old' : 'sign_in_away')
   }

@@ -19,9 +19,9 @@ const MAX_DATE_MS = 8.64e15
 
 /**
  * @param {import('./api.js').Api} api @param {string} conversation
- * @param {() => void} changed called when somebody was banned
+ * @param {() => void} onBanned called when somebody was banned
  */
-export function membersOf(api, conversation, changed) {
+export function membersCard(api, conversation, onBanned) {
   const base = path`/v1/conversations/${conversation}`
   const memberPath = (/** @type {string} */ user) => base + path`/members/${user}`
   let tail = 0
@@ -41,13 +41,13 @@ export function membersOf(api, conversation, changed) {
       el('strong', {}, user),
       ...(role === 'member' ? [] : [el('span', { class: 'badge' }, say(role))]),
       ...(muted ? [el('span', { class: 'badge warn' }, say('muted'))] : []),
-      el('span', { class: 'hint numbers when' }, progress(read)),
+      el('span', { class: 'hint numbers when' }, readProgress(read)),
     ],
     press: (member) => openMemberDialog(member),
   })
 
   /** @param {number} seq */
-  const progress = (seq) =>
+  const readProgress = (seq) =>
     !seq ? say('read_nothing') : seq >= tail ? say('read_all') : say('read', { seq: count(seq) })
 
   /**
@@ -68,15 +68,15 @@ export function membersOf(api, conversation, changed) {
       { class: 'button', href: `#/users/${encodeURIComponent(user)}` },
       say('look_at', { user }),
     )
-    const buttons = availableActions(member).map((act) => {
-      const kind = act === 'ban' || act === 'remove' ? 'button danger' : 'button'
+    const buttons = availableActions(member).map((action) => {
+      const kind = action === 'ban' || action === 'remove' ? 'button danger' : 'button'
       const onclick = () => {
         dialog.close()
-        performAction(act, member)
+        performAction(action, member)
       }
-      return el('button', { class: kind, type: 'button', onclick }, say(act))
+      return el('button', { class: kind, type: 'button', onclick }, say(action))
     })
-    const properties = [say(role), progress(read)]
+    const properties = [say(role), readProgress(read)]
     if (muted) properties.push(muted > MAX_DATE_MS ? say('muted') : say('muted_until', { time: time(muted) }))
     const dialog = openDialog(
       user,
@@ -91,14 +91,14 @@ export function membersOf(api, conversation, changed) {
     userLink.onclick = () => dialog.close()
   }
 
-  /** Asks for confirmation, and performs the action. @param {Action} act @param {Member} member */
-  async function performAction(act, { user, role }) {
+  /** Asks for confirmation, and performs the action. @param {Action} action @param {Member} member */
+  async function performAction(action, { user, role }) {
     const choice = el('select', { class: 'field' })
     const options =
-      act === 'rights' ? ['member', 'admin', 'owner'] : act === 'mute' ? Object.keys(MUTE_HOURS) : []
+      action === 'rights' ? ['member', 'admin', 'owner'] : action === 'mute' ? Object.keys(MUTE_HOURS) : []
     for (const value of options) choice.append(el('option', { value }, say(/** @type {Action} */ (value))))
-    if (act === 'rights') choice.value = role
-    const runs = {
+    if (action === 'rights') choice.value = role
+    const requests = {
       rights: () => api.change('PUT', `${memberPath(user)}/role`, { role: choice.value }),
       mute: () => {
         const hours = MUTE_HOURS[/** @type {keyof typeof MUTE_HOURS} */ (choice.value)]
@@ -113,18 +113,18 @@ export function membersOf(api, conversation, changed) {
       remove: () => api.change('DELETE', memberPath(user)),
     }
     const done = await confirmChange({
-      title: say(`${act}_title`, { user }),
-      says: say(`${act}_says`, { user }),
+      title: say(`${action}_title`, { user }),
+      says: say(`${action}_says`, { user }),
       field: options.length
-        ? el('label', { class: 'labelled' }, say(act === 'mute' ? 'mute_choice' : 'rights_choice'), choice)
+        ? el('label', { class: 'labelled' }, say(action === 'mute' ? 'mute_choice' : 'rights_choice'), choice)
         : undefined,
-      action: say(`${act}_do`),
-      danger: act === 'ban' || act === 'remove',
-      run: runs[act],
+      action: say(`${action}_do`),
+      danger: action === 'ban' || action === 'remove',
+      run: requests[action],
     })
     if (!done) return
     list.reload()
-    if (act === 'ban') changed()
+    if (action === 'ban') onBanned()
   }
 
   const add = inlineForm({ name: 'member', label: say('user_id'), action: say('add') }, async (user) => {
@@ -148,10 +148,10 @@ export function membersOf(api, conversation, changed) {
       el('div', { class: 'card-head' }, el('h2', {}, say('members')), add),
       list.node,
     ),
-    /** @param {{ kind: string, tail: number }} it the conversation */
-    show(it) {
-      tail = it.tail
-      isDirect = it.kind === 'direct'
+    /** @param {{ kind: string, tail: number }} details the conversation */
+    show(details) {
+      tail = details.tail
+      isDirect = details.kind === 'direct'
       add.hidden = isDirect
       list.rows.refresh()
     },

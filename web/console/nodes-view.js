@@ -30,7 +30,7 @@ const COLUMNS = [
 
 export class NodeTable {
   #body = el('div', { role: 'rowgroup' })
-  /** @type {Map<number, ReturnType<typeof row>>} */
+  /** @type {Map<number, ReturnType<typeof nodeRow>>} */
   #rows = new Map()
 
   /** @param {import('./api.js').Api} api */
@@ -63,13 +63,13 @@ export class NodeTable {
         this.#rows.delete(id)
       }
     for (const node of cluster.nodes) {
-      let shown = this.#rows.get(node.id)
-      if (!shown) {
-        shown = row(node.id, (leader) => this.#transferLeadership(node.id, leader))
-        this.#rows.set(node.id, shown)
-        this.#body.append(shown.node)
+      let rendered = this.#rows.get(node.id)
+      if (!rendered) {
+        rendered = nodeRow(node.id, (leader) => this.#transferLeadership(node.id, leader))
+        this.#rows.set(node.id, rendered)
+        this.#body.append(rendered.node)
       }
-      shown.show(node, cluster)
+      rendered.show(node, cluster)
     }
   }
 
@@ -85,8 +85,8 @@ export class NodeTable {
   }
 }
 
-/** @param {number} id @param {(leader: number) => void} lead */
-function row(id, lead) {
+/** @param {number} id @param {(leader: number) => void} transferLeadership */
+function nodeRow(id, transferLeadership) {
   const address = el('span', { class: 'address code' })
   const badge = el('span', { class: 'badge' })
   const cells = COLUMNS.map(([name]) => {
@@ -132,26 +132,26 @@ function row(id, lead) {
     node: el('div', { class: 'node', role: 'presentation' }, main, detailsRow),
     /** @param {Node} node @param {Cluster} cluster */
     show(node, cluster) {
-      const { text, level } = state(node, cluster)
+      const { text, level } = stateBadge(node, cluster)
       setText(address, node.address)
       setText(badge, text)
       badge.className = `badge ${level}`
       for (const [index, [, value]] of COLUMNS.entries()) setText(cells[index].value, value(node))
       updateDefinitions(details, describe(node))
       const leader = cluster.leader?.id
-      button.hidden = !(node.up && node.voter && !node.why && leader && leader !== id)
-      button.onclick = () => leader && lead(leader)
+      button.hidden = !(node.up && node.voter && !node.readyError && leader && leader !== id)
+      button.onclick = () => leader && transferLeadership(leader)
     },
   }
 }
 
 /** @param {Node} node @param {Cluster} cluster @returns {{ text: string, level: string }} */
-function state({ id, polled, up, replicating, view, why }, { isAvailable, leader }) {
+function stateBadge({ id, polled, up, replicating, view, readyError }, { isAvailable, leader }) {
   if (!polled) return { text: '…', level: '' }
   if (!up || !view)
     return replicating ? { text: say('out_of_sight'), level: '' } : { text: say('away'), level: 'bad' }
   if (view.removed) return { text: say('removed'), level: 'warn' }
-  if (why) return { text: isAvailable ? say('catching_up') : say('waits'), level: 'warn' }
+  if (readyError) return { text: isAvailable ? say('catching_up') : say('waits'), level: 'warn' }
   // A partitioned leader claims leadership until it learns of its successor.
   if (view.role === 'leader' && leader && leader.id !== id) return { text: say('catching_up'), level: 'warn' }
   const role = /** @type {Parameters<typeof say>[0]} */ (view.role)

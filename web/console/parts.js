@@ -64,11 +64,11 @@ export function inlineForm({ name, label, action, numeric = false }, run) {
   return form
 }
 
-/** A form that jumps to a sequence number. @param {(seq: number) => void} go */
-export const jumpForm = (go) =>
+/** A form that jumps to a sequence number. @param {(seq: number) => void} onJump */
+export const jumpForm = (onJump) =>
   inlineForm({ name: 'seq', label: say('jump'), action: say('go'), numeric: true }, (value) => {
     const seq = Number(value.replace(/\D/g, ''))
-    if (seq) go(seq)
+    if (seq) onJump(seq)
   })
 
 /** The "not found" notice for an ID. @param {string} id @param {string} hint */
@@ -98,7 +98,11 @@ export function errorNotice(error, retry) {
  */
 export function confirmChange({ title, says, field, action, danger = true, run }) {
   return new Promise((resolve) => {
-    const go = el('button', { class: danger ? 'button destroys' : 'button primary', type: 'submit' }, action)
+    const submit = el(
+      'button',
+      { class: danger ? 'button destroys' : 'button primary', type: 'submit' },
+      action,
+    )
     const cancel = el('button', { class: 'button', type: 'button', autofocus: true }, say('cancel'))
     const failure = el('div')
     const form = el(
@@ -107,7 +111,7 @@ export function confirmChange({ title, says, field, action, danger = true, run }
       el('p', {}, says),
       field,
       failure,
-      el('div', { class: 'actions' }, cancel, go),
+      el('div', { class: 'actions' }, cancel, submit),
     )
     const dialog = openDialog(title, form, { close: say('close') })
     let done = false
@@ -115,16 +119,16 @@ export function confirmChange({ title, says, field, action, danger = true, run }
     dialog.addEventListener('close', () => resolve(done))
     form.onsubmit = async (event) => {
       event.preventDefault()
-      go.disabled = true
+      submit.disabled = true
       try {
         await run()
         done = true
         dialog.close()
       } catch (error) {
         failure.replaceChildren(errorNotice(error))
-        go.disabled = false
+        submit.disabled = false
         // The button lost the focus while it was disabled.
-        if (document.activeElement === document.body) go.focus()
+        if (document.activeElement === document.body) submit.focus()
       }
     }
   })

@@ -30,7 +30,7 @@ export function searchView(context) {
   const toggle = el('button', { class: 'button', type: 'button', hidden: true })
   const indexes = el('div', { class: 'hooks' })
   const searchForm = searchSection(api)
-  /** By node. @type {Map<number, ReturnType<typeof card>>} */
+  /** By node. @type {Map<number, ReturnType<typeof indexCard>>} */
   const cards = new Map()
 
   /** @param {boolean} enabled */
@@ -59,7 +59,7 @@ export function searchView(context) {
         cards.delete(id)
       }
     for (const member of nodes) {
-      const nodeCard = cards.get(member.id) ?? card(context, member)
+      const nodeCard = cards.get(member.id) ?? indexCard(context, member)
       if (!cards.has(member.id)) indexes.append(nodeCard.node)
       cards.set(member.id, nodeCard)
       nodeCard.refresh().then((status) => {
@@ -81,7 +81,7 @@ export function searchView(context) {
 }
 
 /** One node's index. @param {Context} context @param {import('./watch.js').Node} member */
-function card({ watch }, member) {
+function indexCard({ watch }, member) {
   const { id } = member
   const title = say('node', { id })
   const badge = el('span', { class: 'badge', hidden: true })
@@ -153,19 +153,19 @@ function searchSection(api) {
   const incomplete = el('div', { role: 'status' })
   const list = listWithMore({ label: say('results'), empty: say('no_results') })
   /** The query whose results are listed. @type {object | undefined} */
-  let latest
+  let latestQuery
   form.onsubmit = (event) => {
     event.preventDefault()
     const query = Object.fromEntries(fields.map(({ name, value }) => [name, value.trim() || undefined]))
-    latest = query
+    latestQuery = query
     incomplete.replaceChildren()
     list.show(async (after) => {
       const page = searchPage(
         await api.change('POST', '/v1/search', { text: '', ...query, after, local: !api.isAvailable }),
       )
-      if (!page.complete && latest === query)
+      if (!page.complete && latestQuery === query)
         incomplete.replaceChildren(el('p', { class: 'note warn' }, say('incomplete')))
-      return { entries: page.hits.map(entry), next: (page.more && page.next) || null }
+      return { entries: page.hits.map(hitCard), next: (page.more && page.next) || null }
     })
   }
   return el(
@@ -178,7 +178,7 @@ function searchSection(api) {
 }
 
 /** @param {import('/sdk/search.js').SearchHit} hit */
-function entry({ conversation, message, ranges, files }) {
+function hitCard({ conversation, message, ranges, files }) {
   const { seq, sender, at_ms, body, files: attached = [] } = message
   return el(
     'li',

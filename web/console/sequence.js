@@ -1,9 +1,9 @@
 // A virtualized list of items with consecutive sequence numbers, such as a user's queue or a conversation's
 // messages, newest first. Only the visible rows are fetched, so the cost does not depend on the list's length.
 //
-//   const list = new Sequence({ label, empty, height, load, draw, press })
+//   const list = new SequenceList({ label, empty, height, load, draw, press })
 //   list.show({ head: 1, tail: 48_211 })          again whenever the tail has grown
-//   list.go(1_200)
+//   list.scrollToSeq(1_200)
 
 import { Rows } from '/sdk/elements/rows.js'
 import { el } from '../shared/dom.js'
@@ -13,7 +13,7 @@ import { errorNotice } from './parts.js'
 const CHUNK = 100
 /** How many chunks are cached. Evicted ones are fetched again when needed. */
 const MAX_CACHED_CHUNKS = 60
-/** Browsers limit an element's height to about 16 million pixels. `go` reaches the rows beyond this limit. */
+/** Browsers limit an element's height to about 16 million pixels. `scrollToSeq` reaches the rows beyond this limit. */
 const MAX_ROWS = 250_000
 
 /**
@@ -29,7 +29,7 @@ const MAX_ROWS = 250_000
  */
 
 /** @template {{ seq: number }} Item */
-export class Sequence {
+export class SequenceList {
   element = el('div', { class: 'rows', role: 'listbox', tabIndex: -1 })
   #empty = el('p', { class: 'nothing', hidden: true })
   node = el('div', { class: 'list' }, this.element, this.#empty)
@@ -71,7 +71,7 @@ export class Sequence {
     if (!wasAtTail) return
     // If the user has scrolled down, keep their position when rows are added above.
     const isScrolled = this.element.scrollTop > this.options.height
-    this.#list(tail)
+    this.#showRowsFrom(tail)
     if (isScrolled) this.element.scrollTop += added * this.options.height
   }
 
@@ -82,14 +82,15 @@ export class Sequence {
   }
 
   /** @param {number} seq */
-  go(seq) {
+  scrollToSeq(seq) {
     const to = Math.max(this.#head, Math.min(this.#tail, seq))
-    if (to > this.#top || to <= this.#top - MAX_ROWS) this.#list(Math.min(this.#tail, to + MAX_ROWS / 2))
+    if (to > this.#top || to <= this.#top - MAX_ROWS)
+      this.#showRowsFrom(Math.min(this.#tail, to + MAX_ROWS / 2))
     this.element.scrollTop = (this.#top - to) * this.options.height
   }
 
   /** @param {number} top */
-  #list(top) {
+  #showRowsFrom(top) {
     this.#top = top
     const length = Math.max(0, Math.min(MAX_ROWS, top - this.#head + 1))
     this.#empty.hidden = length > 0
@@ -99,12 +100,12 @@ export class Sequence {
 
   /** @param {number} seq */
   #invalidate(seq) {
-    this.#chunks.delete(chunk(seq))
+    this.#chunks.delete(chunkOf(seq))
   }
 
   /** @param {number} seq @returns {Item | 'loading' | 'gone'} */
   #item(seq) {
-    const items = this.#chunks.get(chunk(seq))
+    const items = this.#chunks.get(chunkOf(seq))
     return items ? (items.get(seq) ?? 'gone') : 'loading'
   }
 
@@ -114,7 +115,7 @@ export class Sequence {
     node.className = 'entry'
     node.replaceChildren(...this.options.draw(seq, item))
     if (item !== 'loading') return
-    this.#requestedChunk = chunk(seq)
+    this.#requestedChunk = chunkOf(seq)
     if (!this.#busy) this.#load()
   }
 
@@ -155,4 +156,4 @@ export class Sequence {
 }
 
 /** @param {number} seq */
-const chunk = (seq) => Math.floor((seq - 1) / CHUNK)
+const chunkOf = (seq) => Math.floor((seq - 1) / CHUNK)

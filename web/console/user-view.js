@@ -9,7 +9,7 @@ import { messageDetails, messagePreview } from './body.js'
 import { filesButton } from './files.js'
 import { Pages } from './pages.js'
 import { confirmChange, errorNotice, jumpForm, notFoundNotice, setText } from './parts.js'
-import { Sequence } from './sequence.js'
+import { SequenceList } from './sequence.js'
 import { count, say, time } from './words.js'
 
 /** @typedef {{ id: string, kind: string, cursor: number, registered_at_ms: number }} Device */
@@ -37,8 +37,8 @@ const PAST_END = Number.MAX_SAFE_INTEGER
 export function userView({ api }, user) {
   const summary = el('p', { class: 'summary numbers' })
   const devices = el('section', { class: 'card devices' })
-  const queue = queueOf(api, user)
-  const conversations = conversationsOf(api, user)
+  const queue = queueSection(api, user)
+  const conversations = conversationList(api, user)
   const access = accessOf(api, user)
   const notFound = notFoundNotice(user, say('not_there_hint'))
   notFound.hidden = true
@@ -71,31 +71,33 @@ export function userView({ api }, user) {
   )
 
   let renderedJson = ''
-  let newest = -1
+  let lastTail = -1
   async function refresh() {
     access.refresh()
     try {
-      const [{ devices: known }, { head, tail }] = await Promise.all([
+      const [{ devices: registered }, { head, tail }] = await Promise.all([
         api.get(path`/v1/users/${user}/devices`),
         api.get(`${path`/v1/users/${user}/queue`}?after=${PAST_END}&limit=1`),
       ])
       queue.list.show({ head, tail })
       // Reload the list only if the user has not scrolled down.
-      if (tail !== newest && newest >= 0 && !conversations.element.scrollTop) conversations.reload()
-      newest = tail
+      if (tail !== lastTail && lastTail >= 0 && !conversations.element.scrollTop) conversations.reload()
+      lastTail = tail
       setText(
         summary,
         `${say('queue_holds', { n: count(tail - head + 1) })} · ${say('looked', { time: time(Date.now()) })}`,
       )
-      notFound.hidden = known.length > 0 || tail > 0
+      notFound.hidden = registered.length > 0 || tail > 0
       for (const part of [summary, devices, columns]) part.hidden = !notFound.hidden
-      const json = JSON.stringify([known, tail])
+      const json = JSON.stringify([registered, tail])
       if (json === renderedJson) return
       renderedJson = json
       const hadFocus = devices.contains(document.activeElement)
       devices.replaceChildren(
         el('h2', { tabIndex: -1 }, say('devices')),
-        known.length ? list(known, tail, removeDevice) : el('p', { class: 'nothing' }, say('no_devices')),
+        registered.length
+          ? deviceTable(registered, tail, removeDevice)
+          : el('p', { class: 'nothing' }, say('no_devices')),
       )
       if (hadFocus) devices.querySelector('h2')?.focus()
     } catch (error) {
@@ -123,7 +125,7 @@ export function userView({ api }, user) {
 }
 
 /** @param {Device[]} devices @param {number} tail @param {(device: Device) => void} removeDevice */
-function list(devices, tail, removeDevice) {
+function deviceTable(devices, tail, removeDevice) {
   const names = [
     say('device'),
     say('cursor'),
@@ -134,8 +136,8 @@ function list(devices, tail, removeDevice) {
   const rows = devices.map((device) => {
     const behind = Math.max(0, tail - device.cursor)
     const bar = el('span', { class: 'bar' }, el('span'))
-    const [done] = /** @type {HTMLCollectionOf<HTMLElement>} */ (bar.children)
-    done.style.width = `${tail ? (100 * Math.min(device.cursor, tail)) / tail : 100}%`
+    const [barFill] = /** @type {HTMLCollectionOf<HTMLElement>} */ (bar.children)
+    barFill.style.width = `${tail ? (100 * Math.min(device.cursor, tail)) / tail : 100}%`
     return el(
       'tr',
       {},
@@ -203,7 +205,7 @@ function list(devices, tail, removeDevice) {
 }
 
 /** @param {import('./api.js').Api} api @param {string} user */
-function conversationsOf(api, user) {
+function conversationList(api, user) {
   return new Pages({
     label: say('conversations'),
     height: 60,
@@ -236,14 +238,14 @@ function conversationsOf(api, user) {
 }
 
 /** @param {import('./api.js').Api} api @param {string} user */
-function queueOf(api, user) {
-  const list = new Sequence({
+function queueSection(api, user) {
+  const list = new SequenceList({
     label: say('recent'),
     empty: say('no_queue'),
     height: 40,
     load: async (after, limit) => api.get(`${path`/v1/users/${user}/queue`}?after=${after}&limit=${limit}`),
     draw: (seq, item) => [el('span', { class: 'seq numbers' }, count(seq)), ...itemSummary(item)],
-    press: (/** @type {Item} */ item) => show(user, item),
+    press: (/** @type {Item} */ item) => openItemDialog(user, item),
   })
   return {
     list,
@@ -251,7 +253,7 @@ function queueOf(api, user) {
       'div',
       { class: 'card-head' },
       el('h2', {}, say('recent')),
-      jumpForm((seq) => list.go(seq)),
+      jumpForm((seq) => list.scrollToSeq(seq)),
     ),
   }
 }
@@ -286,7 +288,10 @@ function itemSummary(item) {
     if (known === 'message') return [who, messagePreview(message)]
     return [kind, who, known === 'recall' ? el('span') : messagePreview(message)]
   }
-  return [kind, el('span', { class: 'text' }, known ? describe(item) : fields(item).slice(0, FIELDS_SHOWN))]
+  return [
+    kind,
+    el('span', { class: 'text' }, known ? describe(item) : fieldsAsJson(item).slice(0, FIELDS_SHOWN)),
+  ]
 }
 
 /** Describes an item that has no message. @param {Item} item */
@@ -307,14 +312,14 @@ function describe({ kind, conversation = '', read, user = '', change, reaction, 
 }
 
 /** An unknown item's own fields, as JSON with its direction controls escaped. @param {Item} item @param {number} [indent] */
-const fields = (item, indent) =>
+const fieldsAsJson = (item, indent) =>
   JSON.stringify({ ...item, seq: undefined, kind: undefined }, null, indent).replace(
     /[\u2028-\u202e\u2066-\u2069]/g,
     (control) => `\\u${control.charCodeAt(0).toString(16)}`,
   )
 
 /** @param {string} user @param {Item} item */
-function show(user, item) {
+function openItemDialog(user, item) {
   const { conversation } = item
   const message = knownKind(item) && item.message
   const dialog = openDialog(
@@ -323,7 +328,7 @@ function show(user, item) {
       'div',
       { class: 'stack' },
       message ? messageDetails(message) : el('p', {}, ...itemSummary(item).flatMap((part) => [part, ' '])),
-      !knownKind(item) && el('div', { class: 'letter code', tabIndex: 0 }, fields(item, 2)),
+      !knownKind(item) && el('div', { class: 'letter code', tabIndex: 0 }, fieldsAsJson(item, 2)),
       conversation
         ? el(
             'div',

@@ -1,6 +1,6 @@
 // Polls every node's status and metrics every two seconds, and keeps the last five minutes of samples.
 //
-//   const watch = new Watch(api)
+//   const watch = new ClusterMonitor(api)
 //   const stop = watch.subscribe((cluster) => …)      now and after each round
 //
 // Polling pauses while the page is hidden. Each node is polled directly, since this browser may reach a node that its
@@ -27,7 +27,7 @@ import { increase, parse, toSample } from './metrics.js'
  *     peer_addr: string, client_addr: string, voter: boolean, replica?: boolean,
  *     matched?: { term: number, index: number } | null,
  *   }>,
- * }} View
+ * }} NodeStatus
  *
  * @typedef {import('./metrics.js').Sample} Sample
  *
@@ -47,8 +47,8 @@ import { increase, parse, toSample } from './metrics.js'
  * @property {boolean} polled whether its first poll has finished
  * @property {boolean} up whether the last poll succeeded
  * @property {boolean} replicating unreachable from this browser, but still replicating from the leader
- * @property {View} [view] its last reported status
- * @property {string} [why] its `/readyz` error; empty if it is ready
+ * @property {NodeStatus} [view] its last reported status
+ * @property {string} [readyError] its `/readyz` error; empty if it is ready
  * @property {Sample[]} samples of its metrics, the oldest first
  * @property {number} [behind] its lag in log entries; unknown without a leader
  * @property {number} [matched_when_lost] its match index when it stopped answering
@@ -57,7 +57,7 @@ import { increase, parse, toSample } from './metrics.js'
  * @property {Date} at
  * @property {Node[]} nodes sorted by ID
  * @property {Node} [leader]
- * @property {View} [view] the status from the leader, or else from the node with the highest term
+ * @property {NodeStatus} [view] the status from the leader, or else from the node with the highest term
  * @property {number[]} sendRates messages per second at each poll, the newest last
  * @property {number} voters how many nodes have a vote
  * @property {number} needed the quorum size
@@ -71,7 +71,7 @@ const TIMEOUT_MS = 1_800
 /** The number of samples kept: five minutes. */
 const MAX_SAMPLES = 150
 
-export class Watch {
+export class ClusterMonitor {
   /** @type {Map<number, Node>} */
   #nodes = new Map()
   /** The node that this page comes from: reached through the page's own address, also behind a proxy. */
@@ -147,7 +147,7 @@ export class Watch {
     }
   }
 
-  /** @param {string} origin @returns {Promise<View | undefined>} */
+  /** @param {string} origin @returns {Promise<NodeStatus | undefined>} */
   #fetchStatus(origin) {
     return this.api.at(origin, '/v1/cluster', { timeoutMs: TIMEOUT_MS }).catch(() => undefined)
   }
@@ -156,7 +156,7 @@ export class Watch {
   async #pollNode(node) {
     const origin = this.#origin(node)
     const options = { timeoutMs: TIMEOUT_MS, text: true }
-    const [view, metrics, ready] = await Promise.all([
+    const [view, metrics, readyError] = await Promise.all([
       this.#fetchStatus(origin),
       this.api.at(origin, '/metrics', options).catch(() => ''),
       this.api.at(origin, '/readyz', options).then(
@@ -168,7 +168,7 @@ export class Watch {
     node.up = view?.node === node.id
     if (!view || !node.up) return
     node.view = view
-    node.why = ready
+    node.readyError = readyError
     if (metrics) node.samples = [...node.samples.slice(1 - MAX_SAMPLES), toSample(parse(metrics))]
   }
 
@@ -176,8 +176,8 @@ export class Watch {
   async #fetchWebhooks() {
     /** @type {Webhook[] | undefined} */
     let found
-    const readyNodes = [...this.#nodes.values()].filter((node) => node.up && !node.why)
-    for (const node of readyNodes.sort((a, b) => leads(b) - leads(a))) {
+    const readyNodes = [...this.#nodes.values()].filter((node) => node.up && !node.readyError)
+    for (const node of readyNodes.sort((a, b) => leaderRank(b) - leaderRank(a))) {
       const options = { timeoutMs: TIMEOUT_MS }
       const response = await this.api.at(this.#origin(node), '/v1/webhooks', options).catch(() => undefined)
       if (response && response.called_by === response.node) return response.webhooks
@@ -186,7 +186,7 @@ export class Watch {
     return found
   }
 
-  /** @param {View} view a node's status, which lists the members */
+  /** @param {NodeStatus} view a node's status, which lists the members */
   #updateMembers(view) {
     for (const id of this.#nodes.keys())
       if (!(id in view.nodes) && id !== this.#originNode) this.#nodes.delete(id)
@@ -230,7 +230,7 @@ export class Watch {
       voters: voters.length,
       needed,
       up: voters.filter((node) => node.up || node.replicating || !node.polled).length,
-      isAvailable: members.some((node) => node.view?.leader != null && !node.why),
+      isAvailable: members.some((node) => node.view?.leader != null && !node.readyError),
       webhooks: this.#webhooks,
     }
     this.api.isAvailable = this.#cluster.isAvailable || nodes.some((node) => !node.polled)
@@ -242,12 +242,12 @@ export class Watch {
 }
 
 /** @param {Node} node */
-const leads = ({ view }) => Number(view?.role === 'leader')
+const leaderRank = ({ view }) => Number(view?.role === 'leader')
 
 /**
  * Computes a node's lag: the entries not yet replicated to it, plus those it has not applied. Each difference comes
  * from a single response, so that its two indexes are from the same moment.
- * @param {Node} node @param {View | undefined} leader
+ * @param {Node} node @param {NodeStatus | undefined} leader
  */
 function updateLag(node, leader) {
   const matched = leader?.nodes[node.id]?.matched?.index

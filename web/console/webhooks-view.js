@@ -13,9 +13,9 @@ import { say } from './words-webhooks.js'
 /** @param {import('./main.js').Context} context */
 export function webhooksView({ api, watch }) {
   /** The rendered cards, by webhook ID. @type {Map<string, ReturnType<typeof card>>} */
-  const shown = new Map()
+  const cards = new Map()
   const list = el('div', { class: 'hooks' })
-  const none = el(
+  const emptyNotice = el(
     'section',
     { class: 'card stack', hidden: true },
     el('h2', {}, say('none')),
@@ -33,23 +33,23 @@ export function webhooksView({ api, watch }) {
     el('header', { class: 'title' }, el('h1', { tabIndex: -1 }, say('title')), create),
     el('p', { class: 'summary' }, say('says')),
     secrets,
-    none,
+    emptyNotice,
     list,
   )
 
   const stop = watch.subscribe(({ webhooks }) => {
     // No node has reported the webhooks yet.
     if (!webhooks) return
-    none.hidden = webhooks.length > 0
-    for (const [id, { node }] of shown)
+    emptyNotice.hidden = webhooks.length > 0
+    for (const [id, { node }] of cards)
       if (!webhooks.some((hook) => hook.id === id)) {
         node.remove()
-        shown.delete(id)
+        cards.delete(id)
       }
     for (const hook of webhooks) {
-      const hookCard = shown.get(hook.id) ?? card(hook.id, api, () => watch.refresh())
-      if (!shown.has(hook.id)) list.append(hookCard.node)
-      shown.set(hook.id, hookCard)
+      const hookCard = cards.get(hook.id) ?? card(hook.id, api, () => watch.refresh())
+      if (!cards.has(hook.id)) list.append(hookCard.node)
+      cards.set(hook.id, hookCard)
       hookCard.show(hook)
     }
   })
@@ -61,7 +61,7 @@ function card(id, api, changed) {
   const base = path`/v1/webhooks/${id}`
   const badge = el('span', { class: 'badge' })
   const address = el('p', { class: 'address code' })
-  const gets = el('p')
+  const subscription = el('p')
   const details = definitionList([])
   const failure = el('div')
   const button = (/** @type {'replay' | 'remove'} */ name, kind = '') =>
@@ -98,7 +98,7 @@ function card(id, api, changed) {
       { class: 'card hook', ariaLabel: id },
       el('header', {}, el('h2', {}, id), badge),
       address,
-      gets,
+      subscription,
       details,
       failure,
       el('div', { class: 'actions' }, toggle, replay, remove),
@@ -106,23 +106,23 @@ function card(id, api, changed) {
     /** @param {Webhook} hook */
     show(hook) {
       const { url, user, kinds, paused } = hook
-      const { text, level } = state(hook)
+      const { text, level } = stateBadge(hook)
       setText(badge, text)
       badge.className = `badge ${level}`
       setText(address, url)
       const what = kinds.length ? kinds.join(', ') : say('all')
-      setText(gets, user ? say('of_user', { user, what }) : say('of_feed', { what }))
+      setText(subscription, user ? say('of_user', { user, what }) : say('of_feed', { what }))
       updateDefinitions(details, describe(hook))
       setText(toggle, say(paused ? 'resume' : 'pause'))
       toggle.ariaLabel = `${toggle.textContent} ${id}`
       toggle.onclick = async () => {
         toggle.disabled = true
         const params = { url, user, kinds, paused: !paused }
-        const refused = await api.change('PUT', base, params).then(
+        const errorNotices = await api.change('PUT', base, params).then(
           () => [],
           (error) => [errorNotice(error)],
         )
-        failure.replaceChildren(...refused)
+        failure.replaceChildren(...errorNotices)
         toggle.disabled = false
         changed()
       }
@@ -131,7 +131,7 @@ function card(id, api, changed) {
 }
 
 /** @param {Webhook} hook @returns {{ text: string, level: string }} */
-function state({ paused, next_try_ms: next, lag }) {
+function stateBadge({ paused, next_try_ms: next, lag }) {
   if (paused) return { text: say('paused'), level: 'warn' }
   if (next) return { text: say('failing'), level: 'bad' }
   return lag ? { text: say('behind', { n: count(lag) }), level: '' } : { text: say('level'), level: 'good' }
