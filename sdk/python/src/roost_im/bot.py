@@ -272,7 +272,7 @@ async def call_handler(handler: Handler, message: Message) -> list[Reply] | Part
     if isinstance(answer, Generator | AsyncIterable):
         return answer
     answers = [answer] if isinstance(answer, str | bytes | Reply) else answer
-    return [as_reply(one) for one in answers]
+    return [as_reply(part) for part in answers]
 
 
 def as_reply(answer: Part) -> Reply:

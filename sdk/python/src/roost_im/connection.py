@@ -42,6 +42,7 @@ CLOSE_CODES = {
     4004: "too_slow",
     4005: "overloaded",
 }
+# Close codes after which the client must not reconnect.
 FINAL = {"replaced", "bad_frame", "frame_too_large"}
 
 
@@ -73,7 +74,7 @@ class Events(Protocol):
     traffic: Traffic
 
     def answered(self, ok: Json, *, connected: bool) -> None:
-        """A request was answered; `connected`: it was `connect`. It may raise `RoostError`."""
+        """Called for each success, with `connected` set for `connect`. May raise `RoostError`."""
 
     def pushed(self, push: Json) -> None:
         """Called for each push."""

@@ -36,10 +36,11 @@ class Inbox:
         # The newest item received.
         self._received: Position | None = None
         # Issued tickets, starting at the oldest unfinished one.
-        self._taken: deque[Ticket] = deque()
+        self._tickets: deque[Ticket] = deque()
         # The consumed position, and the acknowledged one.
         self.done: Position | None = None
         self._acknowledged = 0
+        # Set when the consumed position has advanced since the last acknowledgement.
         self.moved = asyncio.Event()
         # Set when the flow-control window is filling up, to acknowledge without delay.
         self.hurry = asyncio.Event()
@@ -53,7 +54,7 @@ class Inbox:
         if len(self._buffer) >= self._window:
             # Without a consumer, each new connection would buffer another window of items.
             self._buffer.clear()
-            self._received = self._taken[-1].position if self._taken else self.done
+            self._received = self._tickets[-1].position if self._tickets else self.done
         if self._received is None:
             return {}
         mark = {} if self._received.mark is None else {"mark": self._received.mark}
@@ -78,7 +79,7 @@ class Inbox:
         restored = bool(ok.get("restored"))
         if restored:
             self._buffer.clear()
-            self._taken.clear()
+            self._tickets.clear()
             self.done = None
         self._received = Position(ok["head"] - 1, mark, applied)
         self._put(Skipped(ok["head"], restored, missed=ok.get("missed", 0)), self._received)
@@ -113,7 +114,7 @@ class Inbox:
             await self._wakeup.wait()
         delivery, position = self._buffer.popleft()
         ticket = Ticket(position)
-        self._taken.append(ticket)
+        self._tickets.append(ticket)
         return delivery, ticket
 
     async def finish(self, ticket: Ticket) -> None:
@@ -121,8 +122,8 @@ class Inbox:
         ticket.done = True
         position = None
         # Tickets from before a restore are no longer in this queue.
-        while self._taken and self._taken[0].done:
-            position = self._taken.popleft().position
+        while self._tickets and self._tickets[0].done:
+            position = self._tickets.popleft().position
         if position is not None:
             # Save even if the caller is cancelled.
             await asyncio.shield(asyncio.ensure_future(self._save(position)))

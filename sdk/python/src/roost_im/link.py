@@ -57,7 +57,7 @@ class Session(Protocol):
 
 
 class Link:
-    """Runs from construction until `close` or a fatal error. `ended` holds the reason."""
+    """Runs from construction until `close` or a fatal error. `ended_by` holds the reason."""
 
     def __init__(
         self, nodes: Nodes, tokens: AsyncTokens, session: Session, tls: ssl.SSLContext | None
@@ -92,7 +92,10 @@ class Link:
     async def attempt(
         self, operation: str, fields: Json, waits: Backoff, life: int | None = None
     ) -> Json | None:
-        """Makes one attempt. Returns None if it was lost or deferred, and may be retried now."""
+        """Makes one attempt. Returns None if it was lost or deferred, and may be retried now.
+
+        Raises `Restored` if the epoch `life` is given and is no longer current.
+        """
         connection = await self.connection()
         if life is not None and life != self.life:
             raise Restored("the cluster was restored from a backup: look where the message is now")

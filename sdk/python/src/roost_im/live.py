@@ -64,17 +64,19 @@ class Live:
         new = [user for user in requested if user not in self._profiles]
         self._profiles |= dict.fromkeys(new)
         try:
-            await self._read(requested)
+            await self._fetch_profiles(requested)
         except BaseException:
             for user in new:
                 self._profiles.pop(user, None)
             raise
         known = ((user, self._profiles.get(user)) for user in requested)
-        return {user: one for user, one in known if one is not None and one != Profile()}
+        return {
+            user: profile for user, profile in known if profile is not None and profile != Profile()
+        }
 
     async def watch_again(self) -> None:
         """Resubscribes after a reconnection, and reports missed changes."""
-        await self._read(list(self._profiles))
+        await self._fetch_profiles(list(self._profiles))
 
     async def unwatch(self) -> None:
         """Ends all watches of profiles."""
@@ -82,7 +84,7 @@ class Live:
         self._profile_pushes.clear()
         await self._link.call("profiles", {"users": [], "watch": True})
 
-    async def _read(self, users: list[str]) -> None:
+    async def _fetch_profiles(self, users: list[str]) -> None:
         pushes = [self._profile_pushes[user] for user in users]
         found = await read_profiles(self._link, users, watch=True)
         for user, before in zip(users, pushes, strict=True):

@@ -33,7 +33,7 @@ class Notices:
         requested = list(users)
         found, pushed = await self._fetch_presence(requested)
         self._watched = list(dict.fromkeys([*self._watched, *requested]))
-        online = {(user, one.device) for user, devices in found.items() for one in devices}
+        online = {(user, entry.device) for user, devices in found.items() for entry in devices}
         self._online |= online - pushed
         return found
 
@@ -52,7 +52,7 @@ class Notices:
             for start in range(0, len(users), USERS):
                 ok = await self._link.call("presence", {"users": users[start : start + USERS]})
                 for user, devices in ok.items():
-                    found[user] = [Online.parse(one) for one in devices]
+                    found[user] = [Online.parse(entry) for entry in devices]
         finally:
             del self._pushed[request]
         return found, pushed
@@ -64,10 +64,12 @@ class Notices:
         if not self._watched:
             return
         found, pushed = await self._fetch_presence(self._watched)
-        now = {(user, one.device): one.kind for user, devices in found.items() for one in devices}
-        for user, device in self._online - now.keys() - pushed:
+        current = {
+            (user, entry.device): entry.kind for user, devices in found.items() for entry in devices
+        }
+        for user, device in self._online - current.keys() - pushed:
             self._put(Presence(user, device, "app", online=False))
-        for (user, device), kind in now.items():
+        for (user, device), kind in current.items():
             if (user, device) not in self._online and (user, device) not in pushed:
                 self._put(Presence(user, device, kind, online=True))
 
@@ -82,6 +84,6 @@ class Notices:
 
     def _put(self, notice: Notice) -> None:
         if isinstance(notice, Presence):
-            one = (notice.user, notice.device)
-            (self._online.add if notice.online else self._online.discard)(one)
+            key = (notice.user, notice.device)
+            (self._online.add if notice.online else self._online.discard)(key)
         self.waiting.put(notice)

@@ -31,15 +31,15 @@ class Outbox:
     def __init__(self, link: Link, keeper: AsyncStore) -> None:
         self._link = link
         self._async_store = keeper
-        self._own = OwnMessages(link)
+        self._own_messages = OwnMessages(link)
         self._lanes: dict[str, deque[Outgoing]] = {}
         self._results: dict[str, asyncio.Future[Sent]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
         # Direct conversations that were addressed by user ID, so that both addresses share a
         # lane.
-        self._direct: dict[str, str] = {}
+        self._direct_lanes: dict[str, str] = {}
         # The `client_id`s of replies that were pending when the cluster was restored.
-        self._stale: set[str] = set()
+        self._stale_replies: set[str] = set()
         self.user = ""
         self.dedup_ms = 0
 
@@ -56,7 +56,7 @@ class Outbox:
         epoch = self._link.life
         await self._async_store.run(self._async_store.store.put, message)
         if epoch != self._link.life and is_reply(message):
-            self._stale.add(message.client_id)
+            self._stale_replies.add(message.client_id)
         self._enqueue(message)
         return future
 
@@ -82,13 +82,13 @@ class Outbox:
         if to := fields.get("to"):
             return f"to {to}"
         conversation = str(fields["conversation"])
-        return self._direct.get(conversation, conversation)
+        return self._direct_lanes.get(conversation, conversation)
 
     def restored(self) -> list[str]:
         """Abandons pending replies, whose `reply_to` may now be wrong, and returns their IDs."""
         waiting = (message for lane in self._lanes.values() for message in lane)
         replies = [message.client_id for message in waiting if is_reply(message)]
-        self._stale.update(replies)
+        self._stale_replies.update(replies)
         return replies
 
     async def flush(self) -> None:
@@ -120,10 +120,10 @@ class Outbox:
                 del self._lanes[name]
                 return
             if isinstance(sent, Sent) and name.startswith("to "):
-                self._direct[sent.conversation] = name
+                self._direct_lanes[sent.conversation] = name
             await self._async_store.run(self._async_store.store.remove, message.client_id)
             lane.popleft()
-            self._stale.discard(message.client_id)
+            self._stale_replies.discard(message.client_id)
             self._resolve(message.client_id, sent)
         del self._lanes[name]
 
@@ -133,7 +133,7 @@ class Outbox:
         while True:
             await self._link.connection()
             message = lane[0]
-            if message.client_id in self._stale:
+            if message.client_id in self._stale_replies:
                 name = "reply_to" if "reply_to" in message.fields else "thread"
                 raise Restored(f"the cluster was restored from a backup: `{name}` is out of date")
             epoch = self._link.life if is_reply(message) else None
@@ -141,7 +141,7 @@ class Outbox:
                 message = lane[0] = self._mark_attempted(message)
                 await self._async_store.run(self._async_store.store.put, message)
             elif self._link.now_ms() - message.tried_ms > self.dedup_ms * TRUSTED:
-                sent = await self._own.find(
+                sent = await self._own_messages.find(
                     self.user, message.client_id, message.fields, message.tried_ms
                 )
                 if sent is not None:

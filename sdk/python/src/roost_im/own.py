@@ -54,10 +54,10 @@ class OwnMessages:
         while more:
             params = given(conversation=conversation, before=before, limit=PAGE)
             page = await self._link.call("history", params)
-            for one in page["messages"]:
-                if one["sender"] == user:
-                    stored = Sent(conversation, one["seq"], one["at_ms"], duplicate=True)
-                    found[one.get("client_id", "")] = stored
+            for message in page["messages"]:
+                if message["sender"] == user:
+                    stored = Sent(conversation, message["seq"], message["at_ms"], duplicate=True)
+                    found[message.get("client_id", "")] = stored
             oldest = next(iter(page["messages"]), None)
             more = page["more"] and oldest is not None and oldest["at_ms"] >= since_ms
             before = oldest and oldest["seq"]
@@ -69,8 +69,8 @@ class OwnMessages:
         while more:
             params = given(order="activity", after=after, limit=PAGE)
             page = await self._link.call("conversations", params)
-            for one in page["conversations"]:
-                if one["kind"] == "direct" and one.get("with") == other:
-                    return str(one["id"])
+            for summary in page["conversations"]:
+                if summary["kind"] == "direct" and summary.get("with") == other:
+                    return str(summary["id"])
             after, more = page["next"], page["more"]
         return None

@@ -125,8 +125,8 @@ class Draft:
         self._node_text = b""
         # Whether an earlier program finished the message, which then stays as it is.
         self._complete = False
-        self._due = asyncio.Event()
-        self._appending: asyncio.Task[None] | None = None
+        self._append_due = asyncio.Event()
+        self._append_task: asyncio.Task[None] | None = None
         self._error: RoostError | None = None
         self._failed = failed
 
@@ -136,7 +136,7 @@ class Draft:
             stored = await read_message(self._link, self.sent.conversation, self.sent.seq)
             self._complete = stored is not None and not (stored.streaming or stored.interrupted)
         if not self._complete:
-            self._appending = asyncio.create_task(self._run())
+            self._append_task = asyncio.create_task(self._run())
 
     def check(self) -> None:
         """Raises the error of a rejected append."""
@@ -148,7 +148,7 @@ class Draft:
         self.check()
         capacity = MAX_BODY_BYTES - len(self._text)
         self._text += piece[:capacity].decode(errors="ignore").encode()
-        self._due.set()
+        self._append_due.set()
         if len(piece) > capacity:
             raise TooLarge("too_large", f"a streamed message has at most {MAX_BODY_BYTES} bytes")
 
@@ -179,9 +179,9 @@ class Draft:
             )
 
     async def _stop_appending(self) -> None:
-        if self._appending is not None:
-            self._appending.cancel()
-            await asyncio.wait([self._appending])
+        if self._append_task is not None:
+            self._append_task.cancel()
+            await asyncio.wait([self._append_task])
 
     async def _run(self) -> None:
         try:
@@ -213,12 +213,12 @@ class Draft:
             Backoff(FIRST_KEEP_ALIVE_S, KEEP_ALIVE_S),
         )
         while True:
-            timer = asyncio.get_running_loop().call_later(keep_alive.next(), self._due.set)
+            timer = asyncio.get_running_loop().call_later(keep_alive.next(), self._append_due.set)
             try:
-                await self._due.wait()
+                await self._append_due.wait()
             finally:
                 timer.cancel()
-            self._due.clear()
+            self._append_due.clear()
             continues = self._text.startswith(self._node_text)
             if await self._append(bytes(self._text[len(self._node_text) :]) if continues else b""):
                 backoff.reset()
@@ -228,7 +228,7 @@ class Draft:
                 # A node without capacity for the piece still accepts an empty one as a
                 # keep-alive.
                 await self._append(b"")
-                self._due.set()
+                self._append_due.set()
 
     async def _append(self, piece: bytes) -> bool:
         """Makes one attempt and records the node's text. Returns False if it should be retried."""
@@ -252,7 +252,7 @@ class Draft:
             self._node_text = (self._node_text + piece)[:length]
         if length < offset:
             # This node lacks earlier pieces.
-            self._due.set()
+            self._append_due.set()
         return True
 
     async def _read_node_text(self) -> None:

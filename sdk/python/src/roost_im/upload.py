@@ -55,7 +55,7 @@ class Upload:
         self._id = ""
         # The bytes that are committed, and whether a request may have added to them since.
         self._offset = 0
-        self._stale = False
+        self._offset_uncertain = False
         # High-water marks of the bytes sent since the last commit, and of those reported.
         self._sent = 0
         self._reported = -1
@@ -83,7 +83,7 @@ class Upload:
         while self._offset < self._content.size:
             self._retry_state.reset()
             try:
-                self._http.retry(self._advance, self._retry_state, self._stop.sleep)
+                self._http.retry(self._send_next_part, self._retry_state, self._stop.sleep)
             except LocalError as local:
                 raise local.error from local.error.__cause__
             self._report(self._offset)
@@ -100,9 +100,9 @@ class Upload:
             raise unexpected(node)
         self._update_offset(node, response_headers)
 
-    def _advance(self, node: Node, token: str) -> None:
+    def _send_next_part(self, node: Node, token: str) -> None:
         """Sends the next request's worth of bytes."""
-        if self._stale:
+        if self._offset_uncertain:
             # Tunnel HEAD through POST, since a real HEAD response has no body to explain an error.
             override = {"X-HTTP-Method-Override": "HEAD"}
             self._update_offset(node, self._exchange(node, token, "POST", override))
@@ -114,7 +114,7 @@ class Upload:
             "Content-Length": str(end - start),
             "Upload-Offset": str(start),
         }
-        self._stale = True
+        self._offset_uncertain = True
         response_headers = self._exchange(node, token, "PATCH", headers, self._chunks(start, end))
         self._update_offset(node, response_headers)
         if self._offset <= start:
@@ -152,7 +152,7 @@ class Upload:
         if offset > self._offset:
             self._retry_state.reset()
             self._sent = offset
-        self._offset, self._stale = offset, False
+        self._offset, self._offset_uncertain = offset, False
 
     def _chunks(self, offset: int, end: int) -> Iterator[bytes]:
         try:
