@@ -24,11 +24,11 @@ from search.nodes import Cluster, Node, until
 from search.wire import Json
 
 MARKER = b"a text that no encrypted object may contain"
-STORE = "files store to=s3://chat/files"
+USE_BUCKET_COMMAND = "files store to=s3://chat/files"
 #: The smallest `max_disk`.
 DISK_MIB = 512
 #: A file of two parts.
-MARKED = MARKER * 30_000
+MARKER_FILE = MARKER * 30_000
 RANDOM = SystemRandom()
 
 
@@ -80,7 +80,7 @@ class Check:
 
     def invalid_settings(self) -> None:
         """Invalid settings are rejected with an error that names the node and the cause."""
-        self.add(MARKED)
+        self.add(MARKER_FILE)
         for name, value, cause in [
             ("AWS_SECRET_ACCESS_KEY", "wrong", "credentials are rejected"),
             ("AWS_ACCESS_KEY_ID", "reader", "cannot write: permission denied"),
@@ -88,19 +88,21 @@ class Check:
             ("AWS_ENDPOINT", f"http://{HOST}:{free_port()}", "refused"),
         ]:
             self.restart(**{name: value})
-            assert_fails(self.node, STORE, "node 3", cause)
+            assert_fails(self.node, USE_BUCKET_COMMAND, "node 3", cause)
         self.cluster.nodes[2].stop()
-        assert_fails(self.node, STORE, "node 3 does not respond")
+        assert_fails(self.node, USE_BUCKET_COMMAND, "node 3 does not respond")
         self.cluster.start()
         assert_fails(self.node, "files store to=s3://missing", "the bucket does not exist")
         assert (status(self.node)["to"], self.bucket.objects()) == ("disk", [])
 
     def node_without_read_access(self) -> None:
         """Local copies stay until all nodes can read the bucket, and if the object has vanished."""
-        self.node.run(*STORE.split(), "encrypt=yes")
+        self.node.run(*USE_BUCKET_COMMAND.split(), "encrypt=yes")
         self.restart(AWS_ACCESS_KEY_ID="unknown")
         self.node.run("files", "store", "after=0s")
-        until("it fails", lambda: "moving files" in self.node.run("files", "status"))
+        until(
+            "the move reports an error", lambda: "moving files" in self.node.run("files", "status")
+        )
         assert status(self.node)["bucket_files"] == 0
         self.bucket.rclone("deletefile", f":s3:chat/{self.bucket.objects()[0]}")
         self.restart()
@@ -147,13 +149,13 @@ class Check:
         ):
             assert tus.stdin
             assert tus.stdout
-            killed, sent, released = pool.submit(kill), 0, 0
-            while sent < total or not killed.done():
-                time.sleep(0 if sent < total else 0.5)
+            kill_task, sent_bytes, kills_allowed = pool.submit(kill), 0, 0
+            while sent_bytes < total or not kill_task.done():
+                time.sleep(0 if sent_bytes < total else 0.5)
                 content = os.urandom(RANDOM.choice([1, MIB, MIB + 1, RANDOM.randrange(1, 6 * MIB)]))
-                sent += path.write_bytes(content)
-                if sent * (kills + 1) > total * (released + 1):
-                    released += 1
+                sent_bytes += path.write_bytes(content)
+                if sent_bytes * (kills + 1) > total * (kills_allowed + 1):
+                    kills_allowed += 1
                     progress.release()
                 node = RANDOM.choice(self.cluster.nodes)
                 print(
@@ -163,19 +165,19 @@ class Check:
                 )
                 file = tus.stdout.readline().strip()
                 self.files[file] = sha256(content).digest(), send(node, file)
-            killed.result()
+            kill_task.result()
         wait_moved(self.cluster)
         self.verify(*self.cluster.nodes)
-        assert self.node.api.metric("roost_files_bucket_bytes") == sent + len(MARKED)
+        assert self.node.api.metric("roost_files_bucket_bytes") == sent_bytes + len(MARKER_FILE)
         assert " 0 missing or corrupt, 0 orphans" in self.node.run("files", "check", "--read")
-        if sent > DISK_MIB * MIB:
+        if sent_bytes > DISK_MIB * MIB:
             assert_fails(
                 self.node,
                 "files store to=disk",
-                str(sent + len(MARKED) + 4_096 * len(self.files)),
+                str(sent_bytes + len(MARKER_FILE) + 4_096 * len(self.files)),
                 "max_disk",
             )
-        print(f"{len(self.files)} files, {sent // MIB} MiB, {kills} kills")
+        print(f"{len(self.files)} files, {sent_bytes // MIB} MiB, {kills} kills")
 
     def outage(self) -> None:
         """A bucket that hangs and then dies stops only the moved files, and raises an alert."""
@@ -183,7 +185,7 @@ class Check:
         suspend(self.bucket.process.pid)
         with ThreadPoolExecutor(40) as pool:
             waiting = [pool.submit(self.get, moved) for _ in range(40)]
-            until("they wait", lambda: self.node.api.metric("roost_file_transfers") == 40)
+            until("the downloads block", lambda: self.node.api.metric("roost_file_transfers") == 40)
             assert self.get(self.add(b"recent")) == (200, None, b"recent")
             assert not any(it.done() for it in waiting)
             assert {it.result()[:2] for it in waiting} == {(503, "5")}
@@ -193,7 +195,7 @@ class Check:
         assert self.node.api.metric('roost_outbound_failing{caller="file_bucket",name=""}') == 1
         self.bucket.start()
         wait_moved(self.cluster)
-        until("it ends", lambda: not self.has_warning("file_bucket_failing"))
+        until("the alert clears", lambda: not self.has_warning("file_bucket_failing"))
 
     def corruption(self) -> None:
         """A missing or corrupt object gives an error, and the check names it."""
@@ -214,7 +216,7 @@ class Check:
         self.bucket.rclone("copyto", huge, f":s3:chat/{second}")
         assert_fails(self.cluster.nodes[2], "files check", second)
         self.bucket.rclone("copyto", saved, f":s3:chat/{second}")
-        until("it is back", lambda: not self.has_warning("file_objects_lost"))
+        until("the warning clears", lambda: not self.has_warning("file_objects_lost"))
 
     def restores(self) -> None:
         """Restored clusters have every file, and delete none of this one's objects."""
@@ -233,13 +235,13 @@ class Check:
                 self.check_restored(new.nodes[0], "disk_bytes" if flags else "bucket_bytes")
             assert self.bucket.objects() == objects
 
-    def check_restored(self, node: Node, unused: str) -> None:
+    def check_restored(self, node: Node, zero_counter: str) -> None:
         """Reads and deletes all files of a restored cluster."""
-        assert status(node)[unused] == 0
+        assert status(node)[zero_counter] == 0
         self.verify(node)
         self.recall(node, list(self.files))
         until(
-            "its files go",
+            "the files are deleted",
             lambda: (
                 not any(map(status(node).get, ("disk_bytes", "bucket_files", "deleting_files")))
             ),
@@ -250,7 +252,7 @@ class Check:
         self.node.run("files", "store", "to=s3://chat/moved")
         self.cluster.nodes[self.cluster.leader(self.cluster.token)].kill()
         self.cluster.start()
-        until("they are copied", lambda: "previous_folder" not in status(self.node))
+        until("the files are copied", lambda: "previous_folder" not in status(self.node))
         self.bucket.rclone("delete", ":s3:chat/files")
         self.bucket.rclone("deletefile", f":s3:chat/{self.bucket.objects()[0]}")
         assert "1 repaired" in self.node.run("files", "repair", self.cluster.folder / "backup")
@@ -260,7 +262,7 @@ class Check:
         """Files move back to disk despite a leader failure, and are deleted from the bucket."""
         self.recall(self.node, recalled := list(self.files)[2:-2])
         self.files = {file: it for file, it in self.files.items() if file not in recalled}
-        until("they are deleted", lambda: status(self.node)["bucket_files"] == len(self.files))
+        until("the files are deleted", lambda: status(self.node)["bucket_files"] == len(self.files))
         self.node.run("files", "store", "to=disk")
         self.cluster.nodes[self.cluster.leader(self.cluster.token)].kill()
         self.cluster.start()
@@ -302,23 +304,23 @@ def main() -> None:
         tempfile.TemporaryDirectory() as folder,
         Cluster(options.binary, Path(folder), 3, *settings).running() as cluster,
     ):
-        it = Check(cluster, Seaweed(Path(folder, "bucket")), options)
+        check = Check(cluster, Seaweed(Path(folder, "bucket")), options)
         cluster.bootstrap()
         for step in (
-            it.invalid_settings,
-            it.node_without_read_access,
-            it.uploads,
-            it.outage,
-            it.corruption,
-            it.restores,
-            it.bucket_migration,
-            it.return_to_disk,
-            it.deletions,
+            check.invalid_settings,
+            check.node_without_read_access,
+            check.uploads,
+            check.outage,
+            check.corruption,
+            check.restores,
+            check.bucket_migration,
+            check.return_to_disk,
+            check.deletions,
         ):
             started = time.monotonic()
             step()
             print(f"ok in {time.monotonic() - started:.0f} s: {step.__doc__}", flush=True)
-        it.bucket.kill()
+        check.bucket.kill()
 
 
 if __name__ == "__main__":

@@ -82,7 +82,7 @@ def read_profile(path: Path) -> Counts:
     return Counts(instructions, allocations, system_calls)
 
 
-class Profiled(Cluster[Node]):
+class ProfiledCluster(Cluster[Node]):
     """Nodes under Callgrind."""
 
     def __init__(self, binary: Path, folder: Path, size: int) -> None:
@@ -107,7 +107,7 @@ class Profiled(Cluster[Node]):
         return (text + b"." + encode(hmac.digest(self.secret.encode(), text, "sha256"))).decode()
 
 
-def control(nodes: list[Node], *command: str) -> None:
+def callgrind_command(nodes: list[Node], *command: str) -> None:
     """Gives Callgrind a command, on these nodes at the same time."""
     pids = [f"--pid={node.process.pid}" for node in nodes if node.process]
     calls = [subprocess.Popen([VGDB, pid, *command], stderr=subprocess.PIPE) for pid in pids]
@@ -138,7 +138,7 @@ class Device:
         return ok
 
 
-async def log_in(cluster: Profiled, user: int) -> Device:
+async def log_in(cluster: ProfiledCluster, user: int) -> Device:
     """Connects a user, choosing the node round-robin."""
     url = f"ws://{cluster.nodes[user % len(cluster.nodes)].address}/v1/ws"
     device = Device(await connect(url, proxy=None, ping_interval=None, open_timeout=None))
@@ -148,7 +148,7 @@ async def log_in(cluster: Profiled, user: int) -> Device:
     return device
 
 
-async def deliver(cluster: Profiled, devices: list[Device], group: str | None) -> int:
+async def deliver(cluster: ProfiledCluster, devices: list[Device], group: str | None) -> int:
     """Plays one round, and returns its deliveries: arrivals at users other than the sender."""
     senders, messages = (GROUP_SENDERS, GROUP_SENDERS) if group else (USERS // 2, 1)
     with suspended(*(node.process.pid for node in cluster.nodes if node.process)):
@@ -161,7 +161,7 @@ async def deliver(cluster: Profiled, devices: list[Device], group: str | None) -
     return USERS * messages - senders
 
 
-async def measure(cluster: Profiled, rounds: int, keep: Path | None) -> bool:
+async def measure(cluster: ProfiledCluster, rounds: int, keep: Path | None) -> bool:
     """Prints the counts of both workloads, and returns whether they are within their budgets."""
     devices: list[Device] = []
     for first in range(0, USERS, 20):
@@ -176,38 +176,38 @@ async def measure(cluster: Profiled, rounds: int, keep: Path | None) -> bool:
     roles = {"lone node": cluster.nodes[0]}
     if len(cluster.nodes) > 1:
         roles = {"leader": cluster.nodes[leader], "follower": cluster.nodes[leader - 1]}
-    nodes, is_within = list(roles.values()), True
-    control(nodes, "instrumentation", "on")
+    nodes, within_budget = list(roles.values()), True
+    callgrind_command(nodes, "instrumentation", "on")
     for workload, conversation in (("direct", None), ("group", group)):
-        found: dict[str, list[Counts]] = {role: [] for role in roles}
+        samples: dict[str, list[Counts]] = {role: [] for role in roles}
         for _ in range(rounds):
-            control(nodes, "zero")
+            callgrind_command(nodes, "zero")
             deliveries = await deliver(cluster, devices, conversation)
-            control(nodes, "dump")
+            callgrind_command(nodes, "dump")
             for role, node in roles.items():
                 [profile] = cluster.folder.glob(f"{node.data.name}.profile.*")
-                found[role].append(Counts(*(n / deliveries for n in read_profile(profile))))
-                if keep and found[role][-1] == min(found[role]):
+                samples[role].append(Counts(*(n / deliveries for n in read_profile(profile))))
+                if keep and samples[role][-1] == min(samples[role]):
                     shutil.copy(profile, keep / f"{workload}-{role.split()[0]}.callgrind")
                 profile.unlink()
-        for role, counts in found.items():
-            is_within &= report(workload, role, Counts(*map(min, zip(*counts, strict=True))))
-    return is_within
+        for role, counts in samples.items():
+            within_budget &= report(workload, role, Counts(*map(min, zip(*counts, strict=True))))
+    return within_budget
 
 
 def report(workload: str, role: str, counts: Counts) -> bool:
     """Prints a table row, and returns whether it is within its budget."""
     allocations, system_calls = BUDGETS[workload, role]
-    is_within = counts.allocations <= allocations and counts.system_calls <= system_calls
+    within_budget = counts.allocations <= allocations and counts.system_calls <= system_calls
     table_row(
         workload,
         role,
         f"{counts.instructions:,.0f}",
         f"{counts.allocations:.1f} (budget {allocations:.1f})",
         f"{counts.system_calls:.2f} (budget {system_calls:.2f})",
-        "ok" if is_within else "OVER BUDGET",
+        "ok" if within_budget else "OVER BUDGET",
     )
-    return is_within
+    return within_budget
 
 
 def main() -> int:
@@ -223,17 +223,17 @@ def main() -> int:
     if arguments.keep:
         arguments.keep.mkdir(parents=True, exist_ok=True)
     table_header("Workload", "Node", "Instructions", "Allocations", "System calls", "Result")
-    is_within = True
+    within_budget = True
     for size in [arguments.nodes] if arguments.nodes else [1, 3]:
         with tempfile.TemporaryDirectory() as folder:
-            cluster = Profiled(arguments.binary, Path(folder), size)
+            cluster = ProfiledCluster(arguments.binary, Path(folder), size)
             try:
                 cluster.start()
                 cluster.wait_upgraded(cluster.admin)
-                is_within &= asyncio.run(measure(cluster, arguments.rounds, arguments.keep))
+                within_budget &= asyncio.run(measure(cluster, arguments.rounds, arguments.keep))
             finally:
                 cluster.kill()
-    return 0 if is_within else 1
+    return 0 if within_budget else 1
 
 
 if __name__ == "__main__":

@@ -32,7 +32,7 @@ def import_with_kills(cluster: Cluster, kills: int, rate: int, *arguments: str |
     arguments += ("--addr", ",".join(node.address for node in cluster.nodes))
 
     def await_progress(tool: subprocess.Popen[bytes], node: Node) -> None:
-        def stored() -> int:
+        def message_count() -> int:
             assert tool.poll() is None, "the import ended before it was killed"
             # The tool is suspended between steps, so it cannot finish early on a slow machine.
             resume(tool.pid)
@@ -41,8 +41,8 @@ def import_with_kills(cluster: Cluster, kills: int, rate: int, *arguments: str |
             node.api.call("GET", "/v1/imports?limit=1")  # The node catches up first.
             return int(node.api.call("GET", "/v1/cluster")["counts"]["messages"])
 
-        before = stored()
-        until("more messages are imported", lambda: stored() > before, READ_TIMEOUT_S)
+        before = message_count()
+        until("more messages are imported", lambda: message_count() > before, READ_TIMEOUT_S)
 
     for _ in range(kills):
         command = [first.binary, "import", *arguments, f"--rate={rate}", f"--data={first.data}"]
@@ -103,7 +103,7 @@ def exercise_message(node: Node, room: Room, conversation: str) -> None:
     assert not is_found()
 
 
-def slack(node: Node, path: Path) -> None:
+def check_slack_import(node: Node, path: Path) -> None:
     """Every entry of a real export becomes a message."""
     print(node.run("import", "slack", path), end="")
     with zipfile.ZipFile(path) as archive:
@@ -112,10 +112,14 @@ def slack(node: Node, path: Path) -> None:
             expected = sorted(
                 entry["ts"] for day in days for entry in json.loads(archive.read(day))
             )
-            (it,) = node.api.call("GET", f"/v1/conversations?key={channel['id']}")["conversations"]
-            assert [one["client_id"] for one in node.api.history(it["id"], None)] == expected
+            (group,) = node.api.call("GET", f"/v1/conversations?key={channel['id']}")[
+                "conversations"
+            ]
+            assert [
+                message["client_id"] for message in node.api.history(group["id"], None)
+            ] == expected
             # Slack lists nobody in an archived channel, which gets its creator.
-            assert it["member_count"] == max(1, len(channel["members"]))
+            assert group["member_count"] == max(1, len(channel["members"]))
 
 
 def migrate(
@@ -190,7 +194,7 @@ def main() -> None:
         cluster = stack.enter_context(Cluster(options.binary, folder, 3, *settings).running())
         cluster.bootstrap()
         migrate(cluster, rooms, options, stack)
-        slack(cluster.nodes[0], options.data.resolve() / "slack/houstondatavis.zip")
+        check_slack_import(cluster.nodes[0], options.data.resolve() / "slack/houstondatavis.zip")
         exported = folder / "export.jsonl"
         cluster.nodes[0].run("export", "--out", exported)
         cluster.kill()

@@ -30,7 +30,7 @@ from websockets.exceptions import ConnectionClosed
 #: Sends a second at each node.
 RATE = 50
 IN_FLIGHT = 4_000
-NUMBERS = itertools.count(1)
+IDS = itertools.count(1)
 #: Sends one message, and returns an error code or "".
 Send = Callable[[], Awaitable[str]]
 
@@ -39,50 +39,50 @@ class Device:
     """A user's connection, with any number of requests in flight."""
 
     def __init__(self, socket: ClientConnection) -> None:
-        self.socket, self.recipient = socket, f"friend{next(NUMBERS)}"
-        self.waiting: dict[int, asyncio.Future[str]] = {}
-        self.reading = asyncio.create_task(self._read())
+        self.socket, self.recipient = socket, f"friend{next(IDS)}"
+        self.pending: dict[int, asyncio.Future[str]] = {}
+        self.reader_task = asyncio.create_task(self._read())
 
     async def _read(self) -> None:
         with suppress(ConnectionClosed):
             async for frame in self.socket:
                 envelope = json.loads(frame)
-                if waiting := self.waiting.pop(envelope.get("id"), None):
-                    waiting.set_result(envelope.get("error", {}).get("code", ""))
-        for waiting in self.waiting.values():
-            waiting.set_result("closed")
+                if future := self.pending.pop(envelope.get("id"), None):
+                    future.set_result(envelope.get("error", {}).get("code", ""))
+        for future in self.pending.values():
+            future.set_result("closed")
 
     async def request(self, operation: str, **fields: object) -> str:
         """Returns the response's error code, or ""."""
-        number = next(NUMBERS)
-        response = self.waiting[number] = asyncio.Future()
+        number = next(IDS)
+        response = self.pending[number] = asyncio.Future()
         await self.socket.send(json.dumps({"id": number, operation: fields}))
         return await response
 
     async def send(self, size: int = 200) -> str:
         """Sends a direct message."""
         return await self.request(
-            "send", to=self.recipient, client_id=str(next(NUMBERS)), body="x" * size
+            "send", to=self.recipient, client_id=str(next(IDS)), body="x" * size
         )
 
 
-async def device(node: Node, keys: Path) -> Device:
+async def connect_device(node: Node, keys: Path) -> Device:
     """Connects a new user, who has one conversation."""
-    token = node.token(f"user{next(NUMBERS)}", "--keys", str(keys))
+    token = node.token(f"user{next(IDS)}", "--keys", str(keys))
     user = Device(await connect(f"ws://{node.address}/v1/ws", proxy=None, ping_interval=None))
     error = await user.request("connect", token=token, device={"id": "d", "kind": "app"}, window=0)
     assert not (error := error or await user.send()), error
     return user
 
 
-async def backend(node: Node, token: str) -> Send:
+async def backend_sender(node: Node, token: str) -> Send:
     """Returns a function that sends 16 kB over HTTP on behalf of a new user."""
     reader, writer = await asyncio.open_connection(HOST, node.port)
-    head = f"POST /v1/users/shop{next(NUMBERS)}/requests HTTP/1.1\r\nHost: {HOST}\r\n"
+    head = f"POST /v1/users/shop{next(IDS)}/requests HTTP/1.1\r\nHost: {HOST}\r\n"
     head += f"Authorization: Bearer {token}\r\nContent-Type: application/json\r\n"
 
     async def send() -> str:
-        message = {"to": "buyer", "client_id": str(next(NUMBERS)), "body": "x" * 16_000}
+        message = {"to": "buyer", "client_id": str(next(IDS)), "body": "x" * 16_000}
         body = json.dumps({"send": message})
         writer.write(f"{head}Content-Length: {len(body)}\r\n\r\n{body}".encode())
         words = (await reader.readuntil(b"\r\n\r\n")).decode().lower().split()
@@ -109,7 +109,7 @@ class Stats:
             self.ended = monotonic()
             self.times.append(self.ended - due)
 
-    def show(self, name: str, floor_s: float) -> None:
+    def print_row(self, name: str, floor_s: float) -> None:
         """Prints a row of the table."""
         assert self.times, f"{name}: {self.errors}"
         cells = [
@@ -148,28 +148,28 @@ async def measure(cluster: Cluster[Node], rtt_s: float, sync_s: float, seconds: 
     cluster.wait_upgraded(admin)
     leader = cluster.leader(admin)
     nodes = cluster.nodes[leader:] + cluster.nodes[:leader]
-    users = [await device(node, cluster.keys) for node in nodes]
+    users = [await connect_device(node, cluster.keys) for node in nodes]
     leader_floor, follower_floor = rtt_s + sync_s, 2 * rtt_s + sync_s
     table_header("Sends", "Median, ms (floors)", "p99", "Per second", "Errors")
-    (await closed_loop([users[0].send], seconds)).show("Alone, at the leader", leader_floor)
-    busy = await asyncio.gather(*(open_loop(user.send, seconds) for user in users))
-    busy[0].show("Light traffic, at the leader", leader_floor)
-    busy[1].show("Light traffic, at a follower", follower_floor)
+    (await closed_loop([users[0].send], seconds)).print_row("Alone, at the leader", leader_floor)
+    light_traffic = await asyncio.gather(*(open_loop(user.send, seconds) for user in users))
+    light_traffic[0].print_row("Light traffic, at the leader", leader_floor)
+    light_traffic[1].print_row("Light traffic, at a follower", follower_floor)
 
     async def measure_under_load(name: str, flood: Sequence[Send]) -> None:
         loads = open_loop(users[1].send, seconds), closed_loop(flood, seconds)
         quiet, heavy = await asyncio.gather(*loads)
-        quiet.show(f"Beside {name}", follower_floor)
-        heavy.show("That load", follower_floor)
+        quiet.print_row(f"Beside {name}", follower_floor)
+        heavy.print_row("That load", follower_floor)
 
-    load_devices = [await device(nodes[1], cluster.keys) for _ in range(8)]
+    load_devices = [await connect_device(nodes[1], cluster.keys) for _ in range(8)]
     await measure_under_load(
         f"{IN_FLIGHT} in flight", [user.send for user in load_devices] * (IN_FLIGHT // 8)
     )
     await measure_under_load("a flood of 200 bytes", [load_devices[0].send] * 1_000)
     await measure_under_load("a flood of 16 kB", [partial(load_devices[0].send, 16_000)] * 1_000)
     await measure_under_load(
-        "a backend's flood", [await backend(nodes[1], admin) for _ in range(200)]
+        "a backend's flood", [await backend_sender(nodes[1], admin) for _ in range(200)]
     )
     assert cluster.leader(admin) == leader, "the leader changed, so the floors are wrong"
 

@@ -68,9 +68,9 @@ def fill(cluster: Cluster, chats: list[corpus.Chat], count: int) -> list[Message
     node.start()
     node.wait()
     messages = sorted(
-        (one["at_ms"], conversation, one["seq"], one["sender"], one["body"])
+        (entry["at_ms"], conversation, entry["seq"], entry["sender"], entry["body"])
         for conversation in node.api.conversations(None)
-        for one in node.api.history(conversation, None)
+        for entry in node.api.history(conversation, None)
     )
     assert len(messages) == count
     size = sum(len(message[-1].encode()) for message in messages) / MIB
@@ -96,7 +96,7 @@ def measure_index(cluster: Cluster, fts5: Fts5) -> None:
     verdict("index size", value, "at most 0.8", met=ratio <= 0.8)
 
 
-def newest(node: Node, request: Json) -> list[tuple[str, int]]:
+def newest_hits(node: Node, request: Json) -> list[tuple[str, int]]:
     """The newest 20 hits, from as many pages as that takes."""
     hits: list[Json] = []
     page: Json = {"more": True}
@@ -116,36 +116,38 @@ def newest(node: Node, request: Json) -> list[tuple[str, int]]:
 def measure_queries(node: Node, fts5: Fts5, messages: list[Message], count: int) -> None:
     """Runs each query once on each system. Its terms are from a message that it can find."""
     rng, times = Random(1), defaultdict[str, list[tuple[float, ...]]](list)  # noqa: S311
-    spent, exact = node.api.metric("roost_search_seconds_sum"), []
+    server_seconds, quoted_queries = node.api.metric("roost_search_seconds_sum"), []
     for _, scope, kind in zip(range(count), itertools.cycle(SCOPES), itertools.cycle(KINDS)):
-        drawn = ((one, random_terms(one[-1], kind, rng)) for one in rng.choices(messages, k=1000))
-        if not (found := next((pair for pair in drawn if pair[1]), None)):
+        candidates = (
+            (row, random_terms(row[-1], kind, rng)) for row in rng.choices(messages, k=1000)
+        )
+        if not (found := next((pair for pair in candidates if pair[1]), None)):
             continue  # the traces have no such text
         (_, conversation, _, user, _), terms = found
         filters = {} if scope == SCOPES[2] else {"user": user}
         filters |= {"conversation": conversation} if scope == SCOPES[1] else {}
         started = time.perf_counter()
         expected = fts5.newest(terms, filters)
-        between = time.perf_counter()
-        newest(node, {"text": unquoted(terms), **filters})
-        ended, before = time.perf_counter(), spent
-        spent = node.api.metric("roost_search_seconds_sum")
-        exact.append(({"text": quoted(terms), **filters}, expected))
+        fts5_ended = time.perf_counter()
+        newest_hits(node, {"text": unquoted(terms), **filters})
+        ended, before = time.perf_counter(), server_seconds
+        server_seconds = node.api.metric("roost_search_seconds_sum")
+        quoted_queries.append(({"text": quoted(terms), **filters}, expected))
         for group in ("all queries", f"in {scope}", kind):
-            times[group].append((spent - before, between - started, ended - between))
+            times[group].append((server_seconds - before, fts5_ended - started, ended - fts5_ended))
     for group in ("all queries", *(f"in {scope}" for scope in SCOPES), *KINDS):
         if times[group]:
-            roost, sqlite, whole = (
-                percentile_ms(one, 95) for one in zip(*times[group], strict=True)
+            roost, sqlite, over_http = (
+                percentile_ms(samples, 95) for samples in zip(*times[group], strict=True)
             )
-            value = f"{roost:.2f} ms ({whole:.2f} over HTTP), FTS5 {sqlite:.2f} ms"
+            value = f"{roost:.2f} ms ({over_http:.2f} over HTTP), FTS5 {sqlite:.2f} ms"
             is_met = roost < 10 or roost <= 2 * sqlite
             verdict(f"p95, {group}", value, "under 10 ms or within 2", met=is_met)
     total = len(times["all queries"])
-    same = sum(newest(node, request) == expected for request, expected in exact)
-    # FTS5's phrases of pairs also match across punctuation.
-    figure("the same 20 hits as FTS5, with quotes", f"{same:,} of {total:,} queries")
-    assert same >= 0.98 * total, "the two systems do not answer the same queries"
+    matching = sum(newest_hits(node, request) == expected for request, expected in quoted_queries)
+    # FTS5's bigram phrases also match across punctuation.
+    figure("the same 20 hits as FTS5, with quotes", f"{matching:,} of {total:,} queries")
+    assert matching >= 0.98 * total, "the two systems do not answer the same queries"
 
 
 def bench(binary: Path, cluster: Cluster, *arguments: str) -> Json:
@@ -165,9 +167,9 @@ def measure_delay(options: argparse.Namespace, cluster: Cluster, where: str) -> 
     """The time from a send's acknowledgement until a search finds it."""
     phase = ("--phase", "search", "--messages", "1000", "--readers", "1", "--users", "100")
     seconds = ("--seconds", str(2 * options.seconds))
-    found = bench(options.binary, cluster, *phase, *seconds, "--rate", str(options.rate))
-    p50, p99 = (found["searchable_after"][name] / 1e6 for name in ("p50_us", "p99_us"))
-    value = f"p50 {p50:.2f} s, p99 {p99:.2f} s, of {found['searchable_after']['count']} probes"
+    result = bench(options.binary, cluster, *phase, *seconds, "--rate", str(options.rate))
+    p50, p99 = (result["searchable_after"][name] / 1e6 for name in ("p50_us", "p99_us"))
+    value = f"p50 {p50:.2f} s, p99 {p99:.2f} s, of {result['searchable_after']['count']} probes"
     name = f"searchable after, at {options.rate:,} sends/s, {where}"
     verdict(name, value, "p99 at most 2 s", met=p99 <= 2)
 
@@ -177,7 +179,7 @@ def measure_loaded(options: argparse.Namespace, folder: Path, chats: list[corpus
     with Cluster(options.binary, folder, 1).running() as cluster:
         cluster.bootstrap()
         node, messages = cluster.nodes[0], fill(cluster, chats, options.messages)
-        members = [(user, one) for user in USERS for one in node.api.conversations(user)]
+        members = [(user, group) for user in USERS for group in node.api.conversations(user)]
         with closing(Fts5(folder, messages, members)) as fts5:
             wait_idle(node)
             with sampling(lambda: memory_mib(node, "heap")) as heap:
@@ -206,13 +208,13 @@ def saturate(
     if searches:
         cluster.set_search(enabled=True)
     seconds = ("--seconds", str(options.seconds))
-    sent = bench(options.binary, cluster, "--phase", "send", "--users", "1000", *seconds)
-    behind = catch_up()
-    sends = prepare(cluster, chats, round(2 * sent["sends_per_s"] * options.seconds))
+    result = bench(options.binary, cluster, "--phase", "send", "--users", "1000", *seconds)
+    index_lag_s = catch_up()
+    sends = prepare(cluster, chats, round(2 * result["sends_per_s"] * options.seconds))
     rate = len(sends) / corpus.load(cluster, corpus.tokens_of(cluster, USERS), sends)
     heap = max(memory_mib(node, "heap") for node in cluster.nodes)
-    rates = {"roost bench": sent["sends_per_s"], "pipelined chat": rate}
-    return {**rates, "heap": heap, "behind": max(behind, catch_up())}
+    rates = {"roost bench": result["sends_per_s"], "pipelined chat": rate}
+    return {**rates, "heap": heap, "index_lag_s": max(index_lag_s, catch_up())}
 
 
 def measure_sends(options: argparse.Namespace, chats: list[corpus.Chat]) -> None:
@@ -221,14 +223,14 @@ def measure_sends(options: argparse.Namespace, chats: list[corpus.Chat]) -> None
     systems |= {"baseline": options.baseline} if options.baseline else {}
 
     def run(name: str) -> Json:
-        with temporary() as folder, Cluster(systems[name], folder, 3).running() as cluster:
+        with temporary_folder() as folder, Cluster(systems[name], folder, 3).running() as cluster:
             cluster.bootstrap()
             return saturate(options, cluster, chats, searches=name == "on")
 
     rounds = alternate(options.rounds, {name: partial(run, name) for name in systems})
 
     def column(key: str) -> dict[str, list[float]]:
-        return {name: [one[key] for one in results] for name, results in rounds.items()}
+        return {name: [result[key] for result in results] for name, results in rounds.items()}
 
     baseline = "baseline" if options.baseline else "off"
     for load in ("roost bench", "pipelined chat"):
@@ -236,14 +238,14 @@ def measure_sends(options: argparse.Namespace, chats: list[corpus.Chat]) -> None
             if name != baseline:
                 minimum, value = 0.7 if name == "on" else 0.98, f"{ratio:.2f} of {baseline}"
                 verdict(f"search {name}", value, f"at least {minimum}", met=ratio >= minimum)
-    behind = max(one["behind"] for one in rounds["on"])
-    figure("all indexes complete", f"{behind:.1f} s after the last send, at most")
+    index_lag_s = max(result["index_lag_s"] for result in rounds["on"])
+    figure("all indexes complete", f"{index_lag_s:.1f} s after the last send, at most")
     extra = median(column("heap")["on"]) - median(column("heap")["off"])
     verdict("more heap after these sends", f"{extra:.0f} MiB", "at most 150 MiB", met=extra <= 150)
 
 
 @contextmanager
-def temporary() -> Iterator[Path]:
+def temporary_folder() -> Iterator[Path]:
     """A folder that is deleted afterwards."""
     with tempfile.TemporaryDirectory() as folder:
         yield Path(folder)
@@ -278,10 +280,10 @@ def main() -> None:
     rng.shuffle(chats)
 
     if {"index", "queries"} & set(options.parts):
-        with temporary() as folder:
+        with temporary_folder() as folder:
             measure_loaded(options, folder, chats)
     if "delay" in options.parts:
-        with temporary() as folder, Cluster(options.binary, folder, 3).running() as cluster:
+        with temporary_folder() as folder, Cluster(options.binary, folder, 3).running() as cluster:
             cluster.bootstrap()
             cluster.set_search(enabled=True)
             measure_delay(options, cluster, "at another of three new nodes")

@@ -46,18 +46,20 @@ class Check:
         self.changes = max(self.mutator.kinds, queries // 3)
         rng.shuffle(chats)
         # Three eighths are held back, for the steps that need new messages.
-        self.later = [corpus.create(cluster, chats[part::8], USERS, rng) for part in range(3)]
+        self.reserved_sends = [
+            corpus.create(cluster, chats[part::8], USERS, rng) for part in range(3)
+        ]
         first = [chat for part in range(3, 8) for chat in chats[part::8]]
-        self.first = corpus.create(cluster, first, USERS + DELETED_USERS, rng)
+        self.initial_sends = corpus.create(cluster, first, USERS + DELETED_USERS, rng)
 
     def compare(self) -> list[Row]:
         """Compares random queries, without waiting for any index. Returns all history."""
         return self.comparer.views(READERS, self.queries, self.mutator.stale_queries)
 
     @contextmanager
-    def loading(self) -> Iterator[None]:
+    def background_load(self) -> Iterator[None]:
         """Sends part of the corpus slowly in the background, and its remainder on exit."""
-        sends, stop_sending = self.later.pop(), threading.Event()
+        sends, stop_sending = self.reserved_sends.pop(), threading.Event()
         batch = len(sends) // 200 + 1
 
         def trickle() -> None:
@@ -77,13 +79,15 @@ class Check:
 
     def load(self) -> None:
         """Loads messages: half are indexed by the initial build, and half incrementally."""
-        half = len(self.first) // 2
-        corpus.load(self.cluster, self.tokens, self.first[:half])
+        half = len(self.initial_sends) // 2
+        corpus.load(self.cluster, self.tokens, self.initial_sends[:half])
         self.cluster.set_search(enabled=True)
-        corpus.load(self.cluster, self.tokens, self.first[half:])
+        corpus.load(self.cluster, self.tokens, self.initial_sends[half:])
         rows = self.mutator.rows = self.compare()
         stored = sorted(row.message["body"] for row in rows)
-        assert stored == sorted(fields["body"] for _, fields in self.first), "history differs"
+        assert stored == sorted(fields["body"] for _, fields in self.initial_sends), (
+            "history differs"
+        )
         self.comparer.with_fts5(rows, self.queries // 2)
         # With a whole corpus, this term has hundreds of result pages.
         common = max((["you"], ["的"]), key=lambda terms: len(scan(rows, terms, {})))
@@ -91,7 +95,7 @@ class Check:
 
     def change(self) -> None:
         """Changes of every kind, while messages arrive."""
-        with self.loading():
+        with self.background_load():
             self.mutator.change(self.changes)
             self.mutator.delete_user(DELETED_USERS[0], "remove")
             self.mutator.delete_user(DELETED_USERS[1], "keep")
@@ -100,12 +104,12 @@ class Check:
     def kill(self) -> None:
         """While messages arrive, one node is killed as it rebuilds its index, and then all."""
         nodes = self.cluster.nodes
-        with self.loading():
+        with self.background_load():
             self.mutator.change(self.changes // 4)
             node = self.rng.choice(nodes)
             started = time.monotonic()
             node.api.call("POST", "/v1/search/rebuild")
-            until("it is rebuilt", lambda: node.status()["state"] == "ready")
+            until("the index is rebuilt", lambda: node.status()["state"] == "ready")
             time_to_build = time.monotonic() - started
             node.api.call("POST", "/v1/search/rebuild")
             time.sleep(time_to_build * self.rng.uniform(0.1, 0.8))
@@ -113,8 +117,8 @@ class Check:
             self.mutator.change(self.changes // 4)
             start([node])
             self.mutator.change(self.changes // 4)
-            for each in nodes:
-                each.kill()
+            for member in nodes:
+                member.kill()
             start(nodes)
         self.compare()
 
@@ -135,7 +139,7 @@ class Check:
         self.mutator.change(self.changes // 4)
         self.compare()
         for node in (flipped, truncated):
-            assert node.api.metric("roost_search_index_repairs_total") > 0, "it went unnoticed"
+            assert node.api.metric("roost_search_index_repairs_total") > 0, "undetected corruption"
 
     def snapshot(self) -> None:
         """A node misses changes and messages, and catches up by a snapshot."""
@@ -144,14 +148,15 @@ class Check:
         last_log_index = max(node.api.call("GET", "/v1/cluster")["last_log"] for node in others)
         self.mutator.change(self.changes // 2)
         self.mutator.delete_user(DELETED_USERS[2], "remove")
-        corpus.load(self.cluster, self.tokens, self.later.pop())
+        corpus.load(self.cluster, self.tokens, self.reserved_sends.pop())
         for number in range(50):
             others[0].api.act(USERS[0], "set_profile", name=f"Log entry {number}")
         # A shutdown writes a checkpoint, after which the log is purged.
         stop(others)
         start(others)
         until(
-            "the logs are purged", lambda: all(purged(node) > last_log_index + 1 for node in others)
+            "the logs are purged",
+            lambda: all(last_purged_index(node) > last_log_index + 1 for node in others),
         )
         start([lagging])
         self.compare()
@@ -160,7 +165,7 @@ class Check:
         """A backup is restored beside an index of later changes, and two nodes join."""
         old, backup = self.cluster, self.cluster.folder / "backup"
         old.nodes[0].run("backup", backup)
-        saved, choices = read_history(old.nodes[0].api, None), self.mutator.rows
+        backed_up_history, candidate_rows = read_history(old.nodes[0].api, None), self.mutator.rows
         self.mutator.change(self.changes // 2)
         old.nodes[0].stop()
         for node in old.nodes:
@@ -168,8 +173,8 @@ class Check:
         self.cluster = Cluster(old.nodes[0].binary, old.folder / "restored", 3, *SETTINGS)
         with self.cluster.running():
             self.cluster.restore(backup, lambda new: shutil.copytree(old.nodes[0].index, new.index))
-            self.comparer.cluster, self.mutator.rows = self.cluster, choices
-            assert self.compare() == saved, "the restored history differs"
+            self.comparer.cluster, self.mutator.rows = self.cluster, candidate_rows
+            assert self.compare() == backed_up_history, "the restored history differs"
             # These reuse sequence numbers that the old index had.
             self.mutator.change(self.changes // 2)
             rows = read_history(self.cluster.nodes[-1].api, None)
@@ -190,7 +195,7 @@ def stop(nodes: list[Node]) -> None:
         list(threads.map(Node.stop, nodes))
 
 
-def purged(node: Node) -> int:
+def last_purged_index(node: Node) -> int:
     """The index of the last entry purged from a node's log."""
     return int(node.api.call("GET", "/v1/cluster")["purged"] or 0)
 
@@ -215,11 +220,18 @@ def main() -> None:
         Cluster(options.binary.resolve(), Path(folder), 3, *SETTINGS).running() as cluster,
     ):
         cluster.bootstrap()
-        it = Check(cluster, chats, options.queries, rng)
-        for step in (it.load, it.change, it.kill, it.damage, it.snapshot, it.restore):
-            started, before = time.monotonic(), it.comparer.counts.copy()
+        check = Check(cluster, chats, options.queries, rng)
+        for step in (
+            check.load,
+            check.change,
+            check.kill,
+            check.damage,
+            check.snapshot,
+            check.restore,
+        ):
+            started, before = time.monotonic(), check.comparer.counts.copy()
             step()
-            added = sorted((it.comparer.counts - before).items())
+            added = sorted((check.comparer.counts - before).items())
             counts = ", ".join(f"{count:,} {name}" for name, count in added)
             elapsed = time.monotonic() - started
             print(f"ok: {step.__name__} in {elapsed:.0f} s: {counts}", flush=True)

@@ -81,21 +81,21 @@ class Bench:
         self.options, self.folder, self.rng = options, folder, Random(1)  # noqa: S311
         self.trace = read_trace(options.trace, self.rng)
         self.texts = itertools.cycle(line.text for line in self.trace)
-        self.imports: int = -(-options.messages // IMPORT_MESSAGES)
-        self.messages_per_import: int = options.messages // self.imports
+        self.import_count: int = -(-options.messages // IMPORT_MESSAGES)
+        self.messages_per_import: int = options.messages // self.import_count
         source = options.trace.name if options.trace else "generated"
-        self.loaded: Path = (options.keep or folder) / f"{options.messages}-{source}"
-        self.ids: dict[str, str] = {}
+        self.loaded_store: Path = (options.keep or folder) / f"{options.messages}-{source}"
+        self.group_ids: dict[str, str] = {}
 
     @contextmanager
     def node(self, *, is_loaded: bool = True) -> Iterator[Node]:
         """A running node."""
-        if is_loaded and not self.loaded.exists():
+        if is_loaded and not self.loaded_store.exists():
             self.load()
         with Cluster(self.options.binary, self.folder / "run", 1).running() as cluster:
             (node,), self.cluster = cluster.nodes, cluster
             if is_loaded:
-                copy(self.loaded, node.data)
+                copy(self.loaded_store, node.data)
             cluster.start_upgraded()
             wait_for_compaction(node, self.options.quiet)
             yield node
@@ -108,9 +108,8 @@ class Bench:
 
     def user(self, part: int, number: int) -> str:
         """A user of one import. The imports' users alternate in key order."""
-        return (
-            f"u{number % (self.messages_per_import // MESSAGES_PER_USER) * self.imports + part:07}"
-        )
+        users_per_import = self.messages_per_import // MESSAGES_PER_USER
+        return f"u{number % users_per_import * self.import_count + part:07}"
 
     def records(self, part: int) -> Iterator[Json]:
         """An import: 40 % direct messages, 40 % in groups of ten, and 20 % in one large group."""
@@ -139,7 +138,7 @@ class Bench:
         """Imports the messages, and keeps the data directory."""
         with self.node(is_loaded=False) as node:
             path = node.data.with_name("import.jsonl")
-            for part in range(self.imports):
+            for part in range(self.import_count):
                 with path.open("w") as file:
                     file.writelines(json.dumps(record) + "\n" for record in self.records(part))
                 node.run("import", path, "--rate=0")
@@ -147,20 +146,20 @@ class Bench:
             figure("import, CPU", cpu_s(node), "s")
             figure("import, peak memory", memory_mib(node, "peak"), "MiB")
             node.stop()
-            unfinished = self.loaded.with_name(f"{self.loaded.name}.tmp")
+            unfinished = self.loaded_store.with_name(f"{self.loaded_store.name}.tmp")
             shutil.rmtree(unfinished, ignore_errors=True)
             copy(node.data, unfinished)
-            unfinished.rename(self.loaded)
+            unfinished.rename(self.loaded_store)
 
     def random_group(self, node: Node) -> tuple[str, str]:
         """A group of ten, and one of its members."""
         part, n = (
-            self.rng.randrange(self.imports),
+            self.rng.randrange(self.import_count),
             self.rng.randrange(self.messages_per_import // MESSAGES_PER_GROUP),
         )
-        if (key := f"g{part}-{n}") not in self.ids:
-            self.ids[key] = conversation_id(node, key)
-        return self.ids[key], self.user(part, 5 * n + self.rng.randrange(10))
+        if (key := f"g{part}-{n}") not in self.group_ids:
+            self.group_ids[key] = conversation_id(node, key)
+        return self.group_ids[key], self.user(part, 5 * n + self.rng.randrange(10))
 
     def send_traffic(self, node: Node, connections: int = CONNECTIONS) -> None:
         """Sends one checkpoint interval of traffic at five sends a second, without pauses."""
@@ -235,11 +234,11 @@ class Bench:
             store, before = allocated(node.engine), allocated(node.data)
             remaining = (
                 node.status()["counts"]["messages"]
-                - (self.messages_per_import // 5 - 1) * self.imports
+                - (self.messages_per_import // 5 - 1) * self.import_count
             )
 
             with sampling(lambda: allocated(node.data)) as sizes:
-                for part in range(self.imports):
+                for part in range(self.import_count):
                     node.api.call(
                         "DELETE", f"/v1/conversations/{conversation_id(node, f'large{part}')}"
                     )
@@ -255,7 +254,7 @@ class Bench:
             figure("deleting a fifth, freed", 100 - 100 * after / store, "% of the store")
 
     def recover(self) -> None:
-        """A backup, a join with and without lost connections, an absence and a repair."""
+        """Measures a backup, joins with and without disconnects, a catch-up and a repair."""
         with self.node() as node:
             before, backups = allocated(node.data), self.cluster.folder / "backups"
             node.run("backup", "schedule", f"to={backups}")
@@ -283,13 +282,15 @@ class Bench:
 
     def join(self, number: int, disconnect_within_bytes: int) -> JoiningReplica:
         """Adds a node, whose link breaks ten times within `disconnect_within_bytes`."""
-        new = JoiningReplica(self.cluster, number)
-        new.link.schedule_disconnects(disconnect_within_bytes, 10 if disconnect_within_bytes else 0)
-        peak = max(peak_bytes(new.data, new.join), peak_bytes(new.data, new.wait))
-        name = f"join with {new.link.disconnects} lost connections"
-        figure(name, new.link.bytes / MB, "MB")
-        figure(f"{name}, extra disk", (peak - allocated(new.data)) / MB, "MB")
-        return new
+        replica = JoiningReplica(self.cluster, number)
+        replica.link.schedule_disconnects(
+            disconnect_within_bytes, 10 if disconnect_within_bytes else 0
+        )
+        peak = max(peak_bytes(replica.data, replica.join), peak_bytes(replica.data, replica.wait))
+        name = f"join with {replica.link.disconnects} lost connections"
+        figure(name, replica.link.bytes / MB, "MB")
+        figure(f"{name}, extra disk", (peak - allocated(replica.data)) / MB, "MB")
+        return replica
 
     def measure_catch_up(self, node: Node, lagging: JoiningReplica) -> None:
         """Stops a node while the store grows by 5 %."""

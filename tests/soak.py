@@ -50,7 +50,7 @@ class Soak:
         self.counts = Counter(
             {"kills": 0, "large deletions": 0, "evictions": 0, "joins": 0, "repairs": 0}
         )
-        self.kept_from_ms, self.is_deletion_due = 0, True
+        self.eviction_cutoff_ms, self.is_deletion_due = 0, True
         #: Held for a kill, and for a large deletion, which cannot be retried.
         self.kill_lock = threading.Lock()
 
@@ -70,8 +70,8 @@ class Soak:
     def refill(self) -> float:
         """Writes more, and deletes a group on full disks between evictions. Returns a delay."""
         is_full = self.max_disk_usage() >= FULL_RATIO
-        if (since := kept_from_ms(self.api)) > self.kept_from_ms:
-            self.kept_from_ms = since
+        if (cutoff_ms := kept_from_ms(self.api)) > self.eviction_cutoff_ms:
+            self.eviction_cutoff_ms = cutoff_ms
             self.counts["evictions"] += 1
         if not is_full:
             self.is_deletion_due = self.counts["large deletions"] <= self.counts["evictions"]
@@ -99,12 +99,12 @@ class Soak:
 
     def recover(self) -> None:
         """Adds and removes a replica, and repairs a voter. Neither has space for two stores."""
-        new = JoiningReplica(self.cluster, 4 + self.counts["joins"])
-        with mounted(new.data, self.options.mib * MIB):
-            new.join()
-            new.wait()
-            new.assert_consistent()
-            new.leave()
+        replica = JoiningReplica(self.cluster, 4 + self.counts["joins"])
+        with mounted(replica.data, self.options.mib * MIB):
+            replica.join()
+            replica.wait()
+            replica.assert_consistent()
+            replica.leave()
         with self.kill_lock:
             corrupt_store(node := self.rng.choice(self.cluster.nodes))
             self.cluster.start()

@@ -139,7 +139,9 @@ class SingleNode(Node):
         for it in messages:
             it |= {link: names.get(it.get(link)) for link in ("reply_to", "thread")}
             it.pop("last_reply", None)
-            it["reactions"] = [one for one in it.get("reactions", []) if one["count"]]
+            it["reactions"] = [
+                reaction for reaction in it.get("reactions", []) if reaction["count"]
+            ]
             for file in it.get("files", []):
                 file["id"] = request(
                     self.address, "GET", f"/v1/files/{file['id']}", token=self.admin

@@ -82,7 +82,7 @@ def test_members_times_profiles_and_the_whole_import_can_be_corrected(node: Sing
     assert node.texts("bob") == []
 
 
-USES: dict[str, Json] = {
+USER_OPERATIONS: dict[str, Json] = {
     "send": {"body": "hi"},
     "recall": {"seq": 1},
     "edit": {"seq": 1, "body": "x"},
@@ -91,11 +91,11 @@ USES: dict[str, Json] = {
 }
 
 
-@pytest.mark.parametrize("operation", USES)
+@pytest.mark.parametrize("operation", USER_OPERATIONS)
 def test_a_conversation_in_use_is_never_replaced(node: SingleNode, operation: str) -> None:
     node.load([*GROUP, message("g", 1)])
     assert "error" not in node.act(
-        "ann", operation, conversation=node.listed("ann")[0]["id"], **USES[operation]
+        "ann", operation, conversation=node.listed("ann")[0]["id"], **USER_OPERATIONS[operation]
     )
     before = node.view("ann")
     node.load([*GROUP, message("g", 1)], "--reload")
@@ -178,8 +178,8 @@ def test_skipping_gives_nobody_more_access(node: SingleNode) -> None:
             message(f"d{n}", 1),
             member(f"d{n}", f"u{n}", **fields),
         ]
-    torn = json.dumps(member("d0", "ann", cleared_to=1))[:-1]
-    assert "cannot be skipped" in node.load([*lines, torn], "--skip-invalid", ok=False)
+    truncated_line = json.dumps(member("d0", "ann", cleared_to=1))[:-1]
+    assert "cannot be skipped" in node.load([*lines, truncated_line], "--skip-invalid", ok=False)
     node.load(lines, "--skip-invalid")
     assert [node.texts(user) for user in ("late", "u0", "u1", "u2", "u3")] == [[]] * 5
     assert node.texts("muted") == ["m1"]
@@ -318,11 +318,11 @@ def test_a_ban_made_during_an_import_is_kept(node: SingleNode) -> None:
     lines += [room("k"), member("k", "ann"), member("k", "eve"), message("k", 1500)]
     (node.folder / "in.jsonl").write_text("\n".join(map(json.dumps, lines)))
     with ThreadPoolExecutor() as pool:
-        running = pool.submit(node.command, "import", "in.jsonl", "--rate=200")
+        import_task = pool.submit(node.command, "import", "in.jsonl", "--rate=200")
         until("the import has begun", lambda: node.call("GET", "/v1/imports")["imports"])
         node.act("ann", "ban", conversation=chat["id"], user="eve")
-    assert not running.result().ok
-    assert "has bans" in running.result().output
+    assert not import_task.result().ok
+    assert "has bans" in import_task.result().output
     assert node.listed("eve") == []
     assert "k loses 1 bans: eve" in node.load(lines, "--reload")
 
@@ -367,24 +367,26 @@ def test_a_user_deleted_during_a_reload_keeps_its_messages(node: SingleNode) -> 
     lines = [*GROUP, *(message("g", n) for n in range(1, 1500)), *kept, message("k", 1500, "cy")]
     (node.folder / "in.jsonl").write_text("\n".join(map(json.dumps, lines)))
     with ThreadPoolExecutor() as pool:
-        running = pool.submit(node.command, "import", "in.jsonl", "--reload", "--rate=200")
+        import_task = pool.submit(node.command, "import", "in.jsonl", "--reload", "--rate=200")
         until("the import has begun", lambda: node.call("GET", "/v1/imports")["imports"])
         node.run("user", "delete", "bob", "--messages=keep")
-    assert not running.result().ok
-    assert "bob was deleted meanwhile" in running.result().output
+    assert not import_task.result().ok
+    assert "bob was deleted meanwhile" in import_task.result().output
     outdated = {"discard": [node.listed("cy")[0]["id"]], "if_id_counter": version}
     assert "error" not in node.call("POST", "/v1/imports", outdated)
     assert node.texts("cy") == ["m1"]
 
 
 def test_a_reload_fails_for_a_contact_request_that_differs(node: SingleNode) -> None:
-    def asks(user: str, other: str, text: str = "hi") -> Json:
+    def contact_request(user: str, other: str, text: str = "hi") -> Json:
         return {"relation": {"user": user, "other": other, "asked": True, "text": text}}
 
-    node.load([asks("ann", "bob")])
-    node.load([asks("ann", "bob")], "--reload")
-    assert "`text` for bob" in node.load([asks("ann", "bob", "hello")], "--reload", ok=False)
-    assert "`asked` for bob" in node.load([asks("bob", "ann")], "--reload", ok=False)
+    node.load([contact_request("ann", "bob")])
+    node.load([contact_request("ann", "bob")], "--reload")
+    assert "`text` for bob" in node.load(
+        [contact_request("ann", "bob", "hello")], "--reload", ok=False
+    )
+    assert "`asked` for bob" in node.load([contact_request("bob", "ann")], "--reload", ok=False)
     for flag in "--reload", "--verify":
-        node.load([asks("ann", "bob"), asks("bob", "ann")], flag)
-        assert "`contact` for bob" in node.load([asks("ann", "bob")], flag, ok=False)
+        node.load([contact_request("ann", "bob"), contact_request("bob", "ann")], flag)
+        assert "`contact` for bob" in node.load([contact_request("ann", "bob")], flag, ok=False)

@@ -21,15 +21,18 @@ USERS = [f"u{number}" for number in range(7)]
 DAY_MS = 86_400_000
 
 
-def terms(rng: Random) -> Json:
+def random_permissions(rng: Random) -> Json:
     """Random group permissions."""
-    who = {
+    roles = {
         name: rng.choice(["members", "members", "admins"]) for name in ("write", "add", "change")
     }
-    return who | {"history": rng.choice(["all", "joined"]), "join": rng.choice(["added", "anyone"])}
+    return roles | {
+        "history": rng.choice(["all", "joined"]),
+        "join": rng.choice(["added", "anyone"]),
+    }
 
 
-def choices(rng: Random, other: str, seq: int) -> list[tuple[str, Json]]:
+def candidate_operations(rng: Random, other: str, seq: int) -> list[tuple[str, Json]]:
     """Operations in a conversation. Some will be refused."""
     on, text = rng.random() < 0.7, f"t{rng.randrange(10_000)}"
     extras: list[Json] = [
@@ -58,7 +61,7 @@ def choices(rng: Random, other: str, seq: int) -> list[tuple[str, Json]]:
         ("mute", {"user": other, "until_ms": int(time.time() * 1000) + DAY_MS}),
         ("ban", {"user": other, "on": on}),
         ("set_notifications", {"on": on, "mentions": not on and rng.random() < 0.5}),
-        ("change_conversation", {"terms": terms(rng), "data": {"topic": text}}),
+        ("change_conversation", {"terms": random_permissions(rng), "data": {"topic": text}}),
     ]
 
 
@@ -73,10 +76,10 @@ def run_random_operations(node: SingleNode, rng: Random) -> None:
             kind="group" if number else "channel",
             name=f"g{number}",
             members=members,
-            terms=terms(rng),
+            terms=random_permissions(rng),
             retention=retention,
         )
-    untried = {name for name, _ in choices(rng, "", 0)} | {
+    untried = {name for name, _ in candidate_operations(rng, "", 0)} | {
         "file",
         "stream",
         "set_relation",
@@ -93,7 +96,7 @@ def run_random_operations(node: SingleNode, rng: Random) -> None:
         chat = rng.choice(chats)
         name, fields = rng.choice(
             [
-                *choices(rng, other, rng.randint(1, chat["tail"] + 1)),
+                *candidate_operations(rng, other, rng.randint(1, chat["tail"] + 1)),
                 (
                     "set_relation",
                     {
@@ -109,10 +112,10 @@ def run_random_operations(node: SingleNode, rng: Random) -> None:
         )
         if name == "file":
             fields = {"files": [node.upload(user, rng.randbytes(9))]}
-        done = node.act(
+        response = node.act(
             user, "send" if name in ("file", "stream") else name, conversation=chat["id"], **fields
         )
-        if "error" in done:
+        if "error" in response:
             continue
         untried.discard(name)
         if name == "file":
@@ -120,12 +123,14 @@ def run_random_operations(node: SingleNode, rng: Random) -> None:
                 other,
                 "send",
                 to=user,
-                files=[{"id": fields["files"][0], "conversation": chat["id"], "seq": done["seq"]}],
+                files=[
+                    {"id": fields["files"][0], "conversation": chat["id"], "seq": response["seq"]}
+                ],
             )
         elif name == "stream":
             end = {"body": "so far", **rng.choice([{}, {"interrupted": True}, {"final": True}])}
             assert "error" not in node.call(
-                "PATCH", f"/v1/conversations/{chat['id']}/messages/{done['seq']}", end
+                "PATCH", f"/v1/conversations/{chat['id']}/messages/{response['seq']}", end
             )
     pytest.fail(f"never succeeded: {untried}")
 
@@ -193,11 +198,11 @@ def connects(node: SingleNode, token: str, device: str) -> bool:
         return "ok" in json.loads(socket.recv())
 
 
-def assert_equivalent(one: SingleNode, other: SingleNode) -> None:
+def assert_equivalent(left: SingleNode, right: SingleNode) -> None:
     """Compares what users see, and then what they may do."""
     for user in USERS:
-        assert one.view(user) == other.view(user), user
-    assert probe_permissions(one) == probe_permissions(other)
+        assert left.view(user) == right.view(user), user
+    assert probe_permissions(left) == probe_permissions(right)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -226,11 +231,11 @@ def test_a_cluster_equals_its_exported_copy(start: NodeFactory, tmp_path: Path, 
     assert_equivalent(old, new)
 
 
-def change(source: list[Json], rng: Random, number: int) -> None:
+def mutate_source(source: list[Json], rng: Random, number: int) -> None:
     """Makes one random change in the old system."""
     chat = rng.choice([it["conversation"] for it in source if "conversation" in it])
     user, earlier = rng.choice(chat.get("users", USERS)), rng.randrange(number)
-    own = [it for it in source if it.get("message", {}).get("conversation") == chat["id"]]
+    chat_messages = [it for it in source if it.get("message", {}).get("conversation") == chat["id"]]
     member_key = member(chat["id"], user)["member"].items()
     extras: list[Json] = [
         {},
@@ -242,15 +247,15 @@ def change(source: list[Json], rng: Random, number: int) -> None:
         {"at_ms": T0 + 1000 * earlier},
     ]
     match rng.randrange(12):
-        case 0 if own:
-            source.remove(rng.choice(own))
-        case 1 if own:
-            rng.choice(own)["message"] |= {
+        case 0 if chat_messages:
+            source.remove(rng.choice(chat_messages))
+        case 1 if chat_messages:
+            rng.choice(chat_messages)["message"] |= {
                 "body": f"edit {number}",
                 "edited_at_ms": T0 + 1000 * number,
             }
-        case 2 if own:
-            rng.choice(own)["message"]["reactions"] = [{"reaction": "a", "user": user}]
+        case 2 if chat_messages:
+            rng.choice(chat_messages)["message"]["reactions"] = [{"reaction": "a", "user": user}]
         case 3 | 4:
             source[:] = [it for it in source if not member_key <= it.get("member", {}).items()]
             fields: list[Json] = [
@@ -264,15 +269,15 @@ def change(source: list[Json], rng: Random, number: int) -> None:
             ]
         case 5:
             source[USERS.index(user)] = {"user": {"id": user, "name": f"n{number}"}}
-            chat |= {"terms": terms(rng)} if chat["kind"] == "group" else {}
+            chat |= {"terms": random_permissions(rng)} if chat["kind"] == "group" else {}
         case _:
             source.append(message(chat["id"], number, user, **rng.choice(extras)))
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_hold_changes_and_a_cutover_equal_a_clean_import(start: NodeFactory, seed: int) -> None:
-    moved, clean, rng = start(), start(), Random(seed)
-    (moved.folder / "a").write_text("a")
+    migrated, clean, rng = start(), start(), Random(seed)
+    (migrated.folder / "a").write_text("a")
     source: list[Json] = [{"user": {"id": user}} for user in USERS]
     source += [room(f"g{number}") for number in range(3)] + [
         direct(user, "u0", user) for user in USERS[1:4]
@@ -280,9 +285,9 @@ def test_a_hold_changes_and_a_cutover_equal_a_clean_import(start: NodeFactory, s
     # The last one corrects a finished import.
     dumps = {300: ["--hold"], 320: ["--hold", "--reload"], 340: ["--reload"], 350: ["--reload"]}
     for number in range(1, 341 + 10 * (seed % 2)):
-        change(source, rng, number)
+        mutate_source(source, rng, number)
         if number in dumps:
-            moved.load(rng.sample(source, len(source)), *dumps[number])
-    moved.load(source, "--verify")
+            migrated.load(rng.sample(source, len(source)), *dumps[number])
+    migrated.load(source, "--verify")
     clean.load(source)
-    assert_equivalent(moved, clean)
+    assert_equivalent(migrated, clean)

@@ -1,4 +1,4 @@
-"""Cases about skipping ahead, eviction and timelines."""
+"""Cases about skipping ahead (a resync instead of a long replay), eviction and timelines."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from stored import bodies
 
 async def expect_timeline(rig: Rig, name: str, expected: range | list[int], **fields: Any) -> Json:
     """Opens or extends a timeline, and waits until it has these messages."""
-    shown = await rig.call("timeline", name=name, **fields)
+    snapshot = await rig.call("timeline", name=name, **fields)
 
     async def check() -> None:
-        shown.update(await rig.call("timeline", name=name))
-        found = [one["seq"] for one in shown["messages"]]
+        snapshot.update(await rig.call("timeline", name=name))
+        found = [message["seq"] for message in snapshot["messages"]]
         assert found == list(expected), f"{found} instead of {expected}"
 
     await eventually(check)
-    return shown
+    return snapshot
 
 
 async def case_timeline_around(rig: Rig) -> None:
@@ -31,10 +31,14 @@ async def case_timeline_around(rig: Rig) -> None:
     await rig.fill([group], 400)
     await rig.open()
     await rig.call("sync")
-    shown = await expect_timeline(
+    timeline = await expect_timeline(
         rig, "hit", range(75, 125), conversation=group, around=100, max_length=80
     )
-    assert (shown["has_older"], shown["has_newer"], rig.requests["history"]) == (True, True, 2)
+    assert (timeline["has_older"], timeline["has_newer"], rig.requests["history"]) == (
+        True,
+        True,
+        2,
+    )
     await rig.reopen(offline=True)
     await expect_timeline(rig, "newest", [400], conversation=group, older=100)
     await rig.reopen()
@@ -96,11 +100,11 @@ async def case_first_page(rig: Rig) -> None:
     )
     await rig.open()
 
-    async def first_page() -> None:
+    async def assert_first_page() -> None:
         view = await rig.call("view", timelines=False)
         assert (len(view["conversations"]), view["catching_up"]) == (50, True)
 
-    await eventually(first_page)
+    await eventually(assert_first_page)
     await rig.call("close")
     rig.rewrite = lambda frame: [frame]
     await rig.open()
@@ -136,10 +140,10 @@ async def case_skipped_changes(rig: Rig) -> None:
     await rig.act(rig.peer, "remove_members", conversation=noise, members=[rig.user])
     await rig.open(cache_bytes=1)
 
-    async def purged() -> None:
+    async def assert_purged() -> None:
         assert not await rig.history(secret["conversation"])
 
-    await eventually(purged)
+    await eventually(assert_purged)
     await rig.call("sync")
     await rig.reopen(offline=True)
     assert bodies(await rig.call("view", older=500)) == ["kept", *texts, "second"]
@@ -185,10 +189,13 @@ async def case_late_corruption(rig: Rig) -> None:
 async def case_older_node(rig: Rig) -> None:
     """Without activity times and logout keys, the list has its order, and the token is removed."""
 
-    def older(one: Json) -> Json:
-        return {key: one[key] for key in one.keys() - {"active_at_ms", "stale_at_ms", "logout_key"}}
+    def strip_new_fields(fields: Json) -> Json:
+        return {
+            key: fields[key]
+            for key in fields.keys() - {"active_at_ms", "stale_at_ms", "logout_key"}
+        }
 
-    rig.rewrite = lambda frame: [json.loads(json.dumps(frame), object_hook=older)]
+    rig.rewrite = lambda frame: [json.loads(json.dumps(frame), object_hook=strip_new_fields)]
     await rig.fill((await rig.groups(5))[:2], 2)
     await rig.begin()
     await eventually(rig.compare)
@@ -208,7 +215,7 @@ async def case_deleted_while_away(rig: Rig) -> None:
     await rig.call("read", conversation=conversation, seq=2)
     await rig.act(rig.user, "arrange", conversation=conversation, pinned=True)
 
-    def emptied(frame: Json) -> list[Json]:
+    def refuse_writes_and_drop_last(frame: Json) -> list[Json]:
         ok = frame.get("ok", {})
         if ok.keys() == {"seq", "applied"}:
             return [
@@ -217,12 +224,12 @@ async def case_deleted_while_away(rig: Rig) -> None:
         ok.get("conversation", {})["last"] = None
         return [frame]
 
-    async def refreshed() -> None:
+    async def assert_refreshed() -> None:
         assert (await rig.call("view", timelines=False))["conversations"][0]["pinned"]
 
-    rig.rewrite = emptied
+    rig.rewrite = refuse_writes_and_drop_last
     await rig.reopen()
-    await eventually(refreshed)
+    await eventually(assert_refreshed)
     await rig.reopen(offline=True)
     await rig.expect_view(bodies, [])
 

@@ -16,21 +16,21 @@ from rig import Rig, errors, expect_error
 from stored import Client, bodies, running_adapter
 
 
-def photo(rig: Rig, size: int, name: str = "照片.jpg") -> str:
+def create_file(rig: Rig, size: int, name: str = "照片.jpg") -> str:
     """The path of a new file."""
     rig.store.with_name(name).write_bytes(os.urandom(size))
     return str(rig.store.with_name(name))
 
 
-def copies(rig: Rig) -> list[Path]:
-    """The outbox's files."""
+def staged_files(rig: Rig) -> list[Path]:
+    """The copies of attachments that the outbox keeps until they are sent."""
     return list(rig.store.parent.glob(f"{rig.store.name}*/*"))
 
 
 async def case_local_file_limits(rig: Rig) -> None:
     """A refused, discarded or erased message leaves no copy, and a slow copy keeps its place."""
     await rig.open(offline=True)
-    path = photo(rig, 1)
+    path = create_file(rig, 1)
     with expect_error("too_large"):
         await rig.call("accept", to=rig.peer, paths=[path] * 11)
     with expect_error("storage"):
@@ -44,30 +44,34 @@ async def case_local_file_limits(rig: Rig) -> None:
     with expect_error("storage"):
         await rig.call("accept", to=rig.peer, paths=[path])
     resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, limits)
-    assert not copies(rig)
+    assert not staged_files(rig)
     video, _ = await asyncio.gather(
         rig.call("accept", to=rig.peer, body="video", paths=[path]),
         rig.call("accept", to=rig.peer, body="text"),
     )
-    await rig.expect_view(lambda view: [one["body"] for one in view["outbox"]], ["video", "text"])
+    await rig.expect_view(
+        lambda view: [message["body"] for message in view["outbox"]], ["video", "text"]
+    )
     with expect_error("outbox_full"):
         await rig.call("accept", to=rig.peer, paths=[path] * 2)
-    [copy] = copies(rig)
+    [copy] = staged_files(rig)
     copy.with_name("interrupted").touch()
     await rig.reopen(offline=True)
-    assert copies(rig) == [copy]
+    assert staged_files(rig) == [copy]
     assert (await rig.call("discard", **video))["done"]
-    assert not copies(rig)
-    await rig.call("accept", to=rig.peer, paths=[photo(rig, 1)])
+    assert not staged_files(rig)
+    await rig.call("accept", to=rig.peer, paths=[create_file(rig, 1)])
     await rig.call("logout")
-    assert not copies(rig)
+    assert not staged_files(rig)
 
 
 async def case_expired_upload(rig: Rig) -> None:
     """A retry uploads again what the server has deleted. Its URL then needs no token."""
-    conversation, path = await rig.begin(nodes=rig.cluster.addresses), photo(rig, 50_000)
+    conversation, path = await rig.begin(nodes=rig.cluster.addresses), create_file(rig, 50_000)
     await rig.act(rig.peer, "set_relation", user=rig.user, blocked=True)
-    entry = await rig.call("accept", to=rig.peer, paths=[path], thumbnail=photo(rig, 9, "small"))
+    entry = await rig.call(
+        "accept", to=rig.peer, paths=[path], thumbnail=create_file(rig, 9, "small")
+    )
     await rig.expect_view(errors, ["blocked"])
     for file in rig.backend.request("GET", f"/v1/files?user={rig.user}")["files"]:
         request(
@@ -86,7 +90,7 @@ async def case_expired_upload(rig: Rig) -> None:
     )
     with expect_error("not_found"):
         await rig.call("file_url", file=file["id"], conversation=conversation, seq=1)
-    await rig.until(lambda: not copies(rig))
+    await rig.until(lambda: not staged_files(rig))
 
 
 async def case_discard_during_upload(rig: Rig) -> None:
@@ -94,7 +98,7 @@ async def case_discard_during_upload(rig: Rig) -> None:
     wire = await rig.use_tcp_proxy()
     await rig.begin()
     wire.bytes_per_s, wire.attempts = 100_000, 0
-    entry = await rig.call("accept", to=rig.peer, paths=[photo(rig, 30_000_000)])
+    entry = await rig.call("accept", to=rig.peer, paths=[create_file(rig, 30_000_000)])
     await rig.call("accept", to=rig.peer, body="next")
     await rig.until(lambda: wire.attempts)
     assert (await rig.call("discard", **entry))["done"]
@@ -135,14 +139,14 @@ async def case_killed_download(rig: Rig) -> None:
     """A download resumes after a kill and a network change, and leaves no partial file."""
     wire, target = await rig.use_tcp_proxy(), rig.store.with_name("copy")
     await rig.open()
-    sent = await rig.call("send", to=rig.peer, paths=[photo(rig, 3_000_000, "video")])
+    sent = await rig.call("send", to=rig.peer, paths=[create_file(rig, 3_000_000, "video")])
     [file] = (await rig.history(sent["conversation"]))[0]["files"]
 
     async def download_until(size: int) -> asyncio.Task[Json]:
         wire.receive_limit = size + 200_000
         task = asyncio.create_task(rig.call("download", **sent, file=file["id"], path=str(target)))
         await rig.until(
-            lambda: any(one.stat().st_size > size for one in target.parent.glob("*.part"))
+            lambda: any(part.stat().st_size > size for part in target.parent.glob("*.part"))
         )
         return task
 
@@ -184,8 +188,8 @@ async def case_turns(rig: Rig) -> None:
     async with running_adapter(rig.adapter) as other:
         handler = Client(other, rig.backend, rig.cluster.addresses, rig.store)
         wire.offline()
-        waiting = asyncio.create_task(
-            rig.call("send", to=rig.peer, body="second", paths=[photo(rig, 9_000)])
+        pending_send = asyncio.create_task(
+            rig.call("send", to=rig.peer, body="second", paths=[create_file(rig, 9_000)])
         )
         await rig.expect_view(errors, [None])
         await rig.call("background")
@@ -193,15 +197,15 @@ async def case_turns(rig: Rig) -> None:
         await handler.call("sync")
         await handler.reopen(offline=True, background=True)
         await handler.call("accept", to=rig.peer, body="third")
-        stuck = asyncio.create_task(handler.call("sync", timeout_ms=600_000))
+        blocked_sync = asyncio.create_task(handler.call("sync", timeout_ms=600_000))
         await handler.call("view")
         await rig.call("foreground")
         await rig.expect_view(
             lambda view: (bodies(view), errors(view)), (["first", "second"], [None])
         )
-        assert (await waiting)["seq"] == 2
+        assert (await pending_send)["seq"] == 2
         with expect_error("store_locked"):
-            await stuck
+            await blocked_sync
         wire.switch_network()
         await rig.call("foreground")
         await rig.expect_view(bodies, ["first", "second", "third"])
@@ -229,7 +233,10 @@ async def case_turns_in_a_race(rig: Rig) -> None:
     await rig.call("foreground")
     await rig.call("sync")
     await eventually(rig.compare)
-    assert sorted((one["body"] for one in (await rig.history(conversation))[1:]), key=int) == texts
+    assert (
+        sorted((message["body"] for message in (await rig.history(conversation))[1:]), key=int)
+        == texts
+    )
 
 
 async def case_background_acknowledges_nothing(rig: Rig) -> None:

@@ -174,18 +174,18 @@ async def case_unknown_outcome(rig: Rig) -> None:
     await rig.reopen(offline=True)
     await rig.call("accept", to=rig.peer, body="never tried")
 
-    def later(frame: Json) -> list[Json]:
+    def advance_two_days(frame: Json) -> list[Json]:
         if "server_time_ms" in frame.get("ok", {}):
             frame["ok"]["server_time_ms"] += 2 * 86_400_000
         for item in frame.get("items", {}).get("items", []):
             item["kind"] = "expired"
         return [frame]
 
-    rig.rewrite = later
+    rig.rewrite = advance_two_days
     await rig.reopen()
     await rig.expect_view(errors, ["unconfirmed"])
     assert rig.requests["send"] == 4
-    assert [one["body"] for one in await rig.history(conversation)] == [
+    assert [message["body"] for message in await rig.history(conversation)] == [
         "first",
         "stored",
         "never tried",
@@ -328,8 +328,8 @@ async def case_send_then_leave(rig: Rig) -> None:
     await rig.reopen()
     await rig.call("leave", **group)
     page = await rig.act(rig.peer, "history", **group)
-    assert [one["body"] for one in page["messages"]] == [*"bye"]
-    await rig.expect_view(lambda view: [one["body"] for one in view["outbox"]], ["refused"])
+    assert [message["body"] for message in page["messages"]] == [*"bye"]
+    await rig.expect_view(lambda view: [message["body"] for message in view["outbox"]], ["refused"])
 
 
 async def case_reused_name(rig: Rig) -> None:
@@ -357,16 +357,18 @@ async def case_reused_name_copies(rig: Rig) -> None:
     This also holds for a store that recorded no owner.
     """
 
-    def older_node(frame: Json) -> list[Json]:
+    def as_older_node(frame: Json) -> list[Json]:
         for field in ("logout_key", "previous_owner_deleted_at_ms"):
             frame.get("ok", {}).pop(field, None)
         return [frame]
 
     await rig.receive("for the first owner")
-    current_node = rig.rewrite
-    for number, (node, is_reused) in enumerate(product([current_node, older_node], [True, False])):
+    as_current_node = rig.rewrite
+    for number, (rewrite, is_reused) in enumerate(
+        product([as_current_node, as_older_node], [True, False])
+    ):
         await reuse_name(rig)
-        rig.rewrite, rig.store = node, rig.store.with_suffix(f".{number}")
+        rig.rewrite, rig.store = rewrite, rig.store.with_suffix(f".{number}")
         await rig.open()
         group = await rig.call("create", members=[])
         await rig.act(rig.user, "set_retention", **group, retention="until_delivered")
@@ -383,7 +385,7 @@ async def case_reused_name_copies(rig: Rig) -> None:
             rig.backend.request("DELETE", f"{path}/{device['id']}")
             rig.token = rig.backend.create_token(rig.user).token
         await rig.act(rig.peer, "send", **group, body="hello")
-        rig.rewrite = current_node
+        rig.rewrite = as_current_node
         await rig.open()
         await rig.call("view")
         await rig.call("sync")

@@ -17,7 +17,7 @@ from stored import bodies
 
 def locks(rig: Rig) -> list[str]:
     """The file locks of the adapter's process, including SQLite's."""
-    return [one for one in Path("/proc/locks").read_text().splitlines() if f" {rig.pid} " in one]
+    return [line for line in Path("/proc/locks").read_text().splitlines() if f" {rig.pid} " in line]
 
 
 async def case_readme(rig: Rig) -> None:
@@ -36,7 +36,7 @@ async def case_tour(rig: Rig) -> None:
     await rig.call("tour", nodes=rig.cluster.addresses, tokens=tokens, folder=str(rig.store.parent))
     assert "00abff" in str(rig.backend.request("GET", "/v1/users/sam/devices"))
     reports = rig.backend.request("GET", "/v1/reports")["reports"]
-    assert [one["user"] for one in reports if one["reporter"] == "sue"] == ["sam"] * 2
+    assert [report["user"] for report in reports if report["reporter"] == "sue"] == ["sam"] * 2
 
 
 async def case_url_session(rig: Rig) -> None:
@@ -121,10 +121,14 @@ async def case_timeline_around(rig: Rig) -> None:
     await rig.fill([group], 400)
     await rig.open()
     await rig.call("sync")
-    shown = await expect_timeline(
+    timeline = await expect_timeline(
         rig, "hit", range(75, 125), conversation=group, around=100, max_length=80
     )
-    assert (shown["has_older"], shown["has_newer"], rig.requests["history"]) == (True, True, 2)
+    assert (timeline["has_older"], timeline["has_newer"], rig.requests["history"]) == (
+        True,
+        True,
+        2,
+    )
     await expect_timeline(rig, "hit", range(25, 105), older=50)
     await rig.act(rig.peer, "recall", conversation=group, seq=104)
     await expect_timeline(rig, "hit", range(24, 104))

@@ -22,14 +22,17 @@ status = itemgetter("status")
 async def case_unknown_input(rig: Rig) -> None:
     """Unknown items, pushes, fields and values are skipped, on the same connection."""
 
-    def future(frame: Json) -> list[Json]:
+    def add_unknown_input(frame: Json) -> list[Json]:
         for item in frame.get("items", {}).get("items", []):
             if item.get("message", {}).get("body") == "hologram":
                 item.update(kind="hologram", message=[1], conversation=7)
         text = json.dumps(frame).replace('"role": "member"', '"role": "guest"')
-        return [{"weather": [1]}, json.loads(text, object_hook=lambda one: one | {"new": [None]})]
+        return [
+            {"weather": [1]},
+            json.loads(text, object_hook=lambda fields: fields | {"new": [None]}),
+        ]
 
-    rig.rewrite = future
+    rig.rewrite = add_unknown_input
     await rig.begin()
     connects = rig.requests["connect"]
     await rig.receive("hologram")
@@ -51,7 +54,9 @@ async def case_golden_frames(rig: Rig) -> None:
     }
     connects, seq = rig.requests["connect"], rig.backend.queue(rig.user).tail
     pushes = [
-        one for name, one in frames.items() if name.startswith("push") and "closing" not in one
+        golden
+        for name, golden in frames.items()
+        if name.startswith("push") and "closing" not in golden
     ]
     for item in (item for push in pushes for item in push.get("items", {}).get("items", [])):
         item["seq"] = seq = seq + 1
@@ -76,8 +81,8 @@ async def case_golden_frames(rig: Rig) -> None:
 async def case_bad_frames(rig: Rig) -> None:
     """A huge frame, a gap or a malformed item ends the connection, and nothing is lost."""
     await rig.begin()
-    waiting: list[Json] = []
-    rig.rewrite = lambda frame: [waiting.pop(), frame] if waiting else [frame]
+    to_inject: list[Json] = []
+    rig.rewrite = lambda frame: [to_inject.pop(), frame] if to_inject else [frame]
     bad: list[Json] = [
         {"huge": "x" * (5 << 20)},
         {"items": {"items": [{"seq": 999}]}},
@@ -85,7 +90,7 @@ async def case_bad_frames(rig: Rig) -> None:
     ]
     for frame in bad:
         connects = rig.requests["connect"]
-        waiting.append(frame)
+        to_inject.append(frame)
         await rig.receive("more")
         await rig.call("sync")
         await eventually(rig.compare)
@@ -141,15 +146,15 @@ async def case_restore(rig: Rig) -> None:
     await rig.reopen()
     recall = asyncio.create_task(rig.call("recall", conversation=conversation, seq=1))
     await rig.call("view")
-    once = [{"resumed": False, "restored": True}]
+    restore_flags = [{"resumed": False, "restored": True}]
 
-    def restored(frame: Json) -> list[Json]:
-        if once and "resumed" in frame.get("ok", {}):
-            frame["ok"] |= once.pop()
+    def report_restore(frame: Json) -> list[Json]:
+        if restore_flags and "resumed" in frame.get("ok", {}):
+            frame["ok"] |= restore_flags.pop()
         return [frame]
 
     await rig.call("view")
-    rig.rewrite = restored
+    rig.rewrite = report_restore
     with expect_error("restored"):
         await recall
     await rig.expect_view(
@@ -169,7 +174,7 @@ async def case_expiry_offline(rig: Rig) -> None:
 async def case_wrong_clock(rig: Rig) -> None:
     """Messages hidden by a fast clock reappear once a node reports the time."""
 
-    def ahead(frame: Json) -> list[Json]:
+    def advance_two_days(frame: Json) -> list[Json]:
         if "resumed" not in frame.get("ok", {}):
             return []
         frame["ok"]["server_time_ms"] += 2 * 86_400_000
@@ -179,7 +184,7 @@ async def case_wrong_clock(rig: Rig) -> None:
     await rig.receive("for a day", ttl_ms=86_400_000)
     await rig.call("sync")
     await rig.call("close")
-    rig.rewrite = ahead
+    rig.rewrite = advance_two_days
     await rig.open()
     await rig.expect_view(status, "online")
     await rig.reopen(background=True)
@@ -208,17 +213,17 @@ async def case_background(rig: Rig) -> None:
 
 async def case_tokens(rig: Rig) -> None:
     """An invalid token, another user's and an expiring one are each replaced."""
-    brief = rig.backend.create_token(rig.user, ttl_s=2).token
-    tokens = [rig.token, brief, rig.cluster.token_of(rig.peer)(), "invalid"]
+    expiring_token = rig.backend.create_token(rig.user, ttl_s=2).token
+    tokens = [rig.token, expiring_token, rig.cluster.token_of(rig.peer)(), "invalid"]
     rig.host.token = tokens.pop
     conversation = await rig.begin(token=None)
     await rig.until(lambda: not tokens)
     await rig.call("send", to=rig.peer, body="second")
-    assert [one["sender"] for one in await rig.history(conversation)] == [rig.user] * 2
+    assert [message["sender"] for message in await rig.history(conversation)] == [rig.user] * 2
 
 
 async def case_replaced(rig: Rig) -> None:
-    """Two clients with one device ID do not fight."""
+    """A client replaced by another with its device ID reconnects only on `foreground`."""
     await rig.begin(device="same")
     twin = rig.other(f"{rig.user}.twin")
     await twin.open(device="same")
@@ -269,10 +274,10 @@ async def case_operations(rig: Rig) -> None:
     assert found["reactions"] == [{"text": "👍", "count": 1, "mine": True}]
     await rig.expect_view(lambda view: [row["unread"] for row in view["conversations"]], [1])
 
-    async def indexed() -> None:
+    async def assert_indexed() -> None:
         assert (await rig.call("search", text="noodles"))["messages"] == [found]
 
-    await eventually(indexed)
+    await eventually(assert_indexed)
     await rig.call("leave", **group)
     await rig.expect_view(itemgetter("conversations"), [])
 
@@ -304,20 +309,20 @@ async def case_files(rig: Rig) -> None:
     await rig.host.crash()
     with suppress(AdapterExited):
         await upload
-    reached = rig.host.seen[-1]["sent"]
+    uploaded_bytes = rig.host.seen[-1]["sent"]
     rig.host.seen.clear()
     await rig.host.launch()
     await rig.open()
     upload = asyncio.create_task(rig.call("upload", path=str(source), client_id="photo"))
     await rig.host.until_seen("progress", bool, 60)
-    assert rig.host.seen[0]["sent"] >= reached
+    assert rig.host.seen[0]["sent"] >= uploaded_bytes
     rig.cluster.kill(2)
     file = await upload
     sent = await rig.call("send", to=rig.peer, files=[file])
     assert (await rig.history(sent["conversation"]))[0]["files"] == [file]
     download = asyncio.create_task(rig.call("download", **sent, file=file["id"], path=str(target)))
     await rig.until(
-        lambda: download.done() or any(one.stat().st_size for one in target.parent.glob("*.part"))
+        lambda: download.done() or any(part.stat().st_size for part in target.parent.glob("*.part"))
     )
     rig.cluster.kill(2)
     await download

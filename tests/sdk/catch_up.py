@@ -85,7 +85,7 @@ async def main(cluster: Cluster, folder: Path) -> None:
         name: statistics.median(times[name]) / statistics.median(times["python"]) for name in times
     }
     for name, ratio in ratios.items():
-        print(f"{name}: {[round(one, 2) for one in times[name]]} s, {ratio:.2f} of Python's median")
+        print(f"{name}: {[round(s, 2) for s in times[name]]} s, {ratio:.2f} of Python's median")
     assert max(ratios.values()) <= 2
     if {"swift", "kotlin"} <= ratios.keys():
         assert ratios["swift"] <= ratios["kotlin"]

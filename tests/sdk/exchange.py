@@ -32,7 +32,7 @@ BATCH = 128
 
 
 async def transfer(sender: Device, receiver: Device, groups: list[str], texts: list[str]) -> None:
-    """Each text arrives once, where its send's response says."""
+    """Each text arrives once, at the conversation and `seq` that its send returned."""
     receiver.seen.clear()
     sends = (
         sender.call("send", conversation=groups[n % GROUPS], body=text)
@@ -41,11 +41,12 @@ async def transfer(sender: Device, receiver: Device, groups: list[str], texts: l
     sent = await asyncio.wait_for(asyncio.gather(*sends), DEADLINE_S)
 
     def arrived(seen: list[Json]) -> list[Json]:
-        return [one for one in seen if one.get("sender") == sender.user]
+        return [event for event in seen if event.get("sender") == sender.user]
 
     await receiver.until_seen("all", lambda seen: len(arrived(seen)) >= len(texts), DEADLINE_S)
     found = [
-        (one["conversation"], one["seq"], one["body"].encode()) for one in arrived(receiver.seen)
+        (event["conversation"], event["seq"], event["body"].encode())
+        for event in arrived(receiver.seen)
     ]
     expected = [
         (ok["conversation"], ok["seq"], text.encode()) for ok, text in zip(sent, texts, strict=True)
@@ -58,23 +59,24 @@ async def main(cluster: Cluster, folder: Path) -> None:
     direct = TcpProxy()
     direct.addresses = cluster.addresses
     for number, adapter in enumerate(sys.argv[2:]):
-        ours, theirs = (
+        tested, reference = (
             Device(command_of(name), user, "phone", cluster.token_of(user), direct)
             for name, user in ((adapter, f"ann-{number}"), ("javascript", f"ben-{number}"))
         )
         try:
-            await asyncio.gather(ours.start(store=str(folder / ours.user)), theirs.start())
+            await asyncio.gather(tested.start(store=str(folder / tested.user)), reference.start())
             groups = [
-                (await ours.call("create", members=[theirs.user]))["conversation"]
+                (await tested.call("create", members=[reference.user]))["conversation"]
                 for _ in range(GROUPS)
             ]
             for at in range(0, len(trace), BATCH):
                 texts = trace[at : at + BATCH]
                 await asyncio.gather(
-                    transfer(ours, theirs, groups, texts), transfer(theirs, ours, groups, texts)
+                    transfer(tested, reference, groups, texts),
+                    transfer(reference, tested, groups, texts),
                 )
         finally:
-            await asyncio.gather(ours.close(), theirs.close())
+            await asyncio.gather(tested.close(), reference.close())
         print(f"{adapter}: {len(trace)} messages in each direction", flush=True)
 
 

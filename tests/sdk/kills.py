@@ -95,9 +95,9 @@ class Victim:
         view = await self.inspector.call("view", older=100_000)
         await self.inspector.call("close")
         assert not view.get("loss"), view["loss"]
-        stored, waiting = set(bodies(view)), {one["body"] for one in view["outbox"]}
+        stored, unsent = set(bodies(view)), {message["body"] for message in view["outbox"]}
         assert not (lost := self.acknowledged - stored), f"acknowledged, but lost: {lost}"
-        assert not (lost := set(self.accepted) - stored - waiting), f"accepted, but lost: {lost}"
+        assert not (lost := set(self.accepted) - stored - unsent), f"accepted, but lost: {lost}"
 
     async def run(self, kills: int, *, evicts: bool) -> None:
         """In the end the server has each accepted send once, in order."""
@@ -123,16 +123,18 @@ class Victim:
         await eventually(inspector.compare)
         await inspector.call("close")
         assert not list(inspector.store.parent.glob(f"{inspector.store.name}*/*")), (
-            "copies were left"
+            "staged files were left behind"
         )
         history = await inspector.history(**ref)
-        for one in (one for one in history if one["body"].endswith("file")):
-            [file] = one["files"]
-            path = f"/v1/files/{file['id']}?conversation={sent['conversation']}&seq={one['seq']}"
+        for message in (message for message in history if message["body"].endswith("file")):
+            [file] = message["files"]
+            path = (
+                f"/v1/files/{file['id']}?conversation={sent['conversation']}&seq={message['seq']}"
+            )
             content = request(inspector.nodes[0], "GET", path, token=inspector.token)[1]
-            assert content.decode() == one["body"] * 2_000, "a file has other content"
-        texts = [one["body"] for one in history]
-        assert len(set(texts)) == len(texts), "a send was doubled"
+            assert content.decode() == message["body"] * 2_000, "a file has other content"
+        texts = [message["body"] for message in history]
+        assert len(set(texts)) == len(texts), "a send was duplicated"
         assert [text for text in texts if text in self.accepted] == self.accepted
 
 

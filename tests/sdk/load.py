@@ -18,8 +18,8 @@ BATCH = 250
 async def request_many(
     node: str, token: str, operation: str, requests: Iterable[Json]
 ) -> list[Json]:
-    """Returns their responses. Each gets a `client_id`, and is retried."""
-    unsent = {n: one | {"client_id": uuid.uuid4().hex} for n, one in enumerate(requests)}
+    """Sends the requests with retries, each with a new `client_id`. Returns the responses."""
+    unsent = {n: fields | {"client_id": uuid.uuid4().hex} for n, fields in enumerate(requests)}
     results: list[Json] = [{}] * len(unsent)
     for _ in range(60):
         with suppress(ConnectionClosed, InvalidStatus):
@@ -56,7 +56,7 @@ async def attempt(
 def messages(conversations: list[str], per_conversation: int, size: int = 100) -> list[Json]:
     """The fields of this many sends to each conversation."""
     return [
-        {"conversation": one, "body": f"{n} ".ljust(size, "x")}
+        {"conversation": conversation, "body": f"{n} ".ljust(size, "x")}
         for n in range(per_conversation)
-        for one in conversations
+        for conversation in conversations
     ]

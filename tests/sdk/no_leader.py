@@ -26,8 +26,8 @@ from relay import Relay
 from roost_im import Backend
 
 # Well below the minute for which the backends wait on the feed.
-LEAVE_S = 25.0
-DONE_S = 60.0
+FAILOVER_TIMEOUT_S = 25.0
+TIMEOUT_S = 60.0
 # The outage goes on this long after all have left. Without backoff they would connect hundreds
 # of times.
 OUTAGE_S = 4.0
@@ -70,7 +70,7 @@ class Outage:
         relay = self.relay(f"{adapter}: {user}")
         device = Device(command_of(adapter), user, "phone", lambda: token, relay)
         self.devices.append(device)
-        await asyncio.wait_for(device.start(), DONE_S)
+        await asyncio.wait_for(device.start(), TIMEOUT_S)
         return device
 
     async def until_all(self, what: str, predicate: Callable[[list[int]], bool]) -> None:
@@ -82,7 +82,7 @@ class Outage:
             ]
             assert not late, f"{late} did not {what}"
 
-        await eventually(check, LEAVE_S)
+        await eventually(check, FAILOVER_TIMEOUT_S)
 
     async def run(self, adapters: list[str]) -> None:
         """Raises if a client stays on the node, retries too fast or loses a message."""
@@ -116,14 +116,16 @@ class Outage:
                 assert len(relay.connected_nodes) <= MAX_CONNECTIONS, f"{name} does not back off"
                 relay.nodes = cluster.addresses
 
-        sent = await asyncio.wait_for(asyncio.gather(*sends), DONE_S)
-        assert [one["seq"] for one in sent] == [seq for seq in (1, 2, 3) for _ in pairs], sent
+        sent = await asyncio.wait_for(asyncio.gather(*sends), TIMEOUT_S)
+        assert [message["seq"] for message in sent] == [seq for seq in (1, 2, 3) for _ in pairs], (
+            sent
+        )
         for _, idle in pairs:
             await idle.until_seen(
-                "each once", lambda seen: [one["body"] for one in seen] == BODIES, DONE_S
+                "each once", lambda seen: [message["body"] for message in seen] == BODIES, TIMEOUT_S
             )
-        found = await asyncio.wait_for(asyncio.gather(*feeds), DONE_S)
-        assert found == [cluster.backend.events(after, wait_s=10).events[0].id] * 2, found
+        event_ids = await asyncio.wait_for(asyncio.gather(*feeds), TIMEOUT_S)
+        assert event_ids == [cluster.backend.events(after, wait_s=10).events[0].id] * 2, event_ids
 
 
 async def main(adapters: list[str]) -> None:

@@ -106,7 +106,9 @@ async def scrolled_back(rig: Rig) -> Figures:
 async def main(cluster: Cluster, folder: Path) -> None:
     """Each measurement gets its own process and user."""
     measurements = [
-        one for one in (newest_first, new_device, start, scrolled_back) if args.only in one.__name__
+        function
+        for function in (newest_first, new_device, start, scrolled_back)
+        if args.only in function.__name__
     ]
     missed = 0
     for number, (adapter, measure) in enumerate(itertools.product(args.adapters, measurements)):

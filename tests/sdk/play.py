@@ -32,7 +32,7 @@ class SendRecord:
     body: str
     conversation: str | None = None
     seq: int | None = None
-    unknown: bool = False
+    outcome_unknown: bool = False
 
 
 @dataclass
@@ -44,12 +44,13 @@ class ScriptRunner:
     suffix: str
     devices: dict[str, Device] = field(default_factory=dict)
     groups: dict[str, str] = field(default_factory=dict)
-    written: list[SendRecord] = field(default_factory=list)
+    sends: list[SendRecord] = field(default_factory=list)
     #: The bodies that users without an adapter sent.
-    others: set[str] = field(default_factory=set)
-    named: dict[str, SendRecord] = field(default_factory=dict)
+    external_bodies: set[str] = field(default_factory=set)
+    #: Sends labelled with `as`, which later steps may edit or recall.
+    sends_by_label: dict[str, SendRecord] = field(default_factory=dict)
     frozen: dict[str, ExitStack] = field(default_factory=dict)
-    writing: list[asyncio.Task[None]] = field(default_factory=list)
+    send_tasks: list[asyncio.Task[None]] = field(default_factory=list)
     stop_writing: asyncio.Event = field(default_factory=asyncio.Event)
 
     async def run(self, steps: list[Json]) -> None:
@@ -57,19 +58,19 @@ class ScriptRunner:
         try:
             for step in map(dict, steps):
                 action = next(iter(step))
-                play: Callable[..., Awaitable[None]] | None = getattr(self, f"do_{action}", None)
-                if play is None:
+                handler: Callable[..., Awaitable[None]] | None = getattr(self, f"do_{action}", None)
+                if handler is None:
                     raise ValueError(f"no step is called {action!r}")
                 subject = step.pop(action)
                 if "as" in step:
                     step["known_as"] = step.pop("as")
-                for one in subject if isinstance(subject, list) else [subject]:
-                    await play(one, **step)
+                for argument in subject if isinstance(subject, list) else [subject]:
+                    await handler(argument, **step)
             await self.settle()
         finally:
             for stack in self.frozen.values():
                 stack.close()
-            for task in self.writing:
+            for task in self.send_tasks:
                 task.cancel()
             closed = [device.close() for device in self.devices.values()]
             results = await asyncio.gather(*closed, return_exceptions=True)
@@ -91,7 +92,7 @@ class ScriptRunner:
         """Does nothing: this step only describes the script."""
 
     async def do_connect(self, name: str) -> None:
-        """A device starts; after a crash, again."""
+        """Starts a device, or restarts it after a crash."""
         await asyncio.wait_for((await self.device(name)).start(), TIMEOUT_S)
 
     async def device(self, name: str) -> Device:
@@ -115,13 +116,13 @@ class ScriptRunner:
 
     async def do_send(self, name: str, to: str, body: str, known_as: str = "") -> None:
         """A device sends one message, and waits until it is stored."""
-        written = SendRecord(self.devices[name], body)
+        record = SendRecord(self.devices[name], body)
         if known_as:
-            self.named[known_as] = written
-        await self._write(written, to)
+            self.sends_by_label[known_as] = record
+        await self._write(record, to)
 
     async def do_write(self, name: str, to: str, count: int = 0, at_once: bool = False) -> None:
-        """A device writes from now on, one after the other: `count` messages, or until the end.
+        """Starts sending in the background: `count` messages, or until the script ends.
 
         With `at_once` it does not wait for one to be stored before it writes the next.
         """
@@ -129,29 +130,29 @@ class ScriptRunner:
 
         async def write() -> None:
             number = 0
-            written = SendRecord(device, "")
-            while not written.unknown and (
+            record = SendRecord(device, "")
+            while not record.outcome_unknown and (
                 number < count or not (count or self.stop_writing.is_set())
             ):
                 number += 1
-                written = SendRecord(device, f"{name} to {to}, {number}")
-                await self._write(written, to)
+                record = SendRecord(device, f"{name} to {to}, {number}")
+                await self._write(record, to)
                 await asyncio.sleep(SEND_INTERVAL_S)
 
         if at_once:
             bodies = [f"{name} to {to}, {number}" for number in range(1, count + 1)]
             writes = [self._write(SendRecord(device, body), to) for body in bodies]
-            self.writing += [asyncio.create_task(each) for each in writes]
+            self.send_tasks += [asyncio.create_task(each) for each in writes]
         else:
-            self.writing.append(asyncio.create_task(write()))
+            self.send_tasks.append(asyncio.create_task(write()))
 
-    async def _write(self, written: SendRecord, to: str) -> None:
-        self.written.append(written)
+    async def _write(self, record: SendRecord, to: str) -> None:
+        self.sends.append(record)
         try:
-            stored = await written.device.call("send", body=written.body, **self.target(to))
-            written.conversation, written.seq = stored["conversation"], stored["seq"]
+            stored = await record.device.call("send", body=record.body, **self.target(to))
+            record.conversation, record.seq = stored["conversation"], stored["seq"]
         except AdapterExited:
-            written.unknown = True
+            record.outcome_unknown = True
 
     async def do_edit(self, known_as: str, by: str, body: str) -> None:
         """A device edits a message."""
@@ -166,17 +167,17 @@ class ScriptRunner:
         await self.devices[by].call("read", **self._message_ref(known_as))
 
     def _message_ref(self, known_as: str) -> Json:
-        written = self.named[known_as]
-        return {"conversation": written.conversation, "seq": written.seq}
+        record = self.sends_by_label[known_as]
+        return {"conversation": record.conversation, "seq": record.seq}
 
     async def do_sees(self, name: str, kind: str, of: str, **more: str) -> None:
-        """A device shows, or has shown, something about a message."""
+        """Waits until a device has reported an event of this kind for the message `of`."""
         expected: Json = {"kind": kind, **self._message_ref(of), **more}
         if "user" in expected:
             expected["user"] = self.user(expected["user"])
         await self.devices[name].until_seen(
             f"{expected}",
-            lambda seen: any(expected.items() <= one.items() for one in seen),
+            lambda seen: any(expected.items() <= event.items() for event in seen),
             TIMEOUT_S,
         )
 
@@ -226,14 +227,14 @@ class ScriptRunner:
     async def settle(self) -> None:
         """Waits until all is sent and seen, and compares."""
         self.stop_writing.set()
-        await asyncio.wait_for(asyncio.gather(*self.writing), TIMEOUT_S)
-        stored = await asyncio.to_thread(self._stored)
-        self._compare_with_written(stored)
+        await asyncio.wait_for(asyncio.gather(*self.send_tasks), TIMEOUT_S)
+        stored = await asyncio.to_thread(self._fetch_stored_messages)
+        self._compare_with_sends(stored)
         for name, device in self.devices.items():
             await self._compare_with_seen(name, device, stored)
 
-    def _stored(self) -> list[Json]:
-        """What the cluster has of this script's users: each message, in the order of its queue."""
+    def _fetch_stored_messages(self) -> list[Json]:
+        """The messages of this script's users, each with its position in every user's queue."""
         found: dict[tuple[str, int], Json] = {}
         for user in {device.user for device in self.devices.values()}:
             after, more = 0, True
@@ -242,72 +243,77 @@ class ScriptRunner:
                 for item in page.items:
                     after = item.seq
                     if isinstance(item, MessageItem):
-                        one = item.message
+                        message = item.message
                         entry = found.setdefault(
-                            (one.conversation, one.seq),
+                            (message.conversation, message.seq),
                             {
-                                "conversation": one.conversation,
-                                "seq": one.seq,
-                                "sender": one.sender,
-                                "body": one.text,
-                                "places": {},
+                                "conversation": message.conversation,
+                                "seq": message.seq,
+                                "sender": message.sender,
+                                "body": message.text,
+                                "queue_seqs": {},
                             },
                         )
-                        entry["places"][user] = item.seq
+                        entry["queue_seqs"][user] = item.seq
                 more = page.more
-        return sorted(found.values(), key=lambda one: (one["conversation"], one["seq"]))
+        return sorted(found.values(), key=lambda message: (message["conversation"], message["seq"]))
 
-    def _compare_with_written(self, stored: list[Json]) -> None:
-        changed = {(one.conversation, one.seq) for one in self.named.values()}
-        by_ref = {(one["conversation"], one["seq"]): one for one in stored}
-        for one in self.written:
-            if one.seq is not None and (one.conversation, one.seq) not in changed:
-                found = by_ref.get((one.conversation, one.seq))
-                assert found is not None, f"lost: {one.body!r}"
-                assert found["body"] == one.body, f"{one.body!r} is stored as {found}"
-        bodies = [one["body"] for one in stored if (one["conversation"], one["seq"]) not in changed]
-        assert len(set(bodies)) == len(bodies), "doubled: " + str(
+    def _compare_with_sends(self, stored: list[Json]) -> None:
+        labelled = {(send.conversation, send.seq) for send in self.sends_by_label.values()}
+        by_ref = {(row["conversation"], row["seq"]): row for row in stored}
+        for record in self.sends:
+            if record.seq is not None and (record.conversation, record.seq) not in labelled:
+                found = by_ref.get((record.conversation, record.seq))
+                assert found is not None, f"lost: {record.body!r}"
+                assert found["body"] == record.body, f"{record.body!r} is stored as {found}"
+        bodies = [
+            row["body"] for row in stored if (row["conversation"], row["seq"]) not in labelled
+        ]
+        assert len(set(bodies)) == len(bodies), "duplicated: " + str(
             [body for body in set(bodies) if bodies.count(body) > 1]
         )
-        assert set(bodies) - self.others <= {one.body for one in self.written}, (
+        assert set(bodies) - self.external_bodies <= {record.body for record in self.sends}, (
             "stored, but never written"
         )
-        last: dict[tuple[Device, str | None], int] = {}
-        for one in self.written:
-            if one.seq is not None:
-                key = (one.device, one.conversation)
-                assert last.get(key, 0) < one.seq, f"out of order: {one.body!r}"
-                last[key] = one.seq
+        last_seq: dict[tuple[Device, str | None], int] = {}
+        for record in self.sends:
+            if record.seq is not None:
+                key = (record.device, record.conversation)
+                assert last_seq.get(key, 0) < record.seq, f"out of order: {record.body!r}"
+                last_seq[key] = record.seq
 
     async def _compare_with_seen(self, name: str, device: Device, stored: list[Json]) -> None:
-        changed = {(one.conversation, one.seq) for one in self.named.values()}
-        received = [one for one in stored if device.user in one["places"]]
-        received.sort(key=lambda one: one["places"][device.user])
+        labelled = {(send.conversation, send.seq) for send in self.sends_by_label.values()}
+        received = [message for message in stored if device.user in message["queue_seqs"]]
+        received.sort(key=lambda message: message["queue_seqs"][device.user])
 
-        def shown(seen: list[Json]) -> list[Any]:
+        def reported_messages(seen: list[Json]) -> list[Any]:
             return [
-                (one["conversation"], one["seq"], one["body"])
-                for one in seen
-                if one["kind"] == "message"
-                and one["sender"] != device.user
-                and (one["conversation"], one["seq"]) not in changed
+                (event["conversation"], event["seq"], event["body"])
+                for event in seen
+                if event["kind"] == "message"
+                and event["sender"] != device.user
+                and (event["conversation"], event["seq"]) not in labelled
             ]
 
         expected = [
-            (one["conversation"], one["seq"], one["body"])
-            for one in received
-            if one["sender"] != device.user and (one["conversation"], one["seq"]) not in changed
+            (message["conversation"], message["seq"], message["body"])
+            for message in received
+            if message["sender"] != device.user
+            and (message["conversation"], message["seq"]) not in labelled
         ]
         try:
             await device.until_seen(
-                "all", lambda seen: set(shown(seen)) >= set(expected), TIMEOUT_S
+                "all", lambda seen: set(reported_messages(seen)) >= set(expected), TIMEOUT_S
             )
         except AssertionError:
-            missing = [one for one in expected if one not in shown(device.seen)]
+            missing = [
+                message for message in expected if message not in reported_messages(device.seen)
+            ]
             raise AssertionError(
                 f"{name} misses {len(missing)} of {len(expected)} messages, such as {missing[:3]}"
             ) from None
-        found = shown(device.seen)
+        found = reported_messages(device.seen)
         if device.crashed:
             # After a crash, items that were in progress may be redelivered, in order.
             found = list(dict.fromkeys(found))

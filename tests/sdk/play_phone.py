@@ -30,7 +30,7 @@ class PhoneScriptRunner(ScriptRunner):
         async with AsyncExitStack() as stack:
             self.folder = Path(stack.enter_context(TemporaryDirectory()))
             port = free_port()
-            stack.callback((await asyncio.start_server(self._receive, HOST, port)).close)
+            stack.callback((await asyncio.start_server(self._handle_webhook, HOST, port)).close)
             admin = stack.enter_context(
                 Backend(self.cluster.addresses, token=self.cluster.admin_token)
             )
@@ -38,10 +38,12 @@ class PhoneScriptRunner(ScriptRunner):
             stack.callback(admin.remove_webhook, "push")
             await super().run(steps)
 
-    async def _receive(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _handle_webhook(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
         head = (await reader.readuntil(b"\r\n\r\n")).lower()
         body = await reader.readexactly(int(head.split(b"content-length:")[1].split()[0]))
-        self.pushes += [one for one in json.loads(body)["events"] if "preview" in one]
+        self.pushes += [event for event in json.loads(body)["events"] if "preview" in event]
         writer.write(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
         writer.close()
 
@@ -61,7 +63,7 @@ class PhoneScriptRunner(ScriptRunner):
 
     async def do_accept(self, name: str, to: str, body: str, file_bytes: int = 0) -> None:
         """A message enters the outbox, perhaps with a file that is then deleted."""
-        self.written.append(SendRecord(self.devices[name], body))
+        self.sends.append(SendRecord(self.devices[name], body))
         path, fields = self.folder / "photo.bin", self.target(to)
         if file_bytes:
             path.write_bytes(self.files.setdefault(body, os.urandom(file_bytes)))
@@ -70,19 +72,19 @@ class PhoneScriptRunner(ScriptRunner):
         path.unlink(missing_ok=True)
 
     async def do_begin(self, operation: str, of: str, by: str, **fields: str) -> None:
-        """A device changes a message, and nobody waits for that."""
+        """Starts an operation on a message without awaiting its result."""
 
         async def call() -> None:
             with suppress(AdapterExited):
                 await self.devices[by].call(operation, **self._message_ref(of), **fields)
 
-        self.writing.append(asyncio.create_task(call()))
+        self.send_tasks.append(asyncio.create_task(call()))
         await asyncio.sleep(0)
 
     async def do_fill(self, to: str, by: str, count: int = 1, body: str = "") -> None:
         """A user without an adapter sends messages."""
-        texts = [body or one["body"] for one in messages([to], count)]
-        self.others.update(texts)
+        texts = [body or message["body"] for message in messages([to], count)]
+        self.external_bodies.update(texts)
         sends = (self.target(to) | {"body": text} for text in texts)
         await request_many(
             self.cluster.addresses[0], self.cluster.token_of(self.user(by))(), "send", sends
@@ -116,11 +118,11 @@ class PhoneScriptRunner(ScriptRunner):
         await self.devices.pop(name).close()
 
     async def do_move(self, name: str) -> None:
-        """A device is on another network."""
+        """A device switches to another network."""
         self.devices[name].wire.switch_network()
 
     async def do_allow(self, name: str, **limit: int) -> None:
-        """A device receives only this many more `bytes`, or any number again."""
+        """Lets a device receive only this many more `bytes`. Without `bytes`, lifts the limit."""
         wire = self.devices[name].wire
         wire.receive_limit = wire.received + limit.get("bytes", math.inf)
 
@@ -139,13 +141,13 @@ class PhoneScriptRunner(ScriptRunner):
             view = await self._call(device, "view")
             assert view["conversations"], view
             row = view["conversations"][0]
-            shown = {
+            actual = {
                 "last": (row.get("last") or {}).get("body"),
-                "messages": [one["body"] for one in row["messages"]],
+                "messages": [message["body"] for message in row["messages"]],
                 "pending": row["pending"],
                 "name": next(filter(None, view["names"].values()), None),
             }
-            assert expected.items() <= shown.items(), f"{shown!r:.1000} instead of {expected}"
+            assert expected.items() <= actual.items(), f"{actual!r:.1000} instead of {expected}"
 
         await eventually(check, TIMEOUT_S)
 
@@ -155,14 +157,16 @@ class PhoneScriptRunner(ScriptRunner):
         [row] = backend.act(user, "conversations")["conversations"]
         found = backend.act(user, "history", conversation=row["id"])["messages"]
         texts = [
-            " ".join([one["body"], *(it["text"] for it in one.get("reactions", []))])
-            for one in found
+            " ".join(
+                [message["body"], *(reaction["text"] for reaction in message.get("reactions", []))]
+            )
+            for message in found
         ]
         assert texts == messages, texts
-        for one in found:
-            if content := self.files.get(one["body"]):
-                [file] = one["files"]
-                path = f"/v1/files/{file['id']}?conversation={row['id']}&seq={one['seq']}"
+        for message in found:
+            if content := self.files.get(message["body"]):
+                [file] = message["files"]
+                path = f"/v1/files/{file['id']}?conversation={row['id']}&seq={message['seq']}"
                 token = self.cluster.token_of(user)()
                 assert request(self.cluster.addresses[0], "GET", path, token=token)[1] == content
 
@@ -170,7 +174,7 @@ class PhoneScriptRunner(ScriptRunner):
         """Waits until a user's notifications are these."""
 
         def check() -> None:
-            found = [one["preview"] for one in self.pushes if one["user"] == self.user(name)]
+            found = [event["preview"] for event in self.pushes if event["user"] == self.user(name)]
             assert found == previews, found
 
         await eventually(check, TIMEOUT_S)

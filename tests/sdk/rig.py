@@ -24,7 +24,7 @@ from wire import TcpProxy
 
 
 class Rig(Client):
-    """A client that is not open yet."""
+    """A client with its proxy and a peer user. The test case opens it."""
 
     def __init__(self, cluster: Cluster, adapter: str, store: Path, port: int) -> None:
         # So that a limit on the size of files acts like a full disk.
@@ -41,14 +41,14 @@ class Rig(Client):
         """Serves one connection."""
         async with connect(f"ws://{self.cluster.addresses[0]}/v1/ws", proxy=None) as node:
 
-            async def downward() -> None:
+            async def forward_to_client() -> None:
                 with suppress(ConnectionClosed):
                     async for text in node:
                         for frame in self.rewrite(json.loads(text)):
                             await client.send(json.dumps(frame))
                 await client.close()
 
-            task = asyncio.create_task(downward())
+            task = asyncio.create_task(forward_to_client())
             with suppress(ConnectionClosed):
                 async for text in client:
                     self.requests.update(json.loads(text).keys())
@@ -56,7 +56,7 @@ class Rig(Client):
             task.cancel()
 
     async def begin(self, **options: Any) -> str:
-        """Opens the client, and returns its conversation with the peer, which has "first"."""
+        """Opens the client, sends "first" to the peer, and returns that conversation's ID."""
         await self.open(**options)
         sent = await self.call("send", to=self.peer, body="first")
         await self.call("sync")
@@ -78,7 +78,8 @@ class Rig(Client):
             {"kind": "group", "name": f"Group {n}", "members": [self.user]} for n in range(count)
         ]
         return [
-            one["conversation"] for one in await self._request_many("create_conversation", fields)
+            response["conversation"]
+            for response in await self._request_many("create_conversation", fields)
         ]
 
     async def fill(self, conversations: list[str], per_conversation: int, size: int = 100) -> None:
@@ -150,4 +151,4 @@ def expect_error(text: str) -> Iterator[None]:
 
 def errors(view: Json) -> list[str | None]:
     """The error of each outbox entry."""
-    return [one.get("error") for one in view["outbox"]]
+    return [entry.get("error") for entry in view["outbox"]]

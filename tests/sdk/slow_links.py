@@ -64,7 +64,7 @@ class Trial:
     """One case with one adapter."""
 
     def __init__(self, cluster: Cluster, adapter: str, case: Case, user: str) -> None:
-        self.case, self.backend, self.other = case, cluster.backend, f"friend-of-{user}"
+        self.case, self.backend, self.peer = case, cluster.backend, f"friend-of-{user}"
         self.relay = Relay(cluster.addresses)
         self.relay.chunk_bytes, self.relay.buffer_bytes = case.chunk_bytes, case.buffer_bytes
         self.device = Device(command_of(adapter), user, "phone", cluster.token_of(user), self.relay)
@@ -73,25 +73,25 @@ class Trial:
     async def prepare(self) -> None:
         """Connects at full speed, and begins the conversation."""
         await self.device.start()
-        sent = await self.device.call("send", to=self.other, body="hello")
+        sent = await self.device.call("send", to=self.peer, body="hello")
         self.conversation = sent["conversation"]
 
     async def pushes(self) -> None:
-        """The device was offline, and sends a message behind what it has missed."""
+        """The device was offline, and sends a message while its backlog arrives."""
         self.relay.offline()
-        await asyncio.to_thread(self._write)
+        await asyncio.to_thread(self._send_from_peer)
         self.relay.limit(self.case.kbit)
         self.relay.online()
-        # Large chunks also hide from the Rust client what it would see below real TLS, so its call
-        # might time out while it adapts.
+        # Unlike real TLS records, large chunks hide socket-level progress from the Rust client, so
+        # its call might time out while it adapts.
         if self.case.chunk_bytes == PACKET_BYTES:
-            await self.device.call("send", to=self.other, body="back again")
-        await self._received()
+            await self.device.call("send", to=self.peer, body="back again")
+        await self._wait_received()
 
     async def page(self) -> None:
         """The device reads all messages in one response."""
-        await asyncio.to_thread(self._write)
-        await self._received()
+        await asyncio.to_thread(self._send_from_peer)
+        await self._wait_received()
         self.relay.limit(self.case.kbit)
         page = await self.device.call("history", conversation=self.conversation)
         assert page["count"] == 1 + self.case.count, page
@@ -100,27 +100,27 @@ class Trial:
         """Each message is stored once."""
         self.relay.limit(self.case.kbit)
         for seq, body in enumerate(self.bodies, start=2):
-            sent = await self.device.call("send", to=self.other, body=body)
+            sent = await self.device.call("send", to=self.peer, body=body)
             assert sent["seq"] == seq, sent
 
-    def _write(self) -> None:
+    def _send_from_peer(self) -> None:
         for body in self.bodies:
-            self.backend.send(body, sender=self.other, to=self.device.user)
+            self.backend.send(body, sender=self.peer, to=self.device.user)
 
-    async def _received(self) -> None:
+    async def _wait_received(self) -> None:
         def bodies(seen: list[Json]) -> list[str]:
-            return [one["body"] for one in seen if one.get("sender") == self.other]
+            return [event["body"] for event in seen if event.get("sender") == self.peer]
 
         count, timeout = self.case.count, self.case.timeout_s()
         await self.device.until_seen("all", lambda seen: len(bodies(seen)) >= count, timeout)
         assert bodies(self.device.seen) == self.bodies, "not once each and in order"
 
 
-async def run_and_report(name: str, trial: Trial, starting: asyncio.Semaphore) -> bool:
+async def run_and_report(name: str, trial: Trial, start_slots: asyncio.Semaphore) -> bool:
     """Runs a trial, and prints the outcome."""
     started, outcome = time.monotonic(), "ok"
     try:
-        async with starting:
+        async with start_slots:
             await asyncio.wait_for(trial.prepare(), 60)
         started = time.monotonic()
         trial.relay.connected_nodes.clear()
@@ -136,10 +136,10 @@ async def run_and_report(name: str, trial: Trial, starting: asyncio.Semaphore) -
 
 async def run(cluster: Cluster, adapters: list[str], cases: dict[str, Case]) -> list[bool]:
     """All cases with all adapters."""
-    starting = asyncio.Semaphore(4)
+    start_slots = asyncio.Semaphore(4)
     trials = [
         run_and_report(
-            f"{adapter}: {name}", Trial(cluster, adapter, cases[name], f"ann-{n}"), starting
+            f"{adapter}: {name}", Trial(cluster, adapter, cases[name], f"ann-{n}"), start_slots
         )
         for n, (name, adapter) in enumerate(itertools.product(cases, adapters))
     ]
@@ -153,8 +153,8 @@ def main() -> int:
     options.add_argument("--all", action="store_true", help="also the cases that take minutes")
     options.add_argument("--only", default="", help="the cases with this in their names")
     args = options.parse_args()
-    offered = CASES | LONG_CASES if args.all else CASES
-    cases = {name: case for name, case in offered.items() if args.only in name}
+    available = CASES | LONG_CASES if args.all else CASES
+    cases = {name: case for name, case in available.items() if args.only in name}
     with tempfile.TemporaryDirectory() as folder:
         cluster = Cluster(Path(folder))
         try:

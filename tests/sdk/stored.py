@@ -51,9 +51,9 @@ def on_cluster(main: Callable[[Cluster, Path], Awaitable[None]]) -> None:
 @functools.cache
 def unreachable() -> socket.socket:
     """Holds a port without listening on it."""
-    held = socket.socket()
-    held.bind((HOST, 0))
-    return held
+    reserved = socket.socket()
+    reserved.bind((HOST, 0))
+    return reserved
 
 
 def adapter_process(adapter: str) -> Device:
@@ -128,18 +128,20 @@ class Client:
     async def compare(self) -> None:
         """Asserts that the list, its order and every history equal the server's."""
         view = await self.call("view", older=100_000)
-        assert all(one.get("error") for one in view["outbox"]), f"unsent: {view['outbox']}"
+        assert all(entry.get("error") for entry in view["outbox"]), f"unsent: {view['outbox']}"
         listed = await self.act(self.user, "conversations", order="activity", limit=500)
-        rows = [row for row in listed["conversations"] if not row.get("hidden")]
-        rows.sort(key=lambda row: not row.get("pinned"))
-        shown = view["conversations"]
-        assert_same("order", [row["id"] for row in shown], [row["id"] for row in rows])
-        for ours, theirs in zip(shown, rows, strict=True):
-            assert_same("row", [normalize_conversation(ours)], [normalize_conversation(theirs)])
-            history = await self.history(theirs["id"])
+        server_rows = [row for row in listed["conversations"] if not row.get("hidden")]
+        server_rows.sort(key=lambda row: not row.get("pinned"))
+        device_rows = view["conversations"]
+        assert_same("order", [row["id"] for row in device_rows], [row["id"] for row in server_rows])
+        for device_row, server_row in zip(device_rows, server_rows, strict=True):
             assert_same(
-                ours["id"],
-                [*map(normalize_message, ours["messages"])],
+                "row", [normalize_conversation(device_row)], [normalize_conversation(server_row)]
+            )
+            history = await self.history(server_row["id"])
+            assert_same(
+                device_row["id"],
+                [*map(normalize_message, device_row["messages"])],
                 [*map(normalize_message, history)],
             )
 
@@ -147,17 +149,18 @@ class Client:
 def assert_same(what: str, device: list[Any], server: list[Any]) -> None:
     """Asserts equality, and reports only the differences."""
     assert device == server, (
-        f"{what}:\n device {[one for one in device if one not in server] or device!r:.1500}"
-        f"\n server {[one for one in server if one not in device] or server!r:.1500}"
+        f"{what}:\n device {[item for item in device if item not in server] or device!r:.1500}"
+        f"\n server {[item for item in server if item not in device] or server!r:.1500}"
     )
 
 
 def normalize_message(message: Json) -> Json:
     """A message without defaults."""
     reactions = {
-        one["text"]: (one["count"], bool(one.get("mine"))) for one in message.get("reactions", [])
+        reaction["text"]: (reaction["count"], bool(reaction.get("mine")))
+        for reaction in message.get("reactions", [])
     }
-    files = {one["id"]: (one["name"], one["size"]) for one in message.get("files", [])}
+    files = {file["id"]: (file["name"], file["size"]) for file in message.get("files", [])}
     return {key: message[key] for key in MESSAGE_FIELDS if message.get(key)} | reactions | files
 
 
@@ -170,4 +173,4 @@ def normalize_conversation(row: Json) -> Json:
 
 def bodies(view: Json) -> list[str]:
     """The texts in all of a view's conversations."""
-    return [one.get("body") for row in view["conversations"] for one in row["messages"]]
+    return [message.get("body") for row in view["conversations"] for message in row["messages"]]

@@ -38,15 +38,15 @@ class Run:
     def __init__(self, client: Client, seed: int) -> None:
         self.client, self.user = client, client.user
         self.rng = random.Random(seed)  # noqa: S311 - not used for security
-        self.owner, self.third = f"{self.user}-owner", f"{self.user}-third"
-        self.users = [self.user, self.owner, self.third]
+        self.owner, self.other_member = f"{self.user}-owner", f"{self.user}-third"
+        self.users = [self.user, self.owner, self.other_member]
         self.groups: list[str] = []
         self.messages: list[tuple[str, Json]] = []
         self.log: list[str] = []
         self.is_open = self.is_online = False
         self.timelines: dict[str, Json] = {}
-        self.changes: list[asyncio.Future[Any]] = []
-        self.with_file: set[str] = set()
+        self.pending_changes: list[asyncio.Future[Any]] = []
+        self.bodies_with_file: set[str] = set()
         client.options = self.rng.choice([{}, {"cache_bytes": 1}, {"cache_bytes": 2_000}])
 
     async def act(self, user: str, operation: str, /, **fields: Any) -> Json:
@@ -59,23 +59,30 @@ class Run:
 
     async def begin(self) -> None:
         """The device joins conversations that have history, sometimes of several pages."""
-        await self.create()
+        await self.create_group()
         for _ in range(self.rng.choice([0, 3, 3, 10, 70])):
             await self.send()
         await self.restart(online=True)
 
     async def steps(self, count: int) -> None:
         """Random steps, and perhaps a comparison."""
-        steps = [self.create, self.send, self.change, self.manage, self.on_device, self.restart]
+        steps = [
+            self.create_group,
+            self.send,
+            self.change_message,
+            self.change_group,
+            self.device_action,
+            self.restart,
+        ]
         steps += [self.change_on_device, self.scroll]
         for step in self.rng.choices(steps, [1, 12, 10, 6, 7, 2, 2, 3], k=count):
             await step()
         if self.rng.random() < 0.5:
             await self.compare()
 
-    async def create(self) -> None:
+    async def create_group(self) -> None:
         """A new group."""
-        terms = self.rng.choice([{}, {"history": "joined"}])
+        permissions = self.rng.choice([{}, {"history": "joined"}])
         name = f"group {len(self.log)}"
         ok = await self.act(
             self.owner,
@@ -83,11 +90,11 @@ class Run:
             kind="group",
             members=self.users,
             name=name,
-            terms=terms,
+            terms=permissions,
         )
         self.groups.append(ok["conversation"])
 
-    def message(self, sender: str) -> Json:
+    def random_send_fields(self, sender: str) -> Json:
         """The fields of a send."""
         rng = self.rng
         fields: Json = {"conversation": rng.choice(self.groups)}
@@ -107,10 +114,10 @@ class Run:
     async def send(self) -> None:
         """A message from anybody, including the user's other device."""
         sender = self.rng.choices(self.users, [1, 3, 3])[0]
-        if ok := await self.act(sender, "send", **self.message(sender)):
+        if ok := await self.act(sender, "send", **self.random_send_fields(sender)):
             self.messages.append((sender, {key: ok[key] for key in ("conversation", "seq")}))
 
-    async def change(self) -> None:
+    async def change_message(self) -> None:
         """Applies a random operation to a message."""
         if not self.messages:
             return
@@ -131,10 +138,10 @@ class Run:
         user, operation, fields = rng.choices(changes, [5, 4, 5, 4, 1, 1])[0]
         await self.act(user, operation, **ref, **fields)
 
-    async def manage(self) -> None:
+    async def change_group(self) -> None:
         """Applies a random operation to a group."""
         rng = self.rng
-        member = {"members": [rng.choice([self.user, self.third])]}
+        member = {"members": [rng.choice([self.user, self.other_member])]}
         changes: list[tuple[str, str, Json]] = [
             (self.owner, "add_members", {"members": self.users}),
             (self.owner, "remove_members", member),
@@ -159,16 +166,16 @@ class Run:
         user, operation, fields = rng.choices(changes, [7, 3, 1, 1, 1, 2, 4])[0]
         await self.act(user, operation, conversation=rng.choice(self.groups), **fields)
 
-    async def on_device(self) -> None:
+    async def device_action(self) -> None:
         """A random device action that works both online and offline."""
-        steps = [("accept", self.message(self.user))] * 4
+        steps = [("accept", self.random_send_fields(self.user))] * 4
         steps += [(name, {}) for name in ("view", "background", "foreground")]
         steps += [("read", ref) for _, ref in self.messages[-2:]]
         operation, fields = self.rng.choice(steps)
         if operation == "accept" and self.rng.random() < 0.3:
             path = self.client.store.with_suffix(".photo")
             path.write_text(fields["body"])
-            self.with_file.add(fields["body"])
+            self.bodies_with_file.add(fields["body"])
             fields = fields | {"paths": [str(path)]}
         self.log.append(f"device: {operation} {fields}")
         await self.client.call(operation, **fields)
@@ -180,7 +187,7 @@ class Run:
             operation = self.rng.choice(["edit", "recall"]) if sender == self.user else "react"
             self.log.append(f"device: {operation} {ref}")
             pending = self.client.call(operation, **ref, body=f"own {len(self.log)}", reaction="👍")
-            self.changes.append(asyncio.gather(pending, return_exceptions=True))
+            self.pending_changes.append(asyncio.gather(pending, return_exceptions=True))
             await self.client.call("view", timelines=False)
 
     async def scroll(self) -> None:
@@ -196,7 +203,7 @@ class Run:
             await self.client.call("timeline", name=name, **fields)
 
     async def fall_behind(self) -> None:
-        """One device in five must skip ahead."""
+        """Gives one device in five a backlog so long that it resyncs instead of replaying it."""
         if self.rng.random() < 0.2:
             await self.restart(online=False)
             ok = await self.act(
@@ -207,24 +214,26 @@ class Run:
                 self.client.nodes[0], token, "send", messages([ok["conversation"]], 1_001, 1)
             )
             await self.act(self.user, "leave", conversation=ok["conversation"])
-            for step in self.rng.choices([self.send, self.change, self.manage], k=10):
+            for step in self.rng.choices([self.send, self.change_message, self.change_group], k=10):
                 await step()
 
     async def compare_timelines(self) -> None:
         """Each timeline is a contiguous part of the history, and knows whether more exists."""
-        for name, start in self.timelines.items():
-            shown, history = await self.client.call("timeline", name=name), []
+        for name, options in self.timelines.items():
+            timeline, history = await self.client.call("timeline", name=name), []
             with suppress(Refused):
-                history = await self.client.history(start["conversation"])
-            seqs = [one["seq"] for one in shown["messages"]] or [0]
+                history = await self.client.history(options["conversation"])
+            seqs = [message["seq"] for message in timeline["messages"]] or [0]
             expected = [
-                normalize_message(one)
-                for one in history
-                if start.get("thread") in (None, one.get("thread"))
-                and (one["seq"] >= seqs[0] > 0 or not shown["has_older"])
-                and (one["seq"] <= seqs[-1] or not shown["has_newer"])
+                normalize_message(message)
+                for message in history
+                if options.get("thread") in (None, message.get("thread"))
+                and (message["seq"] >= seqs[0] > 0 or not timeline["has_older"])
+                and (message["seq"] <= seqs[-1] or not timeline["has_newer"])
             ]
-            assert_same(f"timeline {name}", [*map(normalize_message, shown["messages"])], expected)
+            assert_same(
+                f"timeline {name}", [*map(normalize_message, timeline["messages"])], expected
+            )
 
     async def restart(self, *, online: bool | None = None) -> None:
         """The client starts again, perhaps without a network."""
@@ -254,7 +263,7 @@ class Run:
     async def during_outage(self) -> None:
         """A plain send must outlast the restore."""
         await self.client.call("accept", to=f"{self.user}-witness", body="during the outage")
-        await self.on_device()
+        await self.device_action()
 
     async def end(self) -> None:
         """Compares after all expiry, and again from the store alone."""
@@ -263,14 +272,16 @@ class Run:
         await self.compare()
         await self.client.reopen(offline=True)
         await eventually(self.client.compare)
-        await asyncio.gather(*self.changes)
+        await asyncio.gather(*self.pending_changes)
         view = await self.client.call("view", older=1_000)
-        for one in (one for row in view["conversations"] for one in row["messages"]):
-            if one["body"] in self.with_file:
-                assert [file["size"] for file in one["files"]] == [len(one["body"].encode())], one
+        for message in (message for row in view["conversations"] for message in row["messages"]):
+            if message["body"] in self.bodies_with_file:
+                assert [file["size"] for file in message["files"]] == [
+                    len(message["body"].encode())
+                ], message
         texts = bodies(view)
         assert "during the outage" in texts, "a send was lost"
-        assert len(set(texts)) == len(texts), f"a send was doubled: {texts}"
+        assert len(set(texts)) == len(texts), f"a send was duplicated: {texts}"
 
 
 def form_cluster(nodes: list[Node]) -> None:
@@ -283,9 +294,10 @@ def form_cluster(nodes: list[Node]) -> None:
             node.start("join", first.run("node", "invite").split("roost join ")[1].split()[0])
             node.wait()
             until(
-                "it votes",
+                "the node is a voter",
                 lambda: all(
-                    one["voter"] for one in admin.request("GET", "/v1/cluster")["nodes"].values()
+                    member["voter"]
+                    for member in admin.request("GET", "/v1/cluster")["nodes"].values()
                 ),
             )
 
@@ -294,8 +306,13 @@ async def run_seeds(adapters: list[str], seeds: range, folder: Path) -> int:
     """Plays these seeds with each adapter, on one cluster."""
     nodes = [Node(default_binary(), folder / f"node-{n}") for n in range(3)]
     restored = [
-        Node(one.binary, folder / f"restored-{one.port}", address=one.address, peer=one.peer)
-        for one in nodes
+        Node(
+            original.binary,
+            folder / f"restored-{original.port}",
+            address=original.address,
+            peer=original.peer,
+        )
+        for original in nodes
     ]
     addresses = [node.address for node in nodes]
     runs: dict[str, Run] = {}

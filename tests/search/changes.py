@@ -13,7 +13,10 @@ from search.wire import Api, Json
 
 
 class Mutator:
-    """Changes random messages and conversations at random nodes."""
+    """Changes random messages and conversations at random nodes.
+
+    Each mutation returns the user whose search results are then checked.
+    """
 
     def __init__(self, comparer: Comparer, rng: Random, readers: list[str]) -> None:
         self._comparer, self._rng, self._readers = comparer, rng, readers
@@ -34,9 +37,9 @@ class Mutator:
         for _ in range(count):
             self._kinds.append(kind := self._kinds.pop(0))
             node = self._rng.choice([node for node in self._comparer.cluster.nodes if node.process])
-            before, members = self._choose(node.api)
+            before, members = self._choose_conversation(node.api)
             row, terms = self._comparer.terms(before)
-            user = self._rng.choice([one for one in members if one in self._readers] or members)
+            user = self._rng.choice([name for name in members if name in self._readers] or members)
             user = kind(node.api, row, user)
             # A read barrier: the store then has the change, but the index probably does not yet.
             node.api.call("GET", "/v1/conversations?limit=1")
@@ -44,10 +47,10 @@ class Mutator:
             request |= {"from_ms": row.sort_key[0] - 1, "to_ms": row.sort_key[0] + 1}
             stale = backend(node)(request)
             after = read_history(node.api, user, row.conversation)
-            shown = [one.message for one in scan(after, terms, request)]
+            visible = [match.message for match in scan(after, terms, request)]
             for hit in stale["hits"]:
-                is_shown = hit["conversation"] != row.conversation or hit["message"] in shown
-                assert is_shown, f"after {kind.__name__}, {request} shows {hit}"
+                is_visible = hit["conversation"] != row.conversation or hit["message"] in visible
+                assert is_visible, f"after {kind.__name__}, {request} shows {hit}"
             if after:
                 new = self._new_terms(after, before)
                 for query in [terms, *new]:
@@ -57,11 +60,11 @@ class Mutator:
             self.stale_queries.append(terms)
             self._comparer.counts["changes"] += 1
 
-    def _choose(self, api: Api) -> tuple[list[Row], list[str]]:
+    def _choose_conversation(self, api: Api) -> tuple[list[Row], list[str]]:
         """The messages and members of a conversation that still has enough of both."""
         while True:
             conversation = self._rng.choice(self.rows).conversation
-            rows = read(api, conversation)
+            rows = read_messages(api, conversation)
             if sum(bool(row.normalized.strip("| ")) for row in rows) > 1:
                 found = api.call("GET", f"/v1/conversations/{conversation}")["members"]
                 if len(found) > 1:
@@ -72,24 +75,30 @@ class Mutator:
         """A query from each text that has changed."""
         old = {row.sort_key: row.normalized for row in before}
         new = [row for row in after if old.get(row.sort_key) != row.normalized]
-        drawn = (
+        queries = (
             random_terms(text, "as typed", self._rng) for row in new for text in texts(row.message)
         )
-        return [terms for terms in drawn if terms]
+        return [terms for terms in queries if terms]
 
-    def _key(self) -> str:
+    def _client_id(self) -> str:
         return f"{self._rng.getrandbits(64):x}"
 
     def _other_text(self) -> str:
         return texts(self._comparer.terms(self.rows)[0].message)[0] or "other"
 
     def _send(self, api: Api, row: Row, user: str, **fields: object) -> Json:
-        fields = {"body": texts(row.message)[0] or "again", "client_id": self._key(), **fields}
+        fields = {
+            "body": texts(row.message)[0] or "again",
+            "client_id": self._client_id(),
+            **fields,
+        }
         return api.act(user, "send", conversation=row.conversation, **fields)
 
     def edit(self, api: Api, row: Row, user: str) -> str:
         """Gives a message the text of another."""
-        api.call("PATCH", path_of(row), {"body": self._other_text(), "client_id": self._key()})
+        api.call(
+            "PATCH", path_of(row), {"body": self._other_text(), "client_id": self._client_id()}
+        )
         return user
 
     def recall(self, api: Api, row: Row, user: str) -> str:
@@ -126,7 +135,7 @@ class Mutator:
         """A conversation's retention makes all its messages expire."""
         path = f"/v1/conversations/{row.conversation}/retention"
         api.call("PUT", path, {"retention": {"ttl_ms": 1}})
-        until("they have expired", lambda: not read(api, row.conversation))
+        until("the messages expire", lambda: not read_messages(api, row.conversation))
         return user
 
     def attach(self, api: Api, row: Row, user: str) -> str:
@@ -144,23 +153,23 @@ class Mutator:
     def delete_user(self, user: str, messages: str) -> None:
         """Deletes a user, and searches by its name and by its placeholder."""
         api = next(node.api for node in self._comparer.cluster.nodes if node.process)
-        own = [row for row in self.rows if row.message["sender"] == user]
-        own = [row for row in own if row.normalized.strip("| ")]
-        assert own, f"{user} has written nothing: load more messages"
+        authored = [row for row in self.rows if row.message["sender"] == user]
+        authored = [row for row in authored if row.normalized.strip("| ")]
+        assert authored, f"{user} has written nothing: load more messages"
         successor = api.call("DELETE", f"/v1/users/{user}?messages={messages}")["successor"]
-        until("it is deleted", lambda: api.call("GET", f"/v1/users/{user}/deletion")["done"])
+        until("the user is deleted", lambda: api.call("GET", f"/v1/users/{user}/deletion")["done"])
         for _ in range(3):
-            row, terms = self._comparer.terms(own)
+            row, terms = self._comparer.terms(authored)
             self.stale_queries.append(terms)
             self._comparer.query([], terms, {"sender": user})
-            if rows := read(api, row.conversation):
+            if rows := read_messages(api, row.conversation):
                 self._comparer.query(rows, terms, {"conversation": row.conversation})
                 filters = {"conversation": row.conversation, "sender": successor}
                 self._comparer.query(rows, terms, filters)
         self._comparer.counts["deleted users"] += 1
 
 
-def read(api: Api, conversation: str) -> list[Row]:
+def read_messages(api: Api, conversation: str) -> list[Row]:
     """A conversation's messages; none if it was deleted."""
     return read_history(api, None, conversation)
 

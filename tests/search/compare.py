@@ -65,22 +65,22 @@ class Comparer:
             after = page["next"]
         rows = iter(expected)
         for hit in hits:
-            shown = (hit["conversation"], hit["message"])
-            if not any(shown == (row.conversation, row.message) for row in rows):
+            actual = (hit["conversation"], hit["message"])
+            if not any(actual == (row.conversation, row.message) for row in rows):
                 raise AssertionError(f"{request}: not in the scan, or out of order: {hit}")
         self.counts["hits"] += len(hits)
         return hits, is_complete
 
-    def require(
+    def expect_hits(
         self,
         fetchers: Sequence[FetchPage],
         request: Json,
         expected: list[Row],
-        among: list[Row] | None = None,
+        allowed: list[Row] | None = None,
     ) -> list[Json]:
-        """Retries until complete. Requires the expected rows, and allows others from `among`."""
+        """Retries until complete. Requires the expected rows, and allows others from `allowed`."""
         deadline = time.monotonic() + TIMEOUT_S
-        while not (result := self.read_all_pages(fetchers, request, among or expected))[1]:
+        while not (result := self.read_all_pages(fetchers, request, allowed or expected))[1]:
             assert time.monotonic() < deadline, f"{request} stays incomplete"
             time.sleep(0.1)
         found = {(hit["conversation"], hit["message"]["seq"]) for hit in result[0]}
@@ -94,21 +94,21 @@ class Comparer:
         limit = min(100, len(expected) // self._rng.randint(1, 4) + self._rng.randint(0, 1) or 1)
         request = {**request, "text": quoted(terms), "limit": limit}
         fetchers = [backend(node) for node in self.cluster.nodes if node.process]
-        results = [self.require([fetch], request, expected) for fetch in fetchers]
+        results = [self.expect_hits([fetch], request, expected) for fetch in fetchers]
         if len(expected) > limit:
             results.append(
-                self.require(self._rng.sample(fetchers, len(fetchers)), request, expected)
+                self.expect_hits(self._rng.sample(fetchers, len(fetchers)), request, expected)
             )
         assert all(result == results[0] for result in results), f"{request}: the nodes differ"
         for hit in results[0][:20]:
             check_highlights(hit, terms)
         # Without quotes it finds at least as much, and nothing that is hidden.
-        loose = {**request, "text": unquoted(terms), "limit": 100}
-        self.require(fetchers, loose, expected, scan(rows, [], request))
+        unquoted_request = {**request, "text": unquoted(terms), "limit": 100}
+        self.expect_hits(fetchers, unquoted_request, expected, scan(rows, [], request))
         self.counts["queries"] += 1
         return expected
 
-    def on_a_device(self, rows: list[Row], terms: list[str], user: str) -> None:
+    def query_as_device(self, rows: list[Row], terms: list[str], user: str) -> None:
         """Checks a query's results over the client protocol."""
         node = self._rng.choice(self.cluster.nodes)
         expected = scan(rows, terms, {})
@@ -117,7 +117,7 @@ class Comparer:
         request = {"text": quoted(terms), "from_ms": since, "limit": 100, "applied": applied}
         with closing(Device(node.port, self._tokens[user], "searcher")) as device:
             fetch = functools.partial(device.call, "search")
-            self.require([fetch], request, scan(expected, terms, request))
+            self.expect_hits([fetch], request, scan(expected, terms, request))
 
     def terms(self, rows: list[Row]) -> tuple[Row, list[str]]:
         """A random message, and a query of a random kind from it."""
@@ -128,7 +128,7 @@ class Comparer:
                     return row, terms
         raise AssertionError("the messages have no text")
 
-    def filters(self, rows: list[Row], row: Row, terms: list[str]) -> Json:
+    def random_filters(self, rows: list[Row], row: Row, terms: list[str]) -> Json:
         """Random filters that a row passes."""
         filters = {"conversation": row.conversation, "sender": row.message["sender"]}
         filters = {name: value for name, value in filters.items() if self._rng.random() < 0.2}
@@ -153,18 +153,22 @@ class Comparer:
             # Some come from conversations that the user cannot read.
             row, terms = self.terms(rows if rows and number % 8 != 7 else everything)
             terms = stale_queries.pop() if stale_queries and number % 3 == 2 else terms
-            filters = self.filters(rows, row, terms)
-            if user and not any(one.conversation == row.conversation for one in rows):
+            filters = self.random_filters(rows, row, terms)
+            if user and not any(other.conversation == row.conversation for other in rows):
                 filters.pop("conversation", None)
             found = self.query(rows, terms, {"user": user, **filters} if user else filters)
             if len(terms) == 1 and RUN.fullmatch(terms[0]):
                 # Whatever the rules for tokens, a run of characters is found wherever it occurs.
-                plain = [one for one in rows if terms[0] in one.message["body"]]
-                plain = [one for one in plain if texts(one.message)[0]]
-                sort_keys = {one.sort_key for one in found}
-                assert all(one.sort_key in sort_keys for one in scan(plain, [], filters)), terms
+                substring_matches = [other for other in rows if terms[0] in other.message["body"]]
+                substring_matches = [
+                    other for other in substring_matches if texts(other.message)[0]
+                ]
+                sort_keys = {other.sort_key for other in found}
+                assert all(
+                    other.sort_key in sort_keys for other in scan(substring_matches, [], filters)
+                ), terms
             if user and number % 10 == 1:
-                self.on_a_device(rows, terms, user)
+                self.query_as_device(rows, terms, user)
         return everything
 
     def with_fts5(self, rows: list[Row], queries: int) -> None:
@@ -180,7 +184,7 @@ class Comparer:
             database.executemany("INSERT INTO chat(rowid, body) VALUES (?, ?)", bodies)
             for _ in range(queries):
                 row, terms = self.terms(english)
-                filters = self.filters(rows, row, terms)
+                filters = self.random_filters(rows, row, terms)
                 found = self.query(rows, terms, filters)
                 match = " ".join(f'"{term}"' + "*" * term.endswith("*") for term in terms)
                 ids = database.execute("SELECT rowid FROM chat(?) ORDER BY rowid", [match])

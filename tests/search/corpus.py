@@ -86,7 +86,7 @@ def create(cluster: Cluster, chats: list[Chat], users: list[str], rng: Random) -
         requests = (
             {"kind": "group", "members": members, "client_id": key} for members, key in part
         )
-        created = [api.call("POST", "/v1/conversations", one)["conversation"] for one in requests]
+        created = [api.call("POST", "/v1/conversations", body)["conversation"] for body in requests]
         api.close()
         return created
 

@@ -61,7 +61,7 @@ class Cluster(launcher.Cluster[Node]):
             invitation = first.run("node", "invite").split("roost join ")[1].split()[0]
             node.start("join", invitation)
             node.wait()
-            until("it votes", lambda: all(one["voter"] for one in members(first)))
+            until("it votes", lambda: all(member["voter"] for member in members(first)))
         self._connect(self.nodes)
 
     def _connect(self, nodes: list[Node]) -> None:

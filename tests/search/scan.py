@@ -20,9 +20,9 @@ UNSPACED = "\u3005\u3007\u3041-\u3096\u30a1-\u30fa\u30fc\u3400-\u9fff\uac00-\ud7
 EMOJI = "©®™☀-☄☎-☒❣❤\U0001f300-\U0001f64f\U0001f680-\U0001f6c5"
 RUN = re.compile(f"[{UNSPACED}]+")
 #: As in C# and C++.
-SIGNED = r"[a-z](?:#|\+\+)(?![a-z])"
-TOKEN = re.compile(f"[{UNSPACED}]+|[{EMOJI}]|{SIGNED}|[^\\W_{UNSPACED}]+")
-PLAIN = dict(zip("ßæœøđħıłςё", ["ss", "ae", "oe", *"odhilσе"], strict=True))  # noqa: RUF001
+LETTER_WITH_SYMBOL = r"[a-z](?:#|\+\+)(?![a-z])"
+TOKEN = re.compile(f"[{UNSPACED}]+|[{EMOJI}]|{LETTER_WITH_SYMBOL}|[^\\W_{UNSPACED}]+")
+LETTER_FOLDS = dict(zip("ßæœøđħıłςё", ["ss", "ae", "oe", *"odhilσе"], strict=True))  # noqa: RUF001
 
 KINDS = (
     "word",
@@ -48,7 +48,9 @@ def fold(character: str) -> str:
     lower = unicodedata.normalize("NFKC", character).lower()
     if unicodedata.name(lower[0], "").startswith(("LATIN", "GREEK")):
         lower = unicodedata.normalize("NFD", lower)
-    return "".join(PLAIN.get(one, one) for one in lower if not unicodedata.combining(one))
+    return "".join(
+        LETTER_FOLDS.get(char, char) for char in lower if not unicodedata.combining(char)
+    )
 
 
 @functools.cache
@@ -82,21 +84,21 @@ def random_terms(text: str, kind: str, rng: Random) -> list[str]:
     words, runs = re.findall("[A-Za-z0-9]+", text), RUN.findall(text)
     if kind in KINDS[4:]:
         length = rng.randint(3, 6) if kind == "3 to 6 characters" else int(kind[0])
-        found = [run[at : at + length] for run in runs for at in range(len(run) - length + 1)]
+        candidates = [run[at : at + length] for run in runs for at in range(len(run) - length + 1)]
     elif kind == "two words":
         return rng.sample(words, 2) if len(words) > 1 else []
     elif kind == "phrase":
-        found = [" ".join(words[at : at + rng.randint(2, 3)]) for at in range(len(words) - 1)]
+        candidates = [" ".join(words[at : at + rng.randint(2, 3)]) for at in range(len(words) - 1)]
     elif kind == "prefix":
-        found = [word[: rng.randint(3, 5)] + "*" for word in words if word[:4].isalpha()]
-        found = [prefix for prefix in found if len(prefix) > 3]
+        candidates = [word[: rng.randint(3, 5)] + "*" for word in words if word[:4].isalpha()]
+        candidates = [prefix for prefix in candidates if len(prefix) > 3]
     elif kind == "word":
-        found = words
+        candidates = words
     else:
         # Whatever stands between spaces: punctuation, emoji, several scripts.
-        found = [fragment[:20] for fragment in re.split(r'[\s"“”«»「」*\uff02\u201f]', text)]
-        found = [fragment for fragment in found if normalized(fragment).strip()]
-    return [rng.choice(found)] if found else []
+        candidates = [fragment[:20] for fragment in re.split(r'[\s"“”«»「」*\uff02\u201f]', text)]
+        candidates = [fragment for fragment in candidates if normalized(fragment).strip()]
+    return [rng.choice(candidates)] if candidates else []
 
 
 def texts(message: Json) -> list[str]:
@@ -162,6 +164,6 @@ def check_highlights(hit: Json, terms: list[str]) -> None:
         # A text has at most 100 highlights.
         outside += fragments[::2] if len(edges) < 200 else []
     needles = list(map(needle, terms))
-    assert all(any(one in fragment for fragment in inside) for one in needles), (terms, hit)
-    assert all(any(one in fragment for one in needles) for fragment in inside), (terms, hit)
-    assert not any(one in fragment for one in needles for fragment in outside), (terms, hit)
+    assert all(any(pattern in fragment for fragment in inside) for pattern in needles), (terms, hit)
+    assert all(any(pattern in fragment for pattern in needles) for fragment in inside), (terms, hit)
+    assert not any(pattern in fragment for pattern in needles for fragment in outside), (terms, hit)

@@ -58,7 +58,7 @@ class Client:
         self._rng, self._node = Random(seed + number), 0  # noqa: S311
         #: Each group's messages that can be recalled, with their senders.
         self.groups: dict[str, list[tuple[str, int]]] = {}
-        self._pulled = dict.fromkeys(USERS, 0)
+        self._queue_cursors = dict.fromkeys(USERS, 0)
 
     def step(self) -> None:
         """Makes one random call."""
@@ -82,7 +82,9 @@ class Client:
         elif roll < 0.2:
             self._read_history(group, sent[-20:][0][1] if sent else 0, last=False)
         elif roll < 0.4:
-            self._pulled[user] = self._read_queue(user, self._pulled[user], last=False)
+            self._queue_cursors[user] = self._read_queue(
+                user, self._queue_cursors[user], last=False
+            )
         else:
             body = rng.randbytes(rng.randint(8, 200)).hex()
             sent.append(

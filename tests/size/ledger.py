@@ -61,19 +61,21 @@ class Ledger:
         """Asserts that a node has exactly these messages, unless evicted. Returns their count."""
         count = 0
         for group, messages in self.groups.items():
-            found = [
+            stored = [
                 [it["seq"], it["at_ms"], len(it["body"]), zlib.crc32(it["body"].encode())]
                 for it in api.history(group, None)
             ]
-            since, shown = kept_from_ms(api), {it[0] for it in found}
-            expected = [it for it in messages if it[1] >= since or it[0] in shown]
-            assert found == expected, (
-                f"{group} differs: {len(found)} messages, {len(expected)} expected"
+            eviction_cutoff_ms, stored_seqs = kept_from_ms(api), {it[0] for it in stored}
+            expected = [
+                it for it in messages if it[1] >= eviction_cutoff_ms or it[0] in stored_seqs
+            ]
+            assert stored == expected, (
+                f"{group} differs: {len(stored)} messages, {len(expected)} expected"
             )
-            count += len(found)
+            count += len(stored)
         return count
 
 
 def kept_from_ms(api: Api) -> int:
-    """The time since which nothing was evicted."""
+    """The eviction cutoff: only messages older than this time may have been evicted."""
     return int(api.call("GET", "/v1/disk").get("kept_from_ms") or 0)

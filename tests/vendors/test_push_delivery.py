@@ -19,7 +19,7 @@ from push import GRACE_S, Apns, Device, Fcm, Sender, WebPush, fcm_error, point
 FAILURE = Response(503)
 
 
-def write_to_all(cluster: Cluster, devices: list[Device], *texts: str) -> str:
+def send_to_group(cluster: Cluster, devices: list[Device], *texts: str) -> str:
     """Sends texts into a new group of their users."""
     group = cluster.backend.create_conversation(["ann", *(device.user for device in devices)])
     for text in texts:
@@ -35,7 +35,7 @@ def test_device_failures_are_isolated(cluster: Cluster, senders: list[Sender]) -
         device.script.append(Response(429, headers={"retry-after": "2"}))
     for device in dead:
         device.response = device.sender.dead
-    write_to_all(cluster, [*hanging, *failing, *dead, *healthy], "一", "二")
+    send_to_group(cluster, [*hanging, *failing, *dead, *healthy], "一", "二")
 
     for device in healthy:
         device.expect_alerts("一", "二")
@@ -68,7 +68,7 @@ def test_more_hanging_devices_than_requests_at_a_time(cluster: Cluster) -> None:
             # At a byte a second the request never times out, so it keeps its concurrency slot.
             device.response = Response(201, bytes(3600), seconds=3600)
         healthy = web.device()
-        write_to_all(cluster, hanging[:3], "一")
+        send_to_group(cluster, hanging[:3], "一")
         healthy.write("二")
         healthy.expect_alerts("二")
         for device in hanging:
@@ -78,15 +78,15 @@ def test_more_hanging_devices_than_requests_at_a_time(cluster: Cluster) -> None:
 
 @pytest.mark.nightly
 def test_backoff_between_attempts(cluster: Cluster, senders: list[Sender]) -> None:
-    silent, failing, dated = ([it.device() for it in senders] for _ in range(3))
+    silent, failing, retry_at_date = ([it.device() for it in senders] for _ in range(3))
     for device in silent:
         device.gate.is_closed = True
     for device in failing:
         device.script.extend([Response(500), Response(429), Response(502, b"<html>")])
     later_s = int(time.time()) + 20
-    for device in dated:
+    for device in retry_at_date:
         device.script.append(Response(503, b"", {"retry-after": formatdate(later_s, usegmt=True)}))
-    write_to_all(cluster, [*silent, *failing, *dated], "一")
+    send_to_group(cluster, [*silent, *failing, *retry_at_date], "一")
 
     for device in silent:
         device.expect_attempts()
@@ -94,12 +94,12 @@ def test_backoff_between_attempts(cluster: Cluster, senders: list[Sender]) -> No
         device.expect_attempts(2)
         assert device.attempts[1].at - device.attempts[0].at >= 10
     for device in failing:
-        until("it is accepted", device.alerts, 150)
+        until("the notification is accepted", device.alerts, 150)
         device.expect_alerts("一")
         pauses = [second.at - first.at for first, second in pairwise(device.attempts)]
         assert all(pause >= least for pause, least in zip(pauses, (1, 2, 4), strict=True))
         assert pauses[1] >= 60 or device.sender.kind != "fcm"
-    for device in dated:
+    for device in retry_at_date:
         assert device.expect_alerts("一")[0].at - time.monotonic() + time.time() >= later_s - 0.1
 
 
@@ -110,7 +110,7 @@ def test_a_dead_token_that_was_replaced_meanwhile_stays(
     devices = [sender.device() for sender in senders]
     for device in devices:
         device.gate.is_closed, device.response = True, device.sender.dead
-    write_to_all(cluster, devices, "一")
+    send_to_group(cluster, devices, "一")
     renewed = []
     for old in devices:
         old.expect_attempts()
@@ -119,7 +119,7 @@ def test_a_dead_token_that_was_replaced_meanwhile_stays(
         cluster.backend.request("PUT", f"/v1/users/{old.user}/devices/phone/push", registration)
         old.gate.is_closed = False
         renewed.append(new)
-    write_to_all(cluster, renewed, "二")
+    send_to_group(cluster, renewed, "二")
     for new in renewed:
         until("the new token is notified", lambda: "二" in new.bodies())  # noqa: B023
         assert new.stored_token() == new.sender.token(new)
@@ -138,15 +138,15 @@ def test_only_a_dead_token_is_removed(
         (fcm, fcm_error(403, "PERMISSION_DENIED", "SENDER_ID_MISMATCH")),
         (fcm, fcm_error(404, "NOT_FOUND")),
     ]
-    devices, gone = [sender.device() for sender, _ in rejections], web.device()
+    devices, unsubscribed = [sender.device() for sender, _ in rejections], web.device()
     for device, (_, response) in zip(devices, rejections, strict=True):
         device.script.append(response)
-    gone.response = Response(404)
-    write_to_all(cluster, [*devices, gone], "dropped", "next")
+    unsubscribed.response = Response(404)
+    send_to_group(cluster, [*devices, unsubscribed], "dropped", "next")
     for device in devices:
         device.expect_alerts("next")
         assert device.stored_token() == device.sender.token(device)
-    until("the token is removed", lambda: gone.stored_token() is None)
+    until("the token is removed", lambda: unsubscribed.stored_token() is None)
     assert [sender.status()["dropped"] for sender in senders] == [2, 2, 3]
 
 
@@ -158,7 +158,7 @@ def test_rejected_credentials_are_reported_and_remove_nothing(
     devices = [sender.device() for sender in senders * 2]
     for device in devices:
         device.response = device.sender.rejected
-    write_to_all(cluster, devices, "一")
+    send_to_group(cluster, devices, "一")
     for device in devices:
         sender = device.sender
         sender.expect_status(credentials_rejected=True, waiting=2, removed=0, dropped=0)
@@ -236,7 +236,7 @@ def test_a_failing_device_gets_only_the_newest_of_a_burst(cluster: Cluster, web:
     assert web.set().status == 200
     device = web.device()
     device.response = FAILURE
-    group = write_to_all(cluster, [device], "0")
+    group = send_to_group(cluster, [device], "0")
     device.expect_attempts()
     for number in range(1, 31):
         cluster.backend.send(str(number), sender="ann", conversation=group)
@@ -248,23 +248,23 @@ def test_a_failing_device_gets_only_the_newest_of_a_burst(cluster: Cluster, web:
 
 
 def test_a_killed_leader_loses_no_notification(cluster: Cluster, senders: list[Sender]) -> None:
-    done, failing, hanging, due = ([it.device() for it in senders] for _ in range(4))
+    delivered, failing, hanging, due = ([it.device() for it in senders] for _ in range(4))
     for device in failing:
         device.response = FAILURE
     for device in hanging:
         device.gate.is_closed = True
-    write_to_all(cluster, [*done, *failing, *hanging], "一", "二")
-    for device in done:
+    send_to_group(cluster, [*delivered, *failing, *hanging], "一", "二")
+    for device in delivered:
         device.expect_alerts("一", "二")
     for device in failing:
         # By the third attempt, the leader has committed its progress.
         device.expect_attempts(3)
-    write_to_all(cluster, due, "一", "二")
+    send_to_group(cluster, due, "一", "二")
 
     cluster.kill(cluster.leader())
     for device in [*failing, *hanging]:
         device.response, device.gate.is_closed = None, False
-    for device in [*failing, *hanging, *due, *done]:
+    for device in [*failing, *hanging, *due, *delivered]:
         device.expect_alerts("一", "二")
 
 
@@ -276,7 +276,7 @@ def test_a_stream_of_notifications_through_kills_and_a_restart(
     # Each in its own conversation, so that none is merged.
     texts = [str(number) for number in range(100)]
     for number, text in enumerate(texts):
-        write_to_all(cluster, devices, text)
+        send_to_group(cluster, devices, text)
         time.sleep(0.2)
         if number in (35, 70):
             cluster.start()
@@ -294,7 +294,7 @@ def test_a_message_kept_until_delivered_waits_for_its_notification(
     assert web.set().status == 200
     device = web.device()
     device.response = FAILURE
-    group = write_to_all(cluster, [device])
+    group = send_to_group(cluster, [device])
     cluster.backend.set_retention(group, "until_delivered")
     cluster.backend.send("一", sender="ann", conversation=group)
     device.expect_attempts(3)
@@ -321,14 +321,14 @@ def test_a_restore_pauses_the_senders(
     devices = [sender.device() for sender in senders]
     for device in devices:
         device.response = FAILURE
-    write_to_all(cluster, devices, "before")
+    send_to_group(cluster, devices, "before")
     cluster.command("backup", tmp_path)
     for sender in senders:
         cluster.command("push", "remove", sender.name)
     with cluster.restored(tmp_path, *senders) as restored:
         for device in devices:
             device.response = None
-        write_to_all(restored, devices, "after")
+        send_to_group(restored, devices, "after")
         # A node that has just started gives clients ten seconds to come back.
         time.sleep(12)
         assert restored.command("push", "status").count("paused") == 3
@@ -342,20 +342,22 @@ def test_a_restore_pauses_the_senders(
 @pytest.mark.nightly
 def test_vendor_specific_error_handling(cluster: Cluster, web: WebPush, apns: Apns) -> None:
     assert [web.set().status, apns.set().status] == [200, 200]
-    edge, stale, back, down, late = (it.device() for it in (web, web, apns, apns, apns))
+    edge, stale, reregistered, unavailable, token_expired = (
+        it.device() for it in (web, web, apns, apns, apns)
+    )
     edge.script.append(Response(406, headers={"retry-after": "3"}))
     stale.response = web.rejected
     before_ms = int(time.time() - 3600) * 1000
-    back.script.append(Response.of(410, {"reason": "Unregistered", "timestamp": before_ms}))
-    down.script.append(Response.of(503, {"reason": "ServiceUnavailable"}))
-    late.response = Response.of(403, {"reason": "ExpiredProviderToken"})
-    for device in (edge, stale, back, down, late):
+    reregistered.script.append(Response.of(410, {"reason": "Unregistered", "timestamp": before_ms}))
+    unavailable.script.append(Response.of(503, {"reason": "ServiceUnavailable"}))
+    token_expired.response = Response.of(403, {"reason": "ExpiredProviderToken"})
+    for device in (edge, stale, reregistered, unavailable, token_expired):
         device.write("一")
     assert edge.expect_alerts("一")[0].at - edge.attempts[0].at >= 3
     stale.expect_attempts(6)
     assert f"`{web.name}`" not in cluster.warnings()
-    assert (len(apns.authorizations), len(down.attempts)) == (2, 1)
-    for device in (back, down):
+    assert (len(apns.authorizations), len(unavailable.attempts)) == (2, 1)
+    for device in (reregistered, unavailable):
         device.write("二")
         device.expect_alerts("二")
 
@@ -367,7 +369,7 @@ def test_a_warning_names_the_remedy(cluster: Cluster, apns: Apns, fcm: Fcm) -> N
     for device in sandboxed:
         device.response = Response.of(400, {"reason": "BadDeviceToken"})
     iphone.response = fcm_error(401, "UNAUTHENTICATED", "THIRD_PARTY_AUTH_ERROR")
-    write_to_all(cluster, [*sandboxed, iphone, *androids], "一")
+    send_to_group(cluster, [*sandboxed, iphone, *androids], "一")
     words = "4 of 4 recent devices", "--sandbox", "1 of 4 recent devices", "APNs or Web Push key"
     until("both are reported", lambda: all(map(cluster.warnings().__contains__, words)))
     # Given only a follower, the command finds the leader.

@@ -188,7 +188,7 @@ def test_media_become_files(cluster: Cluster, bridge: Bridge, follower: Follower
         deliver_to_all(follower, follower.build_callback(kind, MediaId=media_id))
     follower.deliver(follower.build_callback("image", MediaId="expired"))
 
-    until("the media follow", lambda: all(it.files for it in bridge.inbox()[:-1]))
+    until("the media are attached", lambda: all(it.files for it in bridge.inbox()[:-1]))
     *fetched, missing = bridge.inbox()
     assert len(fetched) == len(media)
     for message, (kind, content_type, content) in zip(fetched, media, strict=True):
@@ -233,7 +233,7 @@ def test_media_follow_through_a_change_of_leader(
     with Client(cluster.addresses, token=token, device="desk", timeout=60) as desk:
         assert not getattr(desk.next(60), "files", None)
         wechat.media_gate.is_closed = False
-        until("the device is told", lambda: "image.png" in repr(desk.next(60)))
+        until("the device receives the file", lambda: "image.png" in repr(desk.next(60)))
     (file,) = (file for it in bridge.inbox() for file in it.files)
     assert b"".join(backend.stream(file, user=bridge.shop)) == PICTURES["png"]
 
@@ -246,7 +246,7 @@ def test_a_deleted_followers_media_is_not_fetched(
     wechat.media_gate.is_closed = True
     follower.deliver(follower.build_callback("image", MediaId="unwanted"))
     cluster.backend.delete_user(follower.user)
-    until("it has no name", lambda: bridge.inbox()[0].sender != follower.user)
+    until("the sender is anonymized", lambda: bridge.inbox()[0].sender != follower.user)
     other.deliver(other.build_callback("image", MediaId="wanted"))
     cluster.kill(*cluster.nodes)
     requested: list[str | None] = []
@@ -285,7 +285,7 @@ def test_the_filter_refuses_media_unless_it_was_removed_meanwhile(
         try:
             send("gif")
             path = f"/v1/files/{until('the filter sees the file', lambda: refused)[0]['id']}"
-            until("it is removed", lambda: cluster.call("GET", path).status == 404)
+            until("the file is removed", lambda: cluster.call("GET", path).status == 404)
             send("png")
             until("the other file follows", lambda: bridge.inbox()[1].files)
         finally:
@@ -303,13 +303,13 @@ def test_a_wrong_key_is_reported_and_the_previous_one_works(
         bridge.post(*bridge.wechat.encrypt(document, key=random_string(43)), leader - 1).status
         == 400
     )
-    until("it is reported", lambda: f"`{bridge.name}` is failing" in cluster.warnings())
+    until("a warning appears", lambda: f"`{bridge.name}` is failing" in cluster.warnings())
     status = cluster.command("wechat", "status").partition(f"{bridge.name}  ")[2].splitlines()
     assert status[0].endswith("  failing"), status
     assert "check the EncodingAESKey" in status[2], status
     key = random_string(43)
     assert [bridge.set(aes_key=key).status for _ in range(2)] == [200, 200]
-    until("it is forgotten", lambda: f"`{bridge.name}`" not in cluster.warnings())
+    until("the warning clears", lambda: f"`{bridge.name}`" not in cluster.warnings())
     follower.send_text("old key")
     bridge.wechat.aes_key = key
     follower.send_text("new key")

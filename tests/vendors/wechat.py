@@ -24,7 +24,7 @@ from roost_im import Message, Sent
 
 MAX_TEXT_BYTES = 2048
 #: The reply allowance after an event or a message: a count, and its validity in seconds.
-EVENT, MESSAGE = (3, 60), (5, 48 * 3600)
+EVENT_ALLOWANCE, MESSAGE_ALLOWANCE = (3, 60), (5, 48 * 3600)
 OPENING_EVENTS = {"subscribe", "SCAN", "CLICK", "scancode_push", "scancode_waitmsg"}
 PICTURES = {"png": b"\x89PNG\r\n\x1a\n", "jpg": b"\xff\xd8\xff\xe0", "gif": b"GIF89a"}
 
@@ -110,7 +110,7 @@ class WeChat(Server):
         if event in ("subscribe", "unsubscribe"):
             phone.is_subscribed = event == "subscribe"
         if event is None or event in OPENING_EVENTS:
-            replies, seconds = trigger = EVENT if event else MESSAGE
+            replies, seconds = trigger = EVENT_ALLOWANCE if event else MESSAGE_ALLOWANCE
             phone.windows[trigger] = replies, time.time() + seconds
 
     def query(self, token: str = "", skew_s: int = 0) -> dict[str, str]:
@@ -205,8 +205,8 @@ class WeChat(Server):
         assert part.get_param("name", header="content-disposition") == "media"
         content = part.get_payload(decode=True)
         assert isinstance(content, bytes)
-        start = PICTURES.get(str(part.get_filename()).rpartition(".")[2])
-        if not (start and content.startswith(start)):
+        magic_bytes = PICTURES.get(str(part.get_filename()).rpartition(".")[2])
+        if not (magic_bytes and content.startswith(magic_bytes)):
             return self._error(Code.INVALID_FILE_TYPE, request)
         return Response.of(
             200, {"type": "image", "media_id": self.store_media(content, "image/png")}
