@@ -293,6 +293,7 @@ final class Cache {
       if (stored['user'] != user) {
         throw RoostException('store_wrong_user', 'the store belongs to ${stored['user']}, not $user');
       }
+      // `turn` is the stored name of `writerId`.
       if (meta.writerId != null && stored['turn'] == meta.writerId && corruption == null) return false;
       final (storedConversations, entries) = (_readAll(_conversationSpace), _readAll(_outboxSpace));
       corruption = null;

@@ -20,7 +20,7 @@ import 'timing.dart';
 import 'views.dart';
 import 'wire.dart';
 
-const _durable = {'edit', 'recall', 'react', 'leave'};
+const _outboxOperations = {'edit', 'recall', 'react', 'leave'};
 
 /// The implementation behind `Roost`. It owns the cache, connection, outbox and views, and runs their tasks.
 final class Engine {
@@ -59,14 +59,14 @@ final class Engine {
   /// The last unfinished call for each ordering key (lane): a conversation, or else an operation.
   final _lanes = <Object, Future<void>>{};
   late final Future<void> _running;
-  var _change = Completer<void>();
+  var _nextChange = Completer<void>();
   var _activeCalls = 0;
   Future<void>? _closing;
 
   Limits get limits => Limits.fromJson(cache.meta.limits);
 
   /// Completes on the next [signal], which also fires every second while a connection is needed.
-  Future<void> get nextChange => _change.future;
+  Future<void> get nextChange => _nextChange.future;
 
   bool get needsConnection => access.isHeld && hasWork;
 
@@ -78,8 +78,8 @@ final class Engine {
 
   /// Wakes the tasks that wait in [until], so that they check their conditions again.
   void signal() {
-    _change.complete();
-    _change = Completer();
+    _nextChange.complete();
+    _nextChange = Completer();
   }
 
   Future<void> until(bool Function() condition, [CancelScope? within]) async {
@@ -110,15 +110,15 @@ final class Engine {
   Future<Json> call(String operation, Json fields) {
     checkFrame(fields, limits);
     final (restores, lane) = (connections.restores.length, fields['conversation'] ?? operation);
-    final result = _durable.contains(operation)
+    final result = _outboxOperations.contains(operation)
         ? outbox.change(operation, fields, _lanes[lane])
-        : _online(scope, after: _lanes[lane], (session) async {
+        : _runOnline(scope, after: _lanes[lane], (session) async {
             if (operation == 'set_push' && fields['token'] != null) await sendLogouts(scope);
             if (connections.restores.skip(restores).any((restore) => restore.affects(fields))) throw restoredError;
             return session.connection.request(operation, fields);
           });
     // A `join` must not overtake a `leave`.
-    if (operation == 'leave' || !_durable.contains(operation)) {
+    if (operation == 'leave' || !_outboxOperations.contains(operation)) {
       final done = _lanes[lane] = result.then((_) {}, onError: (Object _) {});
       done.then((_) => _lanes[lane] == done ? _lanes.remove(lane) : null);
     }
@@ -131,9 +131,9 @@ final class Engine {
     if (isInBackground && _activeCalls == 0 && connections.session == null) connections.wake();
     _activeCalls++;
     try {
-      final earlier = await job.wait(access.withStore(outbox.queuedIds));
+      final queuedIds = await job.wait(access.withStore(outbox.queuedIds));
       until(() => !access.isHeld && cache.corruption == null, job).then((_) => job.end(lockedError)).ignore();
-      await job.wait(_online(job, (session) => _catchUp(session, earlier, job)));
+      await job.wait(_runOnline(job, (session) => _catchUp(session, queuedIds, job)));
     } finally {
       _activeCalls--;
       timer.cancel();
@@ -154,7 +154,7 @@ final class Engine {
       if (cache.meta.logoutKey != null) await logouts.save(name, cache.meta, http.nodes);
     }
 
-    final time = Stopwatch()..start();
+    final stopwatch = Stopwatch()..start();
     isLoggingOut = true;
     await save();
     // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
@@ -168,7 +168,7 @@ final class Engine {
     final job = CancelScope();
     final sent = job.wait(
       job.retry(() => logouts.send(job, http.preferred, isOwnLogout)),
-      timeoutMs: max(1000, logoutMs - time.elapsedMilliseconds),
+      timeoutMs: max(1000, logoutMs - stopwatch.elapsedMilliseconds),
     );
     return await sent.onError<RoostException>((_, _) => false).whenComplete(() => job.end(closedError)) ||
         isUnregistered;
@@ -186,13 +186,13 @@ final class Engine {
     close().ignore();
   }
 
-  Future<void> _catchUp(Session session, Set<String> earlier, CancelScope job) async {
+  Future<void> _catchUp(Session session, Set<String> queuedIds, CancelScope job) async {
     Future<void> waitFor(bool Function() condition) async {
       await until(() => connections.session != session || condition(), job);
       if (connections.session != session) throw connectionLost('the connection ended');
     }
 
-    await waitFor(() => !cache.outbox.values.any((entry) => entry.error == null && earlier.contains(entry.clientId)));
+    await waitFor(() => !cache.outbox.values.any((entry) => entry.error == null && queuedIds.contains(entry.clientId)));
     final tail = await session.connection.tail();
     await waitFor(() => session.committed >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null);
     await waitFor(() => !cache.meta.isListStale);
@@ -247,7 +247,7 @@ final class Engine {
   }
 
   /// Runs [action] with retries, and keeps the client connected meanwhile, even in the background.
-  Future<T> _online<T>(CancelScope scope, Future<T> Function(Session) action, {Future<void>? after}) async {
+  Future<T> _runOnline<T>(CancelScope scope, Future<T> Function(Session) action, {Future<void>? after}) async {
     _activeCalls++;
     signal();
     try {

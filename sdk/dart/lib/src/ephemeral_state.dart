@@ -83,13 +83,14 @@ final class EphemeralState {
       utf8.decode((_replies[(conversation, message.seq)] ??= _Reply([...message.bytes])).text, allowMalformed: true);
 
   void tick() {
-    if (_typingUsers.values.any((shown) => shown.hasElapsed)) _publishTyping();
+    if (_typingUsers.values.any((expiry) => expiry.hasElapsed)) _publishTyping();
     _ownTyping.removeWhere((_, next) => next.hasElapsed);
-    final shown = {
+    final visibleStreams = {
       for (final timeline in _engine.views.histories.map((history) => history.timeline.value))
-        for (final message in timeline.messages.where((one) => one.streaming)) (timeline.conversation, message.seq),
+        for (final message in timeline.messages.where((message) => message.streaming))
+          (timeline.conversation, message.seq),
     };
-    _replies.removeWhere((key, _) => !shown.contains(key));
+    _replies.removeWhere((key, _) => !visibleStreams.contains(key));
     final connection = _engine.connections.session?.connection;
     for (final MapEntry(key: (id, seq), value: reply) in _replies.entries) {
       if (connection == null || reply.isFetching || !reply.fetchCooldown.hasElapsed) continue;
@@ -125,7 +126,7 @@ final class EphemeralState {
   }
 
   void _publishTyping() {
-    _typingUsers.removeWhere((_, shown) => shown.hasElapsed);
+    _typingUsers.removeWhere((_, expiry) => expiry.hasElapsed);
     final users = <String, Set<String>>{};
     for (final (id, user) in _typingUsers.keys) {
       (users[id] ??= {}).add(user);
@@ -146,7 +147,7 @@ final class EphemeralState {
       _pushesDuringWatch = null;
     }
     presence.value = {
-      for (final user in users) user: online.list<Json>(user).map((one) => one.string('device')).toSet(),
+      for (final user in users) user: online.list<Json>(user).map((entry) => entry.string('device')).toSet(),
     };
     final cache = _engine.cache;
     final needed = {...users, ...cache.conversations.values.expand((conv) => conv.displayedUsers)};

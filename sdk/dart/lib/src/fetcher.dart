@@ -62,7 +62,7 @@ final class Fetcher {
   /// Resyncs fully when the queue cannot be resumed. See "Starting over" in docs/clients.md.
   Future<void> fullResync(Json connected, List<Restore> restores) async {
     final list = await _fetchFullList();
-    final listed = {for (final one in list) one.value.id: one.value};
+    final listed = {for (final summary in list) summary.value.id: summary.value};
     final isRestored = connected.flag('restored');
     final hasNewOwner = _cache.hasNewOwner(connected);
     final removed = {
@@ -148,7 +148,7 @@ final class Fetcher {
         final members = page == null ? <Member>[] : MembersPage.fromJson(page).members;
         _cache.markDirty(id)
           ..hasFreshReceipts = true
-          ..reads = ({for (final one in members) one.user: one.read}..remove(_cache.user));
+          ..reads = ({for (final member in members) member.user: member.read}..remove(_cache.user));
       }
     });
   }
@@ -199,7 +199,7 @@ final class Fetcher {
     final (list, next) = await _fetchListPage(scan.next);
     await _fetchProfiles(_displayedUsers(list));
     await _cache.write(() => _cache.mergeList(list, nodeTime));
-    scan.seen.addAll(list.map((one) => one.value.id));
+    scan.seen.addAll(list.map((summary) => summary.value.id));
     if (next != null) {
       scan.next = next;
       return;
@@ -214,12 +214,12 @@ final class Fetcher {
 
   Future<void> _refresh(List<ConversationRecord> conversations) async {
     final nodeTime = await _nodeTime();
-    final found = await _fetchSummaries(conversations);
-    await _fetchProfiles(_displayedUsers(found));
+    final summaries = await _fetchSummaries(conversations);
+    await _fetchProfiles(_displayedUsers(summaries));
     await _cache.write(() {
       final requested = {for (final conv in conversations) conv.id};
-      requested.difference({for (final one in found) one.value.id}).forEach(_cache.drop);
-      for (final summary in found) {
+      requested.difference({for (final summary in summaries) summary.value.id}).forEach(_cache.drop);
+      for (final summary in summaries) {
         _cache.mergeSummary(summary, nodeTime);
       }
       for (final conv in _purgeable(nodeTime)) {
@@ -257,7 +257,7 @@ final class Fetcher {
   );
 
   Iterable<String> _displayedUsers(List<Summary> list) =>
-      list.expand((one) => [?one.value.peer, ?one.value.last?.sender]);
+      list.expand((summary) => [?summary.value.peer, ?summary.value.last?.sender]);
 
   Future<int> _nodeTime() async => (await _connection.request('ping')).integer('server_time_ms');
 
@@ -271,7 +271,7 @@ final class Fetcher {
     Object? after;
     do {
       final (list, next) = await _fetchListPage(after);
-      listed.addAll({for (final one in list) one.value.id: one});
+      listed.addAll({for (final summary in list) summary.value.id: summary});
       after = next;
     } while (after != null);
     final moved = await _fetchSummaries(_conversations.where((conv) => !listed.containsKey(conv.id)));

@@ -43,7 +43,7 @@ final class Upload {
   }
 
   Future<void> _create() async {
-    final metadata = _metadata.entries.map((one) => '${one.key} ${base64.encode(utf8.encode('${one.value}'))}');
+    final metadata = _metadata.entries.map((entry) => '${entry.key} ${base64.encode(utf8.encode('${entry.value}'))}');
     final headers = {..._tus, 'Upload-Length': _size, 'Upload-Metadata': metadata.join(',')};
     final response = await _request('POST', 'v1/uploads', headers);
     _updateOffset(response);

@@ -72,13 +72,15 @@ final class OpenHistory implements History {
     }
     final (id, peer) = (conv?.id ?? _conversation, _to ?? conv?.peer);
     late final sentIds = messages.reversed
-        .where((one) => one.sender == cache.user)
+        .where((message) => message.sender == cache.user)
         .take(pageSize)
-        .map((one) => one.clientId)
+        .map((message) => message.clientId)
         .toSet();
     final pending = views.outbox.value
-        .where((one) => !window.hasNewer && (one.to == null ? one.conversation == id : one.to == peer))
-        .where((one) => (window.thread == null || one.thread == window.thread) && !sentIds.contains(one.clientId));
+        .where((entry) => !window.hasNewer && (entry.to == null ? entry.conversation == id : entry.to == peer))
+        .where(
+          (entry) => (window.thread == null || entry.thread == window.thread) && !sentIds.contains(entry.clientId),
+        );
     if (!isChanged && pending.isEmpty && timeline.value.pending.isEmpty) return;
     timeline.value = Timeline(
       id,
@@ -105,22 +107,22 @@ final class OpenHistory implements History {
     if (conv == null) return (window..fit()).messages;
     if (_retention != (conv.ttlMs, conv.retainedUpTo)) window.clear();
     _retention = (conv.ttlMs, conv.retainedUpTo);
-    if (checkExpiry) window.messages.retainWhere((one) => views.isVisible(conv, one));
+    if (checkExpiry) window.messages.retainWhere((message) => views.isVisible(conv, message));
     window.fit();
     final seqs = {
       ...views.changedIn(conv),
-      for (final one in window.messages)
-        if (one.streaming) one.seq,
+      for (final message in window.messages)
+        if (message.streaming) message.seq,
     };
     if (seqs.isEmpty) return window.messages;
-    Message? changed(Message one) {
+    Message? withOverlays(Message message) {
       final json = views.withChanges(conv, {
-        ...cache.message(conv, one.seq)!,
-        if (one.streaming) 'body': ephemeral.streamed(conv.id, one),
+        ...cache.message(conv, message.seq)!,
+        if (message.streaming) 'body': ephemeral.streamed(conv.id, message),
       });
       return json == null ? null : Message.fromJson(json);
     }
 
-    return [for (final one in window.messages) ?seqs.contains(one.seq) ? changed(one) : one];
+    return [for (final message in window.messages) ?seqs.contains(message.seq) ? withOverlays(message) : message];
   }
 }

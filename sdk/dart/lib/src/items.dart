@@ -9,9 +9,9 @@ import 'wire.dart';
 
 /// A copy of a message with one reaction updated. If [mine] is null, that flag is unchanged.
 Json withReaction(Json message, String text, int count, bool? mine) {
-  final reactions = {for (final one in message.list<Json>('reactions')) one['text']: one};
+  final reactions = {for (final reaction in message.list<Json>('reactions')) reaction['text']: reaction};
   reactions[text] = {...?reactions[text], 'text': text, 'count': count, 'mine': ?mine};
-  return {...message, 'reactions': reactions.values.where((one) => one['count'] != 0).toList()};
+  return {...message, 'reactions': reactions.values.where((reaction) => reaction['count'] != 0).toList()};
 }
 
 /// Applies items to the cache. An item is an entry in the user's delivery queue, such as a message, edit or membership

@@ -70,7 +70,8 @@ List<Slot> readNode(RandomAccessFile file, Extent extent) => [
   if (version == 1) return null;
   final start = synced - commitFrame((offset: 0, length: 0, total: 0)).length;
   final (text, end) =
-      _frames(file, start).where((one) => one.$1.startsWith('commit ')).lastOrNull ?? (throw _corruptionError(start));
+      _frames(file, start).where((frame) => frame.$1.startsWith('commit ')).lastOrNull ??
+      (throw _corruptionError(start));
   return (_node(text.substring('commit '.length)), end);
 }
 

@@ -39,7 +39,7 @@ final class Outbox {
   Iterable<OutboxEntry> get _entries => _cache.outbox.values;
 
   Future<Delivery> send(Json fields, List<LocalFile> files) async {
-    final (entry, result) = await _accept({'fields': fields}, files, null);
+    final (entry, result) = await _enqueue({'fields': fields}, files, null);
     return Delivery(entry.clientId, result.then(Sent.fromJson)..ignore());
   }
 
@@ -47,7 +47,7 @@ final class Outbox {
   /// response.
   Future<Json> change(String operation, Json fields, Future<void>? earlier) async {
     checkChange(operation, fields);
-    final (entry, result) = await _accept({'operation': operation, 'id': randomId(), 'fields': fields}, [], earlier);
+    final (entry, result) = await _enqueue({'operation': operation, 'id': randomId(), 'fields': fields}, [], earlier);
     try {
       return await result;
     } on RoostException catch (error) {
@@ -100,18 +100,18 @@ final class Outbox {
   /// After a reload, completes the calls whose entries another client of this store has sent or discarded. [before] is
   /// the outbox before the reload.
   void reconcile(Iterable<Outgoing> before) {
-    for (final one in before.where(
-      (one) => _results.containsKey(one.clientId) && !_cache.outbox.containsKey(one.clientId),
+    for (final entry in before.where(
+      (entry) => _results.containsKey(entry.clientId) && !_cache.outbox.containsKey(entry.clientId),
     )) {
-      final conv = _cache.find(one.to, one.conversation);
-      final stored = conv == null || one.operation != 'send' ? <Json>[] : _cache.messages(conv).take(_maxEntries);
+      final conv = _cache.find(entry.to, entry.conversation);
+      final stored = conv == null || entry.operation != 'send' ? <Json>[] : _cache.messages(conv).take(_maxEntries);
       final json = stored
-          .where((json) => json['client_id'] == one.clientId && json['sender'] == _cache.user)
+          .where((json) => json['client_id'] == entry.clientId && json['sender'] == _cache.user)
           .firstOrNull;
-      if (json != null) confirm(one.clientId, sendResponse(conv!.id, Message.fromJson(json)));
-      if (one.operation != 'send') confirm(one.clientId, {});
+      if (json != null) confirm(entry.clientId, sendResponse(conv!.id, Message.fromJson(json)));
+      if (entry.operation != 'send') confirm(entry.clientId, {});
       _results
-          .remove(one.clientId)
+          .remove(entry.clientId)
           ?.completeError(const RoostException('unconfirmed', 'another client has sent or discarded it'));
     }
     reportFailures();
@@ -167,7 +167,7 @@ final class Outbox {
     }
   }
 
-  Future<(OutboxEntry, Future<Json>)> _accept(Json json, List<LocalFile> files, Future<void>? earlier) =>
+  Future<(OutboxEntry, Future<Json>)> _enqueue(Json json, List<LocalFile> files, Future<void>? earlier) =>
       _engine.access.withStore(() async {
         checkMessage(json.object('fields'), _engine.limits, files.length);
         final (previous, admitted) = (_enqueueLock, Completer<void>());
@@ -195,7 +195,7 @@ final class Outbox {
       });
 
   Future<(OutboxEntry, Future<Json>)> _commit(OutboxEntry entry) async {
-    // If the message will be transmitted at once, set `tried_ms` now to save a second commit.
+    // If the message will be transmitted at once, record its first attempt now to save a second commit.
     final isNext = _engine.connections.session != null && _entries.every((other) => other.sent != null);
     if (isNext && entry.isSend && !entry.needsUpload) entry.firstAttemptMs = _cache.now;
     final result = _result(entry);

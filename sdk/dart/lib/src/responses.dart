@@ -71,7 +71,7 @@ extension Responses on Cache {
     retainDelivered([summary]);
     // The server has deleted the messages after its last visible one, and no history page would cover that range.
     final deleted = max(conv.retainedUpTo, last?.seq ?? 0) + 1;
-    if (messages(conv, deleted, tail).any((one) => one['thread'] != null)) conv.invalidate();
+    if (messages(conv, deleted, tail).any((message) => message['thread'] != null)) conv.invalidate();
     delete(conv, deleted, tail);
     if (conv.hasGap) _closeGap(conv, last?.seq ?? tail);
     if (!conv.hasReceipts) conv.reads.clear();
@@ -85,20 +85,20 @@ extension Responses on Cache {
   /// Protects the messages that the server deletes on delivery, by raising `retainedUpTo`. This is saved with the
   /// conversation's next change.
   void retainDelivered(List<Summary> summaries) {
-    for (final one in summaries) {
-      final conv = conversations[one.value.id];
+    for (final summary in summaries) {
+      final conv = conversations[summary.value.id];
       if (conv == null) continue;
-      one.value.retention == Retention.untilDelivered
+      summary.value.retention == Retention.untilDelivered
           ? conv.retainAll()
-          : retainUpTo(conv, one.json.integer('delivered_to', 0));
+          : retainUpTo(conv, summary.json.integer('delivered_to', 0));
     }
   }
 
   /// The stored messages that [mergePage] would delete.
   List<int> missingFrom(Page page) {
-    final (conv, seqs) = (page.request.conv, page.messages.map((one) => one['seq']).toSet());
+    final (conv, seqs) = (page.request.conv, page.messages.map((message) => message['seq']).toSet());
     final stored = messages(conv, max(page.span.first, conv.retainedUpTo + 1), page.span.last, page.request.thread);
-    return stored.map((one) => one.integer('seq')).where((seq) => !seqs.contains(seq)).toList();
+    return stored.map((message) => message.integer('seq')).where((seq) => !seqs.contains(seq)).toList();
   }
 
   void mergePage(Page page) {
@@ -155,19 +155,25 @@ extension Responses on Cache {
     final stored = conv.retainedUpTo > 0 || (!reported.hasTimes && conv.purgeAt < infinity) ? messages(conv) : <Json>[];
     final unread = stored
         .map(Message.fromJson)
-        .takeWhile((one) => one.seq > summary.read)
-        .where((one) => conv.expiry(one) > nodeTime && one.sender != user && !one.silent && (!one.system || one.notify))
-        .map((one) => (expiry: conv.expiry(one), isMention: one.mentions.contains(user)))
+        .takeWhile((message) => message.seq > summary.read)
+        .where(
+          (message) =>
+              conv.expiry(message) > nodeTime &&
+              message.sender != user &&
+              !message.silent &&
+              (!message.system || message.notify),
+        )
+        .map((message) => (expiry: conv.expiry(message), isMention: message.mentions.contains(user)))
         .toList();
     if (conv.retainedUpTo > 0) {
       conv.edit()?.addAll({
         'unread': max(summary.unread, unread.length),
-        'mentions': max(summary.mentions, unread.where((one) => one.isMention).length),
+        'mentions': max(summary.mentions, unread.where((message) => message.isMention).length),
         'last': stored.where((json) => conv.expiry(Message.fromJson(json)) > nodeTime).firstOrNull,
       });
     }
     conv.refreshAt = [
-      ...unread.map((one) => one.expiry),
+      ...unread.map((message) => message.expiry),
       if (conv.summary?.last case final last?) conv.expiry(last),
       ?summary.mutedUntilMs,
       max(nodeTime + 1, reported.json.integer('stale_at_ms', infinity)),

@@ -116,7 +116,7 @@ final class Session {
       await cache.evict();
       await _fetcher.fetchReceipts();
       await _fetcher.refreshProfiles([
-        for (final one in views.conversations.value.take(pageSize)) ?cache.conversations[one.id],
+        for (final summary in views.conversations.value.take(pageSize)) ?cache.conversations[summary.id],
         for (final history in views.histories) ?history.window.conv,
       ]);
       if (connections.isCatchingUp.value && !_meta.isListStale && connections.session == this) {

@@ -48,7 +48,7 @@ final class StagedFiles {
     if (isTemporary) _folder ??= await Directory.systemTemp.createTemp('roost');
     await (_folder ?? (throw ArgumentError('local files need storePath with this store'))).create(recursive: true);
     try {
-      await Future.forEach(sources.entries, (one) => _copy(one.value, one.key));
+      await Future.forEach(sources.entries, (entry) => _copy(entry.value, entry.key));
       return records;
     } catch (_) {
       await remove(records);

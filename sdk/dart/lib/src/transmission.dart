@@ -12,7 +12,7 @@ import 'timing.dart';
 import 'wire.dart';
 
 /// For each operation, the error which on a retry means that an earlier attempt succeeded.
-const _alreadyDone = {'recall': 'not_found', 'leave': 'not_a_member'};
+const _alreadyAppliedErrors = {'recall': 'not_found', 'leave': 'not_a_member'};
 
 /// Transmits one outbox entry on one connection: uploads its files, sends its request, and records the outcome.
 final class Transmission {
@@ -74,7 +74,7 @@ final class Transmission {
     try {
       return await _connection.request(_entry.operation, _entry.request);
     } on RoostException catch (error) {
-      if (_isRetry && error.code == _alreadyDone[_entry.operation]) return {};
+      if (_isRetry && error.code == _alreadyAppliedErrors[_entry.operation]) return {};
       _isRetry = true;
       if (error.code != 'not_found' || _entry.localFiles.isEmpty || _hasUploaded) rethrow;
       // The uploads may have expired.
@@ -86,15 +86,15 @@ final class Transmission {
   Future<List<String>> _upload() async {
     final scope = _entry.transfer = CancelScope(_connection.scope);
     final (progress, total) = (_engine.outbox.progress, sizeOf(_entry.localFiles));
-    var done = 0;
+    var uploadedBytes = 0;
     void report(int sent, int _) =>
-        progress.value = {...progress.value, _entry.clientId: total == 0 ? 1 : (done + sent) / total};
+        progress.value = {...progress.value, _entry.clientId: total == 0 ? 1 : (uploadedBytes + sent) / total};
     Future<String> upload(Json record) async {
       final metadata = {...record, if (record['thumbnail'] case final Json preview) 'thumbnail': await upload(preview)}
         ..remove('size');
       final file = await Upload(_engine.http, scope, metadata).run(_cache.stagedFiles.fileOf(record), report);
       if (file.size != record['size']) throw const RoostException('storage', 'the copy of a local file is damaged');
-      done += file.size;
+      uploadedBytes += file.size;
       return file.id;
     }
 
@@ -120,7 +120,9 @@ final class Transmission {
       final page = await _connection.requestForConversation(id, 'history', {'before': ?before});
       if (page == null) break;
       final HistoryPage(:messages, :more) = HistoryPage.fromJson(page);
-      final found = messages.where((one) => one.clientId == _entry.clientId && one.sender == _cache.user).firstOrNull;
+      final found = messages
+          .where((message) => message.clientId == _entry.clientId && message.sender == _cache.user)
+          .firstOrNull;
       if (found != null) return sendResponse(id, found, duplicate: true);
       if (!more || messages.isEmpty || messages.first.atMs < _entry.firstAttemptMs! - Duration.millisecondsPerHour) {
         break;

@@ -83,7 +83,7 @@ final class Views {
       if (operation == 'recall') return null;
       if (operation == 'react') {
         final (text, isOn) = (fields.string('reaction'), fields['on'] != false);
-        final old = message.list<Json>('reactions').where((one) => one['text'] == text).firstOrNull ?? {};
+        final old = message.list<Json>('reactions').where((reaction) => reaction['text'] == text).firstOrNull ?? {};
         if (old.flag('mine') != isOn) {
           message = withReaction(message, text, old.integer('count', 0) + (isOn ? 1 : -1), isOn);
         }
@@ -120,7 +120,7 @@ final class Views {
   Json? _last(ConversationRecord conv) {
     final last = conv.summary?.last;
     if (last == null || !isVisible(conv, last)) return null;
-    if (withChanges(conv, conv.last!) case final shown?) return shown;
+    if (withChanges(conv, conv.last!) case final updated?) return updated;
     try {
       final visible = _cache.messages(conv, conv.floor).where((json) => isVisible(conv, Message.fromJson(json)));
       return visible.map((json) => withChanges(conv, json)).nonNulls.firstOrNull;
