@@ -49,6 +49,7 @@ internal class Cache(private val store: Store, val user: String, device: String?
     fun open(isReopening: Boolean): Boolean {
         writerId = randomId()
         try {
+            // `turn` is the stored name of `writerId`.
             if (isReopening && isLoaded && readAll(META).firstOrNull()?.second?.text("turn") == meta.writerId) return false
             load()
             stagedFiles.sweep(outbox.values.flatMap { it.localFiles })
@@ -98,10 +99,10 @@ internal class Cache(private val store: Store, val user: String, device: String?
 
     /** Updates the profiles of [users] from a response. The next commit saves them. */
     fun mergeProfiles(users: Collection<String>, found: JSONObject) {
-        val new = users.associateWith(found::optJSONObject).filter { (user, profile) -> user !in profiles || "$profile" != "${profiles[user]}" }
-        if (new.isEmpty()) return
-        profiles += new
-        changed += conversations.filterValues { it.displayedUsers.any(new::containsKey) }.keys
+        val updated = users.associateWith(found::optJSONObject).filter { (user, profile) -> user !in profiles || "$profile" != "${profiles[user]}" }
+        if (updated.isEmpty()) return
+        profiles += updated
+        changed += conversations.filterValues { it.displayedUsers.any(updated::containsKey) }.keys
         haveProfilesChanged = true
     }
 

@@ -71,8 +71,8 @@ internal class EphemeralState(private val engine: Engine) {
     fun tick() {
         if (typingUsers.values.removeAll { it.hasElapsed }) publishTyping()
         ownTyping.values.removeAll { it.hasElapsed }
-        val shown = engine.views.histories.map { it.timeline.value }
-        streams.keys.retainAll { (id, seq) -> shown.any { one -> one.conversation == id && one.messages.any { it.seq == seq && it.streaming } } }
+        val views = engine.views.histories.map { it.timeline.value }
+        streams.keys.retainAll { (id, seq) -> views.any { view -> view.conversation == id && view.messages.any { it.seq == seq && it.streaming } } }
         val session = engine.connections.session ?: return
         for ((key, stream) in streams.filterValues { it.fetchCooldown.hasElapsed && !it.isFetching }) {
             session.scope.launch {

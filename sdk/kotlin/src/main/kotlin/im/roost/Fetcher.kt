@@ -161,11 +161,11 @@ internal class Fetcher(private val cache: Cache, private val connection: Connect
 
     private suspend fun refresh(conversations: List<ConversationRecord>) {
         val nodeTime = nodeTime()
-        val found = fetchSummaries(conversations)
-        fetchProfiles(displayedUsers(found))
+        val summaries = fetchSummaries(conversations)
+        fetchProfiles(displayedUsers(summaries))
         cache.write {
-            (conversations.map { it.id } - found.map { it.value.id }.toSet()).forEach(cache::drop)
-            for (summary in found) cache.mergeSummary(summary, nodeTime)
+            (conversations.map { it.id } - summaries.map { it.value.id }.toSet()).forEach(cache::drop)
+            for (summary in summaries) cache.mergeSummary(summary, nodeTime)
             for (conv in purgeable(nodeTime)) cache.purge(cache.markDirty(conv.id), nodeTime)
         }
     }

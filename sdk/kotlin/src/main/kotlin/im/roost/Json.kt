@@ -35,7 +35,7 @@ private fun encode(value: Any?): Any = when (value) {
     null -> JSONObject.NULL
     is Map<*, *> -> json(value)
     is String, is Number, is Boolean, is JSONObject, is JSONArray, JSONObject.NULL -> value
-    is Iterable<*> -> JSONArray().apply { for (one in value) put(encode(one)) }
+    is Iterable<*> -> JSONArray().apply { for (element in value) put(encode(element)) }
     is Array<*> -> encode(value.asList())
     is Retention -> value.toJson()
     is NewTerms -> value.toJson()

@@ -74,15 +74,15 @@ internal class Outbox(private val engine: Engine) {
      * After a reload, completes the calls whose entries another client of this store has sent or discarded. [before] is the outbox before the reload.
      */
     fun reconcile(before: List<Outgoing>) {
-        for (one in before.filter { it.clientId in results && it.clientId !in cache.outbox }) {
-            if (one.operation != "send") confirm(one.clientId, JSONObject())
-            cache.find(one.to, one.conversation)?.takeIf { one.clientId in results }?.let { conv ->
+        for (entry in before.filter { it.clientId in results && it.clientId !in cache.outbox }) {
+            if (entry.operation != "send") confirm(entry.clientId, JSONObject())
+            cache.find(entry.to, entry.conversation)?.takeIf { entry.clientId in results }?.let { conv ->
                 val stored = cache.messages(conv).take(MAX_ENTRIES).map(Message::fromJson)
                 cache.read {
-                    stored.find { it.clientId == one.clientId && it.sender == cache.user }
-                }?.let { confirm(one.clientId, sendResponse(conv.id, it)) }
+                    stored.find { it.clientId == entry.clientId && it.sender == cache.user }
+                }?.let { confirm(entry.clientId, sendResponse(conv.id, it)) }
             }
-            results.remove(one.clientId)?.completeExceptionally(RoostException("unconfirmed", "another client has sent or discarded it"))
+            results.remove(entry.clientId)?.completeExceptionally(RoostException("unconfirmed", "another client has sent or discarded it"))
         }
         reportFailures()
     }
@@ -140,9 +140,9 @@ internal class Outbox(private val engine: Engine) {
             val failed = entries.find { !it.isSend && it.error != null } ?: throw RoostException("outbox_full", "the outbox has $MAX_ENTRIES entries")
             discard(failed.clientId)
         }
-        val used = sizeOf(entries.flatMap { it.localFiles })
-        val stagedFiles = if (files.isEmpty()) emptyList() else withContext(Dispatchers.IO) { cache.stagedFiles.add(files, used) }
-        // If the message will be transmitted at once, set `tried_ms` now to save a second commit.
+        val stagedBytes = sizeOf(entries.flatMap { it.localFiles })
+        val stagedFiles = if (files.isEmpty()) emptyList() else withContext(Dispatchers.IO) { cache.stagedFiles.add(files, stagedBytes) }
+        // If the message will be transmitted at once, record its first attempt now to save a second commit.
         val isNext = files.isEmpty() && !record.has("operation") && engine.connections.session != null && entries.all { it.sent != null }
         val details = mapOf("local_files" to stagedFiles, "at_ms" to cache.now, "tried_ms" to cache.now.takeIf { isNext })
         try {

@@ -97,9 +97,9 @@ private fun Cache.recountUnread(conv: ConversationRecord, reported: Summary, nod
 
 /** Protects the messages that the server deletes on delivery, by raising `retainedUpTo`. This is saved with the conversation's next change. */
 internal fun Cache.retainDelivered(summaries: List<Summary>) {
-    for (one in summaries) {
-        val conv = conversations[one.value.id] ?: continue
-        if (one.value.retention == Retention.UntilDelivered) conv.retainAll() else retainUpTo(conv, one.json.long("delivered_to") ?: 0)
+    for (summary in summaries) {
+        val conv = conversations[summary.value.id] ?: continue
+        if (summary.value.retention == Retention.UntilDelivered) conv.retainAll() else retainUpTo(conv, summary.json.long("delivered_to") ?: 0)
     }
 }
 

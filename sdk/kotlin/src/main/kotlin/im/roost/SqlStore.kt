@@ -54,7 +54,7 @@ public class SqlStore(private val file: File, private val connect: (File) -> Dat
     override fun close(erase: Boolean) = guarded {
         disconnect()
         val files = if (erase) SUFFIXES.flatMap { listOf(File("$file$it"), File("$file.corrupt$it")) } else emptyList()
-        for (one in files) if (!one.delete() && one.exists()) throw IOException("cannot delete $one")
+        for (entry in files) if (!entry.delete() && entry.exists()) throw IOException("cannot delete $entry")
     }
 
     private fun openDatabase(): Database {

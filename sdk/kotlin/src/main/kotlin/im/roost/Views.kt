@@ -26,7 +26,7 @@ internal class Views(private val cache: Cache) {
             profiles.value = buildMap { for ((user, json) in cache.profiles) if (json != null) put(user, Profile.fromJson(json)) }
             cache.haveProfilesChanged = false
         }
-        if (affected?.isEmpty() != true) conversations.value = cache.conversations.values.sortedWith(ORDER).mapNotNull(::shown)
+        if (affected?.isEmpty() != true) conversations.value = cache.conversations.values.sortedWith(ORDER).mapNotNull(::displayedSummary)
         outbox.value = sends.map { it.toOutgoing(cache.stagedFiles) }
         pendingChanges.value = others.map { it.toOutgoing(cache.stagedFiles) }
         for (history in histories) history.update(affected)
@@ -62,14 +62,14 @@ internal class Views(private val cache: Cache) {
         return isVisible
     }
 
-    private fun shown(conv: ConversationRecord): Conversation? {
-        var shown = conv.summary?.takeUnless { it.hidden } ?: return null
+    private fun displayedSummary(conv: ConversationRecord): Conversation? {
+        var summary = conv.summary?.takeUnless { it.hidden } ?: return null
         if (changes[conv.id]?.any { it.operation == "leave" } == true) return null
-        val last = shown.last?.takeIf { isVisible(conv, it) }?.let { withChanges(conv, it) ?: newestVisible(conv) }
-        if (last !== shown.last) shown = shown.copy(last = last)
-        if (conv.pendingReadSeq == 0L) return shown
-        if (conv.pendingReadSeq >= shown.tail) shown = shown.copy(unread = 0, mentions = 0)
-        return shown.copy(read = maxOf(shown.read, conv.pendingReadSeq), markedUnread = false)
+        val last = summary.last?.takeIf { isVisible(conv, it) }?.let { withChanges(conv, it) ?: newestVisible(conv) }
+        if (last !== summary.last) summary = summary.copy(last = last)
+        if (conv.pendingReadSeq == 0L) return summary
+        if (conv.pendingReadSeq >= summary.tail) summary = summary.copy(unread = 0, mentions = 0)
+        return summary.copy(read = maxOf(summary.read, conv.pendingReadSeq), markedUnread = false)
     }
 
     private fun newestVisible(conv: ConversationRecord) = cache.read {
@@ -79,8 +79,8 @@ internal class Views(private val cache: Cache) {
     }
 
     private fun edited(message: Message, entry: OutboxEntry) = with(entry.fields) {
-        val shown = message.copy(data = optJSONObject("data")?.strings() ?: message.data)
-        if (has("body") || has("body_base64")) shown.copy(body = text("body"), bodyBase64 = text("body_base64"), editedAtMs = entry.atMs) else shown
+        val base = message.copy(data = optJSONObject("data")?.strings() ?: message.data)
+        if (has("body") || has("body_base64")) base.copy(body = text("body"), bodyBase64 = text("body_base64"), editedAtMs = entry.atMs) else base
     }
 
     private fun reacted(message: Message, text: String, isOn: Boolean): Message {
