@@ -47,8 +47,8 @@ extension Store {
     private func refreshTime(of summary: Conversation, in conv: ConversationRecord) -> Int {
         if summary.json.has("active_at_ms") { return summary.json.get("stale_at_ms") ?? .unbounded }
         // An older node does not report when the summary becomes stale, so estimate that.
-        let poll = summary.unread > 0 && conv.ttlMs != nil ? now + 60_000 : .unbounded
-        return min(poll, summary.last.map(conv.expiry) ?? .unbounded, summary.mutedUntilMs ?? .unbounded)
+        let pollAt = summary.unread > 0 && conv.ttlMs != nil ? now + 60_000 : .unbounded
+        return min(pollAt, summary.last.map(conv.expiry) ?? .unbounded, summary.mutedUntilMs ?? .unbounded)
     }
 
     private func alignMessages(in conv: inout ConversationRecord, with summary: Conversation) throws {
@@ -71,8 +71,8 @@ extension Store {
         while last == nil || end > summary.read, let batch = try messages(in: conv, to: end, limit: 200).nonEmpty {
             end = batch[0].seq - 1
             for message in batch.reversed() where conv.expiry(of: message) > now {
-                let counts = message.system ? message.notify : !user.isSame(as: message.sender)
-                let isUnread = counts && !message.silent && message.seq > summary.read
+                let isCountable = message.system ? message.notify : !user.isSame(as: message.sender)
+                let isUnread = isCountable && !message.silent && message.seq > summary.read
                 if isUnread || last == nil { conv.refreshAt = min(conv.refreshAt, conv.expiry(of: message)) }
                 if isUnread { unread += 1 }
                 if isUnread, message.mentions.contains(where: user.isSame) { mentions += 1 }

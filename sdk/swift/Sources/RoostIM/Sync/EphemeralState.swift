@@ -61,11 +61,11 @@
         let conversations =
             commit.isReload
             ? store.conversations.values.sorted { $0.applied < $1.applied } : commit.conversations.compactMap { store.conversations[$0] }
-        profiles.update { known in
-            if commit.isReload { known = [:] }
+        profiles.update { byUser in
+            if commit.isReload { byUser = [:] }
             for (user, stored) in conversations.flatMap(\.profiles) {
                 let profile = (store.freshProfiles[user] ?? stored).nonEmpty
-                if known[user] != profile { known[user] = profile }
+                if byUser[user] != profile { byUser[user] = profile }
             }
         }
     }
@@ -91,8 +91,8 @@
 
     private func mergeProfiles(_ found: [String: Profile]) {
         store.freshProfiles.merge(found) { $1 }
-        profiles.update { known in
-            for (user, profile) in found { known[user] = profile.nonEmpty }
+        profiles.update { byUser in
+            for (user, profile) in found { byUser[user] = profile.nonEmpty }
         }
         // The error can be ignored here, since the store records it as its `fault`.
         try? store.saveProfiles()

@@ -13,8 +13,8 @@
 
     /// Whether the store belongs to a deleted user whose name was reused.
     private var hasNewOwner: Bool {
-        let known = store.header.ownerSince ?? store.conversations.values.compactMap { $0.summary?.last?.atMs }.max() ?? 0
-        return cursor == 0 && ownerSince > known
+        let storedOwnerSince = store.header.ownerSince ?? store.conversations.values.compactMap { $0.summary?.last?.atMs }.max() ?? 0
+        return cursor == 0 && ownerSince > storedOwnerSince
     }
 
     /// Returns whether this connection continues at the stored position.
@@ -59,18 +59,18 @@
         let (listed, applied) = try await fetchFullList()
         let retained = try await findRetained(in: listed)
         let (head, tail): (Int, Int) = try (connected.require("head"), connected.require("tail"))
-        let before = store.conversations
-        let isLost = { (id: String) in Self.isLost(before[id]?.summary, listed[id]) }
+        let stored = store.conversations
+        let isLost = { (id: String) in Self.isLost(stored[id]?.summary, listed[id]) }
         let isInvalidated = { (fields: JSON) in fields.refersToMessage || fields.get("conversation").map(isLost) == true }
         let hasNewOwner = hasNewOwner
-        let mayBeAnotherUser = hasNewOwner || cursor == 0 && !isRestored && !before.keys.contains { listed[$0]?.kind == .direct }
+        let mayBeAnotherUser = hasNewOwner || cursor == 0 && !isRestored && !stored.keys.contains { listed[$0]?.kind == .direct }
         let error = isRestored ? .restored : RoostError(.unknownDevice, "this device was removed, so its user's name may have a new owner")
         let failed = store.entries.filter { isRestored && isInvalidated($0.fields) || mayBeAnotherUser && $0.error == nil }.map(\.id)
         try store.transaction {
             for id in failed {
                 if engine.outbox.isAwaitedChange(id) { try store.removeEntry(id) } else { try store.updateEntry(id) { $0.error = error } }
             }
-            for id in before.keys where hasNewOwner || listed[id] == nil || isRestored && isLost(id) { try store.deleteConversation(id) }
+            for id in stored.keys where hasNewOwner || listed[id] == nil || isRestored && isLost(id) { try store.deleteConversation(id) }
             for summary in listed.values {
                 try store.update(summary.id) { conv in
                     try store.deleteMessages(in: &conv, from: (retained[conv.id] ?? 0) + 1, to: .unbounded)

@@ -10,7 +10,7 @@
     private var uploads: [String: Task<Void, Never>] = [:]
     // The following state is reset for each connection.
     private var connection: Connection?
-    private var uploadedAgain: Set<String> = []
+    private var reuploaded: Set<String> = []
     private var inFlight: Set<String> = []
     /// The responses to entries that are still in the outbox. For a send, `seq` is the message's. For another write, it is the position in
     /// the delivery queue at which its effect is visible.
@@ -26,7 +26,7 @@
 
     func advance() throws {
         for id in uploads.keys where store.entry(id).map({ $0.error != nil }) ?? true { endUpload(id) }
-        if connection !== connections.online { change(to: connections.online) }
+        if connection !== connections.online { switchConnection(to: connections.online) }
         guard let connection else { return }
         try removeConfirmed()
         let ready = nextEntries()
@@ -47,13 +47,13 @@
 
     func stop() {
         for id in uploads.keys { endUpload(id) }
-        change(to: nil)
+        switchConnection(to: nil)
     }
 
     /// Switches connections. Confirmed changes are removed first, since a repeated `leave` would undo a later `join`.
-    private func change(to new: Connection?) {
+    private func switchConnection(to new: Connection?) {
         try? remove(responses.filter { $0.value.conversation == nil }.map(\.key))
-        (connection, inFlight, responses, uploadedAgain) = (new, [], [:], [])
+        (connection, inFlight, responses, reuploaded) = (new, [], [:], [])
     }
 
     /// The entries that can be transmitted now. Also starts the uploads of entries that are next in their conversation.
@@ -73,12 +73,12 @@
     }
 
     private func removeConfirmed() throws {
-        let shown = responses.filter { _, response in
+        let applied = responses.filter { _, response in
             guard let id = response.conversation else { return store.after >= response.seq }
             return store.conversations[id].map { !$0.isStale && $0.tail >= response.seq } ?? true
         }
-        try remove(Array(shown.keys))
-        for id in shown.keys { responses[id] = nil }
+        try remove(Array(applied.keys))
+        for id in applied.keys { responses[id] = nil }
     }
 
     private func remove(_ ids: [String]) throws {
@@ -97,7 +97,7 @@
         if !entry.fileIDs.isEmpty { fields["files"] = .array((fields.get("files") ?? []) + entry.fileIDs.map(\.json)) }
         do {
             if isPastDedupWindow(entry) {
-                response = try await find(entry, on: connection)
+                response = try await findInHistory(entry, on: connection)
             } else {
                 response = try await connection.retrying(entry.operation.rawValue, fields) {
                     isRetry = true
@@ -107,7 +107,7 @@
         } catch let error as RoostError where error.code != .badFrame {
             if error.isRetryable { return }
             // An upload may have expired, so repeat them. One that is still valid costs only a single request.
-            if error.code == .notFound, !entry.fileIDs.isEmpty, uploadedAgain.insert(entry.id).inserted {
+            if error.code == .notFound, !entry.fileIDs.isEmpty, reuploaded.insert(entry.id).inserted {
                 return try store.transaction { try store.updateEntry(entry.id) { ($0.fileIDs, $0.firstAttemptMs) = ([], nil) } }
             }
             let isDone = entry.operation == .recall && error.code == .notFound || entry.operation == .leave && error.code == .notAMember
@@ -130,7 +130,7 @@
     }
 
     /// Looks for the message in the history instead of resending it, since the server's deduplication window may have passed.
-    private func find(_ entry: Outgoing, on connection: Connection) async throws -> JSON {
+    private func findInHistory(_ entry: Outgoing, on connection: Connection) async throws -> JSON {
         var before: Int?
         while let id = store.conversation(of: entry.chat) {
             let page: HistoryPage = try await connection.retrying("history", ["conversation": id, "before": before, "limit": 200]).decoded()

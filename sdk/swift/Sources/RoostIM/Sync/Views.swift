@@ -75,7 +75,7 @@
 
     private func belongs(_ entry: Outgoing, to window: Window) -> Bool {
         guard window.thread == nil || entry.fields.get("thread") == window.thread else { return false }
-        if case (.user(let one), .user(let other)) = (entry.chat, window.chat) { return one.isSame(as: other) }
+        if case (.user(let recipient), .user(let other)) = (entry.chat, window.chat) { return recipient.isSame(as: other) }
         return window.conversation != nil && store.conversation(of: entry.chat) == window.conversation
     }
 

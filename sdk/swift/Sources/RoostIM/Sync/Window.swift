@@ -23,7 +23,7 @@ let pageSize = 50
     private var top: Int
     private(set) var floor = Int.unbounded
     /// The messages from this `seq` to `top` are complete and current. Unlike `ConversationRecord.validFrom`, eviction does not raise it.
-    private var from = Int.unbounded
+    private var validFrom = Int.unbounded
     /// The target number of messages up to `top`, and the number still to add after `top`.
     private var targetLength: Int
     private var pendingNewer: Int
@@ -45,20 +45,20 @@ let pageSize = 50
 
     var conv: ConversationRecord? { conversation.flatMap { store.conversations[$0] } }
     var hasNewer: Bool { top < .unbounded }
-    var hasOlder: Bool { conv.map { max(floor, from) > lowest(in: $0) } ?? false }
+    var hasOlder: Bool { conv.map { max(floor, validFrom) > lowest(in: $0) } ?? false }
 
     var visible: [Message] {
         let now = store.now
         guard firstExpiry <= now, let conv else { return messages }
-        let shown = messages.filter { conv.expiry(of: $0) > now }
-        if shown.count == messages.count { firstExpiry = messages.map(conv.expiry).min() ?? .unbounded }
-        return shown
+        let unexpired = messages.filter { conv.expiry(of: $0) > now }
+        if unexpired.count == messages.count { firstExpiry = messages.map(conv.expiry).min() ?? .unbounded }
+        return unexpired
     }
 
     /// How many messages to request, so that the window does not exceed its target length.
     var pageLimit: Int {
-        let shown = visible
-        let missing = missingPage == .after(top) ? pendingNewer : max(0, targetLength - shown.count) + shown.position(of: from)
+        let unexpired = visible
+        let missing = missingPage == .after(top) ? pendingNewer : max(0, targetLength - unexpired.count) + unexpired.position(of: validFrom)
         return max(1, min(missing, pageSize))
     }
 
@@ -91,13 +91,13 @@ let pageSize = 50
             try loadOlder(conv)
             try loadNewer(conv)
         }
-        if conv.validFrom <= from { from = min(from, max(conv.validFrom, floor)) }
+        if conv.validFrom <= validFrom { validFrom = min(validFrom, max(conv.validFrom, floor)) }
         trim()
-        let shown = visible
-        if from > lowest(in: conv), shown.count < targetLength || shown.first?.seq ?? .unbounded < from {
-            missingPage = .before(from)
+        let unexpired = visible
+        if validFrom > lowest(in: conv), unexpired.count < targetLength || unexpired.first?.seq ?? .unbounded < validFrom {
+            missingPage = .before(validFrom)
         } else {
-            targetLength = min(targetLength, max(shown.count, pageSize), maxLength)
+            targetLength = min(targetLength, max(unexpired.count, pageSize), maxLength)
             if hasNewer, pendingNewer > 0 { missingPage = .after(top) }
         }
     }
@@ -109,7 +109,7 @@ let pageSize = 50
         case .before(let end):
             remove(from: max(page.start, conv.retainedUpTo + 1), to: end - 1)
             for message in page.messages.reversed() { insert(message) }
-            from = max(page.start, floor)
+            validFrom = max(page.start, floor)
         case .after:
             append(page.messages, hasMore: page.more)
         }
@@ -129,7 +129,7 @@ let pageSize = 50
 
     private func reset() {
         targetLength = max(targetLength, messages.count)
-        (messages, streaming, floor, from) = ([], [], end, end)
+        (messages, streaming, floor, validFrom) = ([], [], end, end)
     }
 
     private func apply(_ change: MessageChange) {
@@ -140,8 +140,10 @@ let pageSize = 50
             modify(&message)
             insert(message)
         case .delete(let first, let last):
-            if let reply = remove(from: first, to: last).last(where: { $0.thread != thread }) { from = max(from, reply.seq) }
-        case .invalidate(let seq): from = min(max(from, seq), end)
+            if let reply = remove(from: first, to: last).last(where: { $0.thread != thread }) {
+                validFrom = max(validFrom, reply.seq)
+            }
+        case .invalidate(let seq): validFrom = min(max(validFrom, seq), end)
         }
     }
 
@@ -186,22 +188,22 @@ let pageSize = 50
             if !isCurrent { found = found.enumerated().prefix { $1.seq == top + 1 + $0 || $1.seq <= conv.retainedUpTo }.map(\.element) }
             if !isCurrent, found.isEmpty { return }
             append(found, hasMore: (found.count == limit || !isCurrent) && found.last?.seq != conv.tail)
-            if !isCurrent { from = end }
+            if !isCurrent { validFrom = end }
         }
     }
 
     /// Shortens the end that is not being extended.
     private func trim() {
-        let newest = min(messages.count, targetLength) - maxLength
-        if newest > 0 {
-            top = messages[messages.count - newest - 1].seq
+        let excess = min(messages.count, targetLength) - maxLength
+        if excess > 0 {
+            top = messages[messages.count - excess - 1].seq
             remove(from: top + 1, to: .unbounded)
-            (targetLength, from, pendingNewer) = (targetLength - newest, min(from, end), 0)
+            (targetLength, validFrom, pendingNewer) = (targetLength - excess, min(validFrom, end), 0)
         }
         guard messages.count > maxLength else { return }
         floor = messages[messages.count - maxLength].seq
         remove(from: 0, to: floor - 1)
-        from = max(from, floor)
+        validFrom = max(validFrom, floor)
     }
 }
 
