@@ -121,14 +121,14 @@ pub(crate) struct Index<'h> {
 impl<'h> Index<'h> {
     pub(crate) fn new(history: &'h History) -> Self {
         let mut index = Self { events: &history.events, ..Self::default() };
-        index.pair();
+        index.pair_events();
         for at in 0..index.calls.len() {
-            index.take(at);
+            index.record_call(at);
         }
         for at in 0..index.calls.len() {
             index.record_membership_change(at);
-            index.changes.take(&index.calls[at]);
-            index.receivers.take(&index.calls[at]);
+            index.changes.record(&index.calls[at]);
+            index.receivers.record(&index.calls[at]);
         }
         index.seen.sort_by_key(|seen| seen.event);
         index.index_first_observations();
@@ -138,11 +138,11 @@ impl<'h> Index<'h> {
     }
 
     /// Pairs each invocation with its completion.
-    fn pair(&mut self) {
-        let mut open: HashMap<u64, usize> = HashMap::new();
+    fn pair_events(&mut self) {
+        let mut calls_by_id: HashMap<u64, usize> = HashMap::new();
         for (index, event) in self.events.iter().enumerate() {
             if let Some(op) = &event.op {
-                open.insert(event.call, self.calls.len());
+                calls_by_id.insert(event.call, self.calls.len());
                 let done = event.stage != Stage::Invoke;
                 self.calls.push(Call {
                     id: event.call,
@@ -155,7 +155,7 @@ impl<'h> Index<'h> {
                     answer: event.answer.as_ref(),
                     error: event.error.as_deref(),
                 });
-            } else if let Some(&at) = open.get(&event.call) {
+            } else if let Some(&at) = calls_by_id.get(&event.call) {
                 let call = &mut self.calls[at];
                 call.end = Some(index);
                 call.stage = event.stage;
@@ -165,7 +165,7 @@ impl<'h> Index<'h> {
         }
     }
 
-    fn take(&mut self, at: usize) {
+    fn record_call(&mut self, at: usize) {
         let call = &self.calls[at];
         let (begin, end, node, op, answer) =
             (call.begin, call.end.unwrap_or(call.begin), call.node, call.op, call.answer);
@@ -245,7 +245,7 @@ impl<'h> Index<'h> {
             for item in seen.items {
                 let queue = self.queues.entry(seen.user).or_default();
                 let first = queue.entry(item.seq).or_insert((item, seen.event));
-                if detail(first.0) < detail(item) {
+                if detail_level(first.0) < detail_level(item) {
                     // A node that is behind may still show it.
                     *first = (item, seen.event);
                 }
@@ -294,12 +294,12 @@ impl<'h> Index<'h> {
 
     /// A message's key. A deleted user's message shows another sender, but keeps its original key.
     pub(crate) fn key(&self, conversation: &'h str, message: &'h Message) -> Key<'h> {
-        let shown: Key<'h> = (&message.sender, &message.client_id);
-        if self.changes.users.is_empty() || self.attempts.contains_key(&shown) {
-            return shown;
+        let observed_key: Key<'h> = (&message.sender, &message.client_id);
+        if self.changes.users.is_empty() || self.attempts.contains_key(&observed_key) {
+            return observed_key;
         }
-        let deleted = self.changes.users.keys().map(|user| (*user, shown.1));
-        let likeness = |key: &Key<'h>| {
+        let deleted = self.changes.users.keys().map(|user| (*user, observed_key.1));
+        let match_score = |key: &Key<'h>| {
             let positions = self.positions.get(key);
             let mut ops = self.attempts[key].calls.iter().map(|&at| self.calls[at].op);
             let text = message.body.text();
@@ -309,7 +309,10 @@ impl<'h> Index<'h> {
                 *key,
             )
         };
-        deleted.filter(|key| self.attempts.contains_key(key)).max_by_key(likeness).unwrap_or(shown)
+        deleted
+            .filter(|key| self.attempts.contains_key(key))
+            .max_by_key(match_score)
+            .unwrap_or(observed_key)
     }
 
     /// A group whose creation was acknowledged.
@@ -381,14 +384,14 @@ impl<'h> Index<'h> {
             return None;
         }
         let mut member = group.began_with(user);
-        let mut settled = 0;
+        let mut previous_end = 0;
         let changes = group.changes.iter().filter(|change| change.user == user);
         for change in changes.take_while(|change| change.begin < until) {
             let end = change.end.filter(|end| *end < from)?;
-            if change.begin < settled {
+            if change.begin < previous_end {
                 return None;
             }
-            (member, settled) = (change.joins, end);
+            (member, previous_end) = (change.joins, end);
         }
         Some(member)
     }
@@ -437,7 +440,7 @@ impl<'h> Index<'h> {
 }
 
 /// How detailed an observation of an item is.
-fn detail(item: &Item) -> u8 {
+fn detail_level(item: &Item) -> u8 {
     match item.content {
         ItemContent::Expired => 0,
         ItemContent::Recall { .. } => 1,

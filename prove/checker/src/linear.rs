@@ -53,19 +53,19 @@ pub fn search<R: Register>(
 ) -> Found {
     let mut order: Vec<usize> = (0..calls.len()).collect();
     order.sort_by_key(|&at| calls[at].begin);
-    let mut search = Search { register, calls, order, tried: HashSet::new(), longest: 0 };
-    let known = calls.iter().filter(|call| call.end.is_some()).count();
+    let mut search = Search { register, calls, order, visited: HashSet::new(), longest: 0 };
+    let completed_count = calls.iter().filter(|call| call.end.is_some()).count();
     // An explicit stack, so that a long history cannot overflow the thread's.
-    let mut stack = vec![(Done::default(), register.initial(), 0)];
-    while let Some((done, state, known_done)) = stack.pop() {
-        if known_done == known {
+    let mut stack = vec![(Linearized::default(), register.initial(), 0)];
+    while let Some((linearized, state, completed_linearized)) = stack.pop() {
+        if completed_linearized == completed_count {
             return Found::Order;
         }
-        if search.tried.len() >= max_configurations {
+        if search.visited.len() >= max_configurations {
             return Found::Undecided;
         }
-        search.longest = search.longest.max(done.len());
-        search.expand(&done, &state, known_done, &mut stack);
+        search.longest = search.longest.max(linearized.len());
+        search.expand(&linearized, &state, completed_linearized, &mut stack);
     }
     Found::None { longest: search.longest }
 }
@@ -73,28 +73,28 @@ pub fn search<R: Register>(
 /// The calls linearized so far, by invocation index: all below `below`, plus those in `above`, which is small because
 /// few calls overlap.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-struct Done {
+struct Linearized {
     below: usize,
     above: Vec<usize>,
 }
 
-impl Done {
+impl Linearized {
     fn len(&self) -> usize {
         self.below + self.above.len()
     }
 
     fn with(&self, index: usize) -> Self {
-        let mut done = self.clone();
-        let at = done.above.partition_point(|&other| other < index);
-        done.above.insert(at, index);
-        while done.above.first() == Some(&done.below) {
-            done.above.remove(0);
-            done.below += 1;
+        let mut linearized = self.clone();
+        let at = linearized.above.partition_point(|&other| other < index);
+        linearized.above.insert(at, index);
+        while linearized.above.first() == Some(&linearized.below) {
+            linearized.above.remove(0);
+            linearized.below += 1;
         }
-        done
+        linearized
     }
 
-    fn has(&self, index: usize) -> bool {
+    fn contains(&self, index: usize) -> bool {
         index < self.below || self.above.binary_search(&index).is_ok()
     }
 }
@@ -103,7 +103,7 @@ struct Search<'a, R: Register> {
     register: &'a R,
     calls: &'a [Timed<R::Call>],
     order: Vec<usize>,
-    tried: HashSet<(Done, R::State)>,
+    visited: HashSet<(Linearized, R::State)>,
     longest: usize,
 }
 
@@ -111,20 +111,20 @@ impl<R: Register> Search<'_, R> {
     /// Pushes every configuration that one more call leads to.
     fn expand(
         &mut self,
-        done: &Done,
+        linearized: &Linearized,
         state: &R::State,
-        known_done: usize,
-        stack: &mut Vec<(Done, R::State, usize)>,
+        completed_linearized: usize,
+        stack: &mut Vec<(Linearized, R::State, usize)>,
     ) {
         // A call invoked after another has completed cannot precede it.
         let mut first_end = usize::MAX;
         let mut next = Vec::new();
-        for index in done.below..self.order.len() {
+        for index in linearized.below..self.order.len() {
             let call = &self.calls[self.order[index]];
             if call.begin > first_end {
                 break;
             }
-            if done.has(index) {
+            if linearized.contains(index) {
                 continue;
             }
             first_end = first_end.min(call.end.unwrap_or(usize::MAX));
@@ -134,9 +134,13 @@ impl<R: Register> Search<'_, R> {
         for index in next.into_iter().rev() {
             let call = &self.calls[self.order[index]];
             let Some(state) = self.register.step(state, &call.call) else { continue };
-            let done = done.with(index);
-            if self.tried.insert((done.clone(), state.clone())) {
-                stack.push((done, state, known_done + usize::from(call.end.is_some())));
+            let linearized = linearized.with(index);
+            if self.visited.insert((linearized.clone(), state.clone())) {
+                stack.push((
+                    linearized,
+                    state,
+                    completed_linearized + usize::from(call.end.is_some()),
+                ));
             }
         }
     }
@@ -147,44 +151,44 @@ mod tests {
     use super::*;
 
     /// A register that is written and read.
-    struct Plain;
+    struct ReadWriteRegister;
 
-    enum Do {
+    enum Access {
         Write(u8),
         Read(u8),
     }
 
-    impl Register for Plain {
+    impl Register for ReadWriteRegister {
         type State = u8;
-        type Call = Do;
+        type Call = Access;
         fn initial(&self) -> u8 {
             0
         }
-        fn step(&self, state: &u8, call: &Do) -> Option<u8> {
+        fn step(&self, state: &u8, call: &Access) -> Option<u8> {
             match call {
-                Do::Write(value) => Some(*value),
-                Do::Read(value) => (value == state).then_some(*state),
+                Access::Write(value) => Some(*value),
+                Access::Read(value) => (value == state).then_some(*state),
             }
         }
     }
 
-    fn search_in(calls: Vec<(usize, Option<usize>, Do)>) -> Found {
+    fn search_in(calls: Vec<(usize, Option<usize>, Access)>) -> Found {
         let calls: Vec<_> =
             calls.into_iter().map(|(begin, end, call)| Timed { begin, end, call }).collect();
-        search(&Plain, &calls, 10_000)
+        search(&ReadWriteRegister, &calls, 10_000)
     }
 
     #[test]
     fn a_read_may_see_an_overlapping_write_or_not() {
         for seen in [0, 1] {
-            let calls = vec![(0, Some(3), Do::Write(1)), (1, Some(2), Do::Read(seen))];
+            let calls = vec![(0, Some(3), Access::Write(1)), (1, Some(2), Access::Read(seen))];
             assert_eq!(search_in(calls), Found::Order);
         }
     }
 
     #[test]
     fn a_read_after_a_write_must_see_it() {
-        let calls = vec![(0, Some(1), Do::Write(1)), (2, Some(3), Do::Read(0))];
+        let calls = vec![(0, Some(1), Access::Write(1)), (2, Some(3), Access::Read(0))];
         assert_eq!(search_in(calls), Found::None { longest: 1 });
     }
 
@@ -192,10 +196,10 @@ mod tests {
     fn an_unknown_write_may_show_late_but_not_go_away_again() {
         let calls = |last| {
             vec![
-                (0, None, Do::Write(1)),
-                (1, Some(2), Do::Read(0)),
-                (3, Some(4), Do::Read(1)),
-                (5, Some(6), Do::Read(last)),
+                (0, None, Access::Write(1)),
+                (1, Some(2), Access::Read(0)),
+                (3, Some(4), Access::Read(1)),
+                (5, Some(6), Access::Read(last)),
             ]
         };
         assert_eq!(search_in(calls(1)), Found::Order);
@@ -204,10 +208,10 @@ mod tests {
 
     #[test]
     fn a_search_that_grows_too_large_reports_it() {
-        let mut calls: Vec<_> = (0..12).map(|n| (n, None, Do::Write(n as u8))).collect();
-        calls.push((20, Some(21), Do::Read(99)));
+        let mut calls: Vec<_> = (0..12).map(|n| (n, None, Access::Write(n as u8))).collect();
+        calls.push((20, Some(21), Access::Read(99)));
         let calls: Vec<_> =
             calls.into_iter().map(|(begin, end, call)| Timed { begin, end, call }).collect();
-        assert_eq!(search(&Plain, &calls, 100), Found::Undecided);
+        assert_eq!(search(&ReadWriteRegister, &calls, 100), Found::Undecided);
     }
 }

@@ -16,8 +16,8 @@ struct Cursor;
 
 #[derive(Debug, Clone, Copy)]
 enum CursorCall {
-    Ack { seq: u64, shown: Option<u64> },
-    Read { shown: u64 },
+    Ack { seq: u64, observed: Option<u64> },
+    Read { observed: u64 },
 }
 
 impl Register for Cursor {
@@ -30,11 +30,11 @@ impl Register for Cursor {
 
     fn step(&self, state: &u64, call: &CursorCall) -> Option<u64> {
         match *call {
-            CursorCall::Ack { seq, shown } => {
+            CursorCall::Ack { seq, observed } => {
                 let after = (*state).max(seq);
-                shown.is_none_or(|shown| shown == after).then_some(after)
+                observed.is_none_or(|observed| observed == after).then_some(after)
             }
-            CursorCall::Read { shown } => (shown == *state).then_some(*state),
+            CursorCall::Read { observed } => (observed == *state).then_some(*state),
         }
     }
 }
@@ -85,27 +85,27 @@ impl<'h> Register for DedupKey<'h> {
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    cursors(index, report);
-    dedup_keys(index, report);
+    check_cursors(index, report);
+    check_dedup_keys(index, report);
 }
 
-fn cursors(index: &Index<'_>, report: &mut Report) {
+fn check_cursors(index: &Index<'_>, report: &mut Report) {
     let mut devices: HashMap<(&str, &str), Vec<Timed<CursorCall>>> = HashMap::new();
     for call in &index.calls {
         let (key, cursor) = match (call.op, call.answer) {
             (Op::Ack { user, device, seq }, answer) => {
-                let shown = match answer {
+                let observed = match answer {
                     Some(Answer::Acked { cursor }) => Some(*cursor),
                     _ if call.stage == Stage::Fail => continue,
                     _ => None,
                 };
-                ((user, device), CursorCall::Ack { seq: *seq, shown })
+                ((user, device), CursorCall::Ack { seq: *seq, observed })
             }
             // A node without a leader may accept a `connect` that has `after`.
             (
                 Op::Connect { user, device, after: None, .. },
                 Some(Answer::Connected { cursor, .. }),
-            ) => ((user, device), CursorCall::Read { shown: *cursor }),
+            ) => ((user, device), CursorCall::Read { observed: *cursor }),
             _ => continue,
         };
         let timed = timed(call, cursor);
@@ -118,7 +118,7 @@ fn cursors(index: &Index<'_>, report: &mut Report) {
     }
 }
 
-fn dedup_keys(index: &Index<'_>, report: &mut Report) {
+fn check_dedup_keys(index: &Index<'_>, report: &mut Report) {
     // A message stored twice either outlived the dedup window or is reported separately.
     for (key, attempts) in index.attempts.iter().filter(|(key, _)| index.is_stored_once(**key)) {
         let calls: Vec<_> = attempts
@@ -161,7 +161,7 @@ fn timed<C>(call: &Call<'_>, inner: C) -> Timed<C> {
 
 fn report_result<C>(
     report: &mut Report,
-    promise: u8,
+    guarantee: u8,
     what: &str,
     found: Found,
     calls: &[Timed<C>],
@@ -177,7 +177,7 @@ fn report_result<C>(
             let events: Vec<usize> =
                 nearby_calls.flat_map(|call| std::iter::once(call.begin).chain(call.end)).collect();
             let what = || format!("no linear order explains {what}: stuck after {longest} calls");
-            report.add(promise, "not linearizable", what, &events);
+            report.add(guarantee, "not linearizable", what, &events);
         }
     }
 }

@@ -7,13 +7,13 @@ use crate::history::{Event, History, Op, Stage};
 use crate::report::Violation;
 
 const WIDTH: f64 = 1100.0;
-const LEFT: f64 = 130.0;
-const LANE: f64 = 46.0;
-const TOP: f64 = 78.0;
+const LEFT_MARGIN: f64 = 130.0;
+const LANE_HEIGHT: f64 = 46.0;
+const TOP_MARGIN: f64 = 78.0;
 /// The shortest bar that can be seen.
 const MIN_BAR: f64 = 3.0;
 /// The longest label in characters.
-const LABEL: usize = 110;
+const MAX_LABEL_CHARS: usize = 110;
 
 /// One call as it is drawn.
 struct Bar<'h> {
@@ -32,11 +32,13 @@ pub fn draw(history: &History, violation: &Violation) -> String {
     let from = bars.iter().map(|bar| bar.from_ns).min().unwrap_or(0);
     let to = bars.iter().map(|bar| bar.to_ns.unwrap_or(bar.from_ns)).max().unwrap_or(from);
     let span = (to - from).max(1) as f64;
-    let x =
-        |ns: u64| LEFT + (ns.saturating_sub(from) as f64 / span).min(1.0) * (WIDTH - LEFT - 20.0);
+    let x = |ns: u64| {
+        LEFT_MARGIN
+            + (ns.saturating_sub(from) as f64 / span).min(1.0) * (WIDTH - LEFT_MARGIN - 20.0)
+    };
     let processes = bars.iter().map(|bar| (bar.process, 0)).collect::<BTreeMap<u64, usize>>();
     let lane: HashMap<u64, usize> = processes.keys().enumerate().map(|(n, &p)| (p, n)).collect();
-    let height = TOP + LANE * lane.len() as f64 + 30.0;
+    let height = TOP_MARGIN + LANE_HEIGHT * lane.len() as f64 + 30.0;
 
     let mut out = String::new();
     // Writing into a string cannot fail.
@@ -56,19 +58,19 @@ pub fn draw(history: &History, violation: &Violation) -> String {
         let _ = writeln!(
             out,
             r##"<rect x="{left:.1}" y="{:.1}" width="{:.1}" height="{:.1}" fill="#f3d9d9"/><text x="{left:.1}" y="{:.1}" fill="#a04040">{}</text>"##,
-            TOP - 22.0,
+            TOP_MARGIN - 22.0,
             right - left,
-            height - TOP - 4.0,
-            TOP - 26.0,
+            height - TOP_MARGIN - 4.0,
+            TOP_MARGIN - 26.0,
             escape(&name)
         );
     }
     for bar in &bars {
-        draw_bar(&mut out, bar, TOP + LANE * lane[&bar.process] as f64, &x);
+        draw_bar(&mut out, bar, TOP_MARGIN + LANE_HEIGHT * lane[&bar.process] as f64, &x);
     }
     let _ = writeln!(
         out,
-        r##"<text x="{LEFT}" y="{0:.1}">{1:.6} s</text><text x="{2}" y="{0:.1}" text-anchor="end">{3:.6} s</text></svg>"##,
+        r##"<text x="{LEFT_MARGIN}" y="{0:.1}">{1:.6} s</text><text x="{2}" y="{0:.1}" text-anchor="end">{3:.6} s</text></svg>"##,
         height - 8.0,
         from as f64 / 1e9,
         WIDTH - 20.0,
@@ -87,7 +89,7 @@ fn draw_bar(out: &mut String, bar: &Bar<'_>, top: f64, x: &impl Fn(u64) -> f64) 
         Stage::Invoke | Stage::Unknown => "#e69138",
     };
     let label = format!("node {} {} {}", bar.node, bar.op.name(), bar.detail);
-    let label: String = label.chars().take(LABEL).collect();
+    let label: String = label.chars().take(MAX_LABEL_CHARS).collect();
     let anchor = if left > WIDTH * 0.6 { "end" } else { "start" };
     let _ = writeln!(
         out,
@@ -104,14 +106,14 @@ fn draw_bar(out: &mut String, bar: &Bar<'_>, top: f64, x: &impl Fn(u64) -> f64) 
 
 /// The calls that the violation's events belong to, each once.
 fn bars<'h>(history: &'h History, violation: &Violation) -> Vec<Bar<'h>> {
-    let requested: Vec<u64> = violation
+    let call_ids: Vec<u64> = violation
         .events
         .iter()
         .filter_map(|&index| history.events.get(index))
         .map(|event| event.call)
         .collect();
     let mut bars: BTreeMap<u64, Bar<'_>> = BTreeMap::new();
-    for event in history.events.iter().filter(|event| requested.contains(&event.call)) {
+    for event in history.events.iter().filter(|event| call_ids.contains(&event.call)) {
         if let Some(op) = &event.op {
             let done = event.stage != Stage::Invoke;
             let bar = Bar {

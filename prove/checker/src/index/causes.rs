@@ -1,6 +1,6 @@
 //! Finds a legitimate cause in the history for a missing message.
 //!
-//! A cause counts from the moment at which its call began, so a stale read needs none that a fresh one would not.
+//! A cause counts from its call's invocation, so the same rules hold for stale and up-to-date reads.
 
 use roost_protocol::Retention;
 
@@ -64,7 +64,7 @@ impl<'h> Index<'h> {
         if self.may_be_recalled(position, miss.event)
             || self.may_be_deleted(position.0, span)
             || self.may_be_hidden(position, miss, span)
-            || self.may_have_ended(position.0, stored, &retentions, miss.event)
+            || self.may_have_expired(position.0, stored, &retentions, miss.event)
         {
             return Ok(());
         }
@@ -83,11 +83,14 @@ impl<'h> Index<'h> {
         let changes = self.changes.messages.get(&position);
         let stored = self.stored.get(&position);
         let span = (stored.map_or(0, |stored| stored.begin), event);
-        let removes = |(keeps, effect): &(bool, Effect)| !keeps && effect.may_be_within(span);
+        let removes_messages = |(keeps_messages, effect): &(bool, Effect)| {
+            !keeps_messages && effect.may_be_within(span)
+        };
         let mut deleted = self.changes.users.iter();
         changes.is_some_and(|changes| changes.recalls.iter().any(|recall| recall.begin < event))
             || deleted.any(|(user, deletions)| {
-                stored.is_none_or(|stored| stored.key.0 == *user) && deletions.iter().any(removes)
+                stored.is_none_or(|stored| stored.key.0 == *user)
+                    && deletions.iter().any(removes_messages)
             })
     }
 
@@ -116,8 +119,9 @@ impl<'h> Index<'h> {
         let conversation = self.changes.conversations.get(position.0);
         let is_cleared =
             miss.location == Location::History && self.may_be_cleared(position, reader, miss.event);
-        let hides_past =
-            conversation.and_then(|changes| changes.hidden).is_some_and(|begin| begin < miss.event);
+        let hides_past = conversation
+            .and_then(|changes| changes.history_hidden_at)
+            .is_some_and(|begin| begin < miss.event);
         // A former member's queue does not show what was edited since.
         let edits = self.changes.messages.get(&position).map(|changes| &changes.edits);
         let is_edited = miss.location != Location::History
@@ -128,14 +132,14 @@ impl<'h> Index<'h> {
     }
 
     /// Whether the message's TTL or its conversation's retention may have expired.
-    fn may_have_ended(
+    fn may_have_expired(
         &self,
         conversation: &'h str,
         stored: Option<&Stored<'h>>,
         retentions: &[Retention],
         event: usize,
     ) -> bool {
-        let mut kept = retentions.iter().filter_map(|retention| match retention {
+        let mut retention_ttls = retentions.iter().filter_map(|retention| match retention {
             Retention::Forever => None,
             Retention::UntilDelivered => Some(UNDELIVERED_MS),
             Retention::Ttl { ttl_ms } => Some(*ttl_ms),
@@ -144,10 +148,10 @@ impl<'h> Index<'h> {
             // The message was never observed, and its send got no response.
             let direct = (!self.groups.contains_key(conversation)).then_some(None);
             let targets = direct.into_iter().chain([Some(conversation)]);
-            let mut sends = targets.filter_map(|to| self.changes.unanswered_lifetimes.get(&to));
-            return kept.next().is_some() || sends.any(|begin| *begin < event);
+            let mut sends = targets.filter_map(|to| self.changes.unconfirmed_ttl_sends.get(&to));
+            return retention_ttls.next().is_some() || sends.any(|begin| *begin < event);
         };
-        kept.chain(stored.ttl_ms).min().is_some_and(|ttl_ms| {
+        retention_ttls.chain(stored.ttl_ms).min().is_some_and(|ttl_ms| {
             self.changes.may_have_reached(stored.at_ms.saturating_add(ttl_ms), event)
         })
     }
@@ -158,13 +162,15 @@ impl<'h> Index<'h> {
         let retention_changes = changes.map_or(&[][..], |changes| &changes.retention_changes);
         let created = match changes {
             Some(changes) if !changes.created.is_empty() => &changes.created,
-            _ => &self.changes.unanswered,
+            _ => &self.changes.unconfirmed_retentions,
         };
         // Settings that completed before this one began were superseded by `from`.
-        let replacing = retention_changes.iter().filter(|(_, effect)| effect.is_before(from));
-        let replaced = replacing.map(|(_, effect)| effect.begin).max().unwrap_or(0);
+        let completed_changes =
+            retention_changes.iter().filter(|(_, effect)| effect.is_before(from));
+        let superseded_before =
+            completed_changes.map(|(_, effect)| effect.begin).max().unwrap_or(0);
         let all = created.iter().chain(retention_changes);
-        all.filter(|(_, effect)| effect.may_be_within((replaced, until)))
+        all.filter(|(_, effect)| effect.may_be_within((superseded_before, until)))
             .map(|(retention, _)| *retention)
             .collect()
     }

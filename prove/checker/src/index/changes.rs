@@ -44,7 +44,7 @@ impl Effect {
 
     /// Whether the effect is certainly visible at this applied index.
     pub(crate) fn is_visible_at(&self, applied: u64) -> bool {
-        self.applied.is_some_and(|own| own <= applied)
+        self.applied.is_some_and(|visible_from| visible_from <= applied)
     }
 }
 
@@ -76,14 +76,14 @@ pub(crate) struct ConversationChanges<'h> {
     pub(crate) retention_changes: Vec<(Retention, Effect)>,
     pub(crate) deletions: Vec<Effect>,
     /// The first request to hide earlier history from new members.
-    pub(crate) hidden: Option<usize>,
+    pub(crate) history_hidden_at: Option<usize>,
     /// Who cleared it, up to which message, and when that began.
     pub(crate) cleared: Vec<(&'h str, u64, usize)>,
 }
 
 /// A limit of one queue, or of all.
 #[derive(Debug)]
-pub(crate) struct Limit<'h> {
+pub(crate) struct QueueLimit<'h> {
     user: Option<&'h str>,
     pub(crate) items: Option<u64>,
     pub(crate) ms: Option<u64>,
@@ -96,15 +96,15 @@ pub(crate) struct Changes<'h> {
     pub(crate) messages: HashMap<Position<'h>, MessageChanges<'h>>,
     pub(crate) conversations: HashMap<&'h str, ConversationChanges<'h>>,
     /// The retention of conversations whose creation was not answered.
-    pub(crate) unanswered: Vec<(Retention, Effect)>,
+    pub(crate) unconfirmed_retentions: Vec<(Retention, Effect)>,
     /// The start of the first send with a TTL and an unknown outcome, by conversation (`None` for direct sends).
-    pub(crate) unanswered_lifetimes: HashMap<Option<&'h str>, usize>,
+    pub(crate) unconfirmed_ttl_sends: HashMap<Option<&'h str>, usize>,
     /// Each deleted user's deletions, and whether they keep its messages.
     pub(crate) users: HashMap<&'h str, Vec<(bool, Effect)>>,
     pub(crate) evictions: Vec<Effect>,
     /// Users' devices that were removed.
-    removed: BTreeSet<(&'h str, &'h str)>,
-    limits: Vec<Limit<'h>>,
+    removed_devices: BTreeSet<(&'h str, &'h str)>,
+    limits: Vec<QueueLimit<'h>>,
     /// When the first call began that may make any message disappear.
     pub(crate) first_removal: Option<usize>,
     /// Clock readings, by event index.
@@ -115,7 +115,7 @@ pub(crate) struct Changes<'h> {
 
 impl<'h> Changes<'h> {
     /// Records a call. Calls arrive in invocation order.
-    pub(crate) fn take(&mut self, call: &Call<'h>) {
+    pub(crate) fn record(&mut self, call: &Call<'h>) {
         if call.stage == Stage::Fail {
             return;
         }
@@ -128,7 +128,7 @@ impl<'h> Changes<'h> {
         let effect = Effect::of(call);
         match call.op {
             Op::Send { ttl_ms: Some(_), conversation, .. } if effect.end.is_none() => {
-                self.unanswered_lifetimes.entry(conversation.as_deref()).or_insert(call.begin);
+                self.unconfirmed_ttl_sends.entry(conversation.as_deref()).or_insert(call.begin);
             }
             Op::Create { until_delivered, ttl_ms, .. } => {
                 let retention = match (*until_delivered, *ttl_ms) {
@@ -140,7 +140,7 @@ impl<'h> Changes<'h> {
                     Some(Answer::Created { conversation }) => {
                         self.conversation(conversation).created.push((retention, effect));
                     }
-                    _ => self.unanswered.push((retention, effect)),
+                    _ => self.unconfirmed_retentions.push((retention, effect)),
                 }
             }
             Op::Edit { conversation, seq, client_id, body, .. } => {
@@ -160,7 +160,7 @@ impl<'h> Changes<'h> {
                 self.conversation(conversation).cleared.push((user, *to, call.begin));
             }
             Op::HidePast { conversation } => {
-                self.conversation(conversation).hidden.get_or_insert(call.begin);
+                self.conversation(conversation).history_hidden_at.get_or_insert(call.begin);
             }
             Op::DeleteConversation { conversation } => {
                 self.conversation(conversation).deletions.push(effect);
@@ -169,11 +169,11 @@ impl<'h> Changes<'h> {
                 self.users.entry(user).or_default().push((*keeps_messages, effect));
             }
             Op::RemoveDevice { user, device } => {
-                self.removed.insert((user, device));
+                self.removed_devices.insert((user, device));
             }
             Op::LimitQueue { user, items, ms } => {
                 let (user, begin) = (user.as_deref(), call.begin);
-                self.limits.push(Limit { user, items: *items, ms: *ms, begin });
+                self.limits.push(QueueLimit { user, items: *items, ms: *ms, begin });
             }
             Op::Evict {} => self.evictions.push(effect),
             Op::Upgrade {} => self.upgrade = Some(effect),
@@ -197,18 +197,20 @@ impl<'h> Changes<'h> {
 
     /// Whether a user's deletion may have begun before this event.
     pub(crate) fn may_be_deleted(&self, user: &str, event: usize) -> bool {
-        self.users.get(user).is_some_and(|all| all.iter().any(|(_, one)| one.begin < event))
+        self.users
+            .get(user)
+            .is_some_and(|all| all.iter().any(|(_, deletion)| deletion.begin < event))
     }
 
     /// Whether a device may have lost its cursor at some time.
     pub(crate) fn may_be_removed(&self, user: &str, device: &str) -> bool {
-        self.users.contains_key(user) || self.removed.contains(&(user, device))
+        self.users.contains_key(user) || self.removed_devices.contains(&(user, device))
     }
 
     /// The limits that may have held for a user's queue before this event.
-    pub(crate) fn limits(&self, user: &str, event: usize) -> impl Iterator<Item = &Limit<'h>> {
+    pub(crate) fn limits(&self, user: &str, event: usize) -> impl Iterator<Item = &QueueLimit<'h>> {
         let earlier = self.limits.iter().filter(move |limit| limit.begin < event);
-        earlier.filter(move |limit| limit.user.is_none_or(|whose| whose == user))
+        earlier.filter(move |limit| limit.user.is_none_or(|owner| owner == user))
     }
 
     /// Whether eviction may have begun before this event.

@@ -46,7 +46,7 @@ struct Device {
 }
 
 impl Device {
-    fn may_have(&self, seq: u64, event: usize) -> bool {
+    fn may_have_acked(&self, seq: u64, event: usize) -> bool {
         let first = self.acks.partition_point(|(_, acknowledged)| *acknowledged < seq);
         self.acks.get(first).is_some_and(|(begin, _)| *begin < event)
     }
@@ -55,8 +55,8 @@ impl Device {
 #[derive(Debug, Default)]
 struct Webhook<'h> {
     /// Each time that it was set up, with the user whose queue it reads.
-    set: Vec<(Option<&'h str>, Effect)>,
-    removed: Vec<Effect>,
+    registrations: Vec<(Option<&'h str>, Effect)>,
+    removals: Vec<Effect>,
     /// When each message was first delivered to it.
     delivered_at: HashMap<Position<'h>, usize>,
 }
@@ -70,7 +70,7 @@ pub(crate) struct Receivers<'h> {
 
 impl<'h> Receivers<'h> {
     /// Records a call. Calls arrive in invocation order.
-    pub(crate) fn take(&mut self, call: &Call<'h>) {
+    pub(crate) fn record(&mut self, call: &Call<'h>) {
         if call.stage == Stage::Fail {
             return;
         }
@@ -87,10 +87,14 @@ impl<'h> Receivers<'h> {
                 }
             }
             (Op::SetWebhook { name, user }, _) => {
-                self.webhooks.entry(name).or_default().set.push((user.as_deref(), effect));
+                self.webhooks
+                    .entry(name)
+                    .or_default()
+                    .registrations
+                    .push((user.as_deref(), effect));
             }
             (Op::RemoveWebhook { name }, _) => {
-                self.webhooks.entry(name).or_default().removed.push(effect);
+                self.webhooks.entry(name).or_default().removals.push(effect);
             }
             (Op::Webhook { name }, Some(Answer::Heard { messages, .. })) => {
                 let delivered_at = &mut self.webhooks.entry(name).or_default().delivered_at;
@@ -136,13 +140,18 @@ impl<'h> Index<'h> {
         }
         // A user's webhook is not called for the user's own messages.
         members.retain(|user| *user != stored.key.0);
-        let waits = |webhook: &Webhook<'h>| {
-            let Some((user, set)) = webhook.set.iter().rfind(|(_, set)| set.begin < span.1) else {
+        let is_pending = |webhook: &Webhook<'h>| {
+            let Some((user, registration)) =
+                webhook.registrations.iter().rfind(|(_, registration)| registration.begin < span.1)
+            else {
                 return false;
             };
-            set.is_before(span.0)
+            registration.is_before(span.0)
                 && user.is_none_or(|user| members.contains(&user))
-                && !webhook.removed.iter().any(|one| one.may_be_within((set.begin, span.1)))
+                && !webhook
+                    .removals
+                    .iter()
+                    .any(|removal| removal.may_be_within((registration.begin, span.1)))
                 && webhook
                     .delivered_at
                     .get(&position)
@@ -150,7 +159,7 @@ impl<'h> Index<'h> {
         };
         let mut webhooks = self.receivers.webhooks.iter();
         webhooks
-            .find(|(_, webhook)| waits(webhook))
+            .find(|(_, webhook)| is_pending(webhook))
             .map(|(name, _)| PendingRecipient::Webhook(name))
     }
 
@@ -162,18 +171,20 @@ impl<'h> Index<'h> {
         (from, until): (usize, usize),
     ) -> Option<PendingRecipient<'h>> {
         let mut devices = self.receivers.devices.get(user).into_iter().flatten();
-        let lacking = devices.clone().find(|(name, device)| {
+        let unacked_device = devices.clone().find(|(name, device)| {
             device.registered.is_some_and(|registered| registered < from)
                 && !self.may_lose_cursor(user, name)
-                && !device.may_have(seq, until)
+                && !device.may_have_acked(seq, until)
         });
-        if let Some((name, _)) = lacking {
+        if let Some((name, _)) = unacked_device {
             return Some(PendingRecipient::Device(user, name, seq));
         }
         // A user without devices has acknowledged nothing, unless a webhook reads the queue.
-        let mut webhooks = self.receivers.webhooks.values().flat_map(|webhook| &webhook.set);
-        let is_read = devices.any(|(_, device)| device.may_have(seq, until))
-            || webhooks.any(|(whose, set)| *whose == Some(user) && set.begin < until);
+        let mut webhooks =
+            self.receivers.webhooks.values().flat_map(|webhook| &webhook.registrations);
+        let is_read = devices.any(|(_, device)| device.may_have_acked(seq, until))
+            || webhooks
+                .any(|(owner, registration)| *owner == Some(user) && registration.begin < until);
         (!is_read).then_some(PendingRecipient::User(user, seq))
     }
 

@@ -1,4 +1,4 @@
-//! Promise 9: once a send is acknowledged, all recipients have it; otherwise all or none do.
+//! Guarantee 9: once a send is acknowledged, all recipients have it; otherwise all or none do.
 //!
 //! *Partial fan-out*: in the final read, only some recipients' queues have a message; or a node that had applied an
 //! acknowledged send showed a recipient's queue without it.
@@ -9,7 +9,7 @@ use crate::history::{Answer, Op};
 use crate::index::{Attempts, Index, Key};
 use crate::report::Report;
 
-const PROMISE: u8 = 9;
+const GUARANTEE: u8 = 9;
 const ANOMALY: &str = "partial fan-out";
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
@@ -37,8 +37,8 @@ fn check_final_reads<'h>(
     let until = index.acknowledged(attempts).map(|(_, end)| end).min();
     let span = index.span(attempts, until.unwrap_or(usize::MAX));
     for &position in index.positions.get(&key).into_iter().flat_map(|all| all.keys()) {
-        let mut has: Option<(&str, usize)> = None;
-        let mut lacks: Option<(&str, usize)> = None;
+        let mut present_in: Option<(&str, usize)> = None;
+        let mut missing_from: Option<(&str, usize)> = None;
         for user in index.recipients(op, span) {
             let mut final_reads =
                 index.final_reads.get(user).into_iter().flat_map(|all| all.values());
@@ -46,16 +46,17 @@ fn check_final_reads<'h>(
                 continue;
             };
             match index.queue_seqs.get(&(user, position)) {
-                Some(&(_, event)) => has = Some((user, event)),
+                Some(&(_, event)) => present_in = Some((user, event)),
                 // It may have been among the trimmed or legitimately deleted items.
                 None if final_read.head > 1
                     || index.may_be_absent(position, Some(user), final_read.event) => {}
-                None => lacks = Some((user, final_read.event)),
+                None => missing_from = Some((user, final_read.event)),
             }
         }
-        if let (Some((with, seen)), Some((without, read))) = (has, lacks) {
-            let what = || format!("{}'s send {} reached {with} but not {without}", key.0, key.1);
-            report.add(PROMISE, ANOMALY, what, &[index.calls[first].begin, seen, read]);
+        if let (Some((with, seen)), Some((without, read))) = (present_in, missing_from) {
+            let describe =
+                || format!("{}'s send {} reached {with} but not {without}", key.0, key.1);
+            report.add(GUARANTEE, ANOMALY, describe, &[index.calls[first].begin, seen, read]);
         }
     }
 }
@@ -95,16 +96,16 @@ fn check_by_applied_index(index: &Index<'_>, report: &mut Report) {
             continue;
         };
         let Some(list) = required_tails.get(user.as_str()) else { continue };
-        let upto = list.partition_point(|demand| demand.0 <= *applied);
+        let upto = list.partition_point(|required| required.0 <= *applied);
         let Some(&(at, seq, event)) = upto.checked_sub(1).map(|last| &list[last]) else { continue };
         if *tail < seq {
-            let what = || {
+            let describe = || {
                 format!(
                     "{user}'s queue on node {} at index {applied} ends at {tail}, but {seq} was there at {at}",
                     call.node
                 )
             };
-            report.add(PROMISE, ANOMALY, what, &[event, end]);
+            report.add(GUARANTEE, ANOMALY, describe, &[event, end]);
         }
     }
 }

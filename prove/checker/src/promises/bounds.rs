@@ -1,4 +1,4 @@
-//! Promise 18, as clients see it: pushes stay within the window that the connection asked for.
+//! Guarantee 18, as clients see it: pushes stay within the window that the connection asked for.
 //!
 //! *Past the window*: an item was pushed that is further ahead of what the device had acknowledged.
 //! An acknowledgement counts from the moment that it was attempted.
@@ -11,7 +11,7 @@ use crate::history::{Answer, Op};
 use crate::index::{Call, Index};
 use crate::report::Report;
 
-const PROMISE: u8 = 18;
+const GUARANTEE: u8 = 18;
 
 /// A connection's device, window, start position and connect event.
 struct Connection<'h> {
@@ -38,8 +38,14 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
                 let newest = acknowledged.get(&connection.device).copied().unwrap_or_default();
                 let max = newest.max(connection.start) + connection.window;
                 if last.seq > max {
-                    let what = || format!("{} was pushed, and the window ends at {max}", last.seq);
-                    report.add(PROMISE, "past the window", what, &[connection.event, call.begin]);
+                    let describe =
+                        || format!("{} was pushed, and the window ends at {max}", last.seq);
+                    report.add(
+                        GUARANTEE,
+                        "past the window",
+                        describe,
+                        &[connection.event, call.begin],
+                    );
                 }
             }
             _ => {}

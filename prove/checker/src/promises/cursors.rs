@@ -1,4 +1,4 @@
-//! Promise 12: cursors never decrease, never pass the tail, and survive failover.
+//! Guarantee 12: cursors never decrease, never pass the tail, and survive failover.
 //!
 //! *Cursor went back*: a response shows less than one that completed before the call began. *Cursor past the tail*: it
 //! exceeds its queue's tail. *Invented cursor*: nothing acknowledged that far. This is a single pass; `registers` has
@@ -10,7 +10,7 @@ use crate::history::{Answer, Op};
 use crate::index::{Call, Index};
 use crate::report::Report;
 
-const PROMISE: u8 = 12;
+const GUARANTEE: u8 = 12;
 
 #[derive(Default)]
 struct Device {
@@ -68,25 +68,25 @@ fn check_response(
     // A node without a leader may accept a `connect` that has `after`.
     let fresh = !matches!(call.op, Op::Connect { after: Some(_), .. });
     if fresh && cursor < floor.0 {
-        let what = || format!("a cursor of {cursor} after one of {}", floor.0);
-        report.add(PROMISE, "cursor went back", what, &[floor.1, call.begin, event]);
+        let describe = || format!("a cursor of {cursor} after one of {}", floor.0);
+        report.add(GUARANTEE, "cursor went back", describe, &[floor.1, call.begin, event]);
     }
     if let Op::Ack { seq, .. } = call.op
         && cursor < *seq
     {
-        let what = || format!("{seq} was acknowledged, and the cursor is {cursor}");
-        report.add(PROMISE, "cursor went back", what, &[call.begin, event]);
+        let describe = || format!("{seq} was acknowledged, and the cursor is {cursor}");
+        report.add(GUARANTEE, "cursor went back", describe, &[call.begin, event]);
     }
     if let Some(tail) = tail
         && cursor > tail
     {
-        let what = || format!("a cursor of {cursor} with a tail of {tail}");
-        report.add(PROMISE, "cursor past the tail", what, &[event]);
+        let describe = || format!("a cursor of {cursor} with a tail of {tail}");
+        report.add(GUARANTEE, "cursor past the tail", describe, &[event]);
     }
     if cursor > state.max_requested.0 {
-        let what =
+        let describe =
             || format!("a cursor of {cursor}, and at most {} was asked for", state.max_requested.0);
-        report.add(PROMISE, "invented cursor", what, &[state.max_requested.1, event]);
+        report.add(GUARANTEE, "invented cursor", describe, &[state.max_requested.1, event]);
     }
     if cursor > state.max_observed.0 {
         state.max_observed = (cursor, event);

@@ -1,12 +1,12 @@
-//! Promise 20: nothing disappears without a cause.
+//! Guarantee 20: nothing disappears without a cause.
 //!
-//! A message that is missing is explained by a call that began before it was missed and did not fail: a recall, a
+//! A message that is missing is explained by a call that began before its absence was observed and did not fail: a recall, a
 //! lifetime or retention that may have ended, delivery to all, a deletion, cleared or hidden history, or eviction.
 //!
 //! *Expired without a cause*, *recalled without a cause*: an item in a queue. *Missing without a cause*: a page of
 //! history leaves a message out. *Trimmed without a cause*: a queue's head has moved past what its limits keep. *Gone
 //! too early*: the only cause would be delivery, and a device or webhook was still waiting. *No trace*: a queue has
-//! neither an acknowledged message nor an item that could stand for it.
+//! neither an acknowledged message nor an expired or recalled item in its place.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -17,25 +17,25 @@ use crate::index::causes::{Location, Miss, Unexplained};
 use crate::index::{Index, Position, message_of, position_of};
 use crate::report::Report;
 
-const PROMISE: u8 = 20;
+const GUARANTEE: u8 = 20;
 const EXPIRED: &str = "expired without a cause";
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    items(index, report);
-    unseen(index, report);
-    histories(index, report);
-    heads(index, report);
+    check_queue_items(index, report);
+    check_unobserved_messages(index, report);
+    check_history_pages(index, report);
+    check_queue_heads(index, report);
 }
 
-fn violate(
+fn report_missing(
     index: &Index<'_>,
     report: &mut Report,
     anomaly: &'static str,
     position: Position<'_>,
     miss: Miss<'_>,
-    why: &Unexplained<'_>,
+    reason: &Unexplained<'_>,
 ) {
-    let (anomaly, why) = match why {
+    let (anomaly, reason) = match reason {
         Unexplained::NoCause => (anomaly, "nothing explains that".to_owned()),
         Unexplained::PendingRecipient(pending_recipient) => {
             ("gone too early", pending_recipient.to_string())
@@ -47,14 +47,14 @@ fn violate(
         Location::Queue => format!("{reader}'s queue"),
         Location::History => "its history".to_owned(),
     };
-    let what =
-        || format!("message {} of {} is gone from {from}, and {why}", position.1, position.0);
+    let describe =
+        || format!("message {} of {} is gone from {from}, and {reason}", position.1, position.0);
     let sent = index.stored.get(&position).map(|stored| stored.begin);
-    report.add(PROMISE, anomaly, what, &[sent.unwrap_or(miss.event), miss.event]);
+    report.add(GUARANTEE, anomaly, describe, &[sent.unwrap_or(miss.event), miss.event]);
 }
 
 /// Checks each item when it is first observed as expired or recalled.
-fn items(index: &Index<'_>, report: &mut Report) {
+fn check_queue_items(index: &Index<'_>, report: &mut Report) {
     let mut checked = HashSet::new();
     for seen in &index.seen {
         for item in seen.items {
@@ -65,7 +65,7 @@ fn items(index: &Index<'_>, report: &mut Report) {
             };
             match &item.content {
                 ItemContent::Expired if checked.insert((seen.user, item.seq, true)) => {
-                    expired(index, report, index.queues[seen.user][&item.seq].0, miss);
+                    check_expired_item(index, report, index.queues[seen.user][&item.seq].0, miss);
                 }
                 ItemContent::Recall { conversation, message }
                     if checked.insert((seen.user, item.seq, false)) =>
@@ -73,7 +73,14 @@ fn items(index: &Index<'_>, report: &mut Report) {
                     let position = (conversation.as_str(), message.seq);
                     if !index.may_be_recalled(position, seen.event) {
                         let anomaly = "recalled without a cause";
-                        violate(index, report, anomaly, position, miss, &Unexplained::NoCause);
+                        report_missing(
+                            index,
+                            report,
+                            anomaly,
+                            position,
+                            miss,
+                            &Unexplained::NoCause,
+                        );
                     }
                 }
                 _ => {}
@@ -83,7 +90,7 @@ fn items(index: &Index<'_>, report: &mut Report) {
 }
 
 /// Checks an expired item, given its most detailed observation.
-fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Miss<'h>) {
+fn check_expired_item<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Miss<'h>) {
     let reader = miss.reader.unwrap_or_default();
     if let Some(position) = position_of(known) {
         // Former members are not shown reactions.
@@ -94,7 +101,7 @@ fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Mi
             return;
         }
         // The queue keeps a cleared message, but not its edits and reactions.
-        let may_follow_its_message = match known.content {
+        let is_cleared_with_message = match known.content {
             ItemContent::Edit { .. } | ItemContent::Reaction { .. } => true,
             // An edit reads as a recall once its message is recalled.
             ItemContent::Recall { .. } => {
@@ -102,22 +109,22 @@ fn expired<'h>(index: &Index<'h>, report: &mut Report, known: &'h Item, miss: Mi
             }
             _ => false,
         };
-        if may_follow_its_message && index.may_be_cleared(position, reader, miss.event) {
+        if is_cleared_with_message && index.may_be_cleared(position, reader, miss.event) {
             return;
         }
         // An edit or reaction comes later in the queue than its message.
         let location = if message_of(known).is_some() { miss.location } else { Location::Queue };
-        if let Err(why) = index.explain(position, Miss { location, ..miss }) {
-            violate(index, report, EXPIRED, position, miss, &why);
+        if let Err(reason) = index.explain(position, Miss { location, ..miss }) {
+            report_missing(index, report, EXPIRED, position, miss, &reason);
         }
     } else if index.changes.first_removal.is_none_or(|first| first > miss.event) {
-        let what = || format!("item {} of {reader}'s queue is expired", known.seq);
-        report.add(PROMISE, EXPIRED, what, &[miss.event]);
+        let describe = || format!("item {} of {reader}'s queue is expired", known.seq);
+        report.add(GUARANTEE, EXPIRED, describe, &[miss.event]);
     }
 }
 
 /// Acknowledged messages that a recipient's queue never showed: one of the items that could be it must have a cause.
-fn unseen(index: &Index<'_>, report: &mut Report) {
+fn check_unobserved_messages(index: &Index<'_>, report: &mut Report) {
     let mut checked = HashSet::new();
     for call in &index.calls {
         let (Some(Answer::Sent { conversation, seq, applied, .. }), Some(end)) =
@@ -132,16 +139,17 @@ fn unseen(index: &Index<'_>, report: &mut Report) {
         for user in index.recipients(call.op, (stored.begin, end)) {
             if !index.queue_seqs.contains_key(&(user, position))
                 && let Some(highest) = index.max_queue_seq(user, position, *applied)
-                && let Some((anomaly, miss, why)) = unexplained(index, user, position, highest, end)
+                && let Some((anomaly, miss, reason)) =
+                    find_anomaly(index, user, position, highest, end)
             {
-                violate(index, report, anomaly, position, miss, &why);
+                report_missing(index, report, anomaly, position, miss, &reason);
             }
         }
     }
 }
 
 /// The anomaly if no item up to `highest` can account for a message acknowledged at event `end`.
-fn unexplained<'h>(
+fn find_anomaly<'h>(
     index: &Index<'h>,
     user: &'h str,
     position: Position<'h>,
@@ -150,7 +158,7 @@ fn unexplained<'h>(
 ) -> Option<(&'static str, Miss<'h>, Unexplained<'h>)> {
     let queue = index.queues.get(user)?;
     let miss = Miss { event: end, reader: Some(user), location: Location::Queue };
-    let mut wrong = ("no trace", miss, Unexplained::NoCause);
+    let mut anomaly_found = ("no trace", miss, Unexplained::NoCause);
     for seq in index.min_queue_seq(user, position)..=highest {
         // An item that nobody read may be the message itself.
         let &(item, event) = queue.get(&seq)?;
@@ -158,16 +166,16 @@ fn unexplained<'h>(
             ItemContent::Recall { .. } if position_of(item) == Some(position) => return None,
             ItemContent::Expired => {
                 let miss = Miss { event, reader: Some(user), location: Location::Item(seq) };
-                wrong = (EXPIRED, miss, index.explain(position, miss).err()?);
+                anomaly_found = (EXPIRED, miss, index.explain(position, miss).err()?);
             }
             _ => {}
         }
     }
-    Some(wrong)
+    Some(anomaly_found)
 }
 
 /// Checks history pages for omissions: before their last message, and after it if `more` is false.
-fn histories(index: &Index<'_>, report: &mut Report) {
+fn check_history_pages(index: &Index<'_>, report: &mut Report) {
     let mut acknowledged: HashMap<&str, BTreeMap<u64, (u64, usize)>> = HashMap::new();
     for call in &index.calls {
         if let (Some(Answer::Sent { conversation, seq, applied, .. }), Some(end)) =
@@ -194,15 +202,15 @@ fn histories(index: &Index<'_>, report: &mut Report) {
         let last_required = if *more { None } else { sent.rfind(|(_, sent)| is_required(sent)) };
         let newest =
             messages.last().map(|message| message.seq).max(last_required.map(|(seq, _)| *seq));
-        let shown: HashSet<u64> = messages.iter().map(|message| message.seq).collect();
+        let returned_seqs: HashSet<u64> = messages.iter().map(|message| message.seq).collect();
         let miss = Miss { event, reader: Some(user), location: Location::History };
         for seq in after.saturating_add(1)..=newest.unwrap_or(0) {
             let position = (conversation.as_str(), seq);
-            if !shown.contains(&seq)
+            if !returned_seqs.contains(&seq)
                 && checked.insert((user, position))
-                && let Err(why) = index.explain(position, miss)
+                && let Err(reason) = index.explain(position, miss)
             {
-                violate(index, report, "missing without a cause", position, miss, &why);
+                report_missing(index, report, "missing without a cause", position, miss, &reason);
                 break;
             }
         }
@@ -210,7 +218,7 @@ fn histories(index: &Index<'_>, report: &mut Report) {
 }
 
 /// Checks every queue head that a page or a connect response reports.
-fn heads(index: &Index<'_>, report: &mut Report) {
+fn check_queue_heads(index: &Index<'_>, report: &mut Report) {
     let mut checked = HashSet::new();
     for call in &index.calls {
         let (
@@ -223,15 +231,20 @@ fn heads(index: &Index<'_>, report: &mut Report) {
         };
         if *head > 1
             && checked.insert((user, *head))
-            && !may_begin_at(index, user, (*head, *tail), event)
+            && !is_trim_explained(index, user, (*head, *tail), event)
         {
-            let what = || format!("{user}'s queue holds items {head} to {tail} only");
-            report.add(PROMISE, "trimmed without a cause", what, &index.event_indices(call));
+            let describe = || format!("{user}'s queue holds items {head} to {tail} only");
+            report.add(GUARANTEE, "trimmed without a cause", describe, &index.event_indices(call));
         }
     }
 }
 
-fn may_begin_at(index: &Index<'_>, user: &str, (head, tail): (u64, u64), event: usize) -> bool {
+fn is_trim_explained(
+    index: &Index<'_>,
+    user: &str,
+    (head, tail): (u64, u64),
+    event: usize,
+) -> bool {
     let changes = &index.changes;
     // Timestamps are not monotonic, so the last trimmed message or any later one may satisfy the age limit.
     let is_old = |ms: u64| {
@@ -240,10 +253,10 @@ fn may_begin_at(index: &Index<'_>, user: &str, (head, tail): (u64, u64), event: 
         queue.get(&(head - 1)).and_then(|(item, _)| message_of(item)).is_none()
             || later.any(|(_, one)| changes.may_have_reached(one.at_ms.saturating_add(ms), event))
     };
-    let kept = (tail + 1).saturating_sub(head);
+    let retained_count = (tail + 1).saturating_sub(head);
     changes.may_be_deleted(user, event)
         || changes.may_evict(event)
         || changes.limits(user, event).any(|limit| {
-            limit.items.is_some_and(|items| kept >= items) || limit.ms.is_some_and(is_old)
+            limit.items.is_some_and(|items| retained_count >= items) || limit.ms.is_some_and(is_old)
         })
 }

@@ -1,8 +1,8 @@
-//! Promise 1: an acknowledged send is in every recipient's queue once faults end.
+//! Guarantee 1: an acknowledged send is in every recipient's queue once faults end.
 //!
 //! *Lost write*: a node's final read lacks it. *Lost after seen*: an item that some reader saw is gone from a node.
 //! Sends that no final read covers are counted as *unseen*. A message that may have been removed before anybody saw it
-//! is left to promise 20.
+//! is left to guarantee 20.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::history::Answer;
 use crate::index::{Attempts, FinalRead, Index, Key, message_of};
 use crate::report::Report;
 
-const PROMISE: u8 = 1;
+const GUARANTEE: u8 = 1;
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     for (&key, attempts) in &index.attempts {
@@ -36,26 +36,33 @@ fn check_message<'h>(index: &Index<'h>, report: &mut Report, key: Key<'h>, attem
                 report.unseen += 1;
                 continue;
             }
-            let cursor = index.queue_seqs.get(&(user, position)).map(|(seq, _)| *seq);
+            let queue_seq = index.queue_seqs.get(&(user, position)).map(|(seq, _)| *seq);
             let event =
                 complete_reads.iter().map(|(_, final_read)| final_read.event).min().unwrap_or(end);
-            if cursor.is_none() && index.may_be_absent(position, Some(user), event) {
+            if queue_seq.is_none() && index.may_be_absent(position, Some(user), event) {
                 continue;
             }
             report.looked_for += 1;
             for (node, final_read) in complete_reads {
-                let is_present = match cursor {
-                    Some(cursor) => cursor < final_read.head || final_read.seqs.contains(&cursor),
+                let is_present = match queue_seq {
+                    Some(queue_seq) => {
+                        queue_seq < final_read.head || final_read.seqs.contains(&queue_seq)
+                    }
                     None => may_be_trimmed(index, user, final_read, position),
                 };
                 if !is_present {
-                    let what = || {
+                    let describe = || {
                         format!(
                             "{}'s send {} was acknowledged, and is not in {user}'s queue on node {node}",
                             key.0, key.1
                         )
                     };
-                    report.add(PROMISE, "lost write", what, &[call.begin, end, final_read.event]);
+                    report.add(
+                        GUARANTEE,
+                        "lost write",
+                        describe,
+                        &[call.begin, end, final_read.event],
+                    );
                 }
             }
         }
@@ -73,9 +80,11 @@ fn may_be_trimmed(
     let Some(queue) = index.queues.get(user).filter(|_| final_read.head > 1) else {
         return final_read.head > 1;
     };
-    let kept =
-        final_read.seqs.range(final_read.head..).filter_map(|kept| message_of(queue.get(kept)?.0));
-    !kept.into_iter().any(|(conversation, message)| conversation == id && message.seq < seq)
+    let retained = final_read
+        .seqs
+        .range(final_read.head..)
+        .filter_map(|retained| message_of(queue.get(retained)?.0));
+    !retained.into_iter().any(|(conversation, message)| conversation == id && message.seq < seq)
 }
 
 fn check_lost_after_seen(index: &Index<'_>, report: &mut Report) {
@@ -84,10 +93,10 @@ fn check_lost_after_seen(index: &Index<'_>, report: &mut Report) {
         for (node, final_read) in final_reads.filter(|(_, final_read)| final_read.is_complete) {
             for (&seq, &(_, event)) in queue.range(final_read.head..) {
                 if !final_read.seqs.contains(&seq) {
-                    let what = || {
+                    let describe = || {
                         format!("item {seq} of {user}'s queue was seen, and is gone on node {node}")
                     };
-                    report.add(PROMISE, "lost after seen", what, &[event, final_read.event]);
+                    report.add(GUARANTEE, "lost after seen", describe, &[event, final_read.event]);
                 }
             }
         }

@@ -1,8 +1,6 @@
-//! Promise 19: a backend that follows the feed receives each message once, in conversation order.
+//! Guarantee 19: a backend that polls the event feed receives each message once, in conversation order.
 //!
-//! *Feed skip* and *told twice*: a gap or duplicate between a conversation's consecutive feed messages. *Untold write*:
-//! a send acknowledged after the feed began is missing once the feed is drained. *Lost place*: the feed could not resume
-//! from the backend's position.
+//! Calls are ordered by their event indices in the recorded history.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -10,79 +8,97 @@ use crate::history::{Answer, Op};
 use crate::index::{Call, Index};
 use crate::report::Report;
 
-const PROMISE: u8 = 19;
+const GUARANTEE: u8 = 19;
+
+// Anomaly names, as the report prints them.
+/// A conversation's sequence numbers have a gap that no removal explains.
+const GAP: &str = "feed skip";
+/// A conversation's sequence number repeats or decreases.
+const DUPLICATE: &str = "told twice";
+/// A message that was sent and acknowledged after the first poll is missing once the feed is drained.
+const UNDELIVERED: &str = "untold write";
+/// The server rejected the consumer's feed position with HTTP 404.
+const RESUME_FAILED: &str = "lost place";
 
 /// The feed as one backend received it.
 #[derive(Default)]
-struct Follower<'h> {
+struct Consumer<'h> {
     /// The event index of its first response, after which it must receive everything.
-    begun: usize,
-    /// The start of the read that drained the feed.
-    ended: Option<usize>,
-    /// The newest message of each conversation, with the event that reported it.
+    subscribed_at: usize,
+    /// The event index at the start of the poll that drained the feed.
+    drained_at: Option<usize>,
+    /// Each conversation's last received sequence number, with the event that reported it.
     newest: HashMap<&'h str, (u64, usize)>,
     received: BTreeSet<(&'h str, u64)>,
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    let mut followers: BTreeMap<u64, Follower<'_>> = BTreeMap::new();
-    for call in index.calls.iter().filter(|call| matches!(call.op, Op::Follow {})) {
+    let mut consumers: BTreeMap<u64, Consumer<'_>> = BTreeMap::new();
+    let feed_polls = index.calls.iter().filter(|call| matches!(call.op, Op::Follow {}));
+    for call in feed_polls {
         if call.error.is_some_and(|error| error.contains("404")) {
             report.add(
-                PROMISE,
-                "lost place",
+                GUARANTEE,
+                RESUME_FAILED,
                 || "it was sent back".to_owned(),
                 &index.event_indices(call),
             );
         }
-        let (Some(Answer::Heard { messages, last }), Some(end)) = (call.answer, call.end) else {
+        let (Some(Answer::Heard { messages, last: is_drained }), Some(end)) =
+            (call.answer, call.end)
+        else {
             continue;
         };
-        let follower = followers
+        let consumer = consumers
             .entry(call.process)
-            .or_insert_with(|| Follower { begun: end, ..Follower::default() });
+            .or_insert_with(|| Consumer { subscribed_at: end, ..Consumer::default() });
         for (conversation, seq) in messages {
-            check_received(index, report, follower, (conversation, *seq), end);
+            check_received(index, report, consumer, (conversation, *seq), end);
         }
-        follower.ended = last.then_some(call.begin).or(follower.ended);
+        consumer.drained_at = is_drained.then_some(call.begin).or(consumer.drained_at);
     }
-    for follower in followers.values() {
-        if let Some(ended) = follower.ended {
+    for consumer in consumers.values() {
+        if let Some(drained_at) = consumer.drained_at {
             for call in &index.calls {
-                check_undelivered(index, report, follower, ended, call);
+                check_undelivered(index, report, consumer, drained_at, call);
             }
         }
     }
 }
 
+/// Records a received message, and checks that it directly follows its conversation's previous one.
 fn check_received<'h>(
     index: &Index<'_>,
     report: &mut Report,
-    follower: &mut Follower<'h>,
+    consumer: &mut Consumer<'h>,
     (conversation, seq): (&'h str, u64),
     event: usize,
 ) {
-    follower.received.insert((conversation, seq));
-    let Some((before, then)) = follower.newest.insert(conversation, (seq, event)) else { return };
+    consumer.received.insert((conversation, seq));
+    let Some((previous_seq, previous_event)) = consumer.newest.insert(conversation, (seq, event))
+    else {
+        return;
+    };
     let anomaly = match seq {
-        _ if seq <= before => "told twice",
-        // The feed no longer reports the position of a removed message.
-        _ if (before + 1..seq)
+        _ if seq <= previous_seq => DUPLICATE,
+        // The feed omits removed messages, so those may leave a gap.
+        _ if (previous_seq + 1..seq)
             .any(|seq| !index.may_be_absent((conversation, seq), None, event)) =>
         {
-            "feed skip"
+            GAP
         }
         _ => return,
     };
-    let what = || format!("{conversation}: message {seq} follows {before}");
-    report.add(PROMISE, anomaly, what, &[then, event]);
+    let describe = || format!("{conversation}: message {seq} follows {previous_seq}");
+    report.add(GUARANTEE, anomaly, describe, &[previous_event, event]);
 }
 
+/// Reports `call` if it is an acknowledged send that the consumer should have received but did not.
 fn check_undelivered(
     index: &Index<'_>,
     report: &mut Report,
-    follower: &Follower<'_>,
-    ended: usize,
+    consumer: &Consumer<'_>,
+    drained_at: usize,
     call: &Call<'_>,
 ) {
     let (Some(Answer::Sent { conversation, seq, duplicate: false, .. }), Some(end)) =
@@ -90,14 +106,15 @@ fn check_undelivered(
     else {
         return;
     };
-    let is_required = call.begin > follower.begun && end < ended;
+    let is_required = call.begin > consumer.subscribed_at && end < drained_at;
     let position = (conversation.as_str(), *seq);
     if is_required
-        && !follower.received.contains(&position)
-        && !index.may_be_absent(position, None, ended)
+        && !consumer.received.contains(&position)
+        && !index.may_be_absent(position, None, drained_at)
     {
-        let what = || format!("{conversation}: nobody told of message {seq}");
-        let events: Vec<usize> = index.event_indices(call).into_iter().chain([ended]).collect();
-        report.add(PROMISE, "untold write", what, &events);
+        let describe = || format!("{conversation}: nobody told of message {seq}");
+        let events: Vec<usize> =
+            index.event_indices(call).into_iter().chain([drained_at]).collect();
+        report.add(GUARANTEE, UNDELIVERED, describe, &events);
     }
 }

@@ -1,7 +1,7 @@
-//! Promise 3: (user, sequence) permanently identifies one item on all nodes; (conversation, sequence) identifies one
+//! Guarantee 3: (user, sequence) permanently identifies one item on all nodes; (conversation, sequence) identifies one
 //! message.
 //!
-//! *Inconsistent offset*: two reads of the same position differ. Promise 20 covers removed messages, and promises 2 and
+//! *Inconsistent offset*: two reads of the same position differ. Guarantee 20 covers removed messages, and guarantees 2 and
 //! 7 cover edits and reactions.
 
 use roost_protocol::{Item, ItemContent, Message};
@@ -10,7 +10,7 @@ use crate::history::{Answer, Op};
 use crate::index::{Index, content_of, position_of};
 use crate::report::Report;
 
-const PROMISE: u8 = 3;
+const GUARANTEE: u8 = 3;
 const ANOMALY: &str = "inconsistent offset";
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
@@ -19,9 +19,9 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         for item in seen.items {
             let (first, event) = queue[&item.seq];
             if !is_same(first, item) {
-                let what =
+                let describe =
                     || format!("item {} of {}'s queue has two contents", item.seq, seen.user);
-                report.add(PROMISE, ANOMALY, what, &[event, seen.event]);
+                report.add(GUARANTEE, ANOMALY, describe, &[event, seen.event]);
             }
             if let Some((conversation, message)) = content_of(item) {
                 check_message(index, report, conversation, message, seen.event);
@@ -79,8 +79,8 @@ fn check_message(
 ) {
     let (first, seen) = index.conversations[conversation][&message.seq];
     if first != message && !is_revised(index, conversation, first, message) {
-        let what = || format!("message {} of {conversation} has two contents", message.seq);
-        report.add(PROMISE, ANOMALY, what, &[seen, event]);
+        let describe = || format!("message {} of {conversation} has two contents", message.seq);
+        report.add(GUARANTEE, ANOMALY, describe, &[seen, event]);
     }
 }
 
@@ -95,14 +95,14 @@ fn check_replies(index: &Index<'_>, report: &mut Report) {
         let found = index.conversations.get(conversation.as_str()).and_then(|all| all.get(seq));
         let Some(&(message, event)) = found else { continue };
         if index.key(conversation, message) != (user.as_str(), client_id.as_str()) {
-            let what = || {
+            let describe = || {
                 format!(
                     "{user}'s send {client_id} was said to be message {seq} of {conversation}, which is another one"
                 )
             };
             let mut events = index.event_indices(call);
             events.push(event);
-            report.add(PROMISE, ANOMALY, what, &events);
+            report.add(GUARANTEE, ANOMALY, describe, &events);
         }
     }
 }

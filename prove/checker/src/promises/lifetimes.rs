@@ -1,4 +1,4 @@
-//! Promise 11, for lifetimes: a message that has expired by log time is never shown, regardless of the reading node's
+//! Guarantee 11, for lifetimes: a message that has expired by log time is never shown, regardless of the reading node's
 //! clock.
 //!
 //! *Outlived*: a node shows it after applying an entry with a later timestamp. Acknowledged sends give a lower bound for
@@ -10,12 +10,13 @@ use crate::index::{Index, message_of};
 use crate::promises::log_time::CLOCK_SKEW_MS;
 use crate::report::Report;
 
-const PROMISE: u8 = 11;
+const GUARANTEE: u8 = 11;
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    let times = times(index);
-    let is_jump = |two: &&[(u64, u64, usize)]| two[1].1 > two[0].1.saturating_add(CLOCK_SKEW_MS);
-    let jumps: Vec<_> = times.windows(2).filter(is_jump).map(|two| (two[0].1, two[1].1)).collect();
+    let times = log_time_bounds(index);
+    let is_jump = |pair: &&[(u64, u64, usize)]| pair[1].1 > pair[0].1.saturating_add(CLOCK_SKEW_MS);
+    let jumps: Vec<_> =
+        times.windows(2).filter(is_jump).map(|pair| (pair[0].1, pair[1].1)).collect();
     for call in &index.calls {
         let (messages, applied): (Vec<_>, _) = match (call.op, call.answer) {
             (Op::Pull { .. }, Some(Answer::Items { items, applied, .. })) => {
@@ -30,38 +31,42 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
             _ => continue,
         };
         let Some(end) = call.end else { continue };
-        let upto = times.partition_point(|(at, ..)| at <= applied);
+        let upto = times.partition_point(|(bound_index, ..)| bound_index <= applied);
         if upto == times.len() {
             // Log time may have moved backwards since, in an unobserved entry.
             continue;
         }
-        let Some(&(at, now_ms, event)) = upto.checked_sub(1).map(|last| &times[last]) else {
+        let Some(&(bound_index, now_ms, event)) = upto.checked_sub(1).map(|last| &times[last])
+        else {
             continue;
         };
-        if *applied > at && times[upto].1 > now_ms.saturating_add(CLOCK_SKEW_MS) {
+        if *applied > bound_index && times[upto].1 > now_ms.saturating_add(CLOCK_SKEW_MS) {
             // The next timestamp follows a clock jump, which may mask a rollback.
             continue;
         }
         for message in messages {
             // Between two known timestamps, time may have rolled back to the start of a jump.
-            let jump = jumps.iter().find(|(_, to_ms)| *applied > at && *to_ms > message.at_ms);
+            let jump =
+                jumps.iter().find(|(_, to_ms)| *applied > bound_index && *to_ms > message.at_ms);
             let now_ms = jump.map_or(now_ms, |(from_ms, _)| now_ms.min(*from_ms));
-            if let Some(expires_at_ms) = message.expires_at_ms.filter(|ends| *ends <= now_ms) {
-                let what = || {
+            if let Some(expires_at_ms) =
+                message.expires_at_ms.filter(|expiry_ms| *expiry_ms <= now_ms)
+            {
+                let describe = || {
                     format!(
                         "{}'s send {} ended at {expires_at_ms} ms, and is shown at index {applied}, \
-                         while it was {now_ms} ms at {at}",
+                         while it was {now_ms} ms at {bound_index}",
                         message.sender, message.client_id
                     )
                 };
-                report.add(PROMISE, "outlived", what, &[event, end]);
+                report.add(GUARANTEE, "outlived", describe, &[event, end]);
             }
         }
     }
 }
 
 /// Applied index → a lower bound of log time, and the event that proves it; both ascend.
-fn times(index: &Index<'_>) -> Vec<(u64, u64, usize)> {
+fn log_time_bounds(index: &Index<'_>) -> Vec<(u64, u64, usize)> {
     let sent = index.calls.iter().filter_map(|call| match call.answer {
         Some(Answer::Sent { applied, at_ms, duplicate: false, .. }) => {
             Some((*applied, *at_ms, call.end?))

@@ -1,4 +1,4 @@
-//! Promise 11: timestamps come from the leader through the log, are monotonic, and are equal on all nodes.
+//! Guarantee 11: timestamps come from the leader through the log, are monotonic, and are equal on all nodes.
 //!
 //! *Time went back*: a message is older than its predecessor in a conversation or queue. That is allowed only after a
 //! clock correction or a change to a leader with another clock, and by more than normal skew; or by less, if log time
@@ -12,7 +12,7 @@ use crate::history::{Answer, Op};
 use crate::index::{Index, Position, message_of};
 use crate::report::Report;
 
-const PROMISE: u8 = 11;
+const GUARANTEE: u8 = 11;
 /// Tolerated clock skew, in milliseconds.
 pub(crate) const CLOCK_SKEW_MS: u64 = 60 * 1_000;
 
@@ -20,9 +20,9 @@ pub(crate) const CLOCK_SKEW_MS: u64 = 60 * 1_000;
 #[derive(Default)]
 struct Timestamps<'h> {
     /// Event indices and timestamps, in response order.
-    given: Vec<(usize, u64)>,
+    by_event: Vec<(usize, u64)>,
     /// The event that acknowledged each message.
-    answered: HashMap<Position<'h>, usize>,
+    ack_events: HashMap<Position<'h>, usize>,
 }
 
 impl<'h> Timestamps<'h> {
@@ -32,19 +32,19 @@ impl<'h> Timestamps<'h> {
             if let (Some(Answer::Sent { conversation, seq, at_ms, .. }), Some(end)) =
                 (call.answer, call.end)
             {
-                stamps.given.push((end, *at_ms));
-                stamps.answered.entry((conversation, *seq)).or_insert(end);
+                stamps.by_event.push((end, *at_ms));
+                stamps.ack_events.entry((conversation, *seq)).or_insert(end);
             }
         }
-        stamps.given.sort_unstable();
+        stamps.by_event.sort_unstable();
         stamps
     }
 
     /// Whether the log's time was far from `at_ms` at some moment between two messages.
     fn has_clock_jump(&self, at_ms: u64, from: Position<'_>, to: Position<'_>) -> bool {
-        let from = self.answered.get(&from).copied().unwrap_or(0);
-        let to = self.answered.get(&to).copied().unwrap_or(usize::MAX);
-        let mut between = self.given.iter().filter(|(event, _)| (from..=to).contains(event));
+        let from = self.ack_events.get(&from).copied().unwrap_or(0);
+        let to = self.ack_events.get(&to).copied().unwrap_or(usize::MAX);
+        let mut between = self.by_event.iter().filter(|(event, _)| (from..=to).contains(event));
         between.any(|(_, other)| other.abs_diff(at_ms) > CLOCK_SKEW_MS)
     }
 }
@@ -79,8 +79,8 @@ fn check_monotonic<'h>(
             && (1..=CLOCK_SKEW_MS).contains(&at_ms.saturating_sub(message.at_ms))
             && !stamps.has_clock_jump(at_ms, last, position)
         {
-            let what = || format!("{name} goes back from {at_ms} ms to {} ms", message.at_ms);
-            report.add(PROMISE, "time went back", what, &[before, event]);
+            let describe = || format!("{name} goes back from {at_ms} ms to {} ms", message.at_ms);
+            report.add(GUARANTEE, "time went back", describe, &[before, event]);
         }
         newest = Some((message.at_ms, position, event));
     }
@@ -103,8 +103,9 @@ fn check_agreement(index: &Index<'_>, report: &mut Report) {
         };
         let (first, event) = *times.entry((conversation, *seq)).or_insert((*at_ms, end));
         if first != *at_ms {
-            let what = || format!("{user}'s send {client_id} is of {first} ms and of {at_ms} ms");
-            report.add(PROMISE, "two times", what, &[event, end]);
+            let describe =
+                || format!("{user}'s send {client_id} is of {first} ms and of {at_ms} ms");
+            report.add(GUARANTEE, "two times", describe, &[event, end]);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Promise 15, for queues: non-members receive nothing from a group, and members miss nothing.
+//! Guarantee 15, for queues: non-members receive nothing from a group, and members miss nothing.
 //!
 //! A queue records when its user joined and left a group; in between, it has all of the group's messages in order.
 //! *Received outside*: a group's item arrived while the user was not a member. *Missed inside*: the group's sequence has
@@ -12,13 +12,13 @@ use crate::history::Op;
 use crate::index::Index;
 use crate::report::Report;
 
-const PROMISE: u8 = 15;
+const GUARANTEE: u8 = 15;
 
 /// A user's membership state in a group.
 #[derive(Debug, Default)]
 struct MemberState {
     /// Whether the user is a member, and the event that says so.
-    member: bool,
+    is_member: bool,
     evidence: Option<usize>,
     /// The newest message since the user joined, and how many items had expired by then.
     newest: Option<(u64, u64)>,
@@ -27,7 +27,7 @@ struct MemberState {
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     let groups = groups(index);
     for user in index.queues.keys() {
-        walk(index, report, user, &groups);
+        check_queue(index, report, user, &groups);
     }
 }
 
@@ -48,7 +48,7 @@ fn groups<'h>(index: &Index<'h>) -> BTreeSet<&'h str> {
     groups
 }
 
-fn walk(index: &Index<'_>, report: &mut Report, user: &str, groups: &BTreeSet<&str>) {
+fn check_queue(index: &Index<'_>, report: &mut Report, user: &str, groups: &BTreeSet<&str>) {
     let queue = &index.queues[user];
     if queue.keys().zip(1..).any(|(seq, expected)| *seq != expected) {
         return;
@@ -70,24 +70,24 @@ fn walk(index: &Index<'_>, report: &mut Report, user: &str, groups: &BTreeSet<&s
         }
         let state = states.entry(conversation).or_default();
         let events: Vec<usize> = state.evidence.into_iter().chain([event]).collect();
-        let what = |how: String| move || format!("item {seq} of {user}'s queue: {how}");
+        let describe = |detail: String| move || format!("item {seq} of {user}'s queue: {detail}");
         match &item.content {
-            ItemContent::Member { user: whose, change, .. } if whose == user => {
-                let member = *change == MemberChange::Joined;
-                *state = MemberState { member, evidence: Some(event), newest: None };
+            ItemContent::Member { user: affected_user, change, .. } if affected_user == user => {
+                let is_member = *change == MemberChange::Joined;
+                *state = MemberState { is_member, evidence: Some(event), newest: None };
             }
-            _ if !state.member => {
-                let how = format!("{user} is no member of {conversation}");
-                report.add(PROMISE, "received outside", what(how), &events);
+            _ if !state.is_member => {
+                let detail = format!("{user} is no member of {conversation}");
+                report.add(GUARANTEE, "received outside", describe(detail), &events);
             }
             ItemContent::Message { message, .. } => {
                 // Expired items may account for the gap.
-                let hole = state.newest.filter(|(newest, before)| {
-                    message.seq.saturating_sub(newest + 1) > expired - before
+                let gap = state.newest.filter(|(newest, expired_before)| {
+                    message.seq.saturating_sub(newest + 1) > expired - expired_before
                 });
-                if let Some((newest, _)) = hole {
-                    let how = format!("{} follows {newest} of {conversation}", message.seq);
-                    report.add(PROMISE, "missed inside", what(how), &events);
+                if let Some((newest, _)) = gap {
+                    let detail = format!("{} follows {newest} of {conversation}", message.seq);
+                    report.add(GUARANTEE, "missed inside", describe(detail), &events);
                 }
                 state.newest = Some((message.seq, expired));
             }

@@ -1,4 +1,4 @@
-//! Promise 2: each item comes from an attempted, authorised send.
+//! Guarantee 2: each item comes from an attempted, authorised send.
 //!
 //! *Unexpected*: nobody sent it, or not to this user. *Aborted read*: every attempt had definitely
 //! failed. *Corrupt*: no attempt or edit had this body, or no attempt these other fields. *Future read*: it was read before it was sent.
@@ -9,7 +9,7 @@ use crate::history::{Extras, Op, Stage};
 use crate::index::{Index, content_of, message_of};
 use crate::report::Report;
 
-const PROMISE: u8 = 2;
+const GUARANTEE: u8 = 2;
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     for seen in &index.seen {
@@ -36,57 +36,73 @@ fn check_message(
     reader: Option<&str>,
 ) {
     let key = index.key(conversation, message);
-    let mut found = |anomaly: &'static str, why: &str, events: &[usize]| {
-        report.add(PROMISE, anomaly, || format!("{}'s send {}: {why}", key.0, key.1), events);
+    let mut report_anomaly = |anomaly: &'static str, why: &str, events: &[usize]| {
+        report.add(GUARANTEE, anomaly, || format!("{}'s send {}: {why}", key.0, key.1), events);
     };
     let Some(attempts) = index.attempts.get(&key) else {
-        found("unexpected", "it was read, but never attempted", &[event]);
+        report_anomaly("unexpected", "it was read, but never attempted", &[event]);
         return;
     };
     let mut calls = attempts.calls.iter().map(|&at| &index.calls[at]);
-    let ends = |stage: Stage| calls.clone().filter(move |call| call.stage == stage);
-    if ends(Stage::Ok).chain(ends(Stage::Unknown)).next().is_none() {
+    let calls_ending_in = |stage: Stage| calls.clone().filter(move |call| call.stage == stage);
+    if calls_ending_in(Stage::Ok).chain(calls_ending_in(Stage::Unknown)).next().is_none() {
         let mut events: Vec<usize> =
             calls.clone().flat_map(|call| index.event_indices(call)).collect();
         events.push(event);
-        found("aborted read", "every attempt had failed, and yet it was read", &events);
+        report_anomaly("aborted read", "every attempt had failed, and yet it was read", &events);
         return;
     }
     let Some(first) = calls.clone().next() else { return };
     if event < first.begin {
-        found("future read", "it was read before it was sent", &[event, first.begin]);
+        report_anomaly("future read", "it was read before it was sent", &[event, first.begin]);
     }
     let text = message.body.text();
-    let same = |op: &Op| matches!(op, Op::Send { body, .. } if Some(body.as_str()) == text);
+    let has_same_body =
+        |op: &Op| matches!(op, Op::Send { body, .. } if Some(body.as_str()) == text);
     let changes = index.changes.messages.get(&(conversation, message.seq));
     let mut edits = changes.into_iter().flat_map(|changes| &changes.edits);
     let is_edit = edits.any(|edit| edit.effect.begin < event && Some(edit.body) == text);
     // The text of an interrupted message is compared with its chunks instead.
-    if !is_edit && !message.status().interrupted && !calls.clone().any(|call| same(call.op)) {
-        found("corrupt", "it was read with a body that no attempt had", &[first.begin, event]);
+    if !is_edit
+        && !message.status().interrupted
+        && !calls.clone().any(|call| has_same_body(call.op))
+    {
+        report_anomaly(
+            "corrupt",
+            "it was read with a body that no attempt had",
+            &[first.begin, event],
+        );
     }
     if !calls.any(|call| has_extras(index, call.op, message, event)) {
-        found("corrupt", "it was read with fields that no attempt had", &[first.begin, event]);
+        report_anomaly(
+            "corrupt",
+            "it was read with fields that no attempt had",
+            &[first.begin, event],
+        );
     }
     if let Some(user) = reader
         && !index.may_receive(first.op, user, (first.begin, event))
     {
-        found("unexpected", "it is in a queue that it was not sent to", &[first.begin, event]);
+        report_anomaly(
+            "unexpected",
+            "it is in a queue that it was not sent to",
+            &[first.begin, event],
+        );
     }
 }
 
 /// Whether a message has the fields of this send, but for the names of deleted users.
 fn has_extras(index: &Index<'_>, op: &Op, message: &Message, event: usize) -> bool {
     let Op::Send { extras, .. } = op else { return false };
-    let none = Extras::default();
-    let sent = extras.as_deref().unwrap_or(&none);
+    let no_extras = Extras::default();
+    let sent = extras.as_deref().unwrap_or(&no_extras);
     let more = message.more.as_ref().map(|more| &more.extras);
-    let mut shown = Extras::of(message.content_type.as_deref(), more);
-    (shown.thread, shown.streaming) = (message.status().thread, sent.streaming);
-    for (shown, sent) in shown.mentions.iter_mut().zip(&sent.mentions) {
+    let mut observed = Extras::of(message.content_type.as_deref(), more);
+    (observed.thread, observed.streaming) = (message.status().thread, sent.streaming);
+    for (observed, sent) in observed.mentions.iter_mut().zip(&sent.mentions) {
         if index.changes.may_be_deleted(sent, event) {
-            shown.clone_from(sent);
+            observed.clone_from(sent);
         }
     }
-    shown == *sent
+    observed == *sent
 }

@@ -1,4 +1,4 @@
-//! Promise 6: paging from a cursor returns exactly the next items, on any node.
+//! Guarantee 6: paging from a cursor returns exactly the next items, on any node.
 //!
 //! *Internal poll skip* and *internal nonmonotonic poll* occur within one page. *Poll skip* and *nonmonotonic poll*
 //! occur between a page and its cursor, or the connection's previous push. A final page that ends below its own tail is
@@ -12,7 +12,7 @@ use crate::history::{Answer, Op};
 use crate::index::{Call, Index};
 use crate::report::Report;
 
-const PROMISE: u8 = 6;
+const GUARANTEE: u8 = 6;
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     let mut streams = streams(index);
@@ -40,15 +40,20 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 /// Within a page, each item follows the one before.
 fn check_contiguous(report: &mut Report, items: &[Item], event: usize) {
     for pair in items.windows(2) {
-        let (one, next) = (pair[0].seq, pair[1].seq);
-        let anomaly = if next > one + 1 {
+        let (previous, next) = (pair[0].seq, pair[1].seq);
+        let anomaly = if next > previous + 1 {
             "internal poll skip"
-        } else if next <= one {
+        } else if next <= previous {
             "internal nonmonotonic poll"
         } else {
             continue;
         };
-        report.add(PROMISE, anomaly, || format!("{next} follows {one} in one page"), &[event]);
+        report.add(
+            GUARANTEE,
+            anomaly,
+            || format!("{next} follows {previous} in one page"),
+            &[event],
+        );
     }
 }
 
@@ -61,19 +66,19 @@ fn check_page_start(
     items: &[Item],
 ) {
     let expected = (after + 1).max(head);
-    let what = |got: String| move || format!("after {after}, {expected} was expected: {got}");
+    let describe = |got: String| move || format!("after {after}, {expected} was expected: {got}");
     match items.first() {
         Some(item) if item.seq > expected => {
-            let what = what(format!("{} came", item.seq));
-            report.add(PROMISE, "poll skip", what, &index.event_indices(call));
+            let describe = describe(format!("{} came", item.seq));
+            report.add(GUARANTEE, "poll skip", describe, &index.event_indices(call));
         }
         Some(item) if item.seq < expected => {
-            let what = what(format!("{} came", item.seq));
-            report.add(PROMISE, "nonmonotonic poll", what, &index.event_indices(call));
+            let describe = describe(format!("{} came", item.seq));
+            report.add(GUARANTEE, "nonmonotonic poll", describe, &index.event_indices(call));
         }
         None if tail >= expected => {
-            let what = what(format!("nothing came, with a tail of {tail}"));
-            report.add(PROMISE, "poll skip", what, &index.event_indices(call));
+            let describe = describe(format!("nothing came, with a tail of {tail}"));
+            report.add(GUARANTEE, "poll skip", describe, &index.event_indices(call));
         }
         _ => {}
     }
@@ -83,8 +88,9 @@ fn check_page_start(
 fn check_page_end(index: &Index<'_>, report: &mut Report, call: &Call<'_>) {
     let Some(Answer::Items { items, tail, more: false, .. }) = call.answer else { return };
     let Some(last) = items.last().filter(|last| last.seq < *tail) else { return };
-    let what = || format!("a page ends at {} of {tail}, and says that there is no more", last.seq);
-    report.add(PROMISE, "poll skip", what, &index.event_indices(call));
+    let describe =
+        || format!("a page ends at {} of {tail}, and says that there is no more", last.seq);
+    report.add(GUARANTEE, "poll skip", describe, &index.event_indices(call));
 }
 
 /// A connection's pushes: the next sequence, and the event that fixed it.
@@ -113,8 +119,8 @@ fn check_push(report: &mut Report, stream: &mut Stream, items: &[Item], event: u
         std::cmp::Ordering::Equal => None,
     };
     if let Some(anomaly) = anomaly {
-        let what = || format!("{} was pushed where {} was next", first.seq, stream.next);
-        report.add(PROMISE, anomaly, what, &[stream.evidence, event]);
+        let describe = || format!("{} was pushed where {} was next", first.seq, stream.next);
+        report.add(GUARANTEE, anomaly, describe, &[stream.evidence, event]);
     }
     *stream = Stream { next: last.seq + 1, evidence: event };
 }

@@ -1,4 +1,4 @@
-//! Promise 5, for changes other than sends: one call takes effect at most once.
+//! Guarantee 5, for changes other than sends: one call takes effect at most once.
 //!
 //! *Repeated effect*: a queue shows a change of a membership, a reaction, a message or a relation more often than calls
 //! asked for it. Each item needs a call of its own that did not fail, began before the item was seen, and had not ended
@@ -14,9 +14,9 @@ use crate::index::changes::{Effect, Reaction};
 use crate::index::{Index, Position, message_of};
 use crate::report::Report;
 
-const PROMISE: u8 = 5;
+const GUARANTEE: u8 = 5;
 /// The end of a call that may take effect at any later time.
-const OPEN: usize = usize::MAX;
+const UNBOUNDED: usize = usize::MAX;
 
 /// The events between which a call may have taken effect.
 type Span = (usize, usize);
@@ -33,13 +33,13 @@ enum Change<'h> {
 }
 
 /// The calls for one change that no item has used yet.
-struct Unused {
+struct UnmatchedCalls {
     /// Those that began after the last item was seen, the latest first.
-    later: Vec<Span>,
+    not_started: Vec<Span>,
     /// The remaining calls, as (end, begin).
-    begun: BinaryHeap<Reverse<(usize, usize)>>,
+    candidates: BinaryHeap<Reverse<(usize, usize)>>,
     /// The start of the last call used.
-    last: Option<usize>,
+    last_matched: Option<usize>,
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
@@ -52,18 +52,23 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         }
     }
     for owner in index.queues.keys() {
-        walk(index, report, &relations, owner);
+        check_queue(index, report, &relations, owner);
     }
 }
 
-fn walk<'h>(index: &Index<'h>, report: &mut Report, relations: &Relations<'h>, owner: &'h str) {
+fn check_queue<'h>(
+    index: &Index<'h>,
+    report: &mut Report,
+    relations: &Relations<'h>,
+    owner: &'h str,
+) {
     let queue = &index.queues[owner];
     // An item existed by the time that it, or a later one, was seen.
     let mut seen_by: Vec<usize> = queue.values().map(|(_, event)| *event).collect();
     for at in (1..seen_by.len()).rev() {
         seen_by[at - 1] = seen_by[at - 1].min(seen_by[at]);
     }
-    let mut all: HashMap<Change<'_>, Option<Unused>> = HashMap::new();
+    let mut unmatched_by_change: HashMap<Change<'_>, Option<UnmatchedCalls>> = HashMap::new();
     let mut from = 0;
     for (&(item, event), until) in queue.values().zip(seen_by) {
         if let Some((conversation, message)) = message_of(item)
@@ -72,19 +77,24 @@ fn walk<'h>(index: &Index<'h>, report: &mut Report, relations: &Relations<'h>, o
             from = from.max(stored.begin);
         }
         let Some(change) = Change::of(item) else { continue };
-        let calls = || change.calls(index, relations, owner).map(Unused::new);
-        if let Some(unused) = all.entry(change).or_insert_with(calls)
-            && !unused.take(index, (from, until))
+        let calls = || change.calls(index, relations, owner).map(UnmatchedCalls::new);
+        if let Some(unmatched) = unmatched_by_change.entry(change).or_insert_with(calls)
+            && !unmatched.match_item(index, (from, until))
         {
-            let what =
+            let describe =
                 || format!("no call is left for item {} of {owner}'s queue: {change:?}", item.seq);
-            report.add(PROMISE, "repeated effect", what, &[unused.last.unwrap_or(event), event]);
+            report.add(
+                GUARANTEE,
+                "repeated effect",
+                describe,
+                &[unmatched.last_matched.unwrap_or(event), event],
+            );
         }
     }
 }
 
 fn span(effect: Effect) -> Span {
-    (effect.begin, effect.end.unwrap_or(OPEN))
+    (effect.begin, effect.end.unwrap_or(UNBOUNDED))
 }
 
 impl<'h> Change<'h> {
@@ -116,16 +126,16 @@ impl<'h> Change<'h> {
                 if !joins {
                     // A user's deletion goes on after its response.
                     let deletions = changes.users.get(user).into_iter().flatten();
-                    calls.extend(deletions.map(|(_, effect)| (effect.begin, OPEN)));
+                    calls.extend(deletions.map(|(_, effect)| (effect.begin, UNBOUNDED)));
                 }
                 // A group's creation and deletion notify each member only of its own membership.
-                let own = changes.conversations.get(conversation).filter(|_| user == owner);
-                match own {
-                    Some(own) if joins => {
-                        let created = own.created.first().filter(|_| group.began_with(user));
+                let lifecycle = changes.conversations.get(conversation).filter(|_| user == owner);
+                match lifecycle {
+                    Some(lifecycle) if joins => {
+                        let created = lifecycle.created.first().filter(|_| group.began_with(user));
                         calls.extend(created.map(|(_, effect)| (0, span(*effect).1)));
                     }
-                    Some(own) => calls.extend(own.deletions.iter().copied().map(span)),
+                    Some(lifecycle) => calls.extend(lifecycle.deletions.iter().copied().map(span)),
                     None => {}
                 }
                 Some(calls)
@@ -141,7 +151,7 @@ impl<'h> Change<'h> {
                     let call = calls.entry(edit.client_id).or_insert(attempt);
                     call.1 = call.1.min(attempt.1);
                 }
-                let interruption = index.streamed_start(message).map(|_| (0, OPEN));
+                let interruption = index.streamed_start(message).map(|_| (0, UNBOUNDED));
                 Some(calls.into_values().chain(interruption).collect())
             }
             // A deletion ends a relation in several steps.
@@ -153,24 +163,24 @@ impl<'h> Change<'h> {
     }
 }
 
-impl Unused {
-    fn new(mut later: Vec<Span>) -> Self {
-        later.sort_unstable_by_key(|span| Reverse(*span));
-        Self { later, begun: BinaryHeap::new(), last: None }
+impl UnmatchedCalls {
+    fn new(mut not_started: Vec<Span>) -> Self {
+        not_started.sort_unstable_by_key(|span| Reverse(*span));
+        Self { not_started, candidates: BinaryHeap::new(), last_matched: None }
     }
 
     /// Uses a call for an item that was written between two events; false if none is left. Both events ascend along a
     /// queue, so taking the call that ends first leaves the most for later items.
-    fn take(&mut self, index: &Index<'_>, (from, until): Span) -> bool {
-        while let Some((begin, end)) = self.later.pop_if(|(begin, _)| *begin < until) {
-            self.begun.push(Reverse((end, begin)));
+    fn match_item(&mut self, index: &Index<'_>, (from, until): Span) -> bool {
+        while let Some((begin, end)) = self.not_started.pop_if(|(begin, _)| *begin < until) {
+            self.candidates.push(Reverse((end, begin)));
         }
-        while let Some(Reverse((end, begin))) = self.begun.pop() {
+        while let Some(Reverse((end, begin))) = self.candidates.pop() {
             if end > from {
                 if index.changes.is_before_upgrade(begin) {
-                    self.begun.push(Reverse((end, begin)));
+                    self.candidates.push(Reverse((end, begin)));
                 }
-                self.last = Some(begin);
+                self.last_matched = Some(begin);
                 return true;
             }
         }

@@ -1,4 +1,4 @@
-//! Promise 7: a linearizable read reflects every completed operation; the default reads are monotonic and show the
+//! Guarantee 7: a linearizable read reflects every completed operation; the default reads are monotonic and show the
 //! client's own writes, on any node, by the applied index that it carries.
 //!
 //! *Stale read*: a linearizable pull, or a `connect` without `after`, lacks what completed before it began.
@@ -13,7 +13,7 @@ use crate::history::{Answer, Op};
 use crate::index::{Call, Index};
 use crate::report::Report;
 
-const PROMISE: u8 = 7;
+const GUARANTEE: u8 = 7;
 
 /// A lower bound of a queue's tail, and the event that proves it.
 #[derive(Debug, Clone, Copy, Default)]
@@ -34,18 +34,18 @@ impl Floor {
 #[derive(Debug, Clone, Copy, Default)]
 struct Session {
     read: Floor,
-    wrote: Floor,
+    written: Floor,
     applied: u64,
 }
 
 #[derive(Default)]
-struct Walk<'h> {
+struct ReadChecker<'h> {
     /// Queue → the floor implied by all completed operations.
     floors: HashMap<&'h str, Floor>,
     /// (client, queue) → the floor implied by that client's operations.
     sessions: HashMap<(u64, &'h str), Session>,
     /// Call → the floor when it began.
-    at_begin: HashMap<usize, (Floor, Session)>,
+    floors_at_invocation: HashMap<usize, (Floor, Session)>,
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
@@ -56,13 +56,13 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         steps.extend(call.end.map(|end| (end, true, at)));
     }
     steps.sort_unstable();
-    let mut walk = Walk::default();
+    let mut checker = ReadChecker::default();
     for (event, is_end, at) in steps {
         let call = &index.calls[at];
         if is_end {
-            walk.end(index, report, at, call, event);
+            checker.end(index, report, at, call, event);
         } else {
-            walk.begin(at, call);
+            checker.begin(at, call);
         }
     }
 }
@@ -75,12 +75,12 @@ fn queue_of(op: &Op) -> Option<&str> {
     }
 }
 
-impl<'h> Walk<'h> {
+impl<'h> ReadChecker<'h> {
     fn begin(&mut self, at: usize, call: &Call<'h>) {
         if let Some(user) = queue_of(call.op) {
             let floor = self.floors.get(user).copied().unwrap_or_default();
             let session = self.sessions.get(&(call.process, user)).copied().unwrap_or_default();
-            self.at_begin.insert(at, (floor, session));
+            self.floors_at_invocation.insert(at, (floor, session));
         }
     }
 
@@ -98,30 +98,32 @@ impl<'h> Walk<'h> {
                     let position = (recipient, (conversation.as_str(), *seq));
                     let Some(&(seq, _)) = index.queue_seqs.get(&position) else { continue };
                     self.floors.entry(recipient).or_default().raise(seq, event);
-                    let own = self.sessions.entry((call.process, recipient)).or_default();
-                    own.wrote.raise(seq, event);
-                    own.applied = own.applied.max(*applied);
+                    let client_session =
+                        self.sessions.entry((call.process, recipient)).or_default();
+                    client_session.written.raise(seq, event);
+                    client_session.applied = client_session.applied.max(*applied);
                 }
             }
             (
-                Op::Pull { user, linearizable, applied: carried, .. },
+                Op::Pull { user, linearizable, applied: requested_index, .. },
                 Some(Answer::Items { tail, applied, .. }),
             ) => {
-                let (floor, session) = self.at_begin.remove(&at).unwrap_or_default();
+                let (floor, session) = self.floors_at_invocation.remove(&at).unwrap_or_default();
                 if *linearizable {
                     check_linearizable(report, call, *tail, floor, event);
                     self.floors.entry(user).or_default().raise(*tail, event);
                 }
-                if carried.is_some_and(|carried| carried >= session.applied) {
+                if requested_index.is_some_and(|requested_index| requested_index >= session.applied)
+                {
                     check_session(report, call, *tail, session, event);
                 }
-                let own = self.sessions.entry((call.process, user)).or_default();
-                own.read.raise(*tail, event);
-                own.applied = own.applied.max(*applied);
+                let client_session = self.sessions.entry((call.process, user)).or_default();
+                client_session.read.raise(*tail, event);
+                client_session.applied = client_session.applied.max(*applied);
             }
             // A node without a leader may accept a `connect` that has `after`.
             (Op::Connect { user, after: None, .. }, Some(Answer::Connected { tail, .. })) => {
-                let (floor, _) = self.at_begin.remove(&at).unwrap_or_default();
+                let (floor, _) = self.floors_at_invocation.remove(&at).unwrap_or_default();
                 check_linearizable(report, call, *tail, floor, event);
                 self.floors.entry(user).or_default().raise(*tail, event);
             }
@@ -132,21 +134,21 @@ impl<'h> Walk<'h> {
 
 fn check_linearizable(report: &mut Report, call: &Call<'_>, tail: u64, floor: Floor, event: usize) {
     if tail < floor.seq {
-        let what = || {
+        let describe = || {
             format!("a linearizable {} shows a tail of {tail}, after {}", call.op.name(), floor.seq)
         };
-        report.add(PROMISE, "stale read", what, &[floor.event, call.begin, event]);
+        report.add(GUARANTEE, "stale read", describe, &[floor.event, call.begin, event]);
     }
 }
 
 fn check_session(report: &mut Report, call: &Call<'_>, tail: u64, session: Session, event: usize) {
-    let floors = [("nonmonotonic read", session.read), ("own write unseen", session.wrote)];
+    let floors = [("nonmonotonic read", session.read), ("own write unseen", session.written)];
     for (anomaly, floor) in floors {
         if tail < floor.seq {
-            let what = || {
+            let describe = || {
                 format!("process {} is shown a tail of {tail}, after {}", call.process, floor.seq)
             };
-            report.add(PROMISE, anomaly, what, &[floor.event, call.begin, event]);
+            report.add(GUARANTEE, anomaly, describe, &[floor.event, call.begin, event]);
         }
     }
 }

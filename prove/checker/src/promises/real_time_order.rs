@@ -1,4 +1,4 @@
-//! Promise 8: if A was acknowledged before B was sent, A comes before B in every queue and conversation that they share.
+//! Guarantee 8: if A was acknowledged before B was sent, A comes before B in every queue and conversation that they share.
 //!
 //! *Real-time reorder*: it does not. A scan in sequence order tracks the latest invocation so far: no later message may
 //! have completed before it.
@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use crate::index::{Index, Key, message_of};
 use crate::report::Report;
 
-const PROMISE: u8 = 8;
+const GUARANTEE: u8 = 8;
 
 /// When a message's first attempt began and when it was first acknowledged.
 struct Span {
@@ -31,15 +31,15 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     for (user, queue) in &index.queues {
         let messages = queue.values().filter_map(|(item, _)| message_of(item));
         let keys = messages.map(|(conversation, message)| index.key(conversation, message));
-        walk(report, &format!("{user}'s queue"), keys, &spans);
+        check_order(report, &format!("{user}'s queue"), keys, &spans);
     }
     for (conversation, messages) in &index.conversations {
         let keys = messages.values().map(|(message, _)| index.key(conversation, message));
-        walk(report, conversation, keys, &spans);
+        check_order(report, conversation, keys, &spans);
     }
 }
 
-fn walk<'h>(
+fn check_order<'h>(
     report: &mut Report,
     name: &str,
     keys: impl Iterator<Item = Key<'h>>,
@@ -48,16 +48,16 @@ fn walk<'h>(
     let mut latest: Option<(usize, Key<'_>)> = None;
     for key in keys {
         let Some(span) = spans.get(&key) else { continue };
-        if let (Some((begin, before)), Some(end)) = (latest, span.end)
+        if let (Some((begin, earlier_key)), Some(end)) = (latest, span.end)
             && end < begin
         {
-            let what = || {
+            let describe = || {
                 format!(
                     "in {name}, {}'s {} stands above {}'s {}, which was sent after it was acknowledged",
-                    key.0, key.1, before.0, before.1
+                    key.0, key.1, earlier_key.0, earlier_key.1
                 )
             };
-            report.add(PROMISE, "real-time reorder", what, &[span.begin, end, begin]);
+            report.add(GUARANTEE, "real-time reorder", describe, &[span.begin, end, begin]);
         }
         if latest.is_none_or(|(begin, _)| span.begin > begin) {
             latest = Some((span.begin, key));

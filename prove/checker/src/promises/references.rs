@@ -1,4 +1,4 @@
-//! Promise 10: reference counts equal a full scan: no orphan, no dangling reference.
+//! Guarantee 10: reference counts equal a full scan: no orphan, no dangling reference.
 //!
 //! A node's counts must match a read of all queues and conversations. *Count mismatch*: they do not. *Dangling
 //! reference*: a queue's item names a message that its conversation, read to the end, lacks. The counts are compared
@@ -9,18 +9,18 @@ use std::collections::{HashMap, HashSet};
 
 use crate::history::Answer;
 use crate::index::{Index, message_of};
-use crate::promises::density::last_histories;
+use crate::promises::density::final_histories;
 use crate::report::Report;
 
-const PROMISE: u8 = 10;
+const GUARANTEE: u8 = 10;
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    counts(index, report);
-    dangling(index, report);
+    check_counts(index, report);
+    check_dangling(index, report);
 }
 
 /// Checks the counts in each node's latest status.
-fn counts(index: &Index<'_>, report: &mut Report) {
+fn check_counts(index: &Index<'_>, report: &mut Report) {
     let mut newest: HashMap<u64, usize> = HashMap::new();
     for (at, call) in index.calls.iter().enumerate() {
         if matches!(call.answer, Some(Answer::Status { .. })) {
@@ -41,49 +41,53 @@ fn counts(index: &Index<'_>, report: &mut Report) {
             .filter(|(_, final_read)| final_read.is_complete)
             .collect();
         // An empty queue may belong to a nonexistent user.
-        let filled = final_reads.iter().filter(|(_, final_read)| final_read.tail > 0).count();
-        if final_reads.len() as u64 != *users && filled as u64 != *users {
+        let non_empty = final_reads.iter().filter(|(_, final_read)| final_read.tail > 0).count();
+        if final_reads.len() as u64 != *users && non_empty as u64 != *users {
             continue;
         }
-        let held: u64 = final_reads
+        let references_read: u64 = final_reads
             .iter()
             .map(|(_, final_read)| final_read.seqs.range(final_read.head..).count() as u64)
             .sum();
-        let mut different: HashSet<(&str, u64)> = HashSet::new();
+        let mut distinct_messages: HashSet<(&str, u64)> = HashSet::new();
         // It is unknown whether possibly removed messages are still counted.
-        let mut unknown = index.changes.first_removal.is_some();
+        let mut may_have_removals = index.changes.first_removal.is_some();
         for (user, final_read) in &final_reads {
             let queue = &index.queues.get(user);
             let items = final_read.seqs.iter().filter_map(|seq| Some(queue.as_ref()?.get(seq)?.0));
-            unknown |= final_read.head > 1;
+            may_have_removals |= final_read.head > 1;
             let messages = items.filter_map(message_of);
-            different.extend(messages.map(|(conversation, message)| (conversation, message.seq)));
+            distinct_messages
+                .extend(messages.map(|(conversation, message)| (conversation, message.seq)));
         }
-        let of =
-            [("references", *references, held), ("messages", *messages, different.len() as u64)];
-        for (name, counted, found) in of {
-            if counted != found && !(unknown && name == "messages") {
-                let what = || format!("node {node} counts {counted} {name}, reading finds {found}");
-                report.add(PROMISE, "count mismatch", what, &[event]);
+        let comparisons = [
+            ("references", *references, references_read),
+            ("messages", *messages, distinct_messages.len() as u64),
+        ];
+        for (name, counted, found) in comparisons {
+            if counted != found && !(may_have_removals && name == "messages") {
+                let describe =
+                    || format!("node {node} counts {counted} {name}, reading finds {found}");
+                report.add(GUARANTEE, "count mismatch", describe, &[event]);
             }
         }
     }
 }
 
-fn dangling(index: &Index<'_>, report: &mut Report) {
-    let read = last_histories(index);
+fn check_dangling(index: &Index<'_>, report: &mut Report) {
+    let read = final_histories(index);
     for (user, queue) in &index.queues {
         for (&seq, &(item, event)) in queue {
             let Some((conversation, message)) = message_of(item) else { continue };
             let Some(read) = read.get(conversation) else { continue };
             if read.lacks(index, (conversation, message.seq)) {
-                let what = || {
+                let describe = || {
                     format!(
                         "item {seq} of {user}'s queue names message {} of {conversation}, which is not there",
                         message.seq
                     )
                 };
-                report.add(PROMISE, "dangling reference", what, &[event, read.event]);
+                report.add(GUARANTEE, "dangling reference", describe, &[event, read.event]);
             }
         }
     }

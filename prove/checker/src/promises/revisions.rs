@@ -1,4 +1,4 @@
-//! Promises 2 and 7, for edits, recalls and reactions: a message shows only what was done to it, and all that its node
+//! Guarantees 2 and 7, for edits, recalls and reactions: a message shows only what was done to it, and all that its node
 //! has applied.
 //!
 //! *Stale edit*: a body that an applied edit had replaced. *Recall undone*: a message whose recall was applied. *Lost
@@ -32,12 +32,13 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
                 );
             } else if let ItemContent::Reaction { conversation, reaction } = &item.content {
                 let changes = index.changes.messages.get(&(conversation.as_str(), reaction.seq));
-                let whose = (reaction.user.as_str(), reaction.text.as_str());
-                let calls = changes.and_then(|changes| changes.reactions.get(&whose));
+                let reaction_key = (reaction.user.as_str(), reaction.text.as_str());
+                let calls = changes.and_then(|changes| changes.reactions.get(&reaction_key));
                 let mut calls = calls.into_iter().flatten();
                 if !calls.any(|(on, effect)| *on == reaction.on && effect.begin < event) {
-                    let what = || format!("item {} of {reader}'s queue: {reaction:?}", item.seq);
-                    report.add(2, "invented reaction", what, &[event]);
+                    let describe =
+                        || format!("item {} of {reader}'s queue: {reaction:?}", item.seq);
+                    report.add(2, "invented reaction", describe, &[event]);
                 }
             }
         }
@@ -57,26 +58,28 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
 
 fn check_message(index: &Index<'_>, report: &mut Report, observation: &Observation<'_>) {
     let Observation { conversation, message, event, applied, .. } = *observation;
-    let mut found = |promise: u8, anomaly: &'static str, how: &str, evidence: usize| {
-        let what = || format!("message {} of {conversation} at index {applied} {how}", message.seq);
-        report.add(promise, anomaly, what, &[evidence, event]);
-    };
-    let shown = message.more.as_ref().map_or(&[][..], |more| &more.reactions);
+    let mut report_anomaly =
+        |guarantee: u8, anomaly: &'static str, detail: &str, evidence: usize| {
+            let describe =
+                || format!("message {} of {conversation} at index {applied} {detail}", message.seq);
+            report.add(guarantee, anomaly, describe, &[evidence, event]);
+        };
+    let observed_reactions = message.more.as_ref().map_or(&[][..], |more| &more.reactions);
     let Some(changes) = index.changes.messages.get(&(conversation, message.seq)) else {
-        if !shown.is_empty() {
-            found(2, "invented reaction", "has reactions, and nobody reacted", event);
+        if !observed_reactions.is_empty() {
+            report_anomaly(2, "invented reaction", "has reactions, and nobody reacted", event);
         }
         return;
     };
     if let Some(recall) = changes.recalls.iter().find(|recall| recall.is_visible_at(applied)) {
-        found(7, "recall undone", "is shown, and had been recalled", recall.begin);
+        report_anomaly(7, "recall undone", "is shown, and had been recalled", recall.begin);
     }
     if let Some(edit) = superseding_edit(changes, observation) {
-        found(7, "stale edit", "has a body that had been replaced", edit);
+        report_anomaly(7, "stale edit", "has a body that had been replaced", edit);
     }
     let calls =
-        |text: &str| changes.reactions.iter().filter(|((_, one), _)| *one == text).collect();
-    for reaction in shown {
+        |text: &str| changes.reactions.iter().filter(|((_, other), _)| *other == text).collect();
+    for reaction in observed_reactions {
         let calls: Vec<_> = calls(&reaction.text);
         let users =
             calls.into_iter().filter(|(_, calls)| reaction_may_be(true, calls, observation));
@@ -84,7 +87,12 @@ fn check_message(index: &Index<'_>, report: &mut Report, observation: &Observati
         if reaction.count as usize > users.len()
             || reaction.mine && !users.contains(&observation.reader)
         {
-            found(2, "invented reaction", &format!("has {reaction:?}, of {users:?}"), event);
+            report_anomaly(
+                2,
+                "invented reaction",
+                &format!("has {reaction:?}, of {users:?}"),
+                event,
+            );
         }
     }
     // Former members are not shown reactions.
@@ -99,9 +107,17 @@ fn check_message(index: &Index<'_>, report: &mut Report, observation: &Observati
     });
     let certain: Vec<&str> = certain.map(|((_, text), _)| *text).collect();
     for text in &certain {
-        let count = shown.iter().find(|one| one.text == *text).map_or(0, |one| one.count);
-        if (count as usize) < certain.iter().filter(|one| *one == text).count() {
-            found(7, "lost reaction", &format!("has {count} reactions {text:?}, too few"), event);
+        let count = observed_reactions
+            .iter()
+            .find(|other| other.text == *text)
+            .map_or(0, |other| other.count);
+        if (count as usize) < certain.iter().filter(|other| *other == text).count() {
+            report_anomaly(
+                7,
+                "lost reaction",
+                &format!("has {count} reactions {text:?}, too few"),
+                event,
+            );
         }
     }
 }
@@ -112,7 +128,8 @@ fn superseding_edit(changes: &MessageChanges<'_>, observation: &Observation<'_>)
     let edits = &changes.edits;
     let applied = edits.iter().filter(|edit| edit.effect.is_visible_at(observation.applied));
     // A retry gets the response of the attempt that took effect.
-    let first = applied.filter_map(|edit| edits.iter().find(|one| one.client_id == edit.client_id));
+    let first =
+        applied.filter_map(|edit| edits.iter().find(|other| other.client_id == edit.client_id));
     let begin = first.map(|edit| edit.effect.begin).max()?;
     let mut writers = edits.iter().filter(|edit| Some(edit.body) == body);
     (!writers.any(|edit| edit.effect.may_be_within((begin, observation.event)))).then_some(begin)

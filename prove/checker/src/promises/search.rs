@@ -1,4 +1,4 @@
-//! Promise 15, for searches: a search may omit any message, but shows none that its user cannot read.
+//! Guarantee 15, for searches: a search may omit any message, but shows none that its user cannot read.
 //!
 //! *Found outside*: the user is no member of the conversation. *Found deleted*: the conversation was deleted. *Found
 //! hidden*: the user cleared the message, or joined after it where the past is hidden. Hits are also checked like any
@@ -16,7 +16,7 @@ use crate::index::Index;
 use crate::index::changes::Effect;
 use crate::report::Report;
 
-const PROMISE: u8 = 15;
+const GUARANTEE: u8 = 15;
 
 /// The calls that decide who reads a conversation, besides those that change a group's members.
 #[derive(Default)]
@@ -54,8 +54,8 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
             if let Some(anomaly) =
                 find_anomaly(index, access.get(hit.conversation).unwrap_or(&none), &hit)
             {
-                let what = || format!("{user} finds message {} of {conversation}", message.seq);
-                report.add(PROMISE, anomaly, what, &[call.begin, event]);
+                let describe = || format!("{user} finds message {} of {conversation}", message.seq);
+                report.add(GUARANTEE, anomaly, describe, &[call.begin, event]);
             }
         }
     }

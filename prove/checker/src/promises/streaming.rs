@@ -1,4 +1,4 @@
-//! Promise 2, for streamed replies: readers get the sender's text.
+//! Guarantee 2, for streamed replies: readers get the sender's text.
 //!
 //! *Corrupt piece*: a chunk, or the text so far, differs from what the sender had appended at that offset. *Corrupt
 //! streamed text*: a streaming message does not have its start, an interrupted one has no prefix of the sender's text, or
@@ -12,17 +12,17 @@ use crate::history::{Answer, Op, Stage};
 use crate::index::{Index, Position, content_of};
 use crate::report::Report;
 
-const PROMISE: u8 = 2;
+const GUARANTEE: u8 = 2;
 
 /// The texts that senders streamed.
-struct Texts<'a, 'h> {
+struct StreamedTexts<'a, 'h> {
     index: &'a Index<'h>,
     /// Each message's appends in the order of their first events: that event, the offset and the chunk.
     appends: HashMap<Position<'h>, Vec<(usize, usize, &'h str)>>,
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
-    let mut texts = Texts { index, appends: HashMap::new() };
+    let mut texts = StreamedTexts { index, appends: HashMap::new() };
     for call in index.calls.iter().filter(|call| call.stage != Stage::Fail) {
         if let Op::Append { conversation, seq, offset, body } = call.op {
             let append = (call.begin, *offset as usize, body.as_str());
@@ -32,10 +32,11 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     for call in &index.calls {
         if let (Op::Piece { conversation, seq }, Some(Answer::Text { offset, body }), Some(event)) =
             (call.op, call.answer, call.end)
-            && !texts.has((conversation, *seq), *offset as usize, body, event)
+            && !texts.was_written((conversation, *seq), *offset as usize, body, event)
         {
-            let what = || format!("message {seq} of {conversation} never had {body:?} at {offset}");
-            report.add(PROMISE, "corrupt piece", what, &[call.begin, event]);
+            let describe =
+                || format!("message {seq} of {conversation} never had {body:?} at {offset}");
+            report.add(GUARANTEE, "corrupt piece", describe, &[call.begin, event]);
         }
     }
     for seen in &index.seen {
@@ -50,9 +51,15 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     }
 }
 
-impl<'h> Texts<'_, 'h> {
+impl<'h> StreamedTexts<'_, 'h> {
     /// Whether the sender had written this chunk at this offset before an event.
-    fn has(&self, position: Position<'h>, offset: usize, chunk: &str, event: usize) -> bool {
+    fn was_written(
+        &self,
+        position: Position<'h>,
+        offset: usize,
+        chunk: &str,
+        event: usize,
+    ) -> bool {
         let mut text = self.index.streamed_start(position).unwrap_or_default().to_owned();
         let appends = self.appends.get(&position).into_iter().flatten();
         for (_, at, appended) in appends.take_while(|(begin, ..)| *begin < event) {
@@ -82,14 +89,15 @@ impl<'h> Texts<'_, 'h> {
             (Some(_), None) => false,
             (Some(start), Some(body)) if status.streaming => body == start,
             (Some(start), Some(body)) if status.interrupted => {
-                body.starts_with(start) && self.has(position, 0, body, event)
+                body.starts_with(start) && self.was_written(position, 0, body, event)
             }
             (Some(_), Some(body)) => self.is_edit(position, body, event),
         };
         if !is_valid {
             let (seq, body) = (message.seq, message.body.text());
-            let what = || format!("message {seq} of {conversation} has {body:?} with {status:?}");
-            report.add(PROMISE, "corrupt streamed text", what, &[event]);
+            let describe =
+                || format!("message {seq} of {conversation} has {body:?} with {status:?}");
+            report.add(GUARANTEE, "corrupt streamed text", describe, &[event]);
         }
     }
 }

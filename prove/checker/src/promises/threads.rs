@@ -1,4 +1,4 @@
-//! Promises 2 and 20, for threads: a thread has exactly its replies.
+//! Guarantees 2 and 20, for threads: a thread has exactly its replies.
 //!
 //! *Foreign reply*: a page of a thread has a message that is not its next reply. *Missing reply*: it omits one without a
 //! cause. *Wrong reply count*: the first message counts more replies than there may be, or fewer than there must be.
@@ -26,19 +26,19 @@ type Threads<'h> = HashMap<Position<'h>, Vec<Reply>>;
 
 impl Reply {
     fn is_visible_at(&self, applied: u64) -> bool {
-        self.applied.is_some_and(|own| own <= applied)
+        self.applied.is_some_and(|visible_from| visible_from <= applied)
     }
 }
 
 pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
     let threads = threads(index);
     for call in &index.calls {
-        page(index, report, &threads, call);
+        check_page(index, report, &threads, call);
     }
     for seen in &index.histories {
         for message in seen.messages {
             let replies = threads.get(&(seen.conversation, message.seq));
-            count(index, report, seen, message, replies.map_or(&[], Vec::as_slice));
+            check_reply_count(index, report, seen, message, replies.map_or(&[], Vec::as_slice));
         }
     }
 }
@@ -64,7 +64,7 @@ fn threads<'h>(index: &Index<'h>) -> Threads<'h> {
     threads
 }
 
-fn page<'h>(index: &Index<'h>, report: &mut Report, threads: &Threads<'h>, call: &Call<'h>) {
+fn check_page<'h>(index: &Index<'h>, report: &mut Report, threads: &Threads<'h>, call: &Call<'h>) {
     let (
         Op::Thread { user, conversation, root, after },
         Some(Answer::Messages { messages, more, applied }),
@@ -76,9 +76,9 @@ fn page<'h>(index: &Index<'h>, report: &mut Report, threads: &Threads<'h>, call:
     let mut last = *after;
     for message in messages {
         if message.status().thread != Some(*root) || message.seq <= last {
-            let what =
+            let describe =
                 || format!("thread {root} of {conversation} has {} after {last}", message.seq);
-            report.add(2, "foreign reply", what, &[call.begin, event]);
+            report.add(2, "foreign reply", describe, &[call.begin, event]);
         }
         last = message.seq;
     }
@@ -89,13 +89,13 @@ fn page<'h>(index: &Index<'h>, report: &mut Report, threads: &Threads<'h>, call:
             && !messages.iter().any(|message| message.seq == seq)
             && index.explain((conversation, seq), miss).is_err()
         {
-            let what = || format!("thread {root} of {conversation} lacks reply {seq}");
-            report.add(20, "missing reply", what, &[reply.begin, call.begin, event]);
+            let describe = || format!("thread {root} of {conversation} lacks reply {seq}");
+            report.add(20, "missing reply", describe, &[reply.begin, call.begin, event]);
         }
     }
 }
 
-fn count<'h>(
+fn check_reply_count<'h>(
     index: &Index<'h>,
     report: &mut Report,
     seen: &SeenMessages<'h>,
@@ -105,16 +105,21 @@ fn count<'h>(
     let SeenMessages { conversation, event, applied, .. } = *seen;
     let is_recalled = |seq| {
         let changes = index.changes.messages.get(&(conversation, seq));
-        changes.is_some_and(|changes| changes.recalls.iter().any(|one| one.is_visible_at(applied)))
+        changes.is_some_and(|changes| {
+            changes.recalls.iter().any(|recall| recall.is_visible_at(applied))
+        })
     };
     let is_kept = |seq| !index.may_be_absent((conversation, seq), None, event);
     let max = replies.iter().filter(|it| it.begin < event && !it.seq.is_some_and(is_recalled));
     let min = replies.iter().filter(|it| it.is_visible_at(applied) && it.seq.is_some_and(is_kept));
-    let (possible, shown) = (min.count() as u64..=max.count() as u64, root.status().reply_count);
-    if !possible.contains(&shown) {
-        let what = || {
-            format!("message {} of {conversation} has {shown} replies, not {possible:?}", root.seq)
+    let (possible, reported) = (min.count() as u64..=max.count() as u64, root.status().reply_count);
+    if !possible.contains(&reported) {
+        let describe = || {
+            format!(
+                "message {} of {conversation} has {reported} replies, not {possible:?}",
+                root.seq
+            )
         };
-        report.add(2, "wrong reply count", what, &[event]);
+        report.add(2, "wrong reply count", describe, &[event]);
     }
 }
