@@ -64,9 +64,9 @@ pub(crate) struct Cluster {
     /// The packet delay and loss injector.
     pub(crate) links: Arc<Links>,
     /// Unexpected node exits.
-    ended: Mutex<Vec<String>>,
+    errors: Mutex<Vec<String>>,
     /// The newest backup.
-    saved: Mutex<Option<CompletedBackup>>,
+    backup: Mutex<Option<CompletedBackup>>,
     http: reqwest::Client,
     admin: String,
 }
@@ -78,7 +78,7 @@ struct Node {
     /// Whether a fault permits it to exit.
     may_exit: bool,
     /// The number of active faults that keep the node down.
-    held: u32,
+    holds: u32,
     /// Whether it runs the binary under test rather than the older one.
     upgraded: bool,
     /// Whether the node uses its alternate peer port.
@@ -108,8 +108,8 @@ impl Cluster {
             links,
             nodes: (0..options.nodes).map(|_| Mutex::default()).collect(),
             replacing: tokio::sync::Mutex::default(),
-            ended: Mutex::default(),
-            saved: Mutex::default(),
+            errors: Mutex::default(),
+            backup: Mutex::default(),
             http: reqwest::Client::builder().timeout(Duration::from_secs(5)).build()?,
             admin: String::new(),
             folder,
@@ -178,7 +178,7 @@ impl Cluster {
     pub(crate) fn expect_exited(&self, node: u64) {
         self.poll_exits();
         if self.node(node).lock().process.is_some() {
-            self.ended.lock().push(format!("node {node} went on after a sync that failed"));
+            self.errors.lock().push(format!("node {node} went on after a sync that failed"));
         }
     }
 
@@ -243,7 +243,7 @@ impl Cluster {
     pub(crate) fn launch(&self, node: u64) -> anyhow::Result<()> {
         let (peers, peer_address) = (self.peers(), self.peer_address(node));
         let mut state = self.node(node).lock();
-        if state.process.is_some() || state.held > 0 {
+        if state.process.is_some() || state.holds > 0 {
             return Ok(());
         }
         let log = File::options().create(true).append(true).open(self.log(node))?;
@@ -296,7 +296,7 @@ impl Cluster {
 
     /// Kills a node, and keeps it down until a matching `release`.
     pub(crate) async fn hold_down(&self, node: u64) -> anyhow::Result<()> {
-        self.node(node).lock().held += 1;
+        self.node(node).lock().holds += 1;
         self.kill(node).await
     }
 
@@ -304,7 +304,7 @@ impl Cluster {
     pub(crate) fn release(&self, node: u64) -> anyhow::Result<()> {
         {
             let mut state = self.node(node).lock();
-            state.held = state.held.saturating_sub(1);
+            state.holds = state.holds.saturating_sub(1);
         }
         self.launch(node)
     }
@@ -316,7 +316,7 @@ impl Cluster {
         self.signal(node, Signal::TERM)?;
         let process = {
             let mut state = self.node(node).lock();
-            state.held += 1;
+            state.holds += 1;
             state.process.take()
         };
         if let Some(mut process) = process
@@ -324,11 +324,11 @@ impl Cluster {
         {
             // An injected disk fault may delay the shutdown.
             if !self.node(node).lock().may_exit {
-                self.ended.lock().push(format!("node {node} did not stop when asked"));
+                self.errors.lock().push(format!("node {node} did not stop when asked"));
             }
             process.kill().await?;
         }
-        self.node(node).lock().held -= 1;
+        self.node(node).lock().holds -= 1;
         Ok(())
     }
 
@@ -359,13 +359,13 @@ impl Cluster {
         state.process.is_some() && !state.paused
     }
 
-    /// Drops a node's inbound packets from these sources (0: the clients), for the fault `by`.
-    pub(crate) async fn block(&self, by: u64, node: u64, to: BTreeSet<u64>) -> anyhow::Result<()> {
+    /// Drops a node's inbound packets from these sources (0: the clients), for the fault `id`.
+    pub(crate) async fn block(&self, id: u64, node: u64, to: BTreeSet<u64>) -> anyhow::Result<()> {
         let all = {
             let mut state = self.node(node).lock();
-            state.blocked_sources.retain(|(fault, _)| *fault != by);
+            state.blocked_sources.retain(|(fault, _)| *fault != id);
             if !to.is_empty() {
-                state.blocked_sources.push((by, to));
+                state.blocked_sources.push((id, to));
             }
             state.blocked_sources.iter().flat_map(|(_, to)| to.iter().copied()).collect()
         };
@@ -376,15 +376,14 @@ impl Cluster {
     pub(crate) fn poll_exits(&self) {
         for node in self.numbers() {
             let mut state = self.node(node).lock();
-            let ended =
-                state.process.as_mut().and_then(|process| process.try_wait().ok().flatten());
-            if let Some(status) = ended {
+            let exit = state.process.as_mut().and_then(|process| process.try_wait().ok().flatten());
+            if let Some(status) = exit {
                 state.process = None;
                 if state.may_exit {
                     continue;
                 }
                 let last = self.log_tail(node);
-                self.ended.lock().push(format!("node {node} ended by itself ({status}): {last}"));
+                self.errors.lock().push(format!("node {node} ended by itself ({status}): {last}"));
             }
         }
     }
@@ -392,7 +391,7 @@ impl Cluster {
     /// Takes the unexpected exits recorded so far.
     pub(crate) fn take_exits(&self) -> Vec<String> {
         self.poll_exits();
-        std::mem::take(&mut self.ended.lock())
+        std::mem::take(&mut self.errors.lock())
     }
 
     /// A node's view of the cluster status; `None` if it does not respond.
@@ -413,8 +412,8 @@ impl Cluster {
             if !self.is_up(node) {
                 continue;
             }
-            let asked = tokio::time::timeout(Duration::from_millis(500), self.status(node)).await;
-            if let Ok(Some(status)) = asked
+            let reply = tokio::time::timeout(Duration::from_millis(500), self.status(node)).await;
+            if let Ok(Some(status)) = reply
                 && status["role"] == "leader"
             {
                 return Some(node);
@@ -427,12 +426,12 @@ impl Cluster {
     pub(crate) async fn status_line(&self) -> String {
         let mut all = Vec::new();
         for node in self.numbers() {
-            let asked = tokio::time::timeout(Duration::from_millis(500), self.status(node)).await;
-            all.push(match asked {
+            let reply = tokio::time::timeout(Duration::from_millis(500), self.status(node)).await;
+            all.push(match reply {
                 Ok(Some(status)) => {
-                    let of = |name: &str| format!("{name} {}", status[name]);
+                    let field = |name: &str| format!("{name} {}", status[name]);
                     let names = ["role", "leader", "term", "last_log", "committed", "applied"];
-                    format!("node {node}: {}", names.map(of).join(", "))
+                    format!("node {node}: {}", names.map(field).join(", "))
                 }
                 _ => format!("node {node} does not answer"),
             });

@@ -72,19 +72,23 @@ pub(crate) trait Subject: Default {
 /// Runs the power-loss test on each disk in turn.
 pub(crate) fn run<S: Subject>(options: &Options) -> anyhow::Result<ExitCode> {
     let mut stdout = std::io::stdout();
-    let mut lost = 0;
+    let mut failed_disks = 0;
     for round in 0..options.disks {
         let seed = options.seed + round;
         let folder = sandbox::scratch().join(format!("disk-{seed}"));
         fs::create_dir_all(&folder)?;
         let disk = LossyDisk::mount(&folder).context("cannot mount a disk (FUSE)")?;
-        let found = run_crash_cycles::<S>(options, seed, &folder, &disk)?;
-        lost += u64::from(found.is_some());
-        let verdict = found.unwrap_or_else(|| "kept everything".to_owned());
+        let data_loss = run_crash_cycles::<S>(options, seed, &folder, &disk)?;
+        failed_disks += u64::from(data_loss.is_some());
+        let verdict = data_loss.unwrap_or_else(|| "kept everything".to_owned());
         writeln!(stdout, "{} seed {seed}: {verdict}", options.engine)?;
     }
-    writeln!(stdout, "{}: {lost} of {} disks lost something", options.engine, options.disks)?;
-    Ok(if lost == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    writeln!(
+        stdout,
+        "{}: {failed_disks} of {} disks lost something",
+        options.engine, options.disks
+    )?;
+    Ok(if failed_disks == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Runs one disk's crash cycles, and returns any data loss.
@@ -96,12 +100,14 @@ fn run_crash_cycles<S: Subject>(
 ) -> anyhow::Result<Option<String>> {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut subject = S::default();
-    let text = folder.with_extension("said");
+    let output_path = folder.with_extension("said");
     for cycle in 1..=CRASH_CYCLES {
         let mut faults = Vec::new();
         let from = subject.next();
-        let spawn = |verb, text: &Path| part(verb, options.engine, folder, seed, from, text);
-        let mut writer = spawn(S::WRITER, &text)?;
+        let spawn = |subcommand, output_path: &Path| {
+            spawn_child(subcommand, options.engine, folder, seed, from, output_path)
+        };
+        let mut writer = spawn(S::WRITER, &output_path)?;
         sleep(Duration::from_millis(rng.random_range(100..1_500)));
         if !options.roomy && rng.random_bool(0.4) {
             disk.fill(rng.random_range(0..400_000));
@@ -116,9 +122,9 @@ fn run_crash_cycles<S: Subject>(
             disk.lose_power(&mut rng);
             faults.push("power lost");
         }
-        subject.parse_output(seed, &fs::read_to_string(&text)?)?;
-        let mut reader = spawn(S::READER, &text)?;
-        let hangs = !has_ended(&mut reader)?;
+        subject.parse_output(seed, &fs::read_to_string(&output_path)?)?;
+        let mut reader = spawn(S::READER, &output_path)?;
+        let hangs = !wait_or_kill(&mut reader)?;
         let output = reader.wait_with_output()?;
         let before = subject.next();
         let when = format!("life {cycle} ({}), before {before}", faults.join(", then "));
@@ -129,7 +135,7 @@ fn run_crash_cycles<S: Subject>(
             let why = String::from_utf8_lossy(&output.stderr);
             return Ok(Some(format!("{when}: does not open ({}): {}", output.status, why.trim())));
         }
-        if let Some(problems) = subject.check_recovery(seed, &fs::read_to_string(&text)?)? {
+        if let Some(problems) = subject.check_recovery(seed, &fs::read_to_string(&output_path)?)? {
             return Ok(Some(format!("{when}: {problems}")));
         }
     }
@@ -137,7 +143,7 @@ fn run_crash_cycles<S: Subject>(
 }
 
 /// Waits until a process ends, and kills one that does not.
-fn has_ended(process: &mut Child) -> anyhow::Result<bool> {
+fn wait_or_kill(process: &mut Child) -> anyhow::Result<bool> {
     let deadline = Instant::now() + TIMEOUT;
     while Instant::now() < deadline {
         if process.try_wait()?.is_some() {
@@ -150,8 +156,8 @@ fn has_ended(process: &mut Child) -> anyhow::Result<bool> {
 }
 
 /// Spawns this program as a writer or reader. Its output goes to a file, which cannot block as a pipe would.
-fn part(
-    verb: &str,
+fn spawn_child(
+    subcommand: &str,
     engine: EngineKind,
     folder: &Path,
     seed: u64,
@@ -159,7 +165,7 @@ fn part(
     output: &Path,
 ) -> anyhow::Result<Child> {
     Process::new(std::env::current_exe()?)
-        .args([verb, engine.as_str()])
+        .args([subcommand, engine.as_str()])
         .arg(folder)
         .args([seed.to_string(), from.to_string()])
         .env("RUST_BACKTRACE", "0")

@@ -118,7 +118,7 @@ pub(crate) struct ExpectedContents {
     /// The expected contents, if nothing was lost.
     current: BTreeMap<String, u64>,
     /// For each key changed since the last flush, its flushed and later values. A crash may leave any of them.
-    open: BTreeMap<String, BTreeSet<Value>>,
+    unflushed: BTreeMap<String, BTreeSet<Value>>,
     /// The contents actually found.
     found: BTreeMap<String, u64>,
 }
@@ -129,15 +129,15 @@ impl ExpectedContents {
         let words: Vec<&str> = line.split(' ').collect();
         match words[..] {
             ["put", key, "-"] => self.change(key, None),
-            ["put", key, value] => self.change(key, Some(number(value)?)),
+            ["put", key, value] => self.change(key, Some(parse_hash(value)?)),
             ["clear"] => {
                 for key in self.current.keys().cloned().collect::<Vec<_>>() {
                     self.change(&key, None);
                 }
             }
-            ["flushed"] => self.open.clear(),
+            ["flushed"] => self.unflushed.clear(),
             ["found", key, value] => {
-                self.found.insert(key.to_owned(), number(value)?);
+                self.found.insert(key.to_owned(), parse_hash(value)?);
             }
             _ => return Ok(false),
         }
@@ -146,7 +146,7 @@ impl ExpectedContents {
 
     fn change(&mut self, key: &str, to: Value) {
         let before = self.current.get(key).copied();
-        self.open.entry(key.to_owned()).or_insert_with(|| BTreeSet::from([before])).insert(to);
+        self.unflushed.entry(key.to_owned()).or_insert_with(|| BTreeSet::from([before])).insert(to);
         match to {
             Some(value) => self.current.insert(key.to_owned(), value),
             None => self.current.remove(key),
@@ -158,9 +158,12 @@ impl ExpectedContents {
         let found = std::mem::take(&mut self.found);
         let keys: BTreeSet<&String> = self.current.keys().chain(found.keys()).collect();
         let lost = keys.into_iter().filter_map(|key| {
-            let (is, expected) = (found.get(key).copied(), self.current.get(key).copied());
-            let may = self.open.get(key).map_or(is == expected, |may| may.contains(&is));
-            (!may).then(|| match (is, expected) {
+            let (actual, expected) = (found.get(key).copied(), self.current.get(key).copied());
+            let is_allowed = self
+                .unflushed
+                .get(key)
+                .map_or(actual == expected, |values| values.contains(&actual));
+            (!is_allowed).then(|| match (actual, expected) {
                 (None, _) => format!("{key} is gone"),
                 (_, None) => format!("{key} is back"),
                 _ => format!("{key} has another value"),
@@ -172,7 +175,7 @@ impl ExpectedContents {
     }
 }
 
-fn number(text: &str) -> anyhow::Result<u64> {
+fn parse_hash(text: &str) -> anyhow::Result<u64> {
     u64::from_str_radix(text, 16).with_context(|| format!("{text:?} is no hash"))
 }
 
@@ -181,35 +184,39 @@ mod tests {
     use super::*;
 
     /// The losses found after parsing `output`, if the keys have these values.
-    fn lost(held: &mut ExpectedContents, output: &[&str], found: &[(&str, u64)]) -> Vec<String> {
+    fn lost(
+        contents: &mut ExpectedContents,
+        output: &[&str],
+        found: &[(&str, u64)],
+    ) -> Vec<String> {
         for line in output {
-            assert!(held.parse_output(line).unwrap(), "{line}");
+            assert!(contents.parse_output(line).unwrap(), "{line}");
         }
         for (key, value) in found {
-            assert!(held.parse_output(&format!("found {key} {value:x}")).unwrap());
+            assert!(contents.parse_output(&format!("found {key} {value:x}")).unwrap());
         }
-        held.lost()
+        contents.lost()
     }
 
     #[test]
     fn only_what_was_not_flushed_may_go_back() {
-        let held = &mut ExpectedContents::default();
+        let contents = &mut ExpectedContents::default();
         let output = ["put a 1", "put b 1", "flushed", "put b 2", "put c 2"];
-        assert!(lost(held, &output, &[("a", 1), ("b", 1)]).is_empty());
+        assert!(lost(contents, &output, &[("a", 1), ("b", 1)]).is_empty());
         // A recovered state may regress further until it is flushed.
-        assert!(lost(held, &[], &[("a", 1), ("b", 2), ("c", 2)]).is_empty());
+        assert!(lost(contents, &[], &[("a", 1), ("b", 2), ("c", 2)]).is_empty());
         assert_eq!(
-            lost(held, &["flushed"], &[("b", 1), ("c", 2)]),
+            lost(contents, &["flushed"], &[("b", 1), ("c", 2)]),
             ["a is gone", "b has another value"]
         );
     }
 
     #[test]
     fn a_clear_may_be_left_half_way() {
-        let held = &mut ExpectedContents::default();
+        let contents = &mut ExpectedContents::default();
         let output = ["put a 1", "put b 1", "flushed", "clear", "put a 2"];
-        assert!(lost(held, &output, &[("b", 1), ("a", 2)]).is_empty());
-        assert_eq!(lost(held, &["flushed"], &[("a", 2), ("b", 3)]), ["b has another value"]);
-        assert_eq!(lost(held, &["put a -", "flushed"], &[("a", 2), ("b", 3)]), ["a is back"]);
+        assert!(lost(contents, &output, &[("b", 1), ("a", 2)]).is_empty());
+        assert_eq!(lost(contents, &["flushed"], &[("a", 2), ("b", 3)]), ["b has another value"]);
+        assert_eq!(lost(contents, &["put a -", "flushed"], &[("a", 2), ("b", 3)]), ["a is back"]);
     }
 }

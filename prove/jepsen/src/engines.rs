@@ -22,7 +22,7 @@ use crate::crash_cycles::{Part, Subject};
 use crate::engine_trace::END;
 
 /// Keys that are written again and again, as cursors are; the others are new ones, as messages are.
-const OLD_KEYS: u64 = 3_000;
+const OVERWRITTEN_KEYS: u64 = 3_000;
 /// The number of consecutive checkpoints before the writer pauses.
 const CHECKPOINTS_PER_BURST: u64 = 12;
 /// The pause between bursts, in which only compactions run, so that nothing else syncs their files.
@@ -38,23 +38,24 @@ pub(crate) struct Reported {
     /// The newest durable checkpoint; they begin at 1.
     number: u64,
     /// Whether the next one was begun.
-    begun: bool,
+    next_started: bool,
 }
 
 impl Reported {
     /// Durability violations among the keys that a reader found.
     fn violations(&self, seed: u64, found: &BTreeMap<u64, u64>) -> Vec<String> {
-        let in_progress = match self.begun {
+        let in_progress = match self.next_started {
             true => checkpoint(seed, self.number + 1),
             false => BTreeMap::new(),
         };
-        let newer = |key: u64| in_progress.get(&key).map(|length| length.map(|_| self.number + 1));
+        let in_progress_version =
+            |key: u64| in_progress.get(&key).map(|length| length.map(|_| self.number + 1));
         let keys =
             self.durable.keys().chain(found.keys().filter(|key| !self.durable.contains_key(key)));
         let mut violations = Vec::new();
         for &key in keys {
             let (actual, expected) = (found.get(&key).copied(), self.durable.get(&key).copied());
-            if actual != expected && newer(key) != Some(actual) {
+            if actual != expected && in_progress_version(key) != Some(actual) {
                 violations
                     .push(format!("key {key} is of {actual:?} and was durable of {expected:?}"));
             }
@@ -74,10 +75,10 @@ impl Subject for Reported {
     fn parse_output(&mut self, seed: u64, output: &str) -> anyhow::Result<()> {
         for line in output.lines() {
             match line.split_once(' ').context("a writer says two words")? {
-                ("begins", _) => self.begun = true,
+                ("begins", _) => self.next_started = true,
                 ("durable", number) => {
                     self.number = number.parse()?;
-                    self.begun = false;
+                    self.next_started = false;
                     for (key, length) in checkpoint(seed, self.number) {
                         match length {
                             Some(_) => self.durable.insert(key, self.number),
@@ -98,8 +99,8 @@ impl Subject for Reported {
         };
         let found = read.lines().map(pair).collect::<anyhow::Result<_>>()?;
         let violations = self.violations(seed, &found);
-        let shown = violations[..violations.len().min(MAX_SHOWN)].join("; ");
-        Ok((!violations.is_empty()).then(|| format!("{} keys, {shown}", violations.len())))
+        let examples = violations[..violations.len().min(MAX_SHOWN)].join("; ");
+        Ok((!violations.is_empty()).then(|| format!("{} keys, {examples}", violations.len())))
     }
 }
 
@@ -113,9 +114,10 @@ fn checkpoint(seed: u64, number: u64) -> BTreeMap<u64, Option<usize>> {
             1..10 => rng.random_range(400..4_000),
             _ => rng.random_range(8..200),
         };
-        changes.insert(rng.random_range(0..OLD_KEYS), rng.random_bool(0.95).then_some(length));
+        changes
+            .insert(rng.random_range(0..OVERWRITTEN_KEYS), rng.random_bool(0.95).then_some(length));
     }
-    let new = OLD_KEYS + number * 1_000;
+    let new = OVERWRITTEN_KEYS + number * 1_000;
     changes.extend((new..new + rng.random_range(1..300)).map(|key| (key, Some(150))));
     changes
 }

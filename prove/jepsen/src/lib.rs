@@ -1,6 +1,6 @@
 //! Real nodes, real faults: starts a cluster of `roost serve` processes, each in a network namespace of its own, drives
 //! clients over QUIC and WebSocket against all of them, injects faults, then reads everything and checks the history
-//! against the promises.
+//! against the guarantees.
 //!
 //! Everything lives in namespaces that belong to this process tree (`sandbox`): processes, mounts and networks end with
 //! it, also when it is killed. What is left is a scratch folder, which the next run or `clean` removes.
@@ -63,7 +63,7 @@ pub fn main() -> anyhow::Result<ExitCode> {
         Command::StoreReader(part) => stores::read(&part).map(|()| ExitCode::SUCCESS),
         Command::Run(options) => {
             if !sandbox::inside() {
-                // Does not return: this process becomes the sandbox's keeper.
+                // Does not return: this process becomes the sandbox's parent.
                 return Err(sandbox::enter(options.binary()?));
             }
             block_on(run::run(*options))

@@ -34,8 +34,8 @@ pub(crate) struct Row {
 /// The faults of a history, in their order.
 pub(crate) fn faults(history: &History) -> Vec<Row> {
     let seconds = |event: &Event| event.time_ns as f64 / 1e9;
-    let begun = history.events.iter().filter(|event| event.stage == Stage::Invoke);
-    let rows = begun.filter_map(|event| {
+    let invocations = history.events.iter().filter(|event| event.stage == Stage::Invoke);
+    let rows = invocations.filter_map(|event| {
         let Some(Op::Fault { name, nodes }) = &event.op else { return None };
         let is_end = |other: &&Event| other.call == event.call && other.stage != Stage::Invoke;
         let ended = history.events.iter().find(is_end).map(seconds);
@@ -45,8 +45,8 @@ pub(crate) fn faults(history: &History) -> Vec<Row> {
 }
 
 /// Writes the page.
-pub(crate) fn write(shown: &RoundResult<'_>, faults: &[Row]) -> String {
-    let RoundResult { options, seed, passed, problems, tried, gaps, text } = shown;
+pub(crate) fn write(result: &RoundResult<'_>, faults: &[Row]) -> String {
+    let RoundResult { options, seed, passed, problems, tried, gaps, text } = result;
     let (colour, verdict) = match passed {
         true => ("#1a7f37", "Every promise was kept"),
         false => ("#b3261e", "A promise was broken"),
@@ -64,7 +64,7 @@ pub(crate) fn write(shown: &RoundResult<'_>, faults: &[Row]) -> String {
     // Writing to a string cannot fail.
     if !problems.is_empty() {
         let items: String =
-            problems.iter().map(|what| format!("<li>{}</li>", escaped(what))).collect();
+            problems.iter().map(|problem| format!("<li>{}</li>", escaped(problem))).collect();
         let _ = writeln!(page, "<ul>{items}</ul>");
     }
     page += "<table><tr><th>second</th><th>until</th><th>fault</th><th>nodes</th></tr>\n";

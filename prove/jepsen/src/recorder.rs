@@ -21,7 +21,7 @@ const CLOCK_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) struct Recorder {
     start: Instant,
     /// How far a node's clock may be ahead of this machine's, in milliseconds.
-    ahead_ms: u64,
+    max_clock_lead_ms: u64,
     state: Mutex<Recording>,
 }
 
@@ -42,16 +42,16 @@ pub(crate) struct Ticket {
 }
 
 impl Recorder {
-    pub(crate) fn new(path: &Path, ahead_ms: u64) -> anyhow::Result<Self> {
+    pub(crate) fn new(path: &Path, max_clock_lead_ms: u64) -> anyhow::Result<Self> {
         let file = BufWriter::new(File::create(path)?);
         let recording =
             Recording { events: Vec::new(), file, calls: 0, clock: (Instant::now(), 0) };
-        Ok(Self { start: Instant::now(), ahead_ms, state: Mutex::new(recording) })
+        Ok(Self { start: Instant::now(), max_clock_lead_ms, state: Mutex::new(recording) })
     }
 
     /// Records a call's invocation.
     pub(crate) fn invoke(&self, process: u64, node: u64, op: Op) -> Ticket {
-        self.write(Event { op: Some(op), ..blank(process, node, Stage::Invoke) })
+        self.write(Event { op: Some(op), ..empty_event(process, node, Stage::Invoke) })
     }
 
     /// Records a success.
@@ -78,8 +78,8 @@ impl Recorder {
 
     /// Records an unsolicited event.
     pub(crate) fn event(&self, process: u64, node: u64, op: Op, answer: Answer) {
-        let blank = blank(process, node, Stage::Ok);
-        self.write(Event { op: Some(op), answer: Some(answer), ..blank });
+        let empty_event = empty_event(process, node, Stage::Ok);
+        self.write(Event { op: Some(op), answer: Some(answer), ..empty_event });
     }
 
     /// Flushes the file, and returns the history so far.
@@ -97,12 +97,12 @@ impl Recorder {
     }
 
     fn end(&self, ticket: Ticket, stage: Stage, answer: Option<Answer>, error: Option<String>) {
-        let blank = blank(ticket.process, ticket.node, stage);
-        self.write(Event { call: ticket.call, answer, error, ..blank });
+        let empty_event = empty_event(ticket.process, ticket.node, stage);
+        self.write(Event { call: ticket.call, answer, error, ..empty_event });
     }
 
     fn write(&self, mut event: Event) -> Ticket {
-        shorten(&mut event);
+        abbreviate_event(&mut event);
         let mut recording = self.state.lock();
         if recording.clock.0.elapsed() >= CLOCK_INTERVAL {
             self.write_clock(&mut recording);
@@ -115,12 +115,12 @@ impl Recorder {
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         // The machine's clock may have been set back since the last record.
         let since = recording.clock.0.elapsed();
-        let unmoved = Duration::from_millis(recording.clock.1) + since;
-        let latest_ms = u64::try_from(now.max(unmoved).as_millis()).unwrap_or(u64::MAX);
+        let monotonic_estimate = Duration::from_millis(recording.clock.1) + since;
+        let latest_ms = u64::try_from(now.max(monotonic_estimate).as_millis()).unwrap_or(u64::MAX);
         recording.clock = (Instant::now(), latest_ms);
-        let op = Some(Op::Clock { latest_ms: latest_ms.saturating_add(self.ahead_ms) });
+        let op = Some(Op::Clock { latest_ms: latest_ms.saturating_add(self.max_clock_lead_ms) });
         let answer = Some(Answer::Done { applied: 0 });
-        self.append(recording, Event { op, answer, ..blank(0, 0, Stage::Ok) });
+        self.append(recording, Event { op, answer, ..empty_event(0, 0, Stage::Ok) });
     }
 
     /// Gives the event its time, and a number if it has none.
@@ -146,12 +146,12 @@ fn abbreviate(body: &str) -> String {
     }
     let mut hasher = DefaultHasher::new();
     body.hash(&mut hasher);
-    let beginning: String = body.chars().take(MAX_RECORDED_BODY / 2).collect();
-    format!("{beginning}… {} bytes, {:016x}", body.len(), hasher.finish())
+    let prefix: String = body.chars().take(MAX_RECORDED_BODY / 2).collect();
+    format!("{prefix}… {} bytes, {:016x}", body.len(), hasher.finish())
 }
 
 /// Abbreviates bodies and data. A binary body is kept as it is, since no client sends one.
-fn shorten(event: &mut Event) {
+fn abbreviate_event(event: &mut Event) {
     if let Some(Op::Send { body, .. } | Op::Edit { body, .. }) = &mut event.op {
         *body = abbreviate(body);
     }
@@ -181,6 +181,6 @@ fn message_of(item: &mut Item) -> Option<&mut Message> {
     }
 }
 
-fn blank(process: u64, node: u64, stage: Stage) -> Event {
+fn empty_event(process: u64, node: u64, stage: Stage) -> Event {
     Event { time_ns: 0, process, node, call: 0, stage, op: None, answer: None, error: None }
 }

@@ -58,13 +58,13 @@ async fn rounds(options: &Options, scratch: &Path) -> anyhow::Result<bool> {
     let mut all_passed = true;
     for round in 0..options.rounds {
         let seed = first.wrapping_add(round);
-        all_passed &= Box::pin(one_round(options, seed, scratch, &links)).await?;
+        all_passed &= Box::pin(run_round(options, seed, scratch, &links)).await?;
     }
     Ok(all_passed)
 }
 
 /// Runs one cluster; returns whether it kept its promises.
-async fn one_round(
+async fn run_round(
     options: &Options,
     seed: u64,
     scratch: &Path,
@@ -82,8 +82,8 @@ async fn one_round(
         cluster.kill(node).await?;
         fs::copy(cluster.log(node), out.join(format!("node-{node}.log")))?;
         if !matches!(outcome, Ok(true)) {
-            let (data, kept) = (cluster.data(node), out.join(format!("node-{node}")));
-            sh(&format!("cp -r {} {}", data.display(), kept.display())).await?;
+            let (data, saved_copy) = (cluster.data(node), out.join(format!("node-{node}")));
+            sh(&format!("cp -r {} {}", data.display(), saved_copy.display())).await?;
         }
     }
     // Disks are unmounted with it.
@@ -102,22 +102,22 @@ async fn run_workload(
     let moves_clocks = options.kinds().contains(&Kind::Clock);
     let ahead_ms = if moves_clocks { clocks::MAX_OFFSET_MS.unsigned_abs() } else { 0 };
     let recorder = Arc::new(Recorder::new(&out.join("history.jsonl"), ahead_ms)?);
-    if let Some(what) = options.lasting.hold_leader(cluster, "while idle").await {
+    if let Some(problem) = options.lasting.hold_leader(cluster, "while idle").await {
         // Clients might not even connect, and their error would hide the cause.
-        print_line(&format!("{what}\nNOT SOUND, seed {seed}; see {}", out.display()));
+        print_line(&format!("{problem}\nNOT SOUND, seed {seed}; see {}", out.display()));
         return Ok(false);
     }
     let clients = Clients::start(options, seed, cluster.clone(), recorder.clone()).await?;
     let mut rng = StdRng::seed_from_u64(seed);
-    let busy = options.lasting.hold_leader(cluster, "under load").await;
+    let election_under_load = options.lasting.hold_leader(cluster, "under load").await;
     let stats = nemesis::run(options, &clients, &mut rng).await;
     let (shared, all_users) = (clients.shared.clone(), clients.all_users());
     clients.stop().await?;
     let mut problems = cluster.take_exits();
-    problems.extend(busy);
+    problems.extend(election_under_load);
     let stats = stats?;
-    problems.extend(stats.too_slow.iter().map(|what| format!("slow recovery: {what}")));
-    problems.extend(stats.undelivered.iter().map(|what| format!("promise 22: {what}")));
+    problems.extend(stats.too_slow.iter().map(|problem| format!("slow recovery: {problem}")));
+    problems.extend(stats.undelivered.iter().map(|problem| format!("promise 22: {problem}")));
     if let Err(error) = finish::read_everything(&shared, &all_users).await {
         problems.push(format!("the last reading failed: {error:#}"));
     }
@@ -126,8 +126,8 @@ async fn run_workload(
         other => problems.push(format!("the number of replicas has changed: {other:?}")),
     }
     let members = shared.community.lock().all_users.clone();
-    match cluster.restored(&all_users, &members, &recorder).await {
-        Ok(lacks) => problems.extend(lacks),
+    match cluster.verify_restore(&all_users, &members, &recorder).await {
+        Ok(restore_problems) => problems.extend(restore_problems),
         Err(error) => problems.push(format!("the last backup cannot be restored: {error:#}")),
     }
     problems.extend(uploader::finish(&shared).await);
@@ -147,10 +147,10 @@ async fn run_workload(
     })
     .await
     .context("the checker panicked")?;
-    let (text, verdict, pictures, report) = report;
+    let (text, verdict, diagrams, report) = report;
     let passed = verdict == Verdict::Valid && problems.is_empty();
-    for (name, picture) in pictures {
-        fs::write(out.join(name), picture)?;
+    for (name, diagram) in diagrams {
+        fs::write(out.join(name), diagram)?;
     }
     let text = format!("{}{}{text}", format_stats(&stats), lines("other: ", &problems));
     let gaps = shared.tried.gaps(&options.kinds(), &stats.kinds);
@@ -159,7 +159,7 @@ async fn run_workload(
     let summary = format!("Operations that succeeded: {tried}\n{untried}{text}");
     fs::write(out.join("report.txt"), &summary)?;
     print_line(&summary);
-    let shown = RoundResult {
+    let round_result = RoundResult {
         options,
         seed,
         passed,
@@ -168,7 +168,7 @@ async fn run_workload(
         gaps: &gaps,
         text: &text,
     };
-    let page = page::write(&shown, &faults);
+    let page = page::write(&round_result, &faults);
     fs::write(out.join("report.html"), page)?;
     if !passed {
         print_line(&format!("NOT SOUND, seed {seed}; see {}", out.display()));
@@ -178,11 +178,11 @@ async fn run_workload(
 }
 
 fn draw(report: &roost_checker::Report, history: &roost_checker::History) -> Vec<(String, String)> {
-    let pictures = report.violations.iter().enumerate().map(|(n, violation)| {
+    let diagrams = report.violations.iter().enumerate().map(|(n, violation)| {
         let name = format!("{n:02}-{}.svg", violation.anomaly.replace(' ', "-"));
         (name, svg::draw(history, violation))
     });
-    pictures.collect()
+    diagrams.collect()
 }
 
 fn format_stats(stats: &FaultStats) -> String {

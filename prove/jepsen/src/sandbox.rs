@@ -2,11 +2,11 @@
 //!
 //! The program re-executes itself under `unshare`, as PID 1 of a PID namespace with private network and mount
 //! namespaces. When it exits, the kernel kills every node and removes the networks, mounts and bridges. The parent
-//! ("keeper") is `unshare` itself, whose death kills PID 1.
+//! is `unshare` itself, whose death kills PID 1.
 //!
 //! An unprivileged user also gets a user namespace, if the system allows it.
 //!
-//! A killed run leaves only a scratch folder, named after its keeper's PID. The next run removes such folders.
+//! A killed run leaves only a scratch folder, named after its parent's PID. The next run removes such folders.
 
 use std::fs;
 use std::io;
@@ -17,13 +17,13 @@ use std::process::{Command, Stdio};
 use anyhow::Context as _;
 
 /// The environment variable with the scratch folder, set only inside the sandbox.
-const INSIDE: &str = "ROOST_JEPSEN_SCRATCH";
+const SCRATCH_VARIABLE: &str = "ROOST_JEPSEN_SCRATCH";
 /// The prefix of scratch folder names.
 const PREFIX: &str = "roost-jepsen-";
 
 /// Whether this process is in its sandbox.
 pub(crate) fn inside() -> bool {
-    std::env::var_os(INSIDE).is_some()
+    std::env::var_os(SCRATCH_VARIABLE).is_some()
 }
 
 /// The run's scratch folder.
@@ -31,17 +31,17 @@ pub(crate) fn inside() -> bool {
 /// # Panics
 /// Outside the sandbox.
 pub(crate) fn scratch() -> PathBuf {
-    PathBuf::from(std::env::var_os(INSIDE).expect("the sandbox names its scratch folder"))
+    PathBuf::from(std::env::var_os(SCRATCH_VARIABLE).expect("the sandbox names its scratch folder"))
 }
 
-/// Becomes the sandbox's keeper; returns only if that fails.
+/// Becomes the sandbox's parent; returns only if that fails.
 pub(crate) fn enter(binary: PathBuf) -> anyhow::Error {
     match prepare() {
-        Ok((scratch, own)) => {
+        Ok((scratch, current_program)) => {
             let failed = in_namespaces()
-                .arg(own)
+                .arg(current_program)
                 .args(std::env::args_os().skip(1))
-                .env(INSIDE, scratch)
+                .env(SCRATCH_VARIABLE, scratch)
                 .env("ROOST_JEPSEN_BINARY", binary)
                 .exec();
             anyhow::Error::new(failed).context("cannot run unshare (util-linux)")
@@ -77,21 +77,21 @@ fn prepare() -> anyhow::Result<(PathBuf, PathBuf)> {
     Ok((scratch, std::env::current_exe()?))
 }
 
-/// Removes the scratch folders whose keeper is gone.
+/// Removes the scratch folders whose parent is gone.
 pub(crate) fn clean() -> io::Result<()> {
     for entry in fs::read_dir(std::env::temp_dir())? {
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let Some(keeper) = name.strip_prefix(PREFIX) else { continue };
-        if keeper.parse::<u32>().is_ok_and(|keeper| !is_keeper(keeper)) {
+        let Some(parent_pid) = name.strip_prefix(PREFIX) else { continue };
+        if parent_pid.parse::<u32>().is_ok_and(|parent_pid| !is_sandbox_parent(parent_pid)) {
             fs::remove_dir_all(&path)?;
         }
     }
     Ok(())
 }
 
-/// Whether this PID belongs to a running sandbox's keeper.
-fn is_keeper(number: u32) -> bool {
-    let command = fs::read(Path::new("/proc").join(number.to_string()).join("cmdline"));
+/// Whether this PID belongs to a running sandbox's parent.
+fn is_sandbox_parent(pid: u32) -> bool {
+    let command = fs::read(Path::new("/proc").join(pid.to_string()).join("cmdline"));
     command.is_ok_and(|command| command.starts_with(b"unshare\0"))
 }

@@ -47,7 +47,7 @@ impl Community {
 /// A client and its local state.
 struct Member {
     session: Session,
-    names: u64,
+    client_id_counter: u64,
     groups: Vec<CompactString>,
     owned: Vec<CompactString>,
     sent: Vec<MessageRef>,
@@ -68,8 +68,9 @@ pub(super) async fn run(
     let session = Session::new(shared.clone(), user, process, "desktop", rng);
     let (groups, owned, sent, seen, threads) = Default::default();
     // A deleted user's messages lose their sender, and are then known by their client ids alone.
-    let names = process * 1_000_000;
-    let mut member = Member { session, names, groups, owned, sent, seen, threads, read_to: 0 };
+    let client_id_counter = process * 1_000_000;
+    let mut member =
+        Member { session, client_id_counter, groups, owned, sent, seen, threads, read_to: 0 };
     while shared.is_running() && until.is_none_or(|until| Instant::now() < until) {
         sleep(shared.think.mul_f64(member.session.rng.random_range(0.2..1.8))).await;
         if member.session.rng.random_bool(0.01) {
@@ -88,7 +89,7 @@ pub(super) async fn run(
             let _ = member.session.call_any(query).await;
             continue;
         }
-        for request in member.draw() {
+        for request in member.next_requests() {
             if !member.issue(request).await {
                 break;
             }
@@ -97,13 +98,13 @@ pub(super) async fn run(
 }
 
 impl Member {
-    fn draw(&mut self) -> Vec<Operation> {
+    fn next_requests(&mut self) -> Vec<Operation> {
         let Session { shared, user, rng, .. } = &mut self.session;
         let mut others = shared.community.lock().present.clone();
         others.retain(|other| *other != user.name);
-        let mut draw = RequestGenerator {
+        let mut generator = RequestGenerator {
             rng,
-            names: &mut self.names,
+            client_id_counter: &mut self.client_id_counter,
             others: &others,
             groups: &self.groups,
             owned: &self.owned,
@@ -112,7 +113,7 @@ impl Member {
             threads: &self.threads,
             is_upgraded: shared.cluster.has_all_features(),
         };
-        draw.next()
+        generator.next()
     }
 
     /// A request for a page of a thread, or a search.
@@ -148,7 +149,7 @@ impl Member {
             }
             match self.session.call(request.clone()).await {
                 Ok(ok) => {
-                    self.learn(ok);
+                    self.record_response(ok);
                     return true;
                 }
                 Err(error)
@@ -159,7 +160,7 @@ impl Member {
         false
     }
 
-    fn learn(&mut self, ok: OkBody) {
+    fn record_response(&mut self, ok: OkBody) {
         let mut community = self.session.shared.community.lock();
         match ok {
             OkBody::Sent(sent) => {
@@ -182,14 +183,14 @@ impl Member {
         let Some(last) = items.last() else { return };
         self.read_to = last.seq;
         for item in items {
-            self.take(item);
+            self.record_item(item);
         }
         if self.session.rng.random_bool(0.5) {
             self.session.ack(self.read_to).await;
         }
     }
 
-    fn take(&mut self, item: Item) {
+    fn record_item(&mut self, item: Item) {
         match item.content {
             ItemContent::Message { conversation, message } => {
                 if let Some(root) = message.status().thread {

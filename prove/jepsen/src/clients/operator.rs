@@ -19,7 +19,7 @@ use crate::tried;
 /// Its process ID in the history. Guests' IDs follow it.
 const PROCESS: u64 = 40_000;
 /// The members whose queues are limited.
-const LIMITED: [&str; 2] = ["m0", "m1"];
+const LIMITED_USERS: [&str; 2] = ["m0", "m1"];
 /// The prefix of guest names.
 const GUEST: &str = "guest";
 /// Groups and channels beyond which the oldest one is deleted.
@@ -36,7 +36,7 @@ pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
     while pause(&shared, Duration::from_millis(rng.random_range(500..2_000))).await {
         turn += 1;
         if turn % 3 == 1 {
-            limit(&shared, &mut rng, turn % 2 == 1).await;
+            limit_queue(&shared, &mut rng, turn % 2 == 1).await;
             continue;
         }
         let conversation = {
@@ -82,12 +82,12 @@ pub(super) async fn record_upgrade(shared: Arc<Shared>, upgrade: Ticket) {
     }
 }
 
-async fn limit(shared: &Shared, rng: &mut StdRng, by_items: bool) {
+async fn limit_queue(shared: &Shared, rng: &mut StdRng, by_items: bool) {
     let (name, items, ms) = match by_items {
         true => (tried::LIMIT_QUEUE_ITEMS, Some(rng.random_range(100..400)), None),
         false => (tried::LIMIT_QUEUE_TIME, None, Some(rng.random_range(5_000..20_000))),
     };
-    let user = LIMITED[usize::from(by_items)];
+    let user = LIMITED_USERS[usize::from(by_items)];
     let op = Op::LimitQueue { user: Some(user.to_owned()), items, ms };
     let (path, body) = (format!("/v1/users/{user}/queue"), json!({ "items": items, "ms": ms }));
     issue(shared, rng, name, op, (Method::PUT, &path, Some(body))).await;
@@ -105,16 +105,16 @@ pub(super) async fn host_guests(shared: Arc<Shared>, mut rng: StdRng) {
         let name = user.name.clone();
         shared.community.lock().add(&name);
         let until = Instant::now() + Duration::from_millis(rng.random_range(4_000..9_000));
-        let own = StdRng::seed_from_u64(rng.random());
-        member::run(shared.clone(), user, PROCESS + number, own, Some(until)).await;
+        let guest_rng = StdRng::seed_from_u64(rng.random());
+        member::run(shared.clone(), user, PROCESS + number, guest_rng, Some(until)).await;
         keeps_messages = !keeps_messages;
-        let (counted, messages) = match keeps_messages {
+        let (operation_name, messages) = match keeps_messages {
             true => (tried::DELETE_USER, "keep"),
             false => (tried::DELETE_USER_AND_MESSAGES, "remove"),
         };
         let path = format!("/v1/users/{name}?messages={messages}");
         let op = Op::DeleteUser { user: name.clone(), keeps_messages };
-        issue(&shared, &mut rng, counted, op, (Method::DELETE, &path, None)).await;
+        issue(&shared, &mut rng, operation_name, op, (Method::DELETE, &path, None)).await;
         shared.community.lock().present.retain(|user| *user != name);
     }
 }
@@ -167,18 +167,20 @@ pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<Vec<String>> {
     if !shared.cluster.has_all_features() {
         return Ok(successors);
     }
-    for user in LIMITED {
+    for user in LIMITED_USERS {
         let path = format!("/v1/users/{user}/queue");
-        settled(shared, Method::DELETE, &path, |_| true).await?;
+        poll_until(shared, Method::DELETE, &path, |_| true).await?;
     }
     let all_users = shared.community.lock().all_users.clone();
     for guest in all_users.iter().filter(|user| user.starts_with(GUEST)) {
         let path = format!("/v1/users/{guest}/deletion");
         let is_done = |deletion: &Value| deletion["done"] == true;
-        let Some(deletion) = settled(shared, Method::GET, &path, is_done).await? else { continue };
+        let Some(deletion) = poll_until(shared, Method::GET, &path, is_done).await? else {
+            continue;
+        };
         let successor = deletion["successor"].as_str().context("a deletion has a successor")?;
         let path = format!("/v1/users/{successor}/queue?limit=1");
-        let page = settled(shared, Method::GET, &path, |_| true).await?;
+        let page = poll_until(shared, Method::GET, &path, |_| true).await?;
         if page.is_some_and(|page| page["tail"] != 0) {
             successors.push(successor.to_owned());
         }
@@ -187,7 +189,7 @@ pub(crate) async fn finish(shared: &Shared) -> anyhow::Result<Vec<String>> {
 }
 
 /// Retries a request until it gets the expected response; `None` if the resource does not exist.
-async fn settled(
+async fn poll_until(
     shared: &Shared,
     method: Method,
     path: &str,

@@ -24,7 +24,7 @@ use roost_client::protocol::{
 use roost_storage::limits::{MAX_REACTIONS, MAX_TTL_MS};
 
 /// The operations that members pick at random, with their weights.
-const MIX: [(Kind, u32); 32] = [
+const WEIGHTS: [(Kind, u32); 32] = [
     (Kind::Send, 30),
     (Kind::Post, 40),
     (Kind::Edit, 12),
@@ -59,7 +59,7 @@ const MIX: [(Kind, u32); 32] = [
     (Kind::Ping, 1),
 ];
 
-/// Short messages with full `data` in a row: more than a stored segment may hold.
+/// The length of a burst of short messages with maximum-size `data`: enough to overflow a storage segment.
 const BURST: usize = 64;
 
 /// A message: its conversation and its sequence.
@@ -69,7 +69,7 @@ pub(super) type MessageRef = (CompactString, u64);
 pub(super) struct RequestGenerator<'a> {
     pub(super) rng: &'a mut StdRng,
     /// Counts the member's client ids.
-    pub(super) names: &'a mut u64,
+    pub(super) client_id_counter: &'a mut u64,
     /// The other users.
     pub(super) others: &'a [CompactString],
     /// The groups and channels that the member believes it belongs to.
@@ -81,31 +81,35 @@ pub(super) struct RequestGenerator<'a> {
     pub(super) seen: &'a [MessageRef],
     /// The first messages of threads that it knows.
     pub(super) threads: &'a [MessageRef],
-    /// Whether no node runs a release that drops newer fields or fails at them.
+    /// Whether all nodes support the newer fields, which older releases drop or fail on.
     pub(super) is_upgraded: bool,
 }
 
 impl RequestGenerator<'_> {
     /// The next requests: usually one, none if the member knows nothing to act on.
     pub(super) fn next(&mut self) -> Vec<Operation> {
-        let drawn = MIX.choose_weighted(self.rng, |(_, weight)| *weight);
-        let kind = drawn.map_or(Kind::Send, |(kind, _)| *kind);
+        let generated = WEIGHTS.choose_weighted(self.rng, |(_, weight)| *weight);
+        let kind = generated.map_or(Kind::Send, |(kind, _)| *kind);
         let kind = if self.owned.is_empty() { Kind::CreateConversation } else { kind };
         let requests = match kind {
             Kind::Post if !self.is_upgraded => None,
-            Kind::Post if self.rng.random_bool(0.02) => self.full_messages(),
-            Kind::React if self.is_upgraded && self.rng.random_bool(0.04) => self.all_reactions(),
+            Kind::Post if self.rng.random_bool(0.02) => self.max_data_burst(),
+            Kind::React if self.is_upgraded && self.rng.random_bool(0.04) => {
+                self.max_reactions_burst()
+            }
             kind => self.request(kind).map(|request| vec![request]),
         };
         requests.unwrap_or_default()
     }
 
     fn request(&mut self, kind: Kind) -> Option<Operation> {
-        self.of_user(kind).or_else(|| self.of_message(kind)).or_else(|| self.of_group(kind))
+        self.user_request(kind)
+            .or_else(|| self.message_request(kind))
+            .or_else(|| self.group_request(kind))
     }
 
     /// The requests that need no conversation.
-    fn of_user(&mut self, kind: Kind) -> Option<Operation> {
+    fn user_request(&mut self, kind: Kind) -> Option<Operation> {
         Some(match kind {
             Kind::Send => Operation::Send(self.message()?),
             Kind::Post => Operation::Post(self.post()?),
@@ -117,7 +121,7 @@ impl RequestGenerator<'_> {
                 members: self.users(4),
                 name: Some(self.text(MAX_NAME_BYTES)),
                 retention: Some(self.retention()),
-                client_id: self.name(),
+                client_id: self.next_client_id(),
             }),
             Kind::SetRelation => Operation::SetRelation(SetRelation {
                 user: self.user()?,
@@ -147,17 +151,19 @@ impl RequestGenerator<'_> {
     }
 
     /// The requests that start from a message, in a conversation of any kind.
-    fn of_message(&mut self, kind: Kind) -> Option<Operation> {
+    fn message_request(&mut self, kind: Kind) -> Option<Operation> {
         let is_own = kind == Kind::Edit || self.rng.random_bool(0.5);
         let (conversation, seq) =
             if is_own { self.sent } else { self.seen }.choose(self.rng)?.clone();
         Some(match kind {
             Kind::Edit => {
-                let client_id = self.name();
+                let client_id = self.next_client_id();
                 let body = self.body(&client_id).into();
                 Operation::Edit(Edit { conversation, seq, client_id, body })
             }
-            Kind::Recall => Operation::Recall(Recall { conversation, seq, client_id: self.name() }),
+            Kind::Recall => {
+                Operation::Recall(Recall { conversation, seq, client_id: self.next_client_id() })
+            }
             Kind::React => {
                 let reaction = format_compact!("r{}", self.rng.random_range(0..2));
                 let on = self.rng.random_bool(0.7);
@@ -198,7 +204,7 @@ impl RequestGenerator<'_> {
     }
 
     /// The requests that manage a group or channel, mostly one of the member's own.
-    fn of_group(&mut self, kind: Kind) -> Option<Operation> {
+    fn group_request(&mut self, kind: Kind) -> Option<Operation> {
         let is_own = kind != Kind::Leave && self.rng.random_bool(0.8);
         let conversation = if is_own { self.owned } else { self.groups }.choose(self.rng)?.clone();
         let (user, on) = (self.user()?, self.rng.random_bool(0.4));
@@ -242,7 +248,7 @@ impl RequestGenerator<'_> {
             Some(group) => Target::Conversation(group.clone()),
             None => Target::User(self.user()?),
         };
-        let client_id = self.name();
+        let client_id = self.next_client_id();
         let lifetimes = [1, 1_500, 15_000, MAX_TTL_MS];
         Some(SendMessage {
             target,
@@ -273,7 +279,8 @@ impl RequestGenerator<'_> {
             extras.mentions = self.users(3);
         }
         if self.rng.random_bool(0.03) {
-            let more = (extras.mentions.len()..MAX_MENTIONS).map(|n| numbered(n, MAX_ID_BYTES));
+            let more =
+                (extras.mentions.len()..MAX_MENTIONS).map(|n| padded_number(n, MAX_ID_BYTES));
             extras.mentions.extend(more);
         }
         if extras == Extras::default() || self.rng.random_bool(0.5) {
@@ -282,10 +289,10 @@ impl RequestGenerator<'_> {
         Some(Post { message, extras: Box::new(extras) })
     }
 
-    fn full_messages(&mut self) -> Option<Vec<Operation>> {
+    fn max_data_burst(&mut self) -> Option<Vec<Operation>> {
         let target = Target::Conversation(self.owned.choose(self.rng)?.clone());
         let post = |_| {
-            let client_id = self.name();
+            let client_id = self.next_client_id();
             let message = SendMessage {
                 target: target.clone(),
                 body: client_id.as_str().into(),
@@ -293,7 +300,7 @@ impl RequestGenerator<'_> {
                 content_type: None,
                 ttl_ms: None,
             };
-            let data = [("d".into(), numbered(0, MAX_DATA_BYTES - 1))].into();
+            let data = [("d".into(), padded_number(0, MAX_DATA_BYTES - 1))].into();
             Operation::Post(Post {
                 message,
                 extras: Box::new(Extras { data, ..Extras::default() }),
@@ -302,12 +309,12 @@ impl RequestGenerator<'_> {
         Some((0..BURST).map(post).collect())
     }
 
-    fn all_reactions(&mut self) -> Option<Vec<Operation>> {
+    fn max_reactions_burst(&mut self) -> Option<Vec<Operation>> {
         let (conversation, seq) = self.sent.last()?;
         let react = |n| React {
             conversation: conversation.clone(),
             seq: *seq,
-            reaction: numbered(n, MAX_REACTION_BYTES),
+            reaction: padded_number(n, MAX_REACTION_BYTES),
             on: true,
         };
         Some((0..MAX_REACTIONS).map(react).map(Operation::React).collect())
@@ -322,9 +329,9 @@ impl RequestGenerator<'_> {
         }
     }
 
-    fn name(&mut self) -> CompactString {
-        *self.names += 1;
-        format_compact!("a{}", self.names)
+    fn next_client_id(&mut self) -> CompactString {
+        *self.client_id_counter += 1;
+        format_compact!("a{}", self.client_id_counter)
     }
 
     /// A body that no other message of the member has.
@@ -338,7 +345,7 @@ impl RequestGenerator<'_> {
     /// A text that is either short or of the maximum length.
     fn text(&mut self, max: usize) -> CompactString {
         let length = if self.rng.random_bool(0.3) { max } else { 8 };
-        numbered(self.rng.random_range(0..1_000_000), length)
+        padded_number(self.rng.random_range(0..1_000_000), length)
     }
 
     fn data(&mut self) -> BTreeMap<CompactString, CompactString> {
@@ -362,7 +369,7 @@ pub(super) fn topic(rng: &mut StdRng) -> String {
 }
 
 /// A number, padded to a length.
-fn numbered(number: usize, length: usize) -> CompactString {
+fn padded_number(number: usize, length: usize) -> CompactString {
     format_compact!("{number:x<length$}")
 }
 
@@ -380,11 +387,11 @@ mod tests {
         (Kind::Ack, "listeners and members acknowledge what they got"),
     ];
 
-    fn drawn(is_upgraded: bool) -> Vec<Operation> {
+    fn generated(is_upgraded: bool) -> Vec<Operation> {
         let (groups, messages) = (["g".into()], [("g".into(), 1)]);
-        let mut draw = RequestGenerator {
+        let mut generator = RequestGenerator {
             rng: &mut StdRng::seed_from_u64(1),
-            names: &mut 0,
+            client_id_counter: &mut 0,
             others: &["m1".into(), "m2".into()],
             groups: &groups,
             owned: &groups,
@@ -393,29 +400,29 @@ mod tests {
             threads: &messages,
             is_upgraded,
         };
-        (0..5_000).flat_map(|_| draw.next()).collect()
+        (0..5_000).flat_map(|_| generator.next()).collect()
     }
 
     #[test]
     fn every_operation_of_the_protocol_is_issued_or_named_as_left_out() {
-        let drawn = drawn(true);
+        let generated = generated(true);
         for kind in Kind::ALL {
-            let is_drawn = drawn.iter().any(|operation| operation.kind() == *kind);
+            let is_generated = generated.iter().any(|operation| operation.kind() == *kind);
             let is_left_out = LEFT_OUT.iter().any(|(left_out, _)| left_out == kind);
-            assert!(is_drawn != is_left_out, "{kind:?}: add it to MIX, or to LEFT_OUT");
+            assert!(is_generated != is_left_out, "{kind:?}: add it to WEIGHTS, or to LEFT_OUT");
         }
     }
 
     #[test]
     fn requests_reach_the_limits_and_do_not_pass_them() {
-        let drawn = drawn(true);
-        for operation in &drawn {
+        let generated = generated(true);
+        for operation in &generated {
             let (encoding, mut bytes) = (Encoding::MessagePack, "".into());
             encoding.encode_request(RequestRef { id: 1, operation }, &mut bytes);
             assert_eq!(encoding.decode_request(&bytes).unwrap().operation, *operation);
         }
         let has = |is: fn(&Post) -> bool| {
-            drawn.iter().any(|operation| matches!(operation, Operation::Post(post) if is(post)))
+            generated.iter().any(|operation| matches!(operation, Operation::Post(post) if is(post)))
         };
         assert!(has(|post| post.extras.mentions.len() == MAX_MENTIONS));
         assert!(has(|post| post.extras.data.values().any(|it| it.len() + 1 == MAX_DATA_BYTES)));
@@ -426,7 +433,7 @@ mod tests {
     #[test]
     fn older_releases_get_nothing_that_they_drop_or_fail_at() {
         let names: Vec<_> =
-            drawn(false).into_iter().flat_map(|it| crate::tried::names(&it.into())).collect();
+            generated(false).into_iter().flat_map(|it| crate::tried::names(&it.into())).collect();
         for name in [
             "send with data",
             "send with mentions",

@@ -35,11 +35,11 @@ pub(super) async fn run(shared: Arc<Shared>, mut rng: StdRng) {
     // Without them, the report lists these operations as not tried.
     let (Ok(sender), Ok(reader)) = users else { return };
     let reading = listener::run(shared.clone(), reader, PROCESS + 1, StdRng::from_rng(&mut rng));
-    let writing = write(Session::new(shared, sender, PROCESS, "streamer", rng));
+    let writing = stream_replies(Session::new(shared, sender, PROCESS, "streamer", rng));
     tokio::join!(Box::pin(reading), Box::pin(writing));
 }
 
-async fn write(mut session: Session) {
+async fn stream_replies(mut session: Session) {
     let (mut number, mut abandoned) = (0, Vec::new());
     while session.shared.is_running() {
         sleep(POLL).await;
@@ -55,24 +55,26 @@ async fn write(mut session: Session) {
             content_type: None,
             ttl_ms: None,
         });
-        let Some(OkBody::Sent(sent)) = settle(&mut session, start).await else { continue };
+        let Some(OkBody::Sent(sent)) = call_with_retries(&mut session, start).await else {
+            continue;
+        };
         // The last chunk comes only with the whole text.
         append(&mut session, &sent, &text[..text.len() - CHUNK_BYTES]).await;
-        let end = Operation::Edit(Edit {
+        let final_edit = Operation::Edit(Edit {
             conversation: sent.conversation,
             seq: sent.seq,
             client_id: format!("e{number}").into(),
             body: text.into(),
         });
         if number % ABANDON_EVERY == 1 {
-            abandoned.push(end);
+            abandoned.push(final_edit);
         } else {
-            settle(&mut session, end).await;
+            call_with_retries(&mut session, final_edit).await;
         }
     }
     // Finish abandoned replies, so that no interruption changes a queue during the final read.
-    for end in abandoned {
-        if settle(&mut session, end).await.is_none() {
+    for final_edit in abandoned {
+        if call_with_retries(&mut session, final_edit).await.is_none() {
             return;
         }
     }
@@ -95,7 +97,9 @@ async fn append(session: &mut Session, sent: &Sent, text: &str) {
         (chunk.conversation, chunk.seq) = (sent.conversation.clone(), sent.seq);
         (chunk.offset, chunk.body) = (offset as u64, body.to_owned());
         match session.call_any(AnyOperation::Added(chunk.into())).await {
-            Ok(AnyAnswer::Added(AddedAnswer::Appended(has))) => offset = has.offset as usize,
+            Ok(AnyAnswer::Added(AddedAnswer::Appended(appended))) => {
+                offset = appended.offset as usize
+            }
             Err(_) if session.connection.is_none() => {}
             _ => return,
         }
@@ -103,13 +107,13 @@ async fn append(session: &mut Session, sent: &Sent, text: &str) {
 }
 
 /// Retries a request at any node until it succeeds or is refused, even after the workload stops.
-async fn settle(session: &mut Session, request: Operation) -> Option<OkBody> {
+async fn call_with_retries(session: &mut Session, request: Operation) -> Option<OkBody> {
     let deadline = Instant::now() + RETRY_FOR;
     while Instant::now() < deadline {
         if session.connect_anywhere().await {
             match session.call(request.clone()).await {
                 Err(_) if session.connection.is_none() => {}
-                settled => return settled.ok(),
+                result => return result.ok(),
             }
         }
         sleep(POLL).await;

@@ -83,14 +83,15 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
             return None;
         }
         let node = any_node(shared, rng);
-        let shown = tus(shared, node, Method::HEAD, &path).send().await;
-        let is_gone = shown.as_ref().is_ok_and(|answer| answer.status() == StatusCode::NOT_FOUND);
-        let offset = shown.ok().and_then(offset_in);
+        let head_response = tus(shared, node, Method::HEAD, &path).send().await;
+        let is_gone =
+            head_response.as_ref().is_ok_and(|answer| answer.status() == StatusCode::NOT_FOUND);
+        let offset = head_response.ok().and_then(offset_in);
         if is_gone || offset.is_some_and(|offset| offset < acknowledged) {
-            let what = format!(
+            let problem = format!(
                 "node {node} has {offset:?} of the {acknowledged} acknowledged bytes of file {id}"
             );
-            shared.uploads.lock().problems.push(what);
+            shared.uploads.lock().problems.push(problem);
             return None;
         }
         let Some(offset) = offset else {
@@ -110,8 +111,8 @@ async fn upload(shared: &Shared, rng: &mut StdRng) -> Option<()> {
 }
 
 async fn delete_pending(shared: &Shared, node: u64) {
-    let unneeded = shared.uploads.lock().to_delete.clone();
-    for id in unneeded {
+    let pending = shared.uploads.lock().to_delete.clone();
+    for id in pending {
         let answer = tus(shared, node, Method::DELETE, &format!("/{id}")).send().await;
         if answer.is_ok_and(|it| it.status().is_success() || it.status() == StatusCode::NOT_FOUND) {
             shared.uploads.lock().to_delete.retain(|other| *other != id);
@@ -124,9 +125,9 @@ pub(crate) async fn finish(shared: &Shared) -> Vec<String> {
     let deadline = Instant::now() + REPLICATION_TIMEOUT;
     let mut problems = std::mem::take(&mut shared.uploads.lock().problems);
     for node in shared.cluster.numbers() {
-        while let Err(what) = check(shared, node).await {
+        while let Err(problem) = check(shared, node).await {
             if Instant::now() > deadline {
-                problems.push(format!("node {node}: {what:#}"));
+                problems.push(format!("node {node}: {problem:#}"));
                 break;
             }
             sleep(PAUSE).await;
@@ -154,12 +155,13 @@ async fn check(shared: &Shared, node: u64) -> anyhow::Result<()> {
         let download = shared.cluster.raw_request(node, Method::GET, &format!("/v1/files/{id}"));
         let answer = download.bearer_auth(shared.users[0].token.as_str()).send().await?;
         ensure!(answer.error_for_status()?.bytes().await? == bytes, "file {id} has other bytes");
-        let mut own = parts.remove(&id).unwrap_or_default();
-        own.sort();
-        let on_disk = own.iter().map(|(_, path)| fs::read(path)).collect::<Result<Vec<_>, _>>()?;
+        let mut file_parts = parts.remove(&id).unwrap_or_default();
+        file_parts.sort();
+        let on_disk =
+            file_parts.iter().map(|(_, path)| fs::read(path)).collect::<Result<Vec<_>, _>>()?;
         ensure!(
             on_disk.concat() == bytes,
-            "the parts of file {id} on its disk are not the file: {own:?}"
+            "the parts of file {id} on its disk are not the file: {file_parts:?}"
         );
     }
     ensure!(parts.is_empty(), "it keeps parts of deleted files: {:?}", parts.keys());

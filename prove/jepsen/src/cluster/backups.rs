@@ -21,7 +21,7 @@ use crate::recorder::Recorder;
 use crate::shell::sh;
 
 /// The address of the restored single-node cluster, in the clients' network.
-const RESTORED: &str = "127.0.77.200";
+const RESTORED_ADDRESS: &str = "127.0.77.200";
 /// The window for killing the node: roughly a backup's duration.
 const KILL_WINDOW: Duration = Duration::from_millis(400);
 /// For how long that node stays down.
@@ -35,33 +35,33 @@ type Pages = Vec<(u64, Page)>;
 
 /// A completed backup.
 pub(crate) struct CompletedBackup {
-    begun: Instant,
+    started_at: Instant,
 }
 
 impl Cluster {
     /// Interrupts one backup by killing its node, then completes one at any available node.
     pub(crate) async fn back_up(&self, node: u64, mut rng: StdRng) -> anyhow::Result<()> {
-        let broken = self.take_backup(node);
+        let interrupted = self.take_backup(node);
         let killed = async {
             sleep(KILL_WINDOW.mul_f64(rng.random())).await;
             self.hold_down(node).await?;
             sleep(DOWNTIME).await;
             self.release(node)
         };
-        let (broken, killed) = tokio::join!(broken, killed);
+        let (interrupted, killed) = tokio::join!(interrupted, killed);
         killed?;
-        if let Ok(saved) = broken {
-            self.keep(saved);
+        if let Ok(backup) = interrupted {
+            self.record_backup(backup);
         }
         let deadline = Instant::now() + TIMEOUT;
         loop {
             for node in self.numbers() {
                 match self.take_backup(node).await {
-                    Ok(saved) => {
-                        self.keep(saved);
+                    Ok(backup) => {
+                        self.record_backup(backup);
                         return Ok(());
                     }
-                    Err(why) if Instant::now() > deadline => return Err(why),
+                    Err(error) if Instant::now() > deadline => return Err(error),
                     Err(_) => sleep(POLL).await,
                 }
             }
@@ -72,29 +72,29 @@ impl Cluster {
         self.folder.join("backups")
     }
 
-    fn keep(&self, saved: CompletedBackup) {
-        *self.saved.lock() = Some(saved);
+    fn record_backup(&self, backup: CompletedBackup) {
+        *self.backup.lock() = Some(backup);
     }
 
     async fn take_backup(&self, node: u64) -> anyhow::Result<CompletedBackup> {
         let (roost, keys) = (self.binary.display(), self.keys());
-        let begun = Instant::now();
+        let started_at = Instant::now();
         let (to, address) = (self.backups(), network::address(node));
         let (to, keys) = (to.display(), keys.display());
         let at = format!("--addr {address}:{CLIENT_PORT} --keys {keys}");
         sh(&format!("{roost} backup {to} --since-last {at}")).await?;
-        Ok(CompletedBackup { begun })
+        Ok(CompletedBackup { started_at })
     }
 
     /// Verifies the last backup, if any. The queues of `all_users` never change, and are compared here. Those of
     /// `members` are recorded as a lagging node's reads, for the checker.
-    pub(crate) async fn restored(
+    pub(crate) async fn verify_restore(
         &self,
         all_users: &[String],
         members: &[String],
         recorder: &Recorder,
     ) -> anyhow::Result<Vec<String>> {
-        let Some(CompletedBackup { begun }) = self.saved.lock().take() else {
+        let Some(CompletedBackup { started_at }) = self.backup.lock().take() else {
             return Ok(Vec::new());
         };
         let (roost, data) = (self.binary.display(), self.folder.join("restored"));
@@ -106,33 +106,35 @@ impl Cluster {
         let output = loop {
             match sh(&format!("{roost} token --admin --data {}", data.display())).await {
                 Ok(output) => break output,
-                Err(why) if Instant::now() > deadline => return Err(why),
+                Err(error) if Instant::now() > deadline => return Err(error),
                 Err(_) => sleep(POLL).await,
             }
         };
         let token = output.lines().last().context("no token")?;
         let mut problems = Vec::new();
-        let mut there = HashSet::new();
+        let mut restored_positions = HashSet::new();
         for user in all_users {
-            let old = items(self.queue(&network::address(1), &self.admin, user).await?);
-            let new = items(self.queue(RESTORED, token, user).await?);
+            let old = items(self.read_queue(&network::address(1), &self.admin, user).await?);
+            let new = items(self.read_queue(RESTORED_ADDRESS, token, user).await?);
             if !old.starts_with(&new) {
                 problems
                     .push(format!("the restored queue of {user} is no beginning of the old one"));
             }
-            there.extend(new.into_iter().filter_map(position));
+            restored_positions.extend(new.into_iter().filter_map(position));
         }
-        let acknowledged = acknowledged(&recorder.history()?, recorder.at(begun));
-        let steady = acknowledged.iter().filter(|(_, sender)| all_users.contains(sender));
-        let mut lost: Vec<_> =
-            steady.map(|(message, _)| message.clone()).filter(|it| !there.contains(it)).collect();
+        let acknowledged = acknowledged(&recorder.history()?, recorder.at(started_at));
+        let immutable = acknowledged.iter().filter(|(_, sender)| all_users.contains(sender));
+        let mut lost: Vec<_> = immutable
+            .map(|(message, _)| message.clone())
+            .filter(|it| !restored_positions.contains(it))
+            .collect();
         for user in members {
-            let old = items(self.queue(&network::address(1), &self.admin, user).await?);
-            let new = self.queue(RESTORED, token, user).await?;
+            let old = items(self.read_queue(&network::address(1), &self.admin, user).await?);
+            let new = self.read_queue(RESTORED_ADDRESS, token, user).await?;
             let tail = new.last().map_or(0, |(_, page)| page.tail);
-            let beyond = old.into_iter().filter(|item| item.seq > tail).filter_map(position);
-            lost.extend(beyond.filter(|message| acknowledged.contains_key(message)));
-            record(recorder, user, new);
+            let after_backup = old.into_iter().filter(|item| item.seq > tail).filter_map(position);
+            lost.extend(after_backup.filter(|message| acknowledged.contains_key(message)));
+            record_restored_queue(recorder, user, new);
         }
         lost.sort_unstable();
         lost.dedup();
@@ -147,8 +149,8 @@ impl Cluster {
 
     fn serve(&self, data: &std::path::Path) -> anyhow::Result<Child> {
         let child = Command::new(&self.binary)
-            .args(["serve", "--listen", &format!("{RESTORED}:{CLIENT_PORT}")])
-            .args(["--peer-listen", &format!("{RESTORED}:{PEER_PORT}")])
+            .args(["serve", "--listen", &format!("{RESTORED_ADDRESS}:{CLIENT_PORT}")])
+            .args(["--peer-listen", &format!("{RESTORED_ADDRESS}:{PEER_PORT}")])
             .arg("--data")
             .arg(data)
             .stdin(Stdio::null())
@@ -160,7 +162,7 @@ impl Cluster {
     }
 
     /// Reads a user's whole queue from a node that may still be starting.
-    async fn queue(&self, address: &str, token: &str, user: &str) -> anyhow::Result<Pages> {
+    async fn read_queue(&self, address: &str, token: &str, user: &str) -> anyhow::Result<Pages> {
         let deadline = Instant::now() + TIMEOUT;
         let mut pages = Pages::new();
         let mut after = 0;
@@ -176,7 +178,7 @@ impl Cluster {
                     let Some(next) = next else { return Ok(pages) };
                     after = next;
                 }
-                Err(why) if Instant::now() > deadline => bail!("{user}'s queue: {why}"),
+                Err(error) if Instant::now() > deadline => bail!("{user}'s queue: {error}"),
                 Err(_) => sleep(POLL).await,
             }
         }
@@ -196,7 +198,7 @@ fn position(item: Item) -> Option<(String, u64)> {
 
 /// Records a restored queue up to its last message. Later items may stem from a user deletion, which the restored
 /// cluster continues in a different order.
-fn record(recorder: &Recorder, user: &str, pages: Pages) {
+fn record_restored_queue(recorder: &Recorder, user: &str, pages: Pages) {
     let mut all = pages.iter().flat_map(|(_, page)| &page.items);
     let newest = all.rfind(|item| matches!(item.content, ItemContent::Message { .. }));
     let newest = newest.map_or(0, |item| item.seq);

@@ -15,7 +15,7 @@ use crate::network::{self, CLIENT_PORT};
 
 /// The window for a kill: roughly the operation's duration.
 const TRANSFER_WINDOW: Duration = Duration::from_millis(300);
-const START: Duration = Duration::from_millis(2_500);
+const STARTUP_WINDOW: Duration = Duration::from_millis(2_500);
 /// How long an upgrade waits for readiness, which a concurrent fault may prevent.
 const READY_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -31,17 +31,17 @@ impl Cluster {
         // A replaced node's ID differs from its slot number.
         let Some(status) = self.status(successor).await else { return Ok(()) };
         let request = json!({ "node": status["node"] });
-        let asked = self.http.post(url).bearer_auth(&self.admin).json(&request).send();
+        let transfer = self.http.post(url).bearer_auth(&self.admin).json(&request).send();
         let victim = [None, Some(leader), Some(successor)].choose(&mut rng).copied().flatten();
         let killed = async {
             let Some(victim) = victim else { return anyhow::Ok(()) };
             sleep(TRANSFER_WINDOW.mul_f64(rng.random())).await;
             self.hold_down(victim).await?;
-            sleep(START.mul_f64(rng.random())).await;
+            sleep(STARTUP_WINDOW.mul_f64(rng.random())).await;
             self.release(victim)
         };
         // The transfer need not succeed.
-        let (_, killed) = tokio::join!(asked, killed);
+        let (_, killed) = tokio::join!(transfer, killed);
         killed
     }
 
@@ -55,18 +55,18 @@ impl Cluster {
         }
         self.release(node)?;
         self.maybe_kill(node, &mut rng).await?;
-        let there = self.peer_address(node);
+        let new_address = self.peer_address(node);
         let is_known = || async {
             for other in self.numbers().into_iter().filter(|other| *other != node) {
                 let Some(status) = self.status(other).await else { continue };
                 let mut members =
                     status["nodes"].as_object().into_iter().flat_map(|all| all.values());
-                return members.any(|member| member["peer_addr"] == *there);
+                return members.any(|member| member["peer_addr"] == *new_address);
             }
             false
         };
         let known = self.start_until(node, TIMEOUT, is_known).await;
-        known.with_context(|| format!("nobody hears that node {node} moved to {there}"))
+        known.with_context(|| format!("nobody hears that node {node} moved to {new_address}"))
     }
 
     /// Whether any node still runs the older binary.
@@ -102,7 +102,7 @@ impl Cluster {
     /// Kills a node that was just started, half of the time, and starts it again.
     pub(super) async fn maybe_kill(&self, node: u64, rng: &mut StdRng) -> anyhow::Result<()> {
         if rng.random_bool(0.5) {
-            sleep(START.mul_f64(rng.random())).await;
+            sleep(STARTUP_WINDOW.mul_f64(rng.random())).await;
             self.kill(node).await?;
             self.launch(node)?;
         }

@@ -39,23 +39,23 @@ impl Cluster {
     pub(crate) async fn replace(
         &self,
         node: u64,
-        why: ReplaceReason,
+        reason: ReplaceReason,
         mut rng: StdRng,
     ) -> anyhow::Result<()> {
         let _guard = self.replacing.lock().await;
         let role = if self.replicas().await?.contains(&node) { " --replica" } else { "" };
         self.may_exit(node, true);
-        if why != ReplaceReason::Leaving {
+        if reason != ReplaceReason::Leaving {
             self.kill(node).await?;
         }
-        if why == ReplaceReason::Wiped {
-            self.empty(node)?;
+        if reason == ReplaceReason::Wiped {
+            self.wipe_data(node)?;
             self.launch(node)?;
             sleep(STALE_IDENTITY_PERIOD).await;
         }
         self.remove(node).await?;
         self.hold_down(node).await?;
-        self.empty(node)?;
+        self.wipe_data(node)?;
         let invitation = self
             .invite(if node == INVITING_NODE { INVITING_NODE + 1 } else { INVITING_NODE })
             .await?
@@ -114,8 +114,8 @@ impl Cluster {
     /// Creates an invitation for a new node.
     async fn invite(&self, inviter: u64) -> anyhow::Result<String> {
         // A node that has joined has keys of its own.
-        let own = Some(self.data(inviter).join("keys")).filter(|keys| keys.exists());
-        let (roost, keys) = (self.binary.display(), own.unwrap_or_else(|| self.keys()));
+        let node_keys = Some(self.data(inviter).join("keys")).filter(|keys| keys.exists());
+        let (roost, keys) = (self.binary.display(), node_keys.unwrap_or_else(|| self.keys()));
         let address = format!("{}:{CLIENT_PORT}", network::address(inviter));
         let invite = format!("{roost} node invite --addr {address} --keys {}", keys.display());
         let deadline = Instant::now() + TIMEOUT;
@@ -127,7 +127,7 @@ impl Cluster {
                 }
                 // Another fault may keep the inviting node from responding.
                 Err(_) if Instant::now() < deadline => sleep(POLL).await,
-                Err(why) => return Err(why),
+                Err(reason) => return Err(reason),
             }
         }
     }
@@ -138,7 +138,7 @@ impl Cluster {
     }
 
     /// Empties a node's data folder, which may be a mount point.
-    fn empty(&self, node: u64) -> anyhow::Result<()> {
+    fn wipe_data(&self, node: u64) -> anyhow::Result<()> {
         for entry in fs::read_dir(self.data(node))? {
             let path = entry?.path();
             if path.is_dir() { fs::remove_dir_all(path)? } else { fs::remove_file(path)? }

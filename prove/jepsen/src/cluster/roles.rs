@@ -74,8 +74,8 @@ impl Cluster {
 
     /// The member on this machine, with its node ID.
     fn member_at<'a>(&self, status: &'a Value, node: u64) -> Option<(&'a String, &'a Value)> {
-        let there = self.peer_address(node);
-        status["nodes"].as_object()?.iter().find(|(_, member)| member["peer_addr"] == *there)
+        let address = self.peer_address(node);
+        status["nodes"].as_object()?.iter().find(|(_, member)| member["peer_addr"] == *address)
     }
 
     /// Retries until it succeeds, since other faults may block it temporarily.

@@ -23,9 +23,9 @@ const KEEP_SIZE: i32 = 1;
 /// The size that `statfs` reports for an unlimited disk.
 const UNLIMITED_SIZE: u64 = 1 << 40;
 /// The path of the search index, whose files a node maps into memory.
-const MAPPED: [&str; 3] = ["shards", "0", "search"];
+const MMAP_FOLDER: [&str; 3] = ["shards", "0", "search"];
 
-struct Mounted(Arc<Mutex<State>>);
+struct FuseAdapter(Arc<Mutex<State>>);
 
 /// Mounts the state's tree.
 pub(super) fn mount(state: Arc<Mutex<State>>, at: &Path) -> std::io::Result<BackgroundSession> {
@@ -33,7 +33,7 @@ pub(super) fn mount(state: Arc<Mutex<State>>, at: &Path) -> std::io::Result<Back
     // A slow sync must not hold up the reads.
     config.n_threads = Some(4);
     config.clone_fd = true;
-    fuser::spawn_mount(Mounted(state), at, &config)
+    fuser::spawn_mount(FuseAdapter(state), at, &config)
 }
 
 fn errno(error: FsError) -> Errno {
@@ -46,14 +46,14 @@ fn errno(error: FsError) -> Errno {
     }
 }
 
-fn attributes(tree: &Tree, number: u64) -> Result<FileAttr, FsError> {
-    let size = tree.len(number)?;
-    let (kind, perm) = match tree.node(number)? {
+fn attributes(tree: &Tree, inode: u64) -> Result<FileAttr, FsError> {
+    let size = tree.len(inode)?;
+    let (kind, perm) = match tree.node(inode)? {
         Node::File(_) => (FileType::RegularFile, 0o600),
         Node::Folder(_) => (FileType::Directory, 0o700),
     };
     Ok(FileAttr {
-        ino: INodeNo(number),
+        ino: INodeNo(inode),
         size,
         blocks: size.div_ceil(512),
         atime: UNIX_EPOCH,
@@ -71,14 +71,14 @@ fn attributes(tree: &Tree, number: u64) -> Result<FileAttr, FsError> {
     })
 }
 
-fn entry(reply: ReplyEntry, found: Result<FileAttr, FsError>) {
+fn reply_entry(reply: ReplyEntry, found: Result<FileAttr, FsError>) {
     match found {
         Ok(attributes) => reply.entry(&TTL, &attributes, Generation(0)),
         Err(error) => reply.error(errno(error)),
     }
 }
 
-fn done(reply: ReplyEmpty, result: Result<(), FsError>) {
+fn reply_empty(reply: ReplyEmpty, result: Result<(), FsError>) {
     match result {
         Ok(()) => reply.ok(),
         Err(error) => reply.error(errno(error)),
@@ -92,19 +92,14 @@ impl State {
     }
 }
 
-impl Mounted {
+impl FuseAdapter {
     fn make(&self, parent: INodeNo, name: &OsStr, folder: bool) -> Result<FileAttr, FsError> {
         let tree = &mut self.0.lock().tree;
-        let number = tree.make(parent.0, name, folder)?;
-        attributes(tree, number)
+        let inode = tree.make(parent.0, name, folder)?;
+        attributes(tree, inode)
     }
 
-    fn sync(
-        &self,
-        reply: ReplyEmpty,
-        number: u64,
-        sync: fn(&mut Tree, u64) -> Result<(), FsError>,
-    ) {
+    fn sync(&self, reply: ReplyEmpty, inode: u64, sync: fn(&mut Tree, u64) -> Result<(), FsError>) {
         let latency = {
             let state = self.0.lock();
             state.base_sync_time + state.extra_sync_time
@@ -114,17 +109,17 @@ impl Mounted {
         if state.sync_fails {
             reply.error(Errno::EIO);
         } else if let Some(hung) = &mut state.hung_syncs {
-            hung.push(Box::new(move |tree| done(reply, sync(tree, number))));
+            hung.push(Box::new(move |tree| reply_empty(reply, sync(tree, inode))));
         } else {
-            done(reply, sync(&mut state.tree, number));
+            reply_empty(reply, sync(&mut state.tree, inode));
         }
     }
 }
 
-impl Filesystem for Mounted {
+impl Filesystem for FuseAdapter {
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let tree = &self.0.lock().tree;
-        entry(reply, tree.lookup(parent.0, name).and_then(|number| attributes(tree, number)));
+        reply_entry(reply, tree.lookup(parent.0, name).and_then(|inode| attributes(tree, inode)));
     }
 
     fn getattr(&self, _: &Request, ino: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
@@ -153,23 +148,23 @@ impl Filesystem for Mounted {
         reply: ReplyAttr,
     ) {
         let tree = &mut self.0.lock().tree;
-        let cut = size.map_or(Ok(()), |size| tree.set_len(ino.0, size));
-        match cut.and_then(|()| attributes(tree, ino.0)) {
+        let resized = size.map_or(Ok(()), |size| tree.set_len(ino.0, size));
+        match resized.and_then(|()| attributes(tree, ino.0)) {
             Ok(attributes) => reply.attr(&TTL, &attributes),
             Err(error) => reply.error(errno(error)),
         }
     }
 
     fn mkdir(&self, _: &Request, parent: INodeNo, name: &OsStr, _: u32, _: u32, reply: ReplyEntry) {
-        entry(reply, self.make(parent, name, true));
+        reply_entry(reply, self.make(parent, name, true));
     }
 
     fn unlink(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        done(reply, self.0.lock().tree.remove(parent.0, name));
+        reply_empty(reply, self.0.lock().tree.remove(parent.0, name));
     }
 
     fn rmdir(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        done(reply, self.0.lock().tree.remove(parent.0, name));
+        reply_empty(reply, self.0.lock().tree.remove(parent.0, name));
     }
 
     fn rename(
@@ -182,7 +177,7 @@ impl Filesystem for Mounted {
         _: RenameFlags,
         reply: ReplyEmpty,
     ) {
-        done(reply, self.0.lock().tree.rename((parent.0, name), (new_parent.0, new_name)));
+        reply_empty(reply, self.0.lock().tree.rename((parent.0, name), (new_parent.0, new_name)));
     }
 
     fn create(
@@ -213,7 +208,7 @@ impl Filesystem for Mounted {
         let tree = &mut self.0.lock().tree;
         // Direct I/O rules out `mmap`. The kernel drops a file's cached pages whenever it is opened.
         let mapped =
-            MAPPED.iter().try_fold(ROOT, |folder, name| tree.lookup(folder, name.as_ref()));
+            MMAP_FOLDER.iter().try_fold(ROOT, |folder, name| tree.lookup(folder, name.as_ref()));
         let flags = match mapped {
             Ok(folder) if tree.contains(folder, ino.0) => FopenFlags::empty(),
             _ => FopenFlags::FOPEN_DIRECT_IO,
@@ -284,7 +279,7 @@ impl Filesystem for Mounted {
         if mode & KEEP_SIZE != 0 || offset + length <= len {
             return reply.ok();
         }
-        done(reply, state.tree.set_len(ino.0, offset + length));
+        reply_empty(reply, state.tree.set_len(ino.0, offset + length));
     }
 
     fn flush(&self, _: &Request, _: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
@@ -326,15 +321,16 @@ impl Filesystem for Mounted {
             Ok(folder) => folder,
             Err(error) => return reply.error(errno(error)),
         };
-        let own = [(OsStr::new("."), ino.0), (OsStr::new(".."), ROOT)];
-        let inner = folder.live.iter().map(|(name, number)| (name.as_os_str(), *number));
-        for (next, (name, number)) in (1..).zip(own.into_iter().chain(inner)).skip(offset as usize)
+        let dot_entries = [(OsStr::new("."), ino.0), (OsStr::new(".."), ROOT)];
+        let children = folder.live.iter().map(|(name, inode)| (name.as_os_str(), *inode));
+        for (next, (name, inode)) in
+            (1..).zip(dot_entries.into_iter().chain(children)).skip(offset as usize)
         {
-            let kind = match tree.node(number) {
+            let kind = match tree.node(inode) {
                 Ok(Node::Folder(_)) => FileType::Directory,
                 _ => FileType::RegularFile,
             };
-            if reply.add(INodeNo(number), next, kind, name) {
+            if reply.add(INodeNo(inode), next, kind, name) {
                 break;
             }
         }

@@ -13,7 +13,7 @@ use rand::rngs::StdRng;
 /// The block size, in bytes.
 pub(super) const BLOCK: u64 = 4096;
 const SECTOR: usize = 512;
-/// The root folder's number.
+/// The root folder's inode number.
 pub(super) const ROOT: u64 = 1;
 
 type Block = Arc<[u8; BLOCK as usize]>;
@@ -149,7 +149,7 @@ impl Tree {
             return Err(FsError::NotEmpty);
         }
         self.folder_mut(folder)?.live.remove(name);
-        self.sweep();
+        self.remove_orphans();
         Ok(())
     }
 
@@ -162,7 +162,7 @@ impl Tree {
         self.folder(to)?;
         self.folder_mut(from)?.live.remove(name);
         self.folder_mut(to)?.live.insert(new_name.to_owned(), number);
-        self.sweep();
+        self.remove_orphans();
         Ok(())
     }
 
@@ -175,7 +175,7 @@ impl Tree {
         if let Ok(file) = self.file_mut(number) {
             file.opened = file.opened.saturating_sub(1);
         }
-        self.sweep();
+        self.remove_orphans();
     }
 
     pub(super) fn read(&self, number: u64, offset: u64, size: usize) -> Result<Vec<u8>> {
@@ -207,7 +207,7 @@ impl Tree {
     pub(super) fn sync_folder(&mut self, number: u64) -> Result<()> {
         let folder = self.folder_mut(number)?;
         folder.durable = folder.live.clone();
-        self.sweep();
+        self.remove_orphans();
         Ok(())
     }
 
@@ -220,19 +220,19 @@ impl Tree {
                 Node::File(file) => file.lose_power(torn, rng),
             }
         }
-        self.sweep();
+        self.remove_orphans();
     }
 
     /// Removes inodes that are neither open nor linked in the live or the durable tree.
-    fn sweep(&mut self) {
-        let mut named = BTreeSet::from([ROOT]);
+    fn remove_orphans(&mut self) {
+        let mut linked = BTreeSet::from([ROOT]);
         for node in self.nodes.values() {
             if let Node::Folder(folder) = node {
-                named.extend(folder.live.values().chain(folder.durable.values()));
+                linked.extend(folder.live.values().chain(folder.durable.values()));
             }
         }
         self.nodes.retain(|number, node| {
-            named.contains(number) || matches!(node, Node::File(file) if file.opened > 0)
+            linked.contains(number) || matches!(node, Node::File(file) if file.opened > 0)
         });
     }
 }
@@ -243,11 +243,12 @@ impl Content {
         let mut out = vec![0; size as usize];
         let mut at = 0;
         while at < size {
-            let (block, inside) = ((offset + at) / BLOCK, (offset + at) % BLOCK);
-            let count = (BLOCK - inside).min(size - at);
+            let (block, block_offset) = ((offset + at) / BLOCK, (offset + at) % BLOCK);
+            let count = (BLOCK - block_offset).min(size - at);
             if let Some(bytes) = self.blocks.get(&block) {
-                out[at as usize..(at + count) as usize]
-                    .copy_from_slice(&bytes[inside as usize..(inside + count) as usize]);
+                out[at as usize..(at + count) as usize].copy_from_slice(
+                    &bytes[block_offset as usize..(block_offset + count) as usize],
+                );
             }
             at += count;
         }
@@ -267,11 +268,11 @@ impl File {
     fn write(&mut self, offset: u64, data: &[u8]) {
         let mut at = 0;
         while at < data.len() as u64 {
-            let (number, inside) = ((offset + at) / BLOCK, (offset + at) % BLOCK);
-            let count = (BLOCK - inside).min(data.len() as u64 - at);
+            let (number, block_offset) = ((offset + at) / BLOCK, (offset + at) % BLOCK);
+            let count = (BLOCK - block_offset).min(data.len() as u64 - at);
             let empty = || Arc::new([0; BLOCK as usize]);
             let block = self.live.blocks.entry(number).or_insert_with(empty);
-            Arc::make_mut(block)[inside as usize..(inside + count) as usize]
+            Arc::make_mut(block)[block_offset as usize..(block_offset + count) as usize]
                 .copy_from_slice(&data[at as usize..(at + count) as usize]);
             self.dirty.insert(number);
             at += count;
@@ -281,9 +282,9 @@ impl File {
 
     fn set_len(&mut self, len: u64) {
         if len < self.live.len {
-            let gone: Vec<u64> =
+            let truncated: Vec<u64> =
                 self.live.blocks.range(len / BLOCK..).map(|(number, _)| *number).collect();
-            self.dirty.extend(gone);
+            self.dirty.extend(truncated);
             self.live.truncate(len);
         }
         self.live.len = len;
@@ -306,11 +307,11 @@ impl File {
         self.opened = 0;
         if torn {
             // A torn write: a block may persist only up to some sector.
-            let cut = self.dirty.iter().copied().collect::<Vec<_>>();
-            let halved = cut.get(rng.random_range(0..=cut.len())).copied();
-            let before = halved.and_then(|number| self.durable.blocks.get(&number).cloned());
+            let dirty_blocks = self.dirty.iter().copied().collect::<Vec<_>>();
+            let torn_block = dirty_blocks.get(rng.random_range(0..=dirty_blocks.len())).copied();
+            let before = torn_block.and_then(|number| self.durable.blocks.get(&number).cloned());
             self.persist(|_| rng.random());
-            if let Some(number) = halved
+            if let Some(number) = torn_block
                 && let Some(new) = self.live.blocks.get(&number)
             {
                 let mut mixed = before.unwrap_or_else(|| Arc::new([0; BLOCK as usize]));
@@ -339,7 +340,7 @@ mod tests {
     }
 
     /// A power cut that loses all unsynced data.
-    fn plain_cut(tree: &mut Tree) {
+    fn lose_all_unsynced(tree: &mut Tree) {
         let plain = |seed: &u64| !StdRng::seed_from_u64(*seed).random_bool(0.5);
         let seed = (0..).find(plain).unwrap();
         tree.lose_power(&mut StdRng::seed_from_u64(seed));
@@ -357,7 +358,7 @@ mod tests {
         tree.write(other, 0, b"x").unwrap();
         tree.sync(other).unwrap();
         assert_eq!(tree.read(file, 0, 100).unwrap(), b"synLOST, AND LONGER");
-        plain_cut(&mut tree);
+        lose_all_unsynced(&mut tree);
         assert_eq!(tree.read(file, 0, 100).unwrap(), b"synced");
         assert_eq!(tree.lookup(ROOT, name("b")), Err(FsError::NotFound), "its name was not synced");
     }
@@ -376,7 +377,7 @@ mod tests {
             if synced {
                 tree.sync_folder(ROOT).unwrap();
             }
-            plain_cut(&mut tree);
+            lose_all_unsynced(&mut tree);
             let file = tree.lookup(ROOT, name("final")).unwrap();
             let expected: &[u8] = if synced { b"draft" } else { b"final" };
             assert_eq!(tree.read(file, 0, 10).unwrap(), expected);
@@ -384,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn a_torn_cut_mixes_only_what_was_under_way() {
+    fn torn_writes_affect_only_unsynced_blocks() {
         for seed in 0..200 {
             let mut tree = Tree::default();
             let file = tree.make(ROOT, name("a"), false).unwrap();
@@ -403,7 +404,7 @@ mod tests {
     }
 
     #[test]
-    fn cutting_a_file_leaves_zeros_when_it_grows_again() {
+    fn a_truncated_file_is_zero_filled_when_extended() {
         let mut tree = Tree::default();
         let file = tree.make(ROOT, name("a"), false).unwrap();
         tree.write(file, 0, &[7; 5000]).unwrap();

@@ -23,7 +23,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// For each node, the sources whose packets it drops.
-type Cuts = BTreeMap<u64, BTreeSet<u64>>;
+type BlockedLinks = BTreeMap<u64, BTreeSet<u64>>;
 
 /// An active fault.
 pub(crate) struct Fault {
@@ -39,7 +39,7 @@ enum Heal {
     Reconnect(u64),
     Flapping(u64, JoinHandle<anyhow::Result<()>>),
     /// It ends by itself.
-    Done(JoinHandle<anyhow::Result<()>>),
+    AwaitTask(JoinHandle<anyhow::Result<()>>),
     RestoreRoutes,
     Clock,
     ClearDiskFaults,
@@ -63,12 +63,12 @@ impl Fault {
     ) -> anyhow::Result<Option<Self>> {
         let mut nodes = cluster.numbers();
         nodes.shuffle(rng);
-        let one = nodes[0];
+        let target = nodes[0];
         let fault = |name: &str, nodes: Vec<u64>, end| Self { name: name.to_owned(), nodes, end };
         Ok(Some(match kind {
             Kind::Kill => {
-                cluster.hold_down(one).await?;
-                fault("kill", vec![one], Heal::Start)
+                cluster.hold_down(target).await?;
+                fault("kill", vec![target], Heal::Start)
             }
             Kind::KillLeader => {
                 let Some(leader) = cluster.leader().await else { return Ok(None) };
@@ -82,8 +82,8 @@ impl Fault {
                 fault("kill all", nodes, Heal::Start)
             }
             Kind::Pause => {
-                cluster.pause(one)?;
-                fault("pause", vec![one], Heal::Resume)
+                cluster.pause(target)?;
+                fault("pause", vec![target], Heal::Resume)
             }
             Kind::PauseLeader => {
                 let Some(leader) = cluster.leader().await else { return Ok(None) };
@@ -92,16 +92,19 @@ impl Fault {
             }
             Kind::Partition => Self::partition(id, cluster, rng, nodes).await?,
             Kind::CutOff | Kind::LongPause => {
-                let Some(&one) = cluster.dispensable().await?.choose(rng) else { return Ok(None) };
+                let Some(&target) = cluster.dispensable().await?.choose(rng) else {
+                    return Ok(None);
+                };
                 if kind == Kind::LongPause {
-                    cluster.pause(one)?;
-                    return Ok(Some(fault("long pause", vec![one], Heal::Resume)));
+                    cluster.pause(target)?;
+                    return Ok(Some(fault("long pause", vec![target], Heal::Resume)));
                 }
-                nodes.retain(|node| *node != one);
-                let mut cuts: Cuts = nodes.iter().map(|&other| (other, [one].into())).collect();
-                cuts.insert(one, nodes.into_iter().collect());
-                cut(id, cluster, &cuts).await?;
-                fault("cut off from its peers", vec![one], Heal::Reconnect(id))
+                nodes.retain(|node| *node != target);
+                let mut blocked: BlockedLinks =
+                    nodes.iter().map(|&other| (other, [target].into())).collect();
+                blocked.insert(target, nodes.into_iter().collect());
+                block_links(id, cluster, &blocked).await?;
+                fault("cut off from its peers", vec![target], Heal::Reconnect(id))
             }
             Kind::LostResponses => {
                 let leader = cluster.leader().await;
@@ -114,57 +117,65 @@ impl Fault {
             }
             Kind::Restart => {
                 let task = tokio::spawn(rolling_restart(cluster.clone(), nodes.clone()));
-                fault("restart in turn", nodes, Heal::Done(task))
+                fault("restart in turn", nodes, Heal::AwaitTask(task))
             }
             Kind::Slow => {
-                let slow = if rng.random_bool(0.3) { nodes.clone() } else { vec![one] };
+                let slow = if rng.random_bool(0.3) { nodes.clone() } else { vec![target] };
                 for &node in &slow {
                     links::route_through_delay(node, &nodes, true).await?;
                 }
-                let weather = conditions(rng);
-                cluster.links.set(weather);
-                fault(&format!("slow links: {}", describe(&weather)), slow, Heal::RestoreRoutes)
+                let link_conditions = conditions(rng);
+                cluster.links.set(link_conditions);
+                fault(
+                    &format!("slow links: {}", describe(&link_conditions)),
+                    slow,
+                    Heal::RestoreRoutes,
+                )
             }
             Kind::Clock => {
                 let far = rng.random_bool(0.5);
                 let offset_ms =
                     rng.random_range(-MAX_OFFSET_MS..MAX_OFFSET_MS) / if far { 1 } else { 100 };
-                cluster.set_clock(one, offset_ms)?;
-                fault(if far { "clock, far" } else { "clock, near" }, vec![one], Heal::Clock)
+                cluster.set_clock(target, offset_ms)?;
+                fault(if far { "clock, far" } else { "clock, near" }, vec![target], Heal::Clock)
             }
             Kind::PowerLoss => {
-                cut_power(cluster, &[one], rng).await?;
-                fault("power loss", vec![one], Heal::Start)
+                cut_power(cluster, &[target], rng).await?;
+                fault("power loss", vec![target], Heal::Start)
             }
             Kind::PowerLossAll => {
                 cut_power(cluster, &nodes, rng).await?;
                 fault("power loss of all", nodes, Heal::Start)
             }
             Kind::FullDisk => {
-                cluster.may_exit(one, true);
-                cluster.disk(one).fill(rng.random_range(0..200_000));
-                fault("full disk", vec![one], Heal::ClearDiskFaults)
+                cluster.may_exit(target, true);
+                cluster.disk(target).fill(rng.random_range(0..200_000));
+                fault("full disk", vec![target], Heal::ClearDiskFaults)
             }
             Kind::SlowDisk => {
-                let each = Duration::from_millis(rng.random_range(20..600));
-                cluster.disk(one).slow_syncs(each);
-                fault("slow disk", vec![one], Heal::ClearDiskFaults)
+                let sync_delay = Duration::from_millis(rng.random_range(20..600));
+                cluster.disk(target).slow_syncs(sync_delay);
+                fault("slow disk", vec![target], Heal::ClearDiskFaults)
             }
             Kind::HungDisk => {
-                let able = cluster.dispensable().await?;
-                let leader =
-                    cluster.leader().await.filter(|it| able.contains(it) && rng.random_bool(0.7));
-                let Some(one) = leader.or(able.choose(rng).copied()) else { return Ok(None) };
-                cluster.disk(one).hang_syncs();
-                fault("hung disk", vec![one], Heal::MustReportDisk)
+                let candidates = cluster.dispensable().await?;
+                let leader = cluster
+                    .leader()
+                    .await
+                    .filter(|it| candidates.contains(it) && rng.random_bool(0.7));
+                let Some(target) = leader.or(candidates.choose(rng).copied()) else {
+                    return Ok(None);
+                };
+                cluster.disk(target).hang_syncs();
+                fault("hung disk", vec![target], Heal::MustReportDisk)
             }
             Kind::FailedSync => {
-                cluster.may_exit(one, true);
-                cluster.disk(one).fail_syncs();
-                fault("failed sync", vec![one], Heal::MustHaveExited { alone })
+                cluster.may_exit(target, true);
+                cluster.disk(target).fail_syncs();
+                fault("failed sync", vec![target], Heal::MustHaveExited { alone })
             }
             Kind::Replace => {
-                let Some(&one) = cluster.replaceable().choose(rng) else { return Ok(None) };
+                let Some(&target) = cluster.replaceable().choose(rng) else { return Ok(None) };
                 let (name, why) = *[
                     ("a new node for a dead one", ReplaceReason::Dead),
                     ("a new node for one that leaves", ReplaceReason::Leaving),
@@ -172,48 +183,50 @@ impl Fault {
                 ]
                 .choose(rng)
                 .unwrap_or(&("", ReplaceReason::Dead));
-                let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.replace(one, why, own).await });
-                fault(name, vec![one], Heal::Done(task))
+                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
+                let task =
+                    tokio::spawn(async move { cluster.replace(target, why, task_rng).await });
+                fault(name, vec![target], Heal::AwaitTask(task))
             }
             Kind::Damage => {
                 let damage = *Damage::ALL.choose(rng).unwrap_or(&Damage::Bit);
-                let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.damage(one, damage, own).await });
-                fault(damage.name(), vec![one], Heal::Done(task))
+                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
+                let task =
+                    tokio::spawn(async move { cluster.damage(target, damage, task_rng).await });
+                fault(damage.name(), vec![target], Heal::AwaitTask(task))
             }
             Kind::HandOver => {
                 let Some(leader) = cluster.leader().await else { return Ok(None) };
                 let others: Vec<u64> = nodes.into_iter().filter(|node| *node != leader).collect();
                 let Some(&successor) = others.first() else { return Ok(None) };
-                let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
+                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
                 let task = tokio::spawn(async move {
-                    cluster.transfer_leadership(leader, successor, own).await
+                    cluster.transfer_leadership(leader, successor, task_rng).await
                 });
-                fault("another leader", vec![leader, successor], Heal::Done(task))
+                fault("another leader", vec![leader, successor], Heal::AwaitTask(task))
             }
             Kind::Roles => {
-                let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.swap_roles(own).await });
-                fault("swap a voter and a replica", nodes, Heal::Done(task))
+                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
+                let task = tokio::spawn(async move { cluster.swap_roles(task_rng).await });
+                fault("swap a voter and a replica", nodes, Heal::AwaitTask(task))
             }
             Kind::Move => {
-                let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.relocate(one, own).await });
-                fault("another address", vec![one], Heal::Done(task))
+                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
+                let task = tokio::spawn(async move { cluster.relocate(target, task_rng).await });
+                fault("another address", vec![target], Heal::AwaitTask(task))
             }
             Kind::Upgrade => {
                 if !cluster.is_upgrade_pending() {
                     return Ok(None);
                 }
-                let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.upgrade(own).await });
-                fault("upgrade in turn", nodes, Heal::Done(task))
+                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
+                let task = tokio::spawn(async move { cluster.upgrade(task_rng).await });
+                fault("upgrade in turn", nodes, Heal::AwaitTask(task))
             }
             Kind::BackUp => {
-                let (cluster, own) = (cluster.clone(), StdRng::from_rng(rng));
-                let task = tokio::spawn(async move { cluster.back_up(one, own).await });
-                fault("backup", vec![one], Heal::Done(task))
+                let (cluster, task_rng) = (cluster.clone(), StdRng::from_rng(rng));
+                let task = tokio::spawn(async move { cluster.back_up(target, task_rng).await });
+                fault("backup", vec![target], Heal::AwaitTask(task))
             }
         }))
     }
@@ -224,21 +237,21 @@ impl Fault {
         rng: &mut StdRng,
         nodes: Vec<u64>,
     ) -> anyhow::Result<Self> {
-        let (name, cuts) = shape(rng, &nodes);
-        let nodes: Vec<u64> = cuts.keys().copied().collect();
+        let (name, blocked) = random_partition(rng, &nodes);
+        let nodes: Vec<u64> = blocked.keys().copied().collect();
         if rng.random_bool(0.2) {
             let period = Duration::from_millis(rng.random_range(150..1_200));
-            let task = tokio::spawn(flap(id, cluster.clone(), cuts, period));
+            let task = tokio::spawn(flap(id, cluster.clone(), blocked, period));
             let end = Heal::Flapping(id, task);
             return Ok(Self { name: format!("partition: {name}, flapping"), nodes, end });
         }
-        cut(id, cluster, &cuts).await?;
+        block_links(id, cluster, &blocked).await?;
         Ok(Self { name: format!("partition: {name}"), nodes, end: Heal::Reconnect(id) })
     }
 
     /// Whether the fault ends without being healed.
     pub(crate) fn ends_by_itself(&self) -> bool {
-        matches!(self.end, Heal::Done(_))
+        matches!(self.end, Heal::AwaitTask(_))
     }
 
     /// Heals the fault. Nodes that it stopped are restarted, but may not be ready yet.
@@ -261,7 +274,7 @@ impl Fault {
                 let _ = task.await;
                 reconnect(id, cluster).await?;
             }
-            Heal::Done(task) => task.await??,
+            Heal::AwaitTask(task) => task.await??,
             Heal::RestoreRoutes => {
                 cluster.links.set(NetworkConditions::default());
                 for node in self.nodes {
@@ -337,11 +350,11 @@ async fn await_disk_report(cluster: &Cluster, node: u64) {
 }
 
 /// A partition's shape, over nodes in a random order.
-fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
+fn random_partition(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, BlockedLinks) {
     let count = nodes.len();
-    let mut cuts = Cuts::new();
+    let mut blocked = BlockedLinks::new();
     let mut block_inbound = |node: u64, to: u64| {
-        cuts.entry(node).or_default().insert(to);
+        blocked.entry(node).or_default().insert(to);
     };
     let name = match rng.random_range(0..6) {
         0 => {
@@ -359,9 +372,9 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
             "one hears nobody"
         }
         2 => {
-            let (few, many) = nodes.split_at(count / 2);
-            for &one in few {
-                for &other in many {
+            let (minority, majority) = nodes.split_at(count / 2);
+            for &one in minority {
+                for &other in majority {
                     block_inbound(one, other);
                     block_inbound(other, one);
                 }
@@ -399,11 +412,11 @@ fn shape(rng: &mut StdRng, nodes: &[u64]) -> (&'static str, Cuts) {
             "bridge"
         }
     };
-    (name, cuts)
+    (name, blocked)
 }
 
-async fn cut(id: u64, cluster: &Cluster, cuts: &Cuts) -> anyhow::Result<()> {
-    for (&node, to) in cuts {
+async fn block_links(id: u64, cluster: &Cluster, blocked: &BlockedLinks) -> anyhow::Result<()> {
+    for (&node, to) in blocked {
         cluster.block(id, node, to.clone()).await?;
     }
     Ok(())
@@ -416,9 +429,14 @@ async fn reconnect(id: u64, cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn flap(id: u64, cluster: Arc<Cluster>, cuts: Cuts, period: Duration) -> anyhow::Result<()> {
+async fn flap(
+    id: u64,
+    cluster: Arc<Cluster>,
+    blocked: BlockedLinks,
+    period: Duration,
+) -> anyhow::Result<()> {
     loop {
-        cut(id, &cluster, &cuts).await?;
+        block_links(id, &cluster, &blocked).await?;
         tokio::time::sleep(period).await;
         reconnect(id, &cluster).await?;
         tokio::time::sleep(period).await;

@@ -47,7 +47,7 @@ pub(crate) struct FaultStats {
 }
 
 /// An active fault and its history entry.
-struct Running {
+struct ActiveFault {
     fault: Fault,
     ticket: Ticket,
 }
@@ -73,7 +73,8 @@ pub(crate) async fn run(
             true => Some(Idle::connect(&clients.shared, rng).await?),
             false => None,
         };
-        let lasts = if kinds == [Kind::LostResponses] { RESPONSES_LOST } else { FAULT_DURATION };
+        let duration_range =
+            if kinds == [Kind::LostResponses] { RESPONSES_LOST } else { FAULT_DURATION };
         for kind in kinds {
             id += 1;
             clients.shared.is_fault_near.store(true, Ordering::Relaxed);
@@ -85,10 +86,10 @@ pub(crate) async fn run(
             let started = Instant::now();
             *stats.faults.entry(fault.name.clone()).or_default() += 1;
             stats.kinds.push(kind);
-            let passed = started.saturating_duration_since(until - options.time);
+            let elapsed_time = started.saturating_duration_since(until - options.time);
             print_line(&format!(
                 "{:>4} s  {} (nodes {:?})",
-                passed.as_secs(),
+                elapsed_time.as_secs(),
                 fault.name,
                 fault.nodes
             ));
@@ -96,33 +97,33 @@ pub(crate) async fn run(
             let ticket = clients.shared.recorder.invoke(0, 0, op);
             if kind == Kind::KillLeader && running.is_empty() && !options.together {
                 let killed = fault.nodes.clone();
-                stats.after_leader_kill.extend(leader_gap(clients, started, &killed).await);
+                stats.after_leader_kill.extend(measure_failover(clients, started, &killed).await);
             }
-            running.push(Running { fault, ticket });
+            running.push(ActiveFault { fault, ticket });
             if options.together && idle.is_none() {
                 tokio::time::sleep(seconds(rng, 0.0..2.0)).await;
             }
         }
-        if let Some((idle, Running { fault, .. })) = idle.zip(running.first()) {
+        if let Some((idle, ActiveFault { fault, .. })) = idle.zip(running.first()) {
             let (name, node) = (&fault.name, fault.nodes[0]);
             match idle.receive(id, node, options.lasting.delivery_bound()).await {
                 Ok(took) => stats.during_fault.push(took),
                 Err(why) => stats.undelivered.push(format!("{name} (node {node}): {why:#}")),
             }
         } else {
-            tokio::time::sleep(seconds(rng, lasts)).await;
+            tokio::time::sleep(seconds(rng, duration_range)).await;
         }
-        let names: Vec<String> = running.iter().map(|one| one.fault.name.clone()).collect();
+        let names: Vec<String> = running.iter().map(|active| active.fault.name.clone()).collect();
         running.reverse();
         // Self-terminating faults may need nodes that other faults keep down.
-        running.sort_by_key(|one| one.fault.ends_by_itself());
-        for one in running {
-            let name = one.fault.name.clone();
-            if let Err(why) = one.fault.end(cluster).await {
+        running.sort_by_key(|active| active.fault.ends_by_itself());
+        for active in running {
+            let name = active.fault.name.clone();
+            if let Err(why) = active.fault.end(cluster).await {
                 stats.too_slow.push(format!("{name} does not come to its end: {why:#}"));
                 return Ok(stats);
             }
-            clients.shared.recorder.ok(one.ticket, Answer::Ended {});
+            clients.shared.recorder.ok(active.ticket, Answer::Ended {});
         }
         cluster.poll_exits();
         for node in cluster.numbers() {
@@ -155,7 +156,7 @@ fn kinds(options: &Options, rng: &mut StdRng, turn: &mut usize) -> Vec<Kind> {
 }
 
 /// The time from a leader's death until a write through any other node.
-async fn leader_gap(clients: &Clients, before: Instant, killed: &[u64]) -> Option<Duration> {
+async fn measure_failover(clients: &Clients, before: Instant, killed: &[u64]) -> Option<Duration> {
     let others: Vec<u64> =
         clients.shared.cluster.numbers().into_iter().filter(|n| !killed.contains(n)).collect();
     let deadline = before + 2 * RECOVERY_BOUND;
@@ -193,14 +194,14 @@ async fn measure_recovery(clients: &Clients, name: &str, bound: Duration, stats:
             return;
         }
         if Instant::now() > deadline {
-            let without: Vec<u64> = nodes
+            let unrecovered: Vec<u64> = nodes
                 .iter()
                 .zip(&resumed)
                 .filter(|(_, at)| at.is_none())
                 .map(|(node, _)| *node)
                 .collect();
             stats.too_slow.push(format!(
-                "nodes {without:?} do not write {:?} after {name}; at first: {status}",
+                "nodes {unrecovered:?} do not write {:?} after {name}; at first: {status}",
                 deadline - ended
             ));
             return;
