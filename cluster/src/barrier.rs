@@ -25,7 +25,7 @@ const ROUND_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Pause before the next round after one that failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-struct Waiting {
+struct PendingRead {
     deadline: Instant,
     reply: oneshot::Sender<Result<ReadPoint, SubmitError>>,
 }
@@ -34,7 +34,7 @@ struct Waiting {
 #[derive(Clone)]
 pub(crate) struct Barrier {
     group: Group,
-    queue: mpsc::Sender<Waiting>,
+    queue: mpsc::Sender<PendingRead>,
 }
 
 impl Barrier {
@@ -51,7 +51,9 @@ impl Barrier {
     /// A read point that covers every write acknowledged before the call.
     pub(crate) async fn point(&self, deadline: Instant) -> Result<ReadPoint, SubmitError> {
         let (reply, point) = oneshot::channel();
-        self.queue.try_send(Waiting { deadline, reply }).map_err(|_| SubmitError::Overloaded)?;
+        self.queue
+            .try_send(PendingRead { deadline, reply })
+            .map_err(|_| SubmitError::Overloaded)?;
         match tokio::time::timeout_at(deadline, point).await {
             Ok(Ok(result)) => result,
             Ok(Err(_)) => Err(SubmitError::Stopped),
@@ -79,7 +81,7 @@ impl Barrier {
     }
 }
 
-async fn run(read_index: Arc<ReadIndex>, mut queue: mpsc::Receiver<Waiting>) {
+async fn run(read_index: Arc<ReadIndex>, mut queue: mpsc::Receiver<PendingRead>) {
     let mut waiting = Vec::new();
     loop {
         if waiting.is_empty() {

@@ -30,7 +30,7 @@ pub(crate) struct Size {
     pub(crate) batches: usize,
     pub(crate) bytes: usize,
     pub(crate) references: usize,
-    /// Members that it adds to conversations. The store does not know them yet when later commands are weighed.
+    /// Members that it adds to conversations. The store does not know them yet when later commands are sized.
     pub(crate) joining: usize,
     /// References that it writes to each further member of its conversations.
     pub(crate) per_member: usize,
@@ -96,11 +96,11 @@ pub(crate) fn fan_out(replica: &Replica, command: &Command) -> usize {
     }
     // A failed store rejects the command anyway. One that is being replaced is not the leader's, and the leader
     // recounts.
-    let seen = replica.store().try_view(|view| view.fan_out(command));
-    seen.map_or(0, |count| count.unwrap_or(0))
+    let estimate = replica.store().try_view(|view| view.fan_out(command));
+    estimate.map_or(0, |count| count.unwrap_or(0))
 }
 
-/// How many references count against a user's share while a command is under way. A send's do not: a burst of sends
+/// How many references count against a user's quota while a command is in flight. A send's do not: a burst of sends
 /// waits for its entries instead of being refused.
 pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
     match command.unguarded() {
@@ -116,7 +116,7 @@ pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
 pub(crate) struct Batches<T> {
     queue: mpsc::Receiver<T>,
     /// Taken from the queue: the first item of the next batch.
-    held: Option<T>,
+    next_item: Option<T>,
     /// Batches in flight, oldest first, with their send times.
     in_flight: VecDeque<(Instant, Size)>,
     /// Whether the newest batch was full, so that waiting would not enlarge the next.
@@ -129,7 +129,7 @@ impl<T> Batches<T> {
     pub(crate) fn of(queue: mpsc::Receiver<T>, timing: Timing) -> Self {
         Self {
             queue,
-            held: None,
+            next_item: None,
             in_flight: VecDeque::new(),
             was_full: false,
             spacing: Duration::ZERO,
@@ -151,10 +151,10 @@ impl<T> Batches<T> {
     /// The next batch, when it is due; `None` when the queue is closed and empty. An item that is over a bound by itself is
     /// a batch of its own. Cancelling the call loses nothing.
     pub(crate) async fn next(&mut self, size_of: impl Fn(&T) -> Size) -> Option<(Vec<T>, Size)> {
-        if self.held.is_none() {
-            self.held = Some(self.queue.recv().await?);
+        if self.next_item.is_none() {
+            self.next_item = Some(self.queue.recv().await?);
         }
-        let due = self.in_flight.back().map(|(left, _)| *left + self.spacing);
+        let due = self.in_flight.back().map(|(sent_at, _)| *sent_at + self.spacing);
         if let Some(due) = due.filter(|due| !self.was_full && *due > Instant::now()) {
             sleep_until(due).await;
         }
@@ -165,27 +165,27 @@ impl<T> Batches<T> {
         let joining = self.total(|size| size.joining);
         let mut size = Size { joining, ..Size::default() };
         let mut items = Vec::with_capacity(MAX_BATCH_COMMANDS.min(1 + self.queue.len()));
-        while let Some(item) = self.held.take().or_else(|| self.queue.try_recv().ok()) {
-            let larger = size.plus(size_of(&item));
-            if !items.is_empty() && !larger.fits() {
-                self.held = Some(item);
+        while let Some(item) = self.next_item.take().or_else(|| self.queue.try_recv().ok()) {
+            let combined = size.plus(size_of(&item));
+            if !items.is_empty() && !combined.fits() {
+                self.next_item = Some(item);
                 break;
             }
-            size = larger;
+            size = combined;
             items.push(item);
         }
         size.joining -= joining;
-        self.was_full = self.held.is_some();
+        self.was_full = self.next_item.is_some();
         self.in_flight.push_back((Instant::now(), size));
         Some((items, size))
     }
 
-    /// The oldest batch has its outcome.
+    /// Removes the oldest batch from the window once it completes, and updates the spacing from its commit time.
     pub(crate) fn done(&mut self) {
-        if let Some((left, _)) = self.in_flight.pop_front() {
-            // A longer time is that of a stall or an election.
-            let took = left.elapsed().min(2 * self.timing.latency());
-            self.spacing = took / BATCHES_PER_ROUND;
+        if let Some((sent_at, _)) = self.in_flight.pop_front() {
+            // Cap the sample, so that a stall or an election does not inflate the spacing.
+            let commit_time = sent_at.elapsed().min(2 * self.timing.latency());
+            self.spacing = commit_time / BATCHES_PER_ROUND;
         }
     }
 }

@@ -30,12 +30,12 @@ pub(crate) async fn run(
     options: NodeOptions,
     replica: Replica,
     transport: Transport,
-    own: LocalIdentity,
+    identity: LocalIdentity,
     was_contacted: Arc<AtomicBool>,
 ) {
-    let first = options.peers.keys().next().copied().unwrap_or(options.node_id);
+    let founder = options.peers.keys().next().copied().unwrap_or(options.node_id);
     let mut logged = BTreeSet::new();
-    let mut wait = |reason: String| {
+    let mut log_waiting = |reason: String| {
         if !logged.contains(&reason) {
             tracing::info!("waiting to join the cluster: {reason}");
             logged.insert(reason);
@@ -46,8 +46,8 @@ pub(crate) async fn run(
     }
     while !replica.is_initialized().await {
         let was_contacted = was_contacted.load(Ordering::Relaxed);
-        if first == options.node_id && options.founding != Founding::Never && !was_contacted {
-            match members(&options, &transport, &own).await {
+        if founder == options.node_id && options.founding != Founding::Never && !was_contacted {
+            match members(&options, &transport, &identity).await {
                 Ok(members) => match replica.initialize(members).await {
                     Ok(()) => {
                         tracing::info!(
@@ -57,19 +57,19 @@ pub(crate) async fn run(
                     }
                     Err(reason) => tracing::error!("cannot bootstrap the cluster: {reason}"),
                 },
-                Err(reason) => wait(reason),
+                Err(reason) => log_waiting(reason),
             }
             jobs::tick_after(FORM_INTERVAL).await;
         } else {
-            wait(if first == options.node_id && was_contacted {
+            log_waiting(if founder == options.node_id && was_contacted {
                 "a cluster member contacted this node, which has no data, so it does not bootstrap a \
                  cluster. If its data was lost, start it with --rejoin true, or replace it".to_owned()
-            } else if first == options.node_id {
+            } else if founder == options.node_id {
                 "this node does not bootstrap a cluster: found_cluster is false, or a file in its key \
                  directory (node-N.member, invitations.toml) shows an earlier membership".to_owned()
             } else {
                 format!(
-                    "node {first} bootstraps a new cluster; an existing cluster must add this node"
+                    "node {founder} bootstraps a new cluster; an existing cluster must add this node"
                 )
             });
             handshake_all(&options, &transport).await;
@@ -91,13 +91,13 @@ async fn handshake_all(options: &NodeOptions, transport: &Transport) {
 async fn members(
     options: &NodeOptions,
     transport: &Transport,
-    own: &LocalIdentity,
+    identity: &LocalIdentity,
 ) -> Result<BTreeMap<NodeId, MemberNode>, String> {
-    let mine = (own.hello)();
+    let local_hello = (identity.hello)();
     let node = MemberNode {
         peer_addr: options.peer_addr.clone(),
         client_addr: options.client_addr.clone(),
-        store_id: mine.store_id,
+        store_id: local_hello.store_id,
         replica: false,
     };
     let mut members = BTreeMap::from([(options.node_id, node)]);

@@ -23,7 +23,7 @@ use crate::wire::{Answer, Call, millis};
 /// agree exactly.
 const TOLERANCE_MS: u64 = 20;
 /// How long the task that follows leaders may outlast its node.
-const LINGER: Duration = Duration::from_secs(1);
+const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Retry delay for reading the cluster's time after a start.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Timeout for reading the leader's clock.
@@ -56,7 +56,7 @@ pub(crate) struct ClusterClock {
     /// The last comparison, and the peers that answered.
     compared: Mutex<(ClockComparison, BTreeMap<NodeId, Reading>)>,
     /// The reference clock; `None` for the local one.
-    followed: RwLock<Option<Reading>>,
+    reference: RwLock<Option<Reading>>,
     /// Whether a reference clock has been selected since startup.
     is_set: AtomicBool,
 }
@@ -65,8 +65,8 @@ impl ClusterClock {
     /// In milliseconds since the Unix epoch.
     pub(crate) fn unix_ms(&self) -> u64 {
         let own_ms = host::unix_ms();
-        let followed_ms = self.followed.read().map(Reading::now_ms);
-        followed_ms.filter(|it| it.abs_diff(own_ms) > TOLERANCE_MS).unwrap_or(own_ms)
+        let reference_ms = self.reference.read().map(Reading::now_ms);
+        reference_ms.filter(|it| it.abs_diff(own_ms) > TOLERANCE_MS).unwrap_or(own_ms)
     }
 
     fn is_set(&self) -> bool {
@@ -81,21 +81,21 @@ impl ClusterClock {
     /// Selects the reference clock. Without a reading of it, the previous one stays in use.
     pub(crate) fn follow(&self, own: NodeId, leader: Option<NodeId>) {
         let (clocks, readings) = &*self.compared.lock();
-        let is_silent = leader.is_none_or(|id| id != own && !readings.contains_key(&id));
+        let lacks_leader_reading = leader.is_none_or(|id| id != own && !readings.contains_key(&id));
         let source = match clocks.trust {
             _ if leader.is_some_and(|id| clocks.majority.contains(&id)) => leader,
             ClockTrust::Contradicted => clocks.majority.first().copied(),
-            ClockTrust::Shared if !is_silent => Some(own),
+            ClockTrust::Shared if !lacks_leader_reading => Some(own),
             ClockTrust::Shared | ClockTrust::Unknown => leader,
         };
         let reading = source.and_then(|id| readings.get(&id)).copied();
         if reading.is_some() || source == Some(own) {
-            *self.followed.write() = reading;
+            *self.reference.write() = reading;
             self.is_set.store(true, Ordering::Release);
         }
     }
 
-    /// Whether this node has the cluster's time. Under the initial version the leader may be of a release that does not tell it.
+    /// Whether this node has the cluster's time. Under the initial version the leader may run a release that does not report it.
     pub(crate) fn is_known(&self, store: &Store) -> bool {
         self.is_set() || store.active_version() == version::INITIAL
     }
@@ -113,18 +113,22 @@ impl ClusterClock {
 pub(crate) async fn follow_leaders(group: &Group, clock: &ClusterClock) {
     let mut logged = None;
     loop {
-        let known = group.replica.leader();
-        if let Some(leader) = known.filter(|leader| logged.replace(*leader) != known) {
+        let current_leader = group.replica.leader();
+        if let Some(leader) =
+            current_leader.filter(|leader| logged.replace(*leader) != current_leader)
+        {
             let own = if leader == group.node_id { " (this node)" } else { "" };
             tracing::info!(term = group.replica.status().term, "the leader is node {leader}{own}");
         }
-        clock.follow(group.node_id, known);
-        let pause = if clock.is_set() { LINGER } else { RETRY_PAUSE };
-        if let Some(leader) = known.filter(|_| !clock.is_known(group.store())) {
+        clock.follow(group.node_id, current_leader);
+        let pause = if clock.is_set() { LEADER_POLL_INTERVAL } else { RETRY_PAUSE };
+        if let Some(leader) = current_leader.filter(|_| !clock.is_known(group.store())) {
             read_leader(group, clock, leader).await;
         }
         jobs::idle(
-            group.replica.wait_leader(|leader| Some(leader) != known, Instant::now() + pause),
+            group
+                .replica
+                .wait_leader(|leader| Some(leader) != current_leader, Instant::now() + pause),
         )
         .await;
     }

@@ -146,7 +146,7 @@ impl PeerHandler for Dispatcher {
                 }),
             ),
             Call::Health { .. } => {
-                // A node that receives a snapshot sees to its own disk space, and must not stop the others' writes.
+                // A node that receives a snapshot manages its own disk space, and must not stop the others' writes.
                 let space = self
                     .disks
                     .of_any(self.group.node_id)
@@ -163,10 +163,10 @@ impl PeerHandler for Dispatcher {
                 Box::pin(granted).await.map_or_else(Answer::Refused, Answer::Granted)
             }
             Call::StorePart { name, part, bytes, .. } => {
-                self.transfer.take(name, part, None, bytes).await
+                self.transfer.receive_part(name, part, None, bytes).await
             }
             Call::ExtendPart { name, part, shorter, rest, .. } => {
-                self.transfer.take(name, part, Some(shorter), rest).await
+                self.transfer.receive_part(name, part, Some(shorter), rest).await
             }
             Call::FetchPart { name, part, .. } => self.transfer.serve_part(name, part).await,
             Call::Filled { index, ttl_ms, .. } => Answer::Filled(

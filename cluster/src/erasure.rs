@@ -83,11 +83,11 @@ pub(crate) async fn run(eraser: &Eraser, observer: &Arc<dyn Observer>) {
 
 impl Erasure {
     /// The time from which the deadline counts.
-    fn covered_ms(&self, now_ms: u64) -> u64 {
+    fn deadline_start_ms(&self, now_ms: u64) -> u64 {
         self.finished.as_ref().map(|pass| pass.began_ms).or(self.since_ms).unwrap_or(now_ms)
     }
 
-    fn is_open(&self, request_ms: Option<u64>) -> bool {
+    fn is_request_pending(&self, request_ms: Option<u64>) -> bool {
         request_ms.is_some()
             && request_ms != self.finished.as_ref().and_then(|pass| pass.request_ms)
     }
@@ -97,17 +97,18 @@ impl Erasure {
     fn is_due(&self, setting: Setting, now_ms: u64) -> bool {
         // A clock that was ahead must not postpone anything.
         let is_future = |at_ms: u64| at_ms > now_ms.saturating_add(CLOCK_SKEW_MS);
-        let (is_requested, covered_ms) =
-            (self.is_open(setting.requested_ms), self.covered_ms(now_ms));
+        let (is_requested, deadline_start_ms) =
+            (self.is_request_pending(setting.requested_ms), self.deadline_start_ms(now_ms));
         self.is_outdated
             || match &self.running {
                 Some(pass) => {
-                    is_future(pass.began_ms) || is_requested && !self.is_open(pass.request_ms)
+                    is_future(pass.began_ms)
+                        || is_requested && !self.is_request_pending(pass.request_ms)
                 }
                 None => {
-                    is_future(covered_ms)
+                    is_future(deadline_start_ms)
                         || is_requested
-                        || now_ms >= setting.next_pass_ms(covered_ms)
+                        || now_ms >= setting.next_pass_ms(deadline_start_ms)
                 }
             }
     }
@@ -115,19 +116,20 @@ impl Erasure {
 
 impl Eraser {
     pub(crate) fn status(&self) -> ErasureStatus {
-        let ((known, obstacle), now_ms) = (*self.latest.lock(), self.clock.unix_ms());
+        let ((cached_setting, obstacle), now_ms) = (*self.latest.lock(), self.clock.unix_ms());
         let read = self.group.store().try_view(|view| view.erasure_setting());
-        let setting = read.and_then(Result::ok).unwrap_or(known);
+        let setting = read.and_then(Result::ok).unwrap_or(cached_setting);
         let erasure = &self.progress.positions.lock().erasure;
-        let (finished, covered_ms) = (erasure.finished.as_ref(), erasure.covered_ms(now_ms));
+        let (finished, deadline_start_ms) =
+            (erasure.finished.as_ref(), erasure.deadline_start_ms(now_ms));
         ErasureStatus {
             setting,
             erased_before_ms: finished.map(|pass| pass.began_ms),
             skips_tables: finished.is_some_and(|pass| pass.stage == Stage::Unsupported),
             is_running: erasure.running.is_some() || erasure.is_due(setting, now_ms),
             obstacle: obstacle.filter(|_| erasure.running.is_some()),
-            next_pass_ms: setting.next_pass_ms(covered_ms),
-            is_overdue: now_ms > covered_ms.saturating_add(setting.deadline_ms),
+            next_pass_ms: setting.next_pass_ms(deadline_start_ms),
+            is_overdue: now_ms > deadline_start_ms.saturating_add(setting.deadline_ms),
         }
     }
 
@@ -144,11 +146,11 @@ impl Eraser {
             return Ok(POLL);
         };
         // In eighths of the deadline.
-        let waited =
+        let elapsed_eighths =
             self.clock.unix_ms().saturating_sub(pass.began_ms) / (setting.deadline_ms / 8).max(1);
         let is_last_step = attempt.has_sealed && pass.stage.has_ended();
         let obstacle = if is_last_step {
-            self.clear_files(attempt, observer, is_requested, waited).await?
+            self.clear_files(attempt, observer, is_requested, elapsed_eighths).await?
         } else if pass.stage.awaits_leader() && !self.catch_up(attempt).await {
             Some(Obstacle::Leader)
         } else if !pass.stage.awaits_leader() && !attempt.has_sealed {
@@ -157,7 +159,7 @@ impl Eraser {
         } else {
             self.advance(&mut pass).await?
         };
-        if obstacle.is_some() && pass.stage.awaits_leader() && waited >= 2 {
+        if obstacle.is_some() && pass.stage.awaits_leader() && elapsed_eighths >= 2 {
             tracing::warn!(
                 ?obstacle,
                 "erasure goes on without the deletions that are still pending"
@@ -187,14 +189,15 @@ impl Eraser {
         if erasure.is_due(setting, now_ms) {
             let request_ms = setting.requested_ms;
             // The request's time is from another node's clock.
-            let asked_ms = request_ms.filter(|at_ms| *at_ms <= now_ms + CLOCK_SKEW_MS / 2);
-            let began_ms = now_ms.max(asked_ms.unwrap_or(0));
+            let plausible_request_ms =
+                request_ms.filter(|at_ms| *at_ms <= now_ms + CLOCK_SKEW_MS / 2);
+            let began_ms = now_ms.max(plausible_request_ms.unwrap_or(0));
             erasure.running =
                 Some(Pass { began_ms, request_ms, stage: Stage::default(), is_partial: false });
             (erasure.is_outdated, *attempt) = (false, Attempt::default());
         }
         let pass = erasure.running.clone()?;
-        let is_requested = erasure.is_open(pass.request_ms);
+        let is_requested = erasure.is_request_pending(pass.request_ms);
         Some((pass, is_requested))
     }
 
@@ -222,13 +225,13 @@ impl Eraser {
         attempt: &mut Attempt,
         observer: &Arc<dyn Observer>,
         is_requested: bool,
-        waited: u64,
+        elapsed_eighths: u64,
     ) -> io::Result<Option<Obstacle>> {
         // A peer that is down would need a snapshot afterwards.
-        let spares_peer = !is_requested
-            && waited < 1
+        let waits_for_peer = !is_requested
+            && elapsed_eighths < 1
             && self.group.peers().any(|(id, _)| self.reachability.is_lost(id));
-        if spares_peer || !self.group.replica.purge_sealed_log(waited >= 3).await? {
+        if waits_for_peer || !self.group.replica.purge_sealed_log(elapsed_eighths >= 3).await? {
             return Ok(Some(Obstacle::Log));
         }
         let (observer, is_first) =

@@ -5,7 +5,7 @@
 //! Only the log says whether a round runs and whose space is awaited. The leader does the deleting
 //! ([`garbage_collection`](crate::garbage_collection)).
 //!
-//! Terminology: `goes` means that eviction is enabled.
+//! Terminology: `goes` means that eviction is enabled; `letting_go_bytes` is deleted content that is still on disk.
 
 use std::io;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ pub(crate) struct Evictor {
 
 /// State kept between polls. Losing it costs an extra compaction, but no messages.
 #[derive(Default)]
-struct Progress {
+struct PollState {
     /// The number of rounds whose space this process has reclaimed, or that were over before it started.
     reclaimed_rounds: Option<u64>,
     /// Whether this process has had the engine reclaim space. An earlier one may have left some.
@@ -59,9 +59,9 @@ struct Progress {
     /// The round that was running at the last poll, and the bytes that this node reclaimed during it.
     running: Option<(u64, u64)>,
     /// The earliest time of the next compaction for a full replica, or of the next log purge without eviction.
-    relieves_at: Option<Instant>,
+    next_compaction_at: Option<Instant>,
     /// When to recount files, while unreferenced ones cause the shortage.
-    counts_files_at: Option<Instant>,
+    next_file_count_at: Option<Instant>,
 }
 
 pub(crate) fn job() -> Job {
@@ -69,7 +69,7 @@ pub(crate) fn job() -> Job {
 }
 
 pub(crate) async fn run(evictor: &Evictor) {
-    let mut progress = Progress::default();
+    let mut progress = PollState::default();
     while jobs::tick().await {
         if let Some(blocked) = jobs::report(progress.poll(evictor).await) {
             evictor.disks.record_blocked(evictor.group.node_id, blocked);
@@ -77,54 +77,56 @@ pub(crate) async fn run(evictor: &Evictor) {
     }
 }
 
-impl Progress {
+impl PollState {
     /// Runs any due work. Returns why eviction is blocked, if it is.
     async fn poll(&mut self, evictor: &Evictor) -> io::Result<Option<EvictionBlocked>> {
         let Some(gauge) = evictor.disks.gauge() else { return Ok(None) };
         let store = evictor.group.store().clone();
         let read = move || store.view(|view| Ok((view.oldest()?.goes, view.eviction()?)));
         let (enabled, eviction) = host::blocking(read).await?;
-        let enabled = enabled && may_begin(&evictor.group);
+        let enabled = enabled && may_start_round(&evictor.group);
+        // Whether the cluster is waiting for this node to reclaim the latest round's space.
         let is_awaited = eviction.waiting.is_some_and(|it| it.node == evictor.group.node_id);
         let unfinished = u64::from(eviction.is_running() || is_awaited);
         let reclaimed = *self.reclaimed_rounds.get_or_insert(eviction.rounds - unfinished);
         if eviction.is_running() {
-            let early = self.reclaimed_during(eviction);
+            let reclaimed_bytes = self.reclaimed_during(eviction);
             // Only space that came from elsewhere ends a round early.
-            if is_awaited && gauge.with_more_stored(early.unwrap_or(0)).is_relieved() {
+            if is_awaited && gauge.with_more_stored(reclaimed_bytes.unwrap_or(0)).is_relieved() {
                 evictor.submit(eviction, EvictStep::Recovered).await;
-            } else if let Some(early) = early
+            } else if let Some(reclaimed_bytes) = reclaimed_bytes
                 && gauge.usage.space().is_scarce()
                 && gauge.is_progress(evictor.group.store().letting_go_bytes())
             {
                 // Trimming many queues may prolong the round, so reclaim the space of what is already deleted.
                 let peak = self.reclaim(evictor, gauge, true).await?;
-                let left = evictor
+                let remaining = evictor
                     .disks
                     .measure(evictor.group.store())
                     .await
                     .map_or(peak, |it| it.usage.store);
-                self.running = Some((eviction.rounds, early + peak.saturating_sub(left)));
+                self.running =
+                    Some((eviction.rounds, reclaimed_bytes + peak.saturating_sub(remaining)));
             } else {
-                self.running = Some((eviction.rounds, early.unwrap_or(0)));
+                self.running = Some((eviction.rounds, reclaimed_bytes.unwrap_or(0)));
             }
             return Ok(None);
         }
-        self.relieve_replicas(evictor, gauge).await?;
+        self.compact_for_replicas(evictor, gauge).await?;
         if !enabled
-            && may_begin(&evictor.group)
+            && may_start_round(&evictor.group)
             && gauge.is_short()
             && gauge.spare_log() > 0
-            && self.relieves_at.is_none_or(|at| at <= Instant::now())
+            && self.next_compaction_at.is_none_or(|at| at <= Instant::now())
         {
             // An unneeded log must not cause sends to be rejected.
             evictor.group.replica.shorten_log().await;
-            self.relieves_at = Some(Instant::now() + RETRY_AFTER);
+            self.next_compaction_at = Some(Instant::now() + RETRY_AFTER);
             return Ok(None);
         }
-        let is_owed = reclaimed != eviction.rounds;
+        let must_reclaim = reclaimed != eviction.rounds;
         let need = if enabled { gauge.need() } else { DiskAction::Nothing };
-        if !is_owed && !is_awaited {
+        if !must_reclaim && !is_awaited {
             let blocked = match need {
                 DiskAction::Nothing => Some(None),
                 DiskAction::OtherFiles => Some(Some(EvictionBlocked::OtherFiles)),
@@ -148,17 +150,18 @@ impl Progress {
             return Ok(Some(why).filter(|_| enabled));
         }
         let started = Instant::now();
-        let may_wait = !is_owed && !is_awaited;
-        if may_wait && self.counts_files_at.is_some_and(|at| started < at) {
+        let may_wait = !must_reclaim && !is_awaited;
+        if may_wait && self.next_file_count_at.is_some_and(|at| started < at) {
             return Ok(None);
         }
-        let peak = self.reclaim(evictor, gauge, is_owed || is_awaited && gauge.is_short()).await?;
+        let peak =
+            self.reclaim(evictor, gauge, must_reclaim || is_awaited && gauge.is_short()).await?;
         self.reclaimed_rounds = Some(eviction.rounds);
         if enabled
             && !is_awaited
-            && let Some(pause) = evictor.files_first().await?
+            && let Some(pause) = evictor.evict_files_first().await?
         {
-            self.counts_files_at =
+            self.next_file_count_at =
                 Some(Instant::now() + pause.max(PAUSE_FACTOR * started.elapsed()).min(RETRY_AFTER));
             return Ok(None);
         }
@@ -174,17 +177,21 @@ impl Progress {
         self.running.filter(|(round, _)| *round == eviction.rounds).map(|(_, bytes)| bytes)
     }
 
-    /// Returns the space of what was deleted, if the rest would fit on a full replica. A replica waits for the voters to take
-    /// less, and then gets a small snapshot instead of the log that filled it. On the replica itself, this ends the shortage.
-    async fn relieve_replicas(&mut self, evictor: &Evictor, gauge: DiskGauge) -> io::Result<()> {
+    /// Reclaims deleted data if the live data would fit on a full replica. A replica waits for the voters' data to
+    /// shrink, and then gets a small snapshot instead of the log that filled it. On the replica itself, this ends the shortage.
+    async fn compact_for_replicas(
+        &mut self,
+        evictor: &Evictor,
+        gauge: DiskGauge,
+    ) -> io::Result<()> {
         let (store, began) = (evictor.group.store(), Instant::now());
         let Some(replica) = evictor.disks.largest_full_replica() else { return Ok(()) };
         let live = gauge.usage.store.saturating_sub(store.letting_go_bytes());
         let helps = replica.holds(live) && !replica.holds(gauge.usage.own());
-        if helps && self.relieves_at.is_none_or(|at| at <= began) {
+        if helps && self.next_compaction_at.is_none_or(|at| at <= began) {
             self.reclaim(evictor, gauge, live < gauge.usage.store).await?;
             evictor.group.replica.shorten_log().await;
-            self.relieves_at =
+            self.next_compaction_at =
                 Some(Instant::now() + RETRY_AFTER.max(PAUSE_FACTOR * began.elapsed()));
         }
         Ok(())
@@ -195,17 +202,17 @@ impl Progress {
         &mut self,
         evictor: &Evictor,
         gauge: DiskGauge,
-        is_owed: bool,
+        must_reclaim: bool,
     ) -> io::Result<u64> {
         let store = evictor.group.store();
         let stored = async || evictor.disks.measure(store).await.map_or(0, |it| it.usage.store);
         let before = stored().await;
-        let working = store.clone();
-        host::blocking(move || working.checkpoint()).await?;
+        let task_store = store.clone();
+        host::blocking(move || task_store.checkpoint()).await?;
         let peak = before.max(stored().await);
-        if is_owed || !self.has_reclaimed || gauge.is_progress(store.letting_go_bytes()) {
-            let working = store.clone();
-            host::blocking(move || working.reclaim()).await?;
+        if must_reclaim || !self.has_reclaimed || gauge.is_progress(store.letting_go_bytes()) {
+            let task_store = store.clone();
+            host::blocking(move || task_store.reclaim()).await?;
         }
         self.has_reclaimed = true;
         if gauge.is_short() && gauge.spare_log() > 0 {
@@ -217,7 +224,7 @@ impl Progress {
 
 /// Whether this node's disk is a reason to delete on all nodes. A replica's is not, and a node that has not yet read its own
 /// membership may be one.
-fn may_begin(group: &Group) -> bool {
+fn may_start_round(group: &Group) -> bool {
     group.replica.is_member(group.node_id) && !group.replica.is_replica(group.node_id)
 }
 
@@ -238,9 +245,9 @@ impl Evictor {
         let held = gauge.usage.own();
         if let Some(awaited) = eviction.waiting.filter(|awaited| awaited.node == self.group.node_id)
         {
-            let returned =
+            let freed =
                 peak.saturating_sub(gauge.usage.store).max(awaited.held.saturating_sub(held));
-            if gauge.is_short() && !gauge.is_progress(returned) {
+            if gauge.is_short() && !gauge.is_progress(freed) {
                 return Ok(Some(EvictionBlocked::SpaceNotBack));
             }
             self.submit(eviction, EvictStep::Recovered).await;
@@ -288,7 +295,7 @@ impl Evictor {
     }
 
     /// Evicts unsent files. Returns a pause if it did, or if messages are not what fills the disk.
-    async fn files_first(&self) -> io::Result<Option<Duration>> {
+    async fn evict_files_first(&self) -> io::Result<Option<Duration>> {
         let Some(gauge) =
             self.disks.measure(self.group.store()).await.map(DiskGauge::with_held_log)
         else {
@@ -302,25 +309,25 @@ impl Evictor {
         Ok((gauge.is_short() && !held.is_short()).then_some(POLL_INTERVAL))
     }
 
-    /// Ends the oldest of these files, up to `target_bytes` bytes; whether there were any.
+    /// Evicts the oldest of these files, up to `target_bytes` bytes. Returns whether there were any.
     async fn evict_unsent(&self, idle: Vec<(FileId, u64)>, mut target_bytes: u64) -> bool {
         let mut files = Vec::new();
         for (id, bytes) in idle.into_iter().filter(|(_, bytes)| *bytes > 0) {
             files.extend((target_bytes > 0).then_some(id));
             target_bytes = target_bytes.saturating_sub(bytes);
         }
-        for some in files.chunks(FILES_PER_STEP) {
+        for batch in files.chunks(FILES_PER_STEP) {
             // Reading all files takes time, in which space may have returned.
             let gauge = self.disks.measure(self.group.store()).await.map(DiskGauge::with_held_log);
             if !gauge.is_some_and(|it| matches!(it.need(), DiskAction::Evict { .. })) {
                 break;
             }
-            let command = Command::File(FileCommand::EvictUnsent { files: some.to_vec() });
+            let command = Command::File(FileCommand::EvictUnsent { files: batch.to_vec() });
             if self.submitter.submit(command, self.group.deadline(TIMEOUT)).await.is_err() {
                 return false;
             }
             tracing::warn!(
-                files = some.len(),
+                files = batch.len(),
                 "this node's disk is nearly full: evicted unsent files"
             );
         }
@@ -360,7 +367,7 @@ impl Evictor {
     /// checkpoint if the disk is nearly full, and changes nothing else.
     pub(crate) async fn would_evict(&self, min_age_ms: u64) -> io::Result<Forecast> {
         let store = self.group.store().clone();
-        if !may_begin(&self.group) {
+        if !may_start_round(&self.group) {
             return Ok(Ok(None));
         }
         if self.disks.measure(&store).await.is_some_and(|it| it.usage.space().is_scarce()) {

@@ -142,7 +142,7 @@ impl Fitness {
             return Some(Unfit::DiskHung);
         }
         let max_lag = if before.is_some() { CAUGHT_UP } else { MAX_LAG };
-        let mut timeout = pin!(run_for(self.group.timing().scale(max_lag)));
+        let mut timeout = pin!(sleep_in_steps(self.group.timing().scale(max_lag)));
         let index = tokio::select! {
             biased;
             index = self.confirmed_index() => index,
@@ -176,7 +176,7 @@ async fn catch_up(group: &Group, index: u64) {
 }
 
 /// Sleeps in steps, so that a pause of the whole process counts as one step and moves no client by itself.
-async fn run_for(time: Duration) {
+async fn sleep_in_steps(time: Duration) {
     const STEPS: u32 = 10;
     for _ in 0..STEPS {
         sleep(time / STEPS).await;

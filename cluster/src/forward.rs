@@ -44,7 +44,7 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 /// A command and its reply channel.
-struct Waiting {
+struct QueuedCommand {
     command: Command,
     deadline: Instant,
     reply: oneshot::Sender<Result<Committed, SubmitError>>,
@@ -53,7 +53,7 @@ struct Waiting {
 /// Handle for forwarding commands. Clones share the queue.
 #[derive(Clone)]
 pub(crate) struct Forwarder {
-    queue: mpsc::Sender<Waiting>,
+    queue: mpsc::Sender<QueuedCommand>,
     waiting_bytes: Arc<AtomicUsize>,
 }
 
@@ -86,7 +86,7 @@ impl Forwarder {
         // Count before queueing, since the task may dequeue and subtract it at once.
         let before = self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
         let (reply, outcome) = oneshot::channel();
-        let waiting = Waiting { command, deadline, reply };
+        let waiting = QueuedCommand { command, deadline, reply };
         let queued = match before + bytes > MAX_WAITING_BYTES {
             true => Err(SubmitError::Overloaded),
             false => self.queue.try_send(waiting).map_err(|error| match error {
@@ -101,10 +101,10 @@ impl Forwarder {
     }
 }
 
-async fn run(route: Route, queue: mpsc::Receiver<Waiting>, waiting_bytes: Arc<AtomicUsize>) {
+async fn run(route: Route, queue: mpsc::Receiver<QueuedCommand>, waiting_bytes: Arc<AtomicUsize>) {
     let mut batches = Batches::of(queue, route.group.timing());
     let mut window = Window::new(&route);
-    let size_of = |waiting: &Waiting| Size::of(&route.group.replica, &waiting.command);
+    let size_of = |waiting: &QueuedCommand| Size::of(&route.group.replica, &waiting.command);
     loop {
         let is_open = batches.is_open() && window.is_open();
         let is_running = jobs::idle(async {
@@ -132,14 +132,14 @@ async fn run(route: Route, queue: mpsc::Receiver<Waiting>, waiting_bytes: Arc<At
 /// A batch that is not settled. A number always names the same commands.
 struct Batch {
     origin: Origin,
-    commands: Vec<Waiting>,
+    commands: Vec<QueuedCommand>,
     bytes: usize,
     /// The latest deadline of its commands.
     deadline: Instant,
     /// Whether an attempt may have taken effect.
     is_unknown: bool,
     /// Whether the store recognizes a repetition of its first attempt.
-    is_applied_once: bool,
+    is_deduplicated: bool,
     state: State,
 }
 
@@ -191,18 +191,18 @@ impl<'a> Window<'a> {
                 && self
                     .batches
                     .iter()
-                    .all(|batch| batch.is_applied_once && !matches!(batch.state, State::Unsent)))
+                    .all(|batch| batch.is_deduplicated && !matches!(batch.state, State::Unsent)))
     }
 
     /// Numbers a batch, and sends it behind those in flight if their leader still leads.
-    fn add(&mut self, mut commands: Vec<Waiting>, bytes: usize) {
+    fn add(&mut self, mut commands: Vec<QueuedCommand>, bytes: usize) {
         expire(&mut commands, false);
         self.last_number += 1;
         let origin =
             Origin { incarnation: self.route.incarnation, batch: self.last_number, attempt: 0 };
         let deadline = commands.iter().map(|it| it.deadline).max().unwrap_or_else(Instant::now);
         let index = self.batches.len();
-        let is_applied_once =
+        let is_deduplicated =
             self.route.group.store().active_version() >= version::FORWARDED_BATCHES;
         self.batches.push_back(Batch {
             origin,
@@ -210,12 +210,12 @@ impl<'a> Window<'a> {
             bytes,
             deadline,
             is_unknown: false,
-            is_applied_once,
+            is_deduplicated,
             state: State::Unsent,
         });
         if index > 0
             && let Some(target) = self.target
-            && target.known == self.route.group.replica.leader()
+            && target.known_leader == self.route.group.replica.leader()
         {
             self.send_from(index, target);
         }
@@ -243,23 +243,23 @@ impl<'a> Window<'a> {
                 State::Unsent
             }
             AttemptResult::TooLarge => State::Ended(Err(SubmitError::Overloaded)),
-            // The entry may be in the log, and with the others: it is the replica that stopped.
-            AttemptResult::Stopped => State::Ended(Err(stopped(true))),
+            // Only the local Raft instance stopped: the entry may already be in the log and replicated.
+            AttemptResult::Stopped => State::Ended(Err(stopped_error(true))),
         };
         if position == 0 && matches!(batch.state, State::Unsent) {
             let until = batch.deadline.min(Instant::now() + RETRY_PAUSE);
             self.hint = hint;
             if hint.is_none() {
-                self.pause(target.known, until);
+                self.pause(target.known_leader, until);
             }
         }
     }
 
-    /// Pauses until the leader differs from `known`, or until the deadline.
-    fn pause(&mut self, known: Option<NodeId>, until: Instant) {
+    /// Pauses until the leader differs from `known_leader`, or until the deadline.
+    fn pause(&mut self, known_leader: Option<NodeId>, until: Instant) {
         self.is_paused = true;
         let changed =
-            self.route.group.replica.wait_leader(move |leader| Some(leader) != known, until);
+            self.route.group.replica.wait_leader(move |leader| Some(leader) != known_leader, until);
         self.events.push(changed.map(|_| Event::PauseEnded).boxed());
     }
 
@@ -271,17 +271,19 @@ impl<'a> Window<'a> {
         match &mut batch.state {
             State::InFlight => return false,
             State::Ended(Ok((index, outcomes))) => {
-                finish(take(commands), *index, take(outcomes), unknown);
+                reply_all(take(commands), *index, take(outcomes), unknown);
             }
-            State::Ended(Err(error)) => settle(take(commands), error),
-            State::Unsent if has_stopped(group) => settle(take(commands), &stopped(unknown)),
+            State::Ended(Err(error)) => fail_all(take(commands), error),
+            State::Unsent if has_stopped(group) => {
+                fail_all(take(commands), &stopped_error(unknown))
+            }
             // Its successors depend on its number and its length.
             State::Unsent if !is_alone && batch.deadline > Instant::now() => return false,
             State::Unsent => {
                 let len = commands.len();
-                if unknown && !batch.is_applied_once {
-                    let given_up = commands.extract_if(.., |it| !it.command.is_idempotent());
-                    settle(given_up.collect(), &SubmitError::DeadlineExceeded);
+                if unknown && !batch.is_deduplicated {
+                    let non_idempotent = commands.extract_if(.., |it| !it.command.is_idempotent());
+                    fail_all(non_idempotent.collect(), &SubmitError::DeadlineExceeded);
                 }
                 expire(commands, unknown);
                 if !commands.is_empty() {
@@ -301,9 +303,9 @@ impl<'a> Window<'a> {
     fn send_from_oldest(&mut self) {
         let is_due = |batch: &&Batch| !self.is_paused && matches!(batch.state, State::Unsent);
         let Some(oldest) = self.batches.front().filter(is_due) else { return };
-        let (deadline, known) = (oldest.deadline, self.route.group.replica.leader());
-        match self.hint.take().or(known) {
-            Some(leader) => self.send_from(0, Target { leader, known }),
+        let (deadline, known_leader) = (oldest.deadline, self.route.group.replica.leader());
+        match self.hint.take().or(known_leader) {
+            Some(leader) => self.send_from(0, Target { leader, known_leader }),
             None => self.pause(None, deadline.min(self.route.group.deadline(ATTEMPT_TIMEOUT))),
         }
     }
@@ -353,7 +355,7 @@ fn has_stopped(group: &Group) -> bool {
 }
 
 /// The error for a command whose node stopped on a fault. A command that was already proposed may still commit.
-fn stopped(unknown: bool) -> SubmitError {
+fn stopped_error(unknown: bool) -> SubmitError {
     if unknown && !planted::is(Bug::UndoneWhenStopped) {
         SubmitError::DeadlineExceeded
     } else {
@@ -362,7 +364,7 @@ fn stopped(unknown: bool) -> SubmitError {
 }
 
 /// Ends the commands whose deadline has come.
-fn expire(batch: &mut Vec<Waiting>, unknown: bool) {
+fn expire(batch: &mut Vec<QueuedCommand>, unknown: bool) {
     let now = Instant::now();
     // While an attempt may still be in the log, every command of the batch must stay in it, or a
     // later attempt would be another batch.
@@ -370,17 +372,17 @@ fn expire(batch: &mut Vec<Waiting>, unknown: bool) {
         return;
     }
     let error = if unknown { SubmitError::DeadlineExceeded } else { SubmitError::NotAvailable };
-    settle(batch.extract_if(.., |waiting| waiting.deadline <= now).collect(), &error);
+    fail_all(batch.extract_if(.., |waiting| waiting.deadline <= now).collect(), &error);
 }
 
-fn settle(batch: Vec<Waiting>, error: &SubmitError) {
+fn fail_all(batch: Vec<QueuedCommand>, error: &SubmitError) {
     for waiting in batch {
         // Nobody waits any more if the session ended.
         let _ = waiting.reply.send(Err(error.clone()));
     }
 }
 
-fn finish(batch: Vec<Waiting>, index: u64, outcomes: Vec<Outcome>, unknown: bool) {
+fn reply_all(batch: Vec<QueuedCommand>, index: u64, outcomes: Vec<Outcome>, unknown: bool) {
     for (waiting, outcome) in batch.into_iter().zip(outcomes) {
         let result = match outcome {
             Ok(reply) => Ok(Committed { reply, index }),
@@ -396,13 +398,13 @@ fn finish(batch: Vec<Waiting>, index: u64, outcomes: Vec<Outcome>, unknown: bool
 struct Target {
     leader: NodeId,
     /// The leader that this node knew. A leader that is handing over names its successor before
-    /// anybody else knows it, and perhaps in vain.
-    known: Option<NodeId>,
+    /// any other node knows it, and the transfer may fail.
+    known_leader: Option<NodeId>,
 }
 
 async fn attempt(
     route: &Route,
-    Target { leader, known }: Target,
+    Target { leader, known_leader }: Target,
     origin: Origin,
     after: Option<Predecessor>,
     commands: Vec<Command>,
@@ -429,11 +431,11 @@ async fn attempt(
         Some(after) => Call::ForwardAfter { shard, origin, after, ttl_ms, commands },
         None => Call::Forward { shard, origin, ttl_ms, commands },
     };
-    let another = |newest| newest != leader && Some(newest) != known;
+    let is_new_leader = |newest| newest != leader && Some(newest) != known_leader;
     let answer = tokio::select! {
         answer = route.group.transport.call(leader, node.as_ref(), &call, deadline) => answer,
         // The leader has changed, so stop waiting for the old one.
-        Some(_) = route.group.replica.wait_leader(another, deadline) => return AttemptResult::Unknown,
+        Some(_) = route.group.replica.wait_leader(is_new_leader, deadline) => return AttemptResult::Unknown,
     };
     match answer {
         Ok(Answer::Forward(Ok((index, outcomes)))) => AttemptResult::Done(index, outcomes),

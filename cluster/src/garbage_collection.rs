@@ -60,7 +60,7 @@ struct Scan<S> {
     /// The pause after a step that found nothing.
     pause: Duration,
     /// Describes its findings in log messages.
-    found: &'static str,
+    log_message: &'static str,
     begin: fn() -> S,
     /// Runs the next scan step, and returns the commands to propose at the given time.
     step: fn(&View<'_>, &mut S, u64) -> Result<Vec<Command>, Fault>,
@@ -80,7 +80,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(TRIM_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "deleted expired messages",
+        log_message: "deleted expired messages",
         begin: || ExpirySearch::default(),
         step: |view, search, now_ms| view.expired(search, now_ms),
         has_ended: ExpirySearch::has_ended,
@@ -89,7 +89,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(TRIM_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "deleted messages that are no longer retained",
+        log_message: "deleted messages that are no longer retained",
         begin: || match host::is_simulated() {
             true => ReleaseSearch::in_steps_of(SIMULATED_STEP),
             false => ReleaseSearch::default(),
@@ -101,7 +101,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(TRIM_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "trimmed the oldest queue items",
+        log_message: "trimmed the oldest queue items",
         begin: || TrimSearch::default(),
         step: |view, search, now_ms| view.overfull(search, now_ms),
         has_ended: TrimSearch::has_ended,
@@ -110,7 +110,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "removed deleted users from their conversations and relations",
+        log_message: "removed deleted users from their conversations and relations",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.erasures()?, is_done)),
         has_ended: |is_done| *is_done,
@@ -119,7 +119,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(STEP_INTERVAL),
         pause: URGENT_STEP_INTERVAL,
-        found: "evicted the oldest messages and queue items",
+        log_message: "evicted the oldest messages and queue items",
         begin: Sweep::new,
         step: |view, sweep, now_ms| sweep.step(view, now_ms),
         has_ended: |sweep| sweep.has_ended,
@@ -128,7 +128,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "indexed references to users in data from before the upgrade",
+        log_message: "indexed references to users in data from before the upgrade",
         begin: TraceSearch::default,
         step: |view, search, _| view.unindexed(search),
         has_ended: TraceSearch::has_ended,
@@ -137,7 +137,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "converted large conversations to streams, or removed the members of deleted ones",
+        log_message: "converted large conversations to streams, or removed the members of deleted ones",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.stream_steps(), is_done)),
         has_ended: |is_done| *is_done,
@@ -146,7 +146,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(TRIM_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "created streams for large conversations, or deleted events that no queue has",
+        log_message: "created streams for large conversations, or deleted events that no queue has",
         begin: StreamSearch::default,
         step: |view, search, _| view.stream_upkeep(search),
         has_ended: StreamSearch::has_ended,
@@ -155,7 +155,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "deleted files that nothing holds",
+        log_message: "deleted files that nothing holds",
         begin: FileSearch::default,
         step: |view, search, now_ms| view.unheld_files(search, now_ms),
         has_ended: FileSearch::has_ended,
@@ -164,7 +164,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every,
         pause: STEP_INTERVAL,
-        found: "deleted reports that were open for too long",
+        log_message: "deleted reports that were open for too long",
         begin: || false,
         step: |view, is_done, now_ms| Ok(until_empty(view.expired_reports(now_ms)?, is_done)),
         has_ended: |is_done| *is_done,
@@ -173,7 +173,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "indexed the names of users and conversations from before the upgrade",
+        log_message: "indexed the names of users and conversations from before the upgrade",
         begin: || false,
         step: |view, is_done, _| {
             Ok(until_empty(view.has_unindexed_names()?.then_some(Command::IndexNames), is_done))
@@ -184,7 +184,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "indexed the lifetimes of messages from before the upgrade",
+        log_message: "indexed the lifetimes of messages from before the upgrade",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.expiry_migration_steps()?, is_done)),
         has_ended: |is_done| *is_done,
@@ -193,7 +193,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
         pause: STEP_INTERVAL,
-        found: "removed the records that deletions had left",
+        log_message: "removed the records that deletions had left",
         begin: || false,
         step: |view, is_done, _| Ok(until_empty(view.garbage_step()?, is_done)),
         has_ended: |is_done| *is_done,
@@ -307,14 +307,14 @@ impl<S: ScanState> Scan<S> {
 
 async fn run<S: ScanState>(collector: &Collector, search: &Scan<S>) {
     // A new leader begins soon, or frequent elections would postpone a rare search for ever.
-    let (mut rest, mut last) = (search.every.min(TRIM_INTERVAL), None);
-    while jobs::tick_after(rest).await {
+    let (mut delay, mut last) = (search.every.min(TRIM_INTERVAL), None);
+    while jobs::tick_after(delay).await {
         let started = Instant::now();
         let mut scan = last.take().and_then(S::next).unwrap_or_else(search.begin);
         scan.load(&collector.progress.positions.lock());
-        let mut all = 0;
-        while let Some((further, found)) = step(collector, search, scan).await {
-            (scan, all) = (further, all + found);
+        let mut total = 0;
+        while let Some((advanced, found)) = step(collector, search, scan).await {
+            (scan, total) = (advanced, total + found);
             let has_ended = (search.has_ended)(&scan);
             if has_ended || started.elapsed() >= RESUMABLE_AFTER {
                 scan.save(&mut collector.progress.positions.lock());
@@ -323,18 +323,18 @@ async fn run<S: ScanState>(collector: &Collector, search: &Scan<S>) {
                 last = Some(scan);
                 break;
             }
-            // What was found took its own time.
+            // A step that found work has already paused between its proposals.
             if found == 0 {
                 jobs::tick_after(search.pause.min(search.every)).await;
             }
         }
-        if all > 0 {
-            tracing::info!(commands = all, "{}", search.found);
+        if total > 0 {
+            tracing::info!(commands = total, "{}", search.log_message);
         }
         // Rescan sooner after deletions, since more are likely. An aborted scan spent most of its time waiting.
-        let rests = if all > 0 { 1 } else { PAUSE_FACTOR };
-        let looked_for = if last.is_some() { started.elapsed() } else { Duration::ZERO };
-        rest = search.every.max(rests * looked_for);
+        let pause_factor = if total > 0 { 1 } else { PAUSE_FACTOR };
+        let scan_time = if last.is_some() { started.elapsed() } else { Duration::ZERO };
+        delay = search.every.max(pause_factor * scan_time);
     }
 }
 
@@ -343,19 +343,19 @@ async fn run<S: ScanState>(collector: &Collector, search: &Scan<S>) {
 async fn step<S: Send + 'static>(
     collector: &Collector,
     search: &Scan<S>,
-    mut looked: S,
+    mut state: S,
 ) -> Option<(S, usize)> {
     if !jobs::is_wanted() {
         return None;
     }
     let store = collector.group.store().clone();
     let now_ms = collector.clock_check.settles_at_ms(&store);
-    let take = search.step;
+    let run_step = search.step;
     let scan = move || {
-        let found = store.view(|view| view.pack_entries(take(view, &mut looked, now_ms)?))?;
-        Ok::<_, Fault>((looked, found))
+        let found = store.view(|view| view.pack_entries(run_step(view, &mut state, now_ms)?))?;
+        Ok::<_, Fault>((state, found))
     };
-    let (looked, found) = match host::background(scan).await {
+    let (state, found) = match host::background(scan).await {
         Ok(step) => step,
         Err(why) => return jobs::report(Err(why)),
     };
@@ -385,5 +385,5 @@ async fn step<S: Send + 'static>(
         // Pause so that sends can interleave.
         jobs::tick_after((PAUSE_FACTOR * started.elapsed()).min(MAX_PAUSE)).await;
     }
-    jobs::report(Ok::<_, Fault>((looked, count)))
+    jobs::report(Ok::<_, Fault>((state, count)))
 }

@@ -87,7 +87,7 @@ pub(crate) fn job() -> Job {
 }
 
 pub(crate) async fn run(group: &Group, latencies: &Arc<Latencies>) {
-    let (mut synced, mut warned) = ((0, 0.0), Warned::default());
+    let (mut sync_totals, mut warned) = ((0, 0.0), WarningState::default());
     for round in 0.. {
         jobs::tick_after(if round < FIRST_PROBES.0 { FIRST_PROBES.1 } else { PROBE_INTERVAL })
             .await;
@@ -95,7 +95,7 @@ pub(crate) async fn run(group: &Group, latencies: &Arc<Latencies>) {
         {
             let mut figures = latencies.figures.lock();
             figures.peers.retain(|peer, _| peers.contains_key(peer));
-            record_syncs(group, &mut synced, &mut figures.syncs);
+            record_syncs(group, &mut sync_totals, &mut figures.syncs);
         }
         for (peer, member) in peers {
             if latencies.probing.lock().insert(peer) {
@@ -163,18 +163,18 @@ pub(crate) async fn ask(group: &Group, peer: NodeId, deadline: Instant) -> Optio
 
 /// The most recently logged warning.
 #[derive(Default)]
-struct Warned {
+struct WarningState {
     /// The value that it named, and when.
     last_warning: Option<(Duration, Instant)>,
     /// When a warning last applied.
-    applied: Option<Instant>,
+    last_relevant_at: Option<Instant>,
 }
 
-impl Warned {
+impl WarningState {
     fn update(&mut self, advice: Option<LatencyAdvice>) {
         let now = Instant::now();
         if let Some(advice) = advice {
-            self.applied = Some(now);
+            self.last_relevant_at = Some(now);
             if self
                 .last_warning
                 .is_none_or(|(warned, at)| advice.value > warned || now - at >= REPEAT_AFTER)
@@ -182,7 +182,7 @@ impl Warned {
                 tracing::warn!("{advice}");
                 self.last_warning = Some((advice.value, now));
             }
-        } else if self.applied.take_if(|at| now - *at >= WITHDRAW_AFTER).is_some() {
+        } else if self.last_relevant_at.take_if(|at| now - *at >= WITHDRAW_AFTER).is_some() {
             tracing::info!("--peer-latency fits the measured round trips and syncs again");
             self.last_warning = None;
         }

@@ -99,9 +99,9 @@ pub(crate) async fn run(monitor: &Monitor) {
             pause = pause.min(FAST_POLL_INTERVAL);
             if monitor.group.replica.leader().is_some() {
                 pause = STARTUP_POLL_INTERVAL;
-                let is_over = led_since.get_or_insert_with(Instant::now).elapsed()
+                let timed_out = led_since.get_or_insert_with(Instant::now).elapsed()
                     >= monitor.group.timing().scale(FORMATION_TIMEOUT);
-                monitor.formed.fetch_or(is_over, Ordering::Relaxed);
+                monitor.formed.fetch_or(timed_out, Ordering::Relaxed);
             }
         }
     }
@@ -122,7 +122,7 @@ impl Monitor {
         // Before the first answer: the clock may jump while a later one is waited for.
         let began = (Instant::now(), host::unix_ms());
         let (greeted, (answers, ahead_ms, readings)) =
-            join(legacy::handshake_peers(&self.group, RESPONSE_TIMEOUT), ask_all(&self.group))
+            join(legacy::handshake_peers(&self.group, RESPONSE_TIMEOUT), fetch_health(&self.group))
                 .await;
         let clocks = agreement::clocks(self.group.node_id, &voters, &ahead_ms);
         self.clock.compared(clocks.clone(), readings);
@@ -141,14 +141,14 @@ impl Monitor {
         // The first release sends no health report, and does not support address changes.
         self.membership.announce(reports.keys().copied()).await;
         let scarce = self.check_disks(&reports).await;
-        let pause = self.agree(&status, &voters, &reports, (clocks, began)).await;
+        let pause = self.act_on_reports(&status, &voters, &reports, (clocks, began)).await;
         if in_doubt || scarce { pause.min(FAST_POLL_INTERVAL) } else { pause }
     }
 
     /// Records this node's disk usage and the peers' reports. Returns whether any disk is nearly full.
     async fn check_disks(&self, reports: &BTreeMap<NodeId, Health>) -> bool {
-        let theirs = reports.iter().filter_map(|(id, health)| Some((*id, health.space?)));
-        let mut disks: BTreeMap<NodeId, DiskSpace> = theirs.gather();
+        let peer_disks = reports.iter().filter_map(|(id, health)| Some((*id, health.space?)));
+        let mut disks: BTreeMap<NodeId, DiskSpace> = peer_disks.gather();
         let own = self.disks.measure(self.group.store()).await;
         disks.extend(own.map(|gauge| (self.group.node_id, gauge.usage.space())));
         // The next checkpoint must still fit beside the log.
@@ -172,7 +172,7 @@ impl Monitor {
     }
 
     /// Acts on the peers' reports. Returns the delay until the next poll.
-    async fn agree(
+    async fn act_on_reports(
         &self,
         status: &ReplicaStatus,
         voters: &BTreeSet<NodeId>,
@@ -200,10 +200,10 @@ impl Monitor {
             let members = self.group.peers().map(|(id, _)| (id, self.group.replica.is_replica(id)));
             let all_support =
                 roles::all_support(members, |id| Some(reports.get(&id)?.version), version::NEWEST);
-            // With its epoch, what the cluster gives out from the first moment on is known again later.
-            let taken_up =
+            // Log the epoch in the same entry, so that even the first positions issued to clients belong to a known epoch.
+            let activation =
                 vec![Command::Rules { version: version::NEWEST }, Command::Life { id: self.epoch }];
-            if all_support && self.group.propose_as_leader(taken_up).await {
+            if all_support && self.group.propose_as_leader(activation).await {
                 tracing::info!(version = version::NEWEST, "raised the state machine version");
             }
             return FAST_POLL_INTERVAL;
@@ -220,8 +220,10 @@ impl Monitor {
 type Answers = BTreeMap<NodeId, Result<Health, String>>;
 
 /// Fetches each peer's health report and clock offset.
-async fn ask_all(group: &Group) -> (Answers, BTreeMap<NodeId, i64>, BTreeMap<NodeId, Reading>) {
-    let asked = group.peers().map(|(id, member)| async move {
+async fn fetch_health(
+    group: &Group,
+) -> (Answers, BTreeMap<NodeId, i64>, BTreeMap<NodeId, Reading>) {
+    let requests = group.peers().map(|(id, member)| async move {
         let call = Call::Health { shard: group.shard };
         let deadline = group.deadline(RESPONSE_TIMEOUT);
         let ask = || group.transport.call(id, Some(&member), &call, deadline);
@@ -241,7 +243,7 @@ async fn ask_all(group: &Group) -> (Answers, BTreeMap<NodeId, i64>, BTreeMap<Nod
         let reading = Reading::of(health.unix_ms, began.elapsed());
         (id, Ok(health), Some((ahead_ms.unwrap_or(i64::MAX), reading)))
     });
-    let answers = join_all(asked).await;
+    let answers = join_all(requests).await;
     let clocks = || answers.iter().filter_map(|(id, _, clock)| Some((*id, (*clock)?)));
     let ahead_ms = clocks().map(|(id, (ahead_ms, _))| (id, ahead_ms)).gather();
     let readings = clocks().map(|(id, (_, reading))| (id, reading)).gather();

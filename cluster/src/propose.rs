@@ -118,7 +118,7 @@ async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<QueuedBatch>) {
     let (mut batches, mut in_flight) =
         (Batches::of(queue, replica.timing()), FuturesOrdered::new());
     let size_of =
-        |part: &QueuedBatch| Size { batches: 1, ..Size::of_all(&replica, &part.commands) };
+        |batch: &QueuedBatch| Size { batches: 1, ..Size::of_all(&replica, &batch.commands) };
     loop {
         let next = jobs::idle(async {
             loop {
@@ -130,35 +130,35 @@ async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<QueuedBatch>) {
                 }
             }
         });
-        let Some((mut parts, size)) = next.await else { return };
+        let Some((mut ready, size)) = next.await else { return };
         // Do not propose batches whose callers have given up.
-        parts.retain(|part| !part.reply.is_closed());
-        if let Err(error) = begin_epoch(&replica, epoch, &parts).await {
-            refuse(std::mem::take(&mut parts), &error);
+        ready.retain(|batch| !batch.reply.is_closed());
+        if let Err(error) = begin_epoch(&replica, epoch, &ready).await {
+            fail_all(std::mem::take(&mut ready), &error);
         }
         if size.fits() || size.commands == 1 {
-            in_flight.push_back(entry(&replica, parts));
+            in_flight.push_back(propose_merged(&replica, ready));
             continue;
         }
-        // Its runs are weighed by the store, which must have applied all before them.
+        // Splitting reads fan-out sizes from the store, which must first apply all earlier entries.
         while in_flight.next().await.is_some() {
             batches.done();
         }
-        for part in parts {
-            entries(&replica, part).await;
+        for batch in ready {
+            propose_split(&replica, batch).await;
         }
         batches.done();
     }
 }
 
-/// The outcomes of a run's commands, unless the store found its heading out of order.
+/// The outcomes of a batch's commands, unless the store rejected its header as out of order.
 fn without_header(
     mut outcomes: impl Iterator<Item = Outcome>,
-    headings: usize,
+    header_count: usize,
 ) -> Result<Vec<Outcome>, ProposeError> {
-    let is_early = outcomes.by_ref().take(headings).any(|header| header.is_err());
-    let own = outcomes.collect();
-    if is_early { Err(RESEND) } else { Ok(own) }
+    let is_out_of_order = outcomes.by_ref().take(header_count).any(|header| header.is_err());
+    let batch_outcomes = outcomes.collect();
+    if is_out_of_order { Err(RESEND) } else { Ok(batch_outcomes) }
 }
 
 /// Logs this process's epoch before its first write as leader. A restore always starts a new process, so this
@@ -166,71 +166,76 @@ fn without_header(
 async fn begin_epoch(
     replica: &Replica,
     id: u64,
-    parts: &[QueuedBatch],
+    batches: &[QueuedBatch],
 ) -> Result<(), ProposeError> {
     let store = replica.store();
-    let Some(deadline) = parts.iter().map(|part| part.deadline).max() else { return Ok(()) };
+    let Some(deadline) = batches.iter().map(|batch| batch.deadline).max() else {
+        return Ok(());
+    };
     if store.active_version() < version::EPOCHS
         || store.knows_life(id)
         || replica.leader() != Some(replica.node_id())
     {
         return Ok(());
     }
-    let begun = replica.propose(vec![Command::Life { id }], deadline).await;
-    // Of the parts themselves nothing was proposed.
-    begun.map(drop).map_err(|error| match error {
+    let result = replica.propose(vec![Command::Life { id }], deadline).await;
+    // The batches themselves were not proposed, so resending is safe.
+    result.map(drop).map_err(|error| match error {
         ProposeError::Unknown => RESEND,
         error => error,
     })
 }
 
-fn refuse(parts: Vec<QueuedBatch>, error: &ProposeError) {
-    for part in parts {
-        let _ = part.reply.send(Err(error.clone()));
+fn fail_all(batches: Vec<QueuedBatch>, error: &ProposeError) {
+    for batch in batches {
+        let _ = batch.reply.send(Err(error.clone()));
     }
 }
 
-/// Proposes parts as one entry, and gives each its own outcomes.
-async fn entry(replica: &Replica, mut parts: Vec<QueuedBatch>) {
-    let Some(deadline) = parts.iter().map(|part| part.deadline).max() else { return };
-    let mut commands = Vec::with_capacity(parts.iter().map(|part| 1 + part.commands.len()).sum());
-    let mut counts = Vec::with_capacity(parts.len());
-    for part in &mut parts {
-        let id = part.id.and_then(|id| id.if_supported(replica));
-        let header = id.map(|id| id.header(0..part.commands.len()));
-        counts.push((usize::from(header.is_some()), part.commands.len()));
+/// Proposes several batches as one entry, and gives each its own outcomes.
+async fn propose_merged(replica: &Replica, mut batches: Vec<QueuedBatch>) {
+    let Some(deadline) = batches.iter().map(|batch| batch.deadline).max() else { return };
+    let mut commands =
+        Vec::with_capacity(batches.iter().map(|batch| 1 + batch.commands.len()).sum());
+    let mut counts = Vec::with_capacity(batches.len());
+    for batch in &mut batches {
+        let id = batch.id.and_then(|id| id.if_supported(replica));
+        let header = id.map(|id| id.header(0..batch.commands.len()));
+        counts.push((usize::from(header.is_some()), batch.commands.len()));
         commands.extend(header);
-        commands.append(&mut part.commands);
+        commands.append(&mut batch.commands);
     }
     match replica.propose(commands, deadline).await {
         Ok(Proposed { index, outcomes }) => {
             let mut outcomes = outcomes.into_iter();
-            for (part, (headings, count)) in parts.into_iter().zip(counts) {
-                let own = without_header(outcomes.by_ref().take(headings + count), headings);
+            for (batch, (header_count, count)) in batches.into_iter().zip(counts) {
+                let batch_outcomes =
+                    without_header(outcomes.by_ref().take(header_count + count), header_count);
                 // Nobody waits any more if the deadline came.
-                let _ = part.reply.send(own.map(|outcomes| Proposed { index, outcomes }));
+                let _ =
+                    batch.reply.send(batch_outcomes.map(|outcomes| Proposed { index, outcomes }));
             }
         }
-        Err(error) => refuse(parts, &error),
+        Err(error) => fail_all(batches, &error),
     }
 }
 
-/// Proposes a part as entries that each keep to the bounds, one after the other.
-async fn entries(
+/// Proposes an oversized batch as consecutive entries within the size limits.
+async fn propose_split(
     replica: &Replica,
     QueuedBatch { id, mut commands, deadline, reply }: QueuedBatch,
 ) {
     let mut done = Proposed { index: 0, outcomes: Vec::with_capacity(commands.len()) };
-    // Decided once: the version may rise meanwhile, and the store rejects the rest of a batch whose start had no name.
+    // Decided once: the version may rise meanwhile, and the store rejects the rest of a batch whose start had no header.
     let id = id.and_then(|id| id.if_supported(replica));
     while !commands.is_empty() && !reply.is_closed() {
         let (first, count) = (done.outcomes.len(), fitting(replica, &commands));
         let header = id.map(|id| id.header(first..first + count));
-        let headings = usize::from(header.is_some());
+        let header_count = usize::from(header.is_some());
         let next = header.into_iter().chain(commands.drain(..count)).collect();
         let proposed = replica.propose(next, deadline).await;
         match proposed
-            .and_then(|it| Ok((it.index, without_header(it.outcomes.into_iter(), headings)?)))
+            .and_then(|it| Ok((it.index, without_header(it.outcomes.into_iter(), header_count)?)))
         {
             Ok((index, outcomes)) => {
                 done.index = index;

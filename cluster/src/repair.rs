@@ -58,9 +58,9 @@ pub(crate) async fn part(
 /// See [`Store::checkpoint`] and [`Store::read_snapshot`].
 pub fn state_part(
     store: &Store,
-    begun: Option<OutgoingSnapshot>,
+    in_progress: Option<OutgoingSnapshot>,
 ) -> Result<(Vec<u8>, OutgoingSnapshot), Fault> {
-    let mut snapshot = begun.map_or_else(|| current_snapshot(store), Ok)?;
+    let mut snapshot = in_progress.map_or_else(|| current_snapshot(store), Ok)?;
     let part = store.read_snapshot(&mut snapshot, SNAPSHOT_CHUNK_BYTES)?;
     Ok((part, snapshot))
 }
@@ -137,20 +137,20 @@ pub fn leaders_offer<'a>(
 }
 
 /// Takes a peer's bytes at an offset; none at the end. It blocks.
-type Write = Arc<dyn Fn(NodeId, u64, &[u8]) -> std::io::Result<()> + Send + Sync>;
+type ChunkWriter = Arc<dyn Fn(NodeId, u64, &[u8]) -> std::io::Result<()> + Send + Sync>;
 
 async fn download(
     options: &ClusterOptions,
     peers: &BTreeMap<NodeId, String>,
     min_index: u64,
-    begun: Option<(NodeId, u64)>,
-    write: Write,
+    in_progress: Option<(NodeId, u64)>,
+    write: ChunkWriter,
 ) -> Result<Option<Elected>, String> {
     // Only the leader keeps the log that follows its state.
     let leader = leaders_offer(options, peers).await.map(|(leader, _)| leader);
     let fresh =
         leader.into_iter().chain(peers.keys().copied().filter(|peer| Some(*peer) != leader));
-    let starts: Vec<_> = begun.into_iter().chain(fresh.map(|peer| (peer, 0))).collect();
+    let starts: Vec<_> = in_progress.into_iter().chain(fresh.map(|peer| (peer, 0))).collect();
     let (transport, mut fetched, mut refusals) = (caller(options, peers)?, None, Vec::new());
     for (peer, offset) in starts {
         let call = |offset| Call::State { shard: options.shard, min_index, offset };
@@ -194,7 +194,7 @@ async fn fetch_from(
     transport: &Transport,
     (peer, mut offset): (NodeId, u64),
     call: impl Fn(u64) -> Call,
-    write: &Write,
+    write: &ChunkWriter,
 ) -> Result<Option<Elected>, String> {
     let mut failed_at = None;
     loop {

@@ -28,7 +28,7 @@ pub type MeasureDisk = Arc<dyn Fn(&Store) -> DiskUsage + Send + Sync>;
 #[derive(Default)]
 pub(crate) struct Disks {
     measure: Option<MeasureDisk>,
-    known: Mutex<BTreeMap<NodeId, DiskSpace>>,
+    non_replicas: Mutex<BTreeMap<NodeId, DiskSpace>>,
     /// The disk space of replicas.
     replicas: Mutex<BTreeMap<NodeId, DiskSpace>>,
     /// A node that is full; 0 if none is.
@@ -38,7 +38,7 @@ pub(crate) struct Disks {
     /// Why this node evicts nothing although it is short of space.
     blocked: Mutex<Option<EvictionBlocked>>,
     /// Set while this node is full but a voter's data would fit: the size of its other files at that time.
-    fitting: Mutex<Option<u64>>,
+    other_bytes_if_fits: Mutex<Option<u64>>,
 }
 
 impl Disks {
@@ -51,14 +51,14 @@ impl Disks {
     pub(crate) async fn measure(&self, store: &Arc<Store>) -> Option<DiskGauge> {
         let (measure, store) = (self.measure.clone()?, store.clone());
         let usage = host::blocking(move || Ok::<_, io::Error>(measure(&store))).await;
-        Some(self.measured(usage.ok()?))
+        Some(self.record_usage(usage.ok()?))
     }
 
     /// Records the reported disk space. Returns whether any node is low on space.
     pub(crate) fn record_space(&self, disks: BTreeMap<NodeId, DiskSpace>) -> bool {
-        let mut known = self.known.lock();
+        let mut non_replicas = self.non_replicas.lock();
         for (node, space) in &disks {
-            let before = known.get(node);
+            let before = non_replicas.get(node);
             let (full, scarce) = (DiskSpace::is_full, DiskSpace::is_scarce);
             let was = |state: fn(DiskSpace) -> bool| before.is_some_and(|before| state(*before));
             let DiskSpace { used, most } = *space;
@@ -78,7 +78,7 @@ impl Disks {
         let full = disks.iter().find(|(_, space)| space.is_full());
         self.full.store(full.map_or(0, |(node, _)| *node), Ordering::Relaxed);
         let scarce = disks.values().any(|space| space.is_scarce());
-        *known = disks;
+        *non_replicas = disks;
         scarce
     }
 
@@ -88,7 +88,7 @@ impl Disks {
     }
 
     /// Records a measurement of this node's disk.
-    fn measured(&self, usage: DiskUsage) -> DiskGauge {
+    fn record_usage(&self, usage: DiskUsage) -> DiskGauge {
         let mut gauge = self.gauge.lock();
         let before = *gauge;
         *gauge.insert(DiskGauge::after(before, usage))
@@ -114,7 +114,7 @@ impl Disks {
 
     /// Whether any non-replica member is low on space.
     pub(crate) fn is_scarce(&self) -> bool {
-        self.known.lock().values().any(|space| space.is_scarce())
+        self.non_replicas.lock().values().any(|space| space.is_scarce())
     }
 
     /// Records the replicas' reports.
@@ -135,16 +135,16 @@ impl Disks {
     /// Records whether the smallest voter's data would fit if it replaced this full node's store and log.
     pub(crate) fn compare(&self, own: DiskUsage, voters: impl Iterator<Item = NodeId>) {
         let smallest = voters.filter_map(|id| self.of(id)).map(|space| space.used).min();
-        let mut fitting = self.fitting.lock();
+        let mut other_bytes_if_fits = self.other_bytes_if_fits.lock();
         // The snapshot that it then receives is among its other files.
-        let other = fitting.unwrap_or(own.other);
+        let other = other_bytes_if_fits.unwrap_or(own.other);
         let fits = smallest.is_some_and(|used| own.space().holds(used.saturating_add(other)));
-        *fitting = (fits && own.space().is_full()).then_some(other);
+        *other_bytes_if_fits = (fits && own.space().is_full()).then_some(other);
     }
 
     /// Whether catching up with the voters would end this node's shortage.
     pub(crate) fn fits_again(&self) -> bool {
-        self.fitting.lock().is_some()
+        self.other_bytes_if_fits.lock().is_some()
     }
 
     /// A node's disk space, whatever its role.
@@ -154,7 +154,7 @@ impl Disks {
 
     /// A non-replica node's disk space.
     pub(crate) fn of(&self, node: NodeId) -> Option<DiskSpace> {
-        self.known.lock().get(&node).copied()
+        self.non_replicas.lock().get(&node).copied()
     }
 }
 

@@ -56,6 +56,7 @@ impl DiskUsage {
         Self { store: self.store + search, search, other: self.other - search, ..self }
     }
 
+    /// The size of the store plus the log.
     pub(crate) fn own(self) -> u64 {
         self.store.saturating_add(self.log)
     }
@@ -124,10 +125,14 @@ impl DiskGauge {
     /// Records a measurement. A node that starts on a nearly full disk cannot tell what filled it, so all foreign files
     /// then count as new.
     pub(crate) fn after(before: Option<Self>, usage: DiskUsage) -> Self {
-        let calm_below = if before.is_some() { BASELINE_BELOW } else { EVICT_FROM };
-        let is_calm = usage.own() < percent(usage.allowance(usage.foreign), calm_below);
-        let known = before.map_or(0, |before| before.baseline_foreign);
-        Self { usage, baseline_foreign: if is_calm { usage.foreign } else { known } }
+        let baseline_threshold = if before.is_some() { BASELINE_BELOW } else { EVICT_FROM };
+        let has_ample_space =
+            usage.own() < percent(usage.allowance(usage.foreign), baseline_threshold);
+        let previous_baseline = before.map_or(0, |before| before.baseline_foreign);
+        Self {
+            usage,
+            baseline_foreign: if has_ample_space { usage.foreign } else { previous_baseline },
+        }
     }
 
     /// What store and log may take, had no other files been added.
@@ -157,7 +162,7 @@ impl DiskGauge {
         self.usage.own() >= percent(self.allowance(), EVICT_FROM)
     }
 
-    /// Whether this many bytes count as space that came back: half of the smallest round.
+    /// Whether this many bytes are significant: more than half of what the smallest eviction round frees.
     pub(crate) fn is_progress(self, bytes: u64) -> bool {
         bytes > percent(self.allowance(), EVICT_FROM - FALLBACK_EVICT_TO) / 2
     }
@@ -178,28 +183,29 @@ impl DiskGauge {
     }
 
     pub(crate) fn need(self) -> DiskAction {
-        let DiskSpace { used, most } = self.usage.space();
-        let is_nearly_full = used >= percent(most, EVICT_FROM);
+        let DiskSpace { used, most: limit } = self.usage.space();
+        let is_nearly_full = used >= percent(limit, EVICT_FROM);
         if planted::is(Bug::EvictsForForeignFiles) && is_nearly_full {
             return DiskAction::Evict {
-                target_bytes: used - percent(most, EVICT_TO),
+                target_bytes: used - percent(limit, EVICT_TO),
                 min_bytes: 1,
             };
         }
         if !self.is_short() {
             // A few small files are not the cause: eviction begins a moment later, well before writes are refused.
             let foreign = self.usage.foreign.saturating_sub(self.baseline_foreign);
-            let others_count = self.is_progress(self.usage.other.saturating_add(foreign));
-            return if is_nearly_full && others_count {
+            let others_are_significant = self.is_progress(self.usage.other.saturating_add(foreign));
+            return if is_nearly_full && others_are_significant {
                 DiskAction::OtherFiles
             } else {
                 DiskAction::Nothing
             };
         }
-        let above = |share| self.usage.own() - percent(self.allowance(), share);
+        let excess_over = |share| self.usage.own() - percent(self.allowance(), share);
         // It helps only if writes are accepted afterwards.
-        let min_bytes = above(FALLBACK_EVICT_TO).max(used.saturating_add(1).saturating_sub(most));
-        let target_bytes = above(EVICT_TO);
+        let min_bytes =
+            excess_over(FALLBACK_EVICT_TO).max(used.saturating_add(1).saturating_sub(limit));
+        let target_bytes = excess_over(EVICT_TO);
         if min_bytes <= target_bytes {
             DiskAction::Evict { target_bytes, min_bytes }
         } else {

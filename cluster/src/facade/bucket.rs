@@ -30,7 +30,7 @@ impl Cluster {
         *self.inner.files.bucket.backups.lock() = backups;
     }
 
-    /// Copies the next objects that the bucket lacks from a backup. If it `reads`, it also verifies the others.
+    /// Copies the next objects that the bucket lacks from a backup. With `verify_content`, it also verifies the others.
     ///
     /// # Errors
     /// Why either cannot be used.
@@ -39,9 +39,9 @@ impl Cluster {
         &'a self,
         from: &'a dyn Backups,
         after: Option<ObjectName>,
-        reads: bool,
+        verify_content: bool,
     ) -> BoxFuture<'a, Result<CopiedPage, FileError>> {
-        Box::pin(recover::page(&self.inner.mover, Some(from), after, reads))
+        Box::pin(recover::page(&self.inner.mover, Some(from), after, verify_content))
     }
 
     /// Restores from a backup the parts that belong on disk but that no node has. Reports for each whether it was
@@ -103,15 +103,15 @@ impl Cluster {
         })
     }
 
-    /// Compares the next objects with the state: by their lengths, or if it `reads`, by their checksums.
+    /// Compares the next objects with the state: by their lengths, or with `verify_content`, by their checksums.
     ///
     /// # Errors
     /// Why the bucket or the state cannot be read.
     pub fn check_bucket(
         &self,
         after: Option<ObjectName>,
-        reads: bool,
+        verify_content: bool,
     ) -> BoxFuture<'_, Result<BucketCheck, FileError>> {
-        Box::pin(check::page(&self.inner.mover, after, reads))
+        Box::pin(check::page(&self.inner.mover, after, verify_content))
     }
 }

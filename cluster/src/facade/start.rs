@@ -93,7 +93,7 @@ impl PeerTransport for RaftTransport {
 }
 
 /// Forwards apply notifications to the node's components.
-struct Applied {
+struct ApplyFanOut {
     observer: Arc<dyn Observer>,
     digests: Arc<Digests>,
     files: Arc<Files>,
@@ -101,7 +101,7 @@ struct Applied {
     store: Arc<Store>,
 }
 
-impl ApplyObserver for Applied {
+impl ApplyObserver for ApplyFanOut {
     fn applied(&self, index: u64, effects: &[Effect]) {
         self.digests.applied(index, &self.store);
         self.files.ledger.applied(index, effects);
@@ -158,7 +158,7 @@ impl Cluster {
             let unreadable =
                 |why| StartError::Replica(format!("cannot read the record of its runs: {why}"));
             let runs = Arc::new(runs.map_err(unreadable)?);
-            let own = own(&options, &log, runs.clone(), store.thresholds());
+            let own = local_identity(&options, &log, runs.clone(), store.thresholds());
             let mut addresses = options.peers.clone();
             addresses.insert(options.node_id, options.peer_addr.clone());
             let transport = Transport::new(link.clone(), own.clone(), addresses);
@@ -182,7 +182,7 @@ impl Cluster {
                 disks: Arc::new(Disks::new(measure)),
                 digests: Arc::default(),
             };
-            let applied = Applied {
+            let applied = ApplyFanOut {
                 observer: observer.clone(),
                 digests: local.digests.clone(),
                 files: local.files.clone(),
@@ -376,7 +376,7 @@ fn epoch(options: &NodeOptions) -> u64 {
     process_id(options.node_id, options.incarnation)
 }
 
-fn own(
+fn local_identity(
     options: &NodeOptions,
     log: &Arc<Log>,
     runs: Arc<Runs>,

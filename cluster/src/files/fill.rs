@@ -35,7 +35,7 @@ const RETRY: Duration = Duration::from_secs(5);
 const RETRY_UNAVAILABLE: Duration = Duration::from_secs(60);
 /// The longest wait between checks for shutdown.
 const IDLE: Duration = Duration::from_secs(60);
-/// Files that are compared at a time. Together they fetch no more bytes at once than one lane carries.
+/// Files that are compared at a time. Together they fetch no more bytes at once than may be in flight to one peer.
 const CONCURRENT_FILES: usize = 16;
 /// How long the newest part of a running upload may take to get here after its commit.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_millis(200);
@@ -72,14 +72,17 @@ pub(crate) async fn run(reconciler: &Reconciler) {
         }
         match ledger.due() {
             Ok(due) => {
-                let fetching = &Semaphore::new(PARTS_PER_LANE * MAX_PART_BYTES as usize);
-                let compare = |id| async move {
+                let fetch_budget = &Semaphore::new(PARTS_PER_LANE * MAX_PART_BYTES as usize);
+                let reconcile_file = |id| async move {
                     ledger.begin(id);
                     let failed =
                         || Remaining { retry_in: Some(RETRY), is_missing: true, unavailable: 0 };
-                    ledger.end(id, &reconciler.compare(id, fetching).await.unwrap_or_else(failed));
+                    ledger.end(
+                        id,
+                        &reconciler.reconcile_file(id, fetch_budget).await.unwrap_or_else(failed),
+                    );
                 };
-                stream::iter(due).for_each_concurrent(CONCURRENT_FILES, compare).await;
+                stream::iter(due).for_each_concurrent(CONCURRENT_FILES, reconcile_file).await;
             }
             Err(next) => {
                 if next.is_none() {
@@ -95,7 +98,7 @@ pub(crate) async fn run(reconciler: &Reconciler) {
 
 /// A file's parts according to the replicated state.
 struct ExpectedParts {
-    /// Who may commit more; `None` without a record.
+    /// The upload attempts that may commit more parts; `None` without a record.
     details: Option<FileDetails>,
     parts: Vec<Part>,
     /// Whether those that are missing are fetched.
@@ -112,7 +115,7 @@ impl ExpectedParts {
     }
 }
 
-fn named(id: FileId, parts: &[Part]) -> impl Iterator<Item = (PartName, Part)> {
+fn with_names(id: FileId, parts: &[Part]) -> impl Iterator<Item = (PartName, Part)> {
     (0..).zip(parts).map(move |(number, part)| (PartName::new(id, number, part), *part))
 }
 
@@ -128,10 +131,10 @@ impl Reconciler {
     /// The parts on this node's disk of all files whose IDs begin with this byte.
     async fn list(&self, first_byte: u8) -> Option<BTreeSet<PartName>> {
         let files = self.files.clone();
-        let listed = host::blocking(move || files.parts.list(first_byte)).await;
-        let listed =
-            listed.inspect_err(|why| tracing::warn!(%why, "cannot list the parts of files"));
-        Some(listed.ok()?.into_iter().collect())
+        let on_disk = host::blocking(move || files.parts.list(first_byte)).await;
+        let on_disk =
+            on_disk.inspect_err(|why| tracing::warn!(%why, "cannot list the parts of files"));
+        Some(on_disk.ok()?.into_iter().collect())
     }
 
     /// The parts that are needed of the next files.
@@ -164,26 +167,26 @@ impl Reconciler {
             return Some(());
         }
         for first_byte in 0..=u8::MAX {
-            let mut listed = self.list(first_byte).await?;
+            let mut on_disk = self.list(first_byte).await?;
             while let Some((id, parts)) = page.next_if(|(id, _)| id.0[0] == first_byte) {
-                if named(id, &parts).filter(|(name, _)| !listed.remove(name)).count() > 0 {
+                if with_names(id, &parts).filter(|(name, _)| !on_disk.remove(name)).count() > 0 {
                     self.files.ledger.recheck(id);
                 }
                 if page.peek().is_none() {
                     page = self.next_files(Some(id)).await?.into_iter().peekable();
                 }
             }
-            listed.into_iter().for_each(|name| self.files.ledger.recheck(name.file));
+            on_disk.into_iter().for_each(|name| self.files.ledger.recheck(name.file));
         }
         Some(())
     }
 
     /// Brings one file's parts in line with the state; `None` if that could not be tried.
-    async fn compare(&self, id: FileId, fetching: &Semaphore) -> Option<Remaining> {
-        let mut listed = self.list(id.0[0]).await?;
-        listed.retain(|name| name.file == id);
+    async fn reconcile_file(&self, id: FileId, fetch_budget: &Semaphore) -> Option<Remaining> {
+        let mut on_disk = self.list(id.0[0]).await?;
+        on_disk.retain(|name| name.file == id);
         let mut expected = self.expected_parts(id).await?;
-        if listed
+        if on_disk
             .iter()
             .any(|name| expected.excludes(name) && !is_superseded(name, &expected.parts))
         {
@@ -192,40 +195,40 @@ impl Reconciler {
         }
         let is_arriving = |name: &PartName| {
             expected.details.as_ref().is_some_and(|it| it.attempts.is_some())
-                && !listed.contains(name)
+                && !on_disk.contains(name)
         };
-        if named(id, &expected.parts).last().is_some_and(|(name, _)| is_arriving(&name)) {
+        if with_names(id, &expected.parts).last().is_some_and(|(name, _)| is_arriving(&name)) {
             // Otherwise the version that it extends would go, and all of the part would be written again.
             sleep(ARRIVAL_TIMEOUT).await;
             let arrived = self.list(id.0[0]).await?;
-            listed.extend(
-                named(id, &expected.parts)
+            on_disk.extend(
+                with_names(id, &expected.parts)
                     .map(|(name, _)| name)
                     .filter(|name| arrived.contains(name)),
             );
         }
-        let lacks = |name: &PartName| !listed.contains(name) || self.files.ledger.is_corrupt(name);
-        let missing: Vec<_> = named(id, &expected.parts)
+        let lacks = |name: &PartName| !on_disk.contains(name) || self.files.ledger.is_corrupt(name);
+        let missing: Vec<_> = with_names(id, &expected.parts)
             .filter(|(name, _)| expected.is_needed && lacks(name))
             .collect();
         let mut fetches = stream::iter(missing)
-            .map(|(name, part)| self.fetch(name, part, fetching))
+            .map(|(name, part)| self.fetch(name, part, fetch_budget))
             .buffer_unordered(PARTS_PER_LANE);
-        self.remove(listed.iter().copied().filter(|name| expected.excludes(name)).collect())
+        self.remove(on_disk.iter().copied().filter(|name| expected.excludes(name)).collect())
             .await?;
-        let mut left = Remaining::default();
+        let mut remaining = Remaining::default();
         while let Some(exists) = fetches.next().await {
-            left.unavailable += u64::from(!exists?);
+            remaining.unavailable += u64::from(!exists?);
         }
-        if left.unavailable > 0 {
+        if remaining.unavailable > 0 {
             // The peers may have applied its deletion, its move, or a longer version of its last part, before this node did.
             self.transfer.read_barrier().await.ok()?;
             self.expected_parts(id)
                 .await
                 .filter(|now| now.is_needed && now.parts == expected.parts)?;
-            left.retry_in = Some(RETRY_UNAVAILABLE);
+            remaining.retry_in = Some(RETRY_UNAVAILABLE);
         }
-        Some(left)
+        Some(remaining)
     }
 
     async fn expected_parts(&self, id: FileId) -> Option<ExpectedParts> {
@@ -247,8 +250,8 @@ impl Reconciler {
     }
 
     /// Copies a part from a peer or the bucket; `false` if a majority and the bucket lack it, and `None` if that is unknown.
-    async fn fetch(&self, name: PartName, part: Part, fetching: &Semaphore) -> Option<bool> {
-        let _bytes = fetching.acquire_many(part.len).await.ok()?;
+    async fn fetch(&self, name: PartName, part: Part, fetch_budget: &Semaphore) -> Option<bool> {
+        let _bytes = fetch_budget.acquire_many(part.len).await.ok()?;
         // A bucket that hangs must not hold up the other files of this round.
         let is_in_bucket =
             self.group.view(move |view| view.bucket_copy(name.file)).await.ok()?.is_some();
@@ -261,11 +264,11 @@ impl Reconciler {
             Ok(Some(bytes)) => bytes,
             _ => match self.transfer.fetch(name, part).await {
                 Ok(bytes) => bytes,
-                Err(mut lacking) => {
+                Err(mut nodes_without_part) => {
                     // A majority had it once. While most have not answered, one of them may still have it.
-                    lacking.insert(self.group.node_id);
+                    nodes_without_part.insert(self.group.node_id);
                     let is_certain = matches!(moved, Ok(None) | Err(FileError::Lost(_)))
-                        && self.group.replica.is_majority(&lacking);
+                        && self.group.replica.is_majority(&nodes_without_part);
                     let is_restoring = self.files.bucket.is_restoring();
                     (is_certain || is_restoring).then_some(())?;
                     match self.files.bucket.read_from_backup(name, part).await {
@@ -276,7 +279,7 @@ impl Reconciler {
                 }
             },
         };
-        let kept = self.transfer.keep(name, None, bytes).await;
+        let kept = self.transfer.write_local(name, None, bytes).await;
         jobs::report(kept.map_err(|why| format!("cannot store a part of a file: {why}")))?;
         self.files.ledger.fetched();
         Some(true)
@@ -290,12 +293,12 @@ impl Reconciler {
         let mut outcomes = Vec::new();
         for id in self.files.ledger.unavailable() {
             let expected = self.expected_parts(id).await.ok_or("the store cannot be read")?;
-            for (name, part) in Vec::from_iter(named(id, &expected.parts)) {
+            for (name, part) in Vec::from_iter(with_names(id, &expected.parts)) {
                 if expected.is_needed && self.transfer.read_local(name, part).await.is_none() {
                     let bytes = from.read(name, part).await?;
                     outcomes.push((name, bytes.is_some()));
                     if let Some(bytes) = bytes {
-                        self.transfer.keep(name, None, bytes).await?;
+                        self.transfer.write_local(name, None, bytes).await?;
                     }
                 }
             }
@@ -319,26 +322,26 @@ impl Reconciler {
     }
 }
 
-/// Rereads all parts, slowly if it `rests`. Those that are corrupt or missing are fetched again.
+/// Rereads all parts, slowly if `throttled`. Those that are corrupt or missing are fetched again.
 pub(crate) async fn scrub(
     reconciler: &Reconciler,
-    rests: bool,
+    throttled: bool,
     mut after: Option<FileId>,
-    reached: impl Fn(FileId),
+    on_progress: impl Fn(FileId),
 ) {
     while let Some(page) = reconciler.next_files(after).await
         && !page.is_empty()
     {
         for (id, parts) in page {
-            for (name, part) in named(id, &parts) {
+            for (name, part) in with_names(id, &parts) {
                 let started = Instant::now();
                 reconciler.transfer.read_local(name, part).await;
-                if rests {
+                if throttled {
                     jobs::tick_after((PAUSE_FACTOR * started.elapsed()).max(MIN_PAUSE)).await;
                 }
             }
             after = Some(id);
-            reached(id);
+            on_progress(id);
         }
     }
     // Finds parts that were added by hand.

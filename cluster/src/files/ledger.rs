@@ -41,7 +41,7 @@ pub struct FileStatus {
 struct DueFile {
     at: Instant,
     /// The first log entry whose parts may be missing here; `u64::MAX` if none are.
-    from: u64,
+    first_missing: u64,
 }
 
 /// The work that remains after a comparison.
@@ -62,7 +62,7 @@ struct State {
     /// The newest log entry whose file changes are recorded here.
     recorded_index: u64,
     due: BTreeMap<FileId, DueFile>,
-    /// The [`DueFile::from`] of the files that are being compared.
+    /// The [`DueFile::first_missing`] of the files that are being compared.
     comparing: BTreeMap<FileId, u64>,
     corrupt: BTreeSet<PartName>,
     unavailable: BTreeMap<FileId, u64>,
@@ -73,7 +73,10 @@ struct State {
 impl State {
     fn schedule(&mut self, id: FileId, new: DueFile) {
         let due = self.due.entry(id).or_insert(new);
-        *due = DueFile { at: due.at.min(new.at), from: due.from.min(new.from) };
+        *due = DueFile {
+            at: due.at.min(new.at),
+            first_missing: due.first_missing.min(new.first_missing),
+        };
     }
 
     fn needs_pass(&self) -> bool {
@@ -101,7 +104,10 @@ impl ReconcileQueue {
         state.recorded_index = index;
         for effect in effects {
             if let Effect::FileChanged { id } = effect {
-                state.schedule(*id, DueFile { at: Instant::now() + RECONCILE_DELAY, from: index });
+                state.schedule(
+                    *id,
+                    DueFile { at: Instant::now() + RECONCILE_DELAY, first_missing: index },
+                );
                 self.work.notify_one();
             }
         }
@@ -115,7 +121,7 @@ impl ReconcileQueue {
     /// Schedules a comparison of a file with a missing or extra part.
     pub(super) fn recheck(&self, id: FileId) {
         self.change(|state| {
-            state.schedule(id, DueFile { at: Instant::now() + RECONCILE_DELAY, from: 0 });
+            state.schedule(id, DueFile { at: Instant::now() + RECONCILE_DELAY, first_missing: 0 });
         });
     }
 
@@ -130,7 +136,7 @@ impl ReconcileQueue {
             state.corrupt.remove(&name);
             state.schedule(
                 name.file,
-                DueFile { at: Instant::now() + RECONCILE_DELAY, from: u64::MAX },
+                DueFile { at: Instant::now() + RECONCILE_DELAY, first_missing: u64::MAX },
             );
         });
     }
@@ -141,7 +147,7 @@ impl ReconcileQueue {
             if state.corrupt.insert(name) {
                 tracing::warn!(part = %name, "a part of a file is corrupt; it is fetched from a peer");
                 state.counts.corrupt += 1;
-                state.schedule(name.file, DueFile { at: Instant::now(), from: 0 });
+                state.schedule(name.file, DueFile { at: Instant::now(), first_missing: 0 });
             }
         });
     }
@@ -186,30 +192,31 @@ impl ReconcileQueue {
     /// The comparison of a file begins.
     pub(super) fn begin(&self, id: FileId) {
         let mut state = self.state.lock();
-        let from = state.due.remove(&id).map_or(u64::MAX, |due| due.from);
-        state.comparing.insert(id, from);
+        let first_missing = state.due.remove(&id).map_or(u64::MAX, |due| due.first_missing);
+        state.comparing.insert(id, first_missing);
     }
 
     /// Records the result of a file's comparison.
-    pub(super) fn end(&self, id: FileId, left: &Remaining) {
+    pub(super) fn end(&self, id: FileId, remaining: &Remaining) {
         let mut state = self.state.lock();
-        let from = state.comparing.remove(&id).filter(|_| left.is_missing).unwrap_or(u64::MAX);
-        if let Some(pause) = left.retry_in {
-            state.schedule(id, DueFile { at: Instant::now() + pause, from });
+        let first_missing =
+            state.comparing.remove(&id).filter(|_| remaining.is_missing).unwrap_or(u64::MAX);
+        if let Some(pause) = remaining.retry_in {
+            state.schedule(id, DueFile { at: Instant::now() + pause, first_missing });
         }
-        if left.unavailable == 0 {
+        if remaining.unavailable == 0 {
             state.unavailable.remove(&id);
-        } else if state.unavailable.insert(id, left.unavailable).is_none() {
-            tracing::error!(file = %id, parts = left.unavailable, "no reachable node has an intact copy of a file");
+        } else if state.unavailable.insert(id, remaining.unavailable).is_none() {
+            tracing::error!(file = %id, parts = remaining.unavailable, "no reachable node has an intact copy of a file");
         }
         self.progress.notify_waiters();
     }
 
-    /// Has the files that were unavailable tried again before this node [counts as filled](Self::is_replicated).
+    /// Retries the unavailable files before this node [counts as fully replicated](Self::is_replicated).
     pub(super) fn recheck_unavailable(&self) {
         self.change(|state| {
             for id in state.unavailable.keys().copied().collect::<Vec<_>>() {
-                state.schedule(id, DueFile { at: Instant::now(), from: 0 });
+                state.schedule(id, DueFile { at: Instant::now(), first_missing: 0 });
             }
         });
     }
@@ -217,9 +224,14 @@ impl ReconcileQueue {
     /// Whether this node has every part that was committed up to an entry, as far as any node has it.
     pub(super) fn is_replicated(&self, index: u64) -> bool {
         let state = self.state.lock();
-        let mut missing =
-            state.due.values().map(|due| due.from).chain(state.comparing.values().copied());
-        !state.needs_pass() && state.recorded_index >= index && missing.all(|from| from > index)
+        let mut missing = state
+            .due
+            .values()
+            .map(|due| due.first_missing)
+            .chain(state.comparing.values().copied());
+        !state.needs_pass()
+            && state.recorded_index >= index
+            && missing.all(|first_missing| first_missing > index)
     }
 
     /// Whether each further comparison of a file sees this entry, and none of its parts is known to be corrupt.
@@ -236,10 +248,13 @@ impl ReconcileQueue {
 
     pub(super) fn status(&self) -> FileStatus {
         let state = self.state.lock();
-        let missing =
-            state.due.values().map(|due| due.from).chain(state.comparing.values().copied());
-        let pending =
-            missing.filter(|from| *from < u64::MAX).count() + usize::from(state.needs_pass());
+        let missing = state
+            .due
+            .values()
+            .map(|due| due.first_missing)
+            .chain(state.comparing.values().copied());
+        let pending = missing.filter(|first_missing| *first_missing < u64::MAX).count()
+            + usize::from(state.needs_pass());
         FileStatus {
             pending: pending as u64,
             unavailable: state.unavailable.values().sum(),

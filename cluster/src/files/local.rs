@@ -75,19 +75,19 @@ impl Files {
     /// Wraps a disk measurement that skips the parts directory, so that parts count as Roost's data and not as foreign
     /// files.
     pub(crate) fn counted_in(self: &Arc<Self>, measure: MeasureDisk) -> MeasureDisk {
-        let (files, had_few) = (self.clone(), AtomicBool::new(false));
+        let (files, was_low_on_inodes) = (self.clone(), AtomicBool::new(false));
         Arc::new(move |store| {
             let (mut usage, bytes) = (measure(store), files.parts.bytes());
             files.measured_bytes.store(bytes, Ordering::Relaxed);
             (usage.store, usage.foreign) =
                 (usage.store + bytes, usage.foreign.saturating_sub(bytes));
-            let counted = files.parts.inodes().map_or(usage, |inodes| with_inodes(usage, inodes));
-            if !had_few.swap(counted != usage, Ordering::Relaxed) && counted != usage {
+            let adjusted = files.parts.inodes().map_or(usage, |inodes| with_inodes(usage, inodes));
+            if !was_low_on_inodes.swap(adjusted != usage, Ordering::Relaxed) && adjusted != usage {
                 tracing::warn!(
                     "this node's file system has few free inodes; they count as used disk space"
                 );
             }
-            counted
+            adjusted
         })
     }
 
@@ -98,10 +98,11 @@ impl Files {
         disks: &Disks,
         size: u64,
     ) -> Result<(), SubmitError> {
-        let coming = self.parts.bytes().saturating_sub(self.measured_bytes()).saturating_add(size);
+        let incoming_bytes =
+            self.parts.bytes().saturating_sub(self.measured_bytes()).saturating_add(size);
         for node in group.replica.status().voters {
             if let Some(space) = disks.of(node)
-                && space.used.saturating_add(coming) > space.most / 100 * MAX_UPLOAD_PERCENT
+                && space.used.saturating_add(incoming_bytes) > space.most / 100 * MAX_UPLOAD_PERCENT
             {
                 return Err(SubmitError::NoRoom(node));
             }
@@ -124,11 +125,12 @@ impl Files {
 /// other files, so it triggers no eviction.
 fn with_inodes(usage: DiskUsage, (free, all): (u64, u64)) -> DiskUsage {
     let space = usage.space();
-    let refused_from = u128::from(space.most / 100 * MAX_UPLOAD_PERCENT + 1);
-    let used = refused_from - refused_from * u128::from(free.min(all)) / u128::from(all.max(1));
-    let counted =
+    let rejection_threshold = u128::from(space.most / 100 * MAX_UPLOAD_PERCENT + 1);
+    let used = rejection_threshold
+        - rejection_threshold * u128::from(free.min(all)) / u128::from(all.max(1));
+    let adjusted =
         DiskUsage { other: usage.other + (used as u64).saturating_sub(space.used), ..usage };
-    if counted.space().is_scarce() { counted } else { usage }
+    if adjusted.space().is_scarce() { adjusted } else { usage }
 }
 
 #[cfg(test)]

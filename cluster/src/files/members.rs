@@ -69,11 +69,11 @@ async fn are_replicated(
             matches!(answer.await, Ok(Answer::Filled(true)))
         }
     };
-    let (mut answers, mut filled) = (FuturesUnordered::new(), 0);
+    let (mut answers, mut replicated_count) = (FuturesUnordered::new(), 0);
     nodes.iter().for_each(|node| answers.push(is_replicated(node)));
     while let Some(is_replicated) = answers.next().await {
-        filled += usize::from(is_replicated);
-        if are_enough(filled) {
+        replicated_count += usize::from(is_replicated);
+        if are_enough(replicated_count) {
             return Ok(true);
         }
     }
@@ -88,7 +88,8 @@ pub(crate) async fn may_vote(
     deadline: Instant,
 ) -> Result<bool, NodeChangeError> {
     Ok(group.replica.has_vote(node)
-        || are_replicated(group, files, &[node], |filled| filled > 0, deadline).await?)
+        || are_replicated(group, files, &[node], |replicated_count| replicated_count > 0, deadline)
+            .await?)
 }
 
 /// Refuses to take a node's vote away until a majority of the other voters has every part.
@@ -100,7 +101,7 @@ pub(crate) async fn check_leaving(
 ) -> Result<(), NodeChangeError> {
     let voters: BTreeSet<NodeId> = group.replica.status().voters.into_iter().collect();
     let others: Vec<NodeId> = voters.iter().copied().filter(|voter| *voter != node).collect();
-    let is_majority = |filled| 2 * filled > others.len();
+    let is_majority = |replicated_count| 2 * replicated_count > others.len();
     if !voters.contains(&node)
         || are_replicated(group, files, &others, is_majority, deadline).await?
     {

@@ -22,7 +22,7 @@ use crate::group::Group;
 use crate::health::reachability::Reachability;
 use crate::wire::{Answer, Call};
 
-/// Parts on their way to one member at a time. A member that is slower than the majority misses some, and fetches them.
+/// Maximum parts in flight to one member (its *lane*). A member that is slower than the majority misses some, and fetches them.
 pub(super) const PARTS_PER_LANE: usize = 4;
 /// Timeout for a peer to handle a part, including the wait in its lane.
 const PART_TIMEOUT: Duration = Duration::from_secs(20);
@@ -60,7 +60,7 @@ impl Transfer {
                     () = stored.closed() => return,
                 };
                 let is_stored = match node == transfer.group.node_id {
-                    true => transfer.keep(name, shorter, bytes).await.is_ok(),
+                    true => transfer.write_local(name, shorter, bytes).await.is_ok(),
                     false => transfer.send((node, &member), (name, part), shorter, bytes).await,
                 };
                 if is_stored {
@@ -91,13 +91,14 @@ impl Transfer {
         let shard = self.group.shard;
         if let Some(shorter) = shorter {
             let rest = bytes.slice(shorter.len as usize..);
-            match self.ask(peer, &Call::ExtendPart { shard, name, part, shorter, rest }).await {
+            match self.call_peer(peer, &Call::ExtendPart { shard, name, part, shorter, rest }).await
+            {
                 Some(Answer::Refused(_)) => {}
                 answer => return matches!(answer, Some(Answer::Ack)),
             }
         }
         matches!(
-            self.ask(peer, &Call::StorePart { shard, name, part, bytes }).await,
+            self.call_peer(peer, &Call::StorePart { shard, name, part, bytes }).await,
             Some(Answer::Ack)
         )
     }
@@ -107,7 +108,11 @@ impl Transfer {
         self.group.replica.is_majority(holders) || planted::is(Bug::PartOnOneNode)
     }
 
-    async fn ask(&self, (node, member): (NodeId, &MemberNode), call: &Call) -> Option<Answer> {
+    async fn call_peer(
+        &self,
+        (node, member): (NodeId, &MemberNode),
+        call: &Call,
+    ) -> Option<Answer> {
         self.group
             .transport
             .call_for_files(node, member, call, self.group.deadline(PART_TIMEOUT))
@@ -116,7 +121,7 @@ impl Transfer {
     }
 
     /// Writes a part to this node's disk.
-    pub(super) async fn keep(
+    pub(super) async fn write_local(
         &self,
         name: PartName,
         shorter: Option<Part>,
@@ -143,7 +148,7 @@ impl Transfer {
     }
 
     /// Answers [`Call::StorePart`] and [`Call::ExtendPart`].
-    pub(crate) async fn take(
+    pub(crate) async fn receive_part(
         &self,
         name: PartName,
         part: Part,
@@ -152,7 +157,7 @@ impl Transfer {
     ) -> Answer {
         if let Some(shorter) = shorter {
             let Some(start) =
-                self.arrived(PartName::new(name.file, name.number, &shorter), shorter).await
+                self.await_part(PartName::new(name.file, name.number, &shorter), shorter).await
             else {
                 return Answer::Refused("the shorter version is not here".to_owned());
             };
@@ -161,13 +166,13 @@ impl Transfer {
         if name != PartName::new(name.file, name.number, &part) || !part.matches(&bytes) {
             return Answer::Refused("the part does not match its checksum".to_owned());
         }
-        self.keep(name, shorter, bytes).await.map_or_else(Answer::Refused, |()| Answer::Ack)
+        self.write_local(name, shorter, bytes).await.map_or_else(Answer::Refused, |()| Answer::Ack)
     }
 
     /// Reads a part that may still be on its way here, since the majority did not wait for this node.
-    async fn arrived(&self, name: PartName, part: Part) -> Option<Bytes> {
+    async fn await_part(&self, name: PartName, part: Part) -> Option<Bytes> {
         for pause_ms in [2, 8, 30, 100, 0] {
-            match self.find(name, part).await {
+            match self.read_from_disk(name, part).await {
                 Found::Intact(bytes) => return Some(bytes),
                 Found::Corrupt => break,
                 Found::Missing => tokio::time::sleep(Duration::from_millis(pause_ms)).await,
@@ -177,7 +182,7 @@ impl Transfer {
     }
 
     /// Reads a part from this node's disk. A corrupt one is noted for repair.
-    async fn find(&self, name: PartName, part: Part) -> Found {
+    async fn read_from_disk(&self, name: PartName, part: Part) -> Found {
         let files = self.files.clone();
         let found = host::run_blocking(move || files.parts.read(name, &part))
             .await
@@ -190,7 +195,7 @@ impl Transfer {
 
     /// Answers [`Call::FetchPart`]. A missing part is not looked for, or two nodes that lack it would ask each other for ever.
     pub(crate) async fn serve_part(&self, name: PartName, part: Part) -> Answer {
-        if let Found::Intact(bytes) = self.find(name, part).await {
+        if let Found::Intact(bytes) = self.read_from_disk(name, part).await {
             return Answer::Part(Some(bytes));
         }
         // A directory of backups may be on this machine alone.
@@ -228,22 +233,23 @@ impl Transfer {
         name: PartName,
         part: Part,
     ) -> Result<Option<Bytes>, FileError> {
-        let Some((_, of)) = self.group.view(move |view| view.bucket_copy(name.file)).await? else {
+        let Some((_, move_id)) = self.group.view(move |view| view.bucket_copy(name.file)).await?
+        else {
             return Ok(None);
         };
-        let previous = self.read_previous(ObjectName::new(of, name.number), part).await;
+        let previous = self.read_previous(ObjectName::new(move_id, name.number), part).await;
         if let Ok(Some(_)) = previous {
             return previous;
         }
         match self.files.bucket.read_from_backup(name, part).await {
             Ok(Some(bytes)) => Ok(Some(bytes)),
-            saved => self.fetch(name, part).await.map(Some).or(previous.and(saved)),
+            from_backup => self.fetch(name, part).await.map(Some).or(previous.and(from_backup)),
         }
     }
 
     /// Reads a part from this node's disk; if it is not intact there, it will be fetched.
     pub(super) async fn read_local(&self, name: PartName, part: Part) -> Option<Bytes> {
-        match self.find(name, part).await {
+        match self.read_from_disk(name, part).await {
             Found::Intact(bytes) => return Some(bytes),
             Found::Missing => self.files.ledger.recheck(name.file),
             Found::Corrupt => {}
@@ -262,30 +268,30 @@ impl Transfer {
         // Spread the parts over the peers.
         let first = name.number as usize % peers.len().max(1);
         peers.rotate_left(first);
-        let (call, mut lacking) =
+        let (call, mut nodes_without_part) =
             (Call::FetchPart { shard: self.group.shard, name, part }, BTreeSet::new());
         while let Some((node, member)) = peers.pop_front() {
             // A lost peer is asked last, even if that is noticed only now, as after this node's start.
-            let has_better = async {
+            let prefer_other_peer = async {
                 while !is_lost(&node) || peers.iter().all(|(other, _)| is_lost(other)) {
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
             };
             let answer = tokio::select! {
                 biased;
-                () = has_better => {
+                () = prefer_other_peer => {
                     peers.push_back((node, member));
                     continue;
                 }
-                answer = self.ask((node, &member), &call) => answer,
+                answer = self.call_peer((node, &member), &call) => answer,
             };
             match answer {
                 Some(Answer::Part(Some(bytes))) if part.matches(&bytes) => return Ok(bytes),
-                Some(Answer::Part(None)) => drop(lacking.insert(node)),
+                Some(Answer::Part(None)) => drop(nodes_without_part.insert(node)),
                 _ => {}
             }
         }
-        Err(lacking)
+        Err(nodes_without_part)
     }
 
     /// The first bytes of a part. Those from this node's disk are not verified.
@@ -321,11 +327,11 @@ impl Transfer {
                 _ => Ok(None),
             })
         };
-        let Some((from, of)) = locate().await? else { return Ok(None) };
-        let (bucket, object) = (&self.files.bucket, ObjectName::new(of, name.number));
+        let Some((from, move_id)) = locate().await? else { return Ok(None) };
+        let (bucket, object) = (&self.files.bucket, ObjectName::new(move_id, name.number));
         let version = || self.group.view(|view| Ok(view.bucket()?.version));
         let before = version().await?;
-        let is_expected =
+        let must_be_in_bucket =
             self.group.view(|view| view.relocation()).await?.is_none() && !bucket.is_restoring();
         let read = bucket.read(&from, object, part).await;
         bucket.report(READING, read.as_ref().err());
@@ -333,23 +339,23 @@ impl Transfer {
             return read;
         }
         self.read_barrier().await?;
-        if locate().await? != Some((from.clone(), of)) {
+        if locate().await? != Some((from.clone(), move_id)) {
             return Ok(None);
         }
         let found = match self.read_elsewhere(name, part).await {
-            // The copy may have passed it meanwhile.
-            Ok(None) if !is_expected => bucket.read(&from, object, part).await?,
-            Err(_) if is_expected => None,
+            // The relocation or restore may have copied it meanwhile.
+            Ok(None) if !must_be_in_bucket => bucket.read(&from, object, part).await?,
+            Err(_) if must_be_in_bucket => None,
             found => found?,
         };
         if found.is_none() {
             // The other reads took time.
             self.read_barrier().await?;
-            if locate().await? != Some((from, of)) || version().await? != before {
+            if locate().await? != Some((from, move_id)) || version().await? != before {
                 return Ok(None);
             }
         }
-        if is_expected || found.is_none() {
+        if must_be_in_bucket || found.is_none() {
             bucket.record_lost(object);
         }
         found.map(Some).ok_or(FileError::Lost(name))
@@ -357,13 +363,13 @@ impl Transfer {
 
     /// Reads a part, here, in the bucket, at a peer or in a backup.
     pub(crate) async fn read(&self, name: PartName, part: Part) -> Result<Bytes, FileError> {
-        if let Found::Intact(bytes) = self.find(name, part).await {
+        if let Found::Intact(bytes) = self.read_from_disk(name, part).await {
             return Ok(bytes);
         }
         if let Some(bytes) = self.read_moved(name, part).await? {
             return Ok(bytes);
         }
-        // It may have returned meanwhile.
+        // The file may have moved back from the bucket meanwhile.
         if let Some(bytes) = self.read_local(name, part).await {
             return Ok(bytes);
         }
@@ -376,7 +382,7 @@ impl Transfer {
             Some(bytes) => Ok(bytes),
             None => match self.files.bucket.read_from_backup(name, part).await {
                 Err(why) if self.files.bucket.is_restoring() => Err(why),
-                saved => saved.ok().flatten().ok_or(FileError::Unavailable(name)),
+                from_backup => from_backup.ok().flatten().ok_or(FileError::Unavailable(name)),
             },
         }
     }

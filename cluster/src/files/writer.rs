@@ -36,7 +36,7 @@ const RENEW_INTERVAL: Duration = Duration::from_millis(UPLOAD_LEASE_MS / 5);
 const MAX_IDLE_ATTEMPTS: usize = 4_096;
 
 /// A part that these nodes have synced.
-struct Stored {
+struct SyncedPart {
     name: PartName,
     part: Part,
     holders: BTreeSet<NodeId>,
@@ -53,16 +53,16 @@ pub struct FileWriter {
     /// The command to submit if the writer is dropped unfinished.
     on_drop: Option<Command>,
     /// The committed prefix of the part being buffered, if there is one to extend.
-    shorter: Option<Part>,
+    committed_prefix: Option<Part>,
     size: u64,
     part_bytes: usize,
     /// The bytes committed, and the bytes received.
     committed: u64,
     taken: u64,
     /// The number and bytes of the part being buffered.
-    filling: (u32, BytesMut),
-    storing: VecDeque<oneshot::Receiver<Result<Stored, FileError>>>,
-    stored: Vec<Stored>,
+    buffer: (u32, BytesMut),
+    pending_parts: VecDeque<oneshot::Receiver<Result<SyncedPart, FileError>>>,
+    stored: Vec<SyncedPart>,
     committed_at: Instant,
 }
 
@@ -84,19 +84,21 @@ impl FileWriter {
         record: &FileRecord,
         admitted: Option<u64>,
     ) -> Result<Self, FileError> {
-        let (id, full) = (record.upload.file.id, record.upload.part_bytes);
-        let (mut number, mut begun) = (record.parts(), BytesMut::new());
+        let (id, part_size) = (record.upload.file.id, record.upload.part_bytes);
+        let (mut number, mut buffered) = (record.parts(), BytesMut::new());
         let has_attempts = group.store().active_version() >= version::FILE_LIFECYCLE;
-        let mut shorter = None;
-        if !record.is_complete() && !record.received.is_multiple_of(full.into()) {
+        let mut committed_prefix = None;
+        if !record.is_complete() && !record.received.is_multiple_of(part_size.into()) {
             number -= 1;
             let part = group.view(move |view| view.part(id, number)).await?;
             // Another request has advanced the upload, or it was cancelled.
-            let part = part.filter(|part| u64::from(part.len) == record.received % u64::from(full));
+            let part =
+                part.filter(|part| u64::from(part.len) == record.received % u64::from(part_size));
             let changed = SubmitError::Rejected(roost_storage::command::Rejection::Changed);
             let part = part.ok_or(changed)?;
-            shorter = has_attempts.then_some(part);
-            begun.extend_from_slice(&transfer.read(PartName::new(id, number, &part), part).await?);
+            committed_prefix = has_attempts.then_some(part);
+            buffered
+                .extend_from_slice(&transfer.read(PartName::new(id, number, &part), part).await?);
         }
         let attempt = match admitted {
             None if has_attempts && !record.is_complete() => {
@@ -105,29 +107,29 @@ impl FileWriter {
             admitted => admitted,
         };
         // Without attempts, only an upload that no retry can find is safe to cancel.
-        let is_alone = !record.upload.is_resumable
+        let is_unretryable = !record.upload.is_resumable
             && record.upload.client_id.is_none()
             && !record.is_complete();
         let cancel = record
             .owner
             .clone()
-            .filter(|_| is_alone)
+            .filter(|_| is_unretryable)
             .map(|owner| Command::CancelFile { owner, id });
         let abandon = attempt.map(|attempt| Command::File(FileCommand::Abandon { id, attempt }));
         Ok(Self {
             attempt,
-            shorter,
+            committed_prefix,
             on_drop: abandon.or(cancel),
             group: group.clone(),
             transfer: transfer.clone(),
             submitter: submitter.clone(),
             id,
             size: record.upload.file.size,
-            part_bytes: full as usize,
+            part_bytes: part_size as usize,
             committed: record.received,
             taken: record.received,
-            filling: (number, begun),
-            storing: VecDeque::new(),
+            buffer: (number, buffered),
+            pending_parts: VecDeque::new(),
             stored: Vec::new(),
             committed_at: Instant::now(),
         })
@@ -138,8 +140,9 @@ impl FileWriter {
         submitter: &Submitter,
         id: FileId,
     ) -> Result<u64, SubmitError> {
-        let (group, resting) = (&transfer.group, transfer.files.idle_attempts.lock().remove(&id));
-        if let Some(attempt) = resting
+        let (group, idle_attempt) =
+            (&transfer.group, transfer.files.idle_attempts.lock().remove(&id));
+        if let Some(attempt) = idle_attempt
             && group.view(move |view| view.file_details(id)).await?.admits(attempt)
         {
             return Ok(attempt);
@@ -186,17 +189,17 @@ impl FileWriter {
             return Err(FileError::TooLong);
         }
         while !bytes.is_empty() {
-            let space = self.part_bytes - self.filling.1.len();
+            let space = self.part_bytes - self.buffer.1.len();
             let left = usize::try_from(self.size - self.taken).unwrap_or(space);
-            let (now, later) = bytes.split_at(space.min(bytes.len()));
-            self.filling.1.reserve(space.min(left));
-            self.filling.1.extend_from_slice(now);
-            (self.taken, bytes) = (self.taken + now.len() as u64, later);
+            let (chunk, rest) = bytes.split_at(space.min(bytes.len()));
+            self.buffer.1.reserve(space.min(left));
+            self.buffer.1.extend_from_slice(chunk);
+            (self.taken, bytes) = (self.taken + chunk.len() as u64, rest);
             // The last part waits for `finish`: a file whose request turns out too long must not become complete.
-            if now.len() == space && self.taken < self.size {
+            if chunk.len() == space && self.taken < self.size {
                 self.store_part().await?;
                 let is_slow = self.committed_at.elapsed() >= COMMIT_INTERVAL;
-                self.settle(if is_slow { 0 } else { PARTS_IN_FLIGHT - 1 }).await?;
+                self.drain_to(if is_slow { 0 } else { PARTS_IN_FLIGHT - 1 }).await?;
             }
         }
         Ok(())
@@ -207,52 +210,52 @@ impl FileWriter {
     /// # Errors
     /// Any but [`FileError::TooLong`]. The file's record says how far it came.
     pub async fn finish(mut self) -> Result<u64, FileError> {
-        if self.taken > self.committed && !self.filling.1.is_empty() {
+        if self.taken > self.committed && !self.buffer.1.is_empty() {
             self.store_part().await?;
         }
-        self.settle(0).await?;
+        self.drain_to(0).await?;
         self.on_drop = None;
         if let Some(attempt) = self.attempt.filter(|_| self.committed < self.size) {
-            let mut resting = self.transfer.files.idle_attempts.lock();
-            if resting.len() >= MAX_IDLE_ATTEMPTS {
-                resting.clear();
+            let mut idle_attempts = self.transfer.files.idle_attempts.lock();
+            if idle_attempts.len() >= MAX_IDLE_ATTEMPTS {
+                idle_attempts.clear();
             }
-            resting.insert(self.id, attempt);
+            idle_attempts.insert(self.id, attempt);
         }
         Ok(self.committed)
     }
 
-    /// Begins to store the part that was filling.
+    /// Starts replicating the buffered part.
     async fn store_part(&mut self) -> Result<(), FileError> {
-        let (files, shorter) = (&self.transfer.files, self.shorter.take());
-        let added = self.filling.1.len() as u32 - shorter.map_or(0, |part| part.len);
-        let turn = files.pace.acquire(added).await;
+        let (files, committed_prefix) = (&self.transfer.files, self.committed_prefix.take());
+        let added = self.buffer.1.len() as u32 - committed_prefix.map_or(0, |part| part.len);
+        let permit = files.pace.acquire(added).await;
         files.check_space(&self.group, &self.transfer.disks, added.into())?;
         let attempt = self.attempt.unwrap_or_else(|| files.new_attempt());
-        let next = (self.filling.0 + 1, BytesMut::new());
-        let (number, bytes) = std::mem::replace(&mut self.filling, next);
+        let next = (self.buffer.0 + 1, BytesMut::new());
+        let (number, bytes) = std::mem::replace(&mut self.buffer, next);
         let (transfer, id) = (self.transfer.clone(), self.id);
         let (done, stored) = oneshot::channel();
         host::spawn(async move {
             let part = Part::of(&bytes, attempt);
             let name = PartName::new(id, number, &part);
-            let holders = transfer.store((name, part), shorter, Bytes::from(bytes)).await;
-            drop(turn);
+            let holders = transfer.store((name, part), committed_prefix, Bytes::from(bytes)).await;
+            drop(permit);
             // The upload may have been given up.
-            let _ = done.send(holders.map(|holders| Stored { name, part, holders }));
+            let _ = done.send(holders.map(|holders| SyncedPart { name, part, holders }));
         });
-        self.storing.push_back(stored);
+        self.pending_parts.push_back(stored);
         Ok(())
     }
 
     /// Waits until at most `in_flight` parts are in flight. Commits whenever a command is full, and all if none may be
     /// left.
-    async fn settle(&mut self, in_flight: usize) -> Result<(), FileError> {
-        while self.storing.len() > in_flight
-            && let Some(next) = self.storing.pop_front()
+    async fn drain_to(&mut self, in_flight: usize) -> Result<(), FileError> {
+        while self.pending_parts.len() > in_flight
+            && let Some(next) = self.pending_parts.pop_front()
         {
             self.stored.push(next.await.map_err(|_| SubmitError::Stopped)??);
-            if self.stored.len() == MAX_PARTS_PER_COMMAND || self.storing.is_empty() {
+            if self.stored.len() == MAX_PARTS_PER_COMMAND || self.pending_parts.is_empty() {
                 self.commit().await?;
             }
         }
@@ -278,7 +281,7 @@ impl FileWriter {
 
     /// Stores those parts once more whose holders are no majority any more, since the voters have changed.
     async fn make_durable(&mut self) -> Result<(), FileError> {
-        for Stored { name, part, holders } in &mut self.stored {
+        for SyncedPart { name, part, holders } in &mut self.stored {
             if !self.transfer.is_durable(holders) {
                 let bytes = self.transfer.read(*name, *part).await?;
                 *holders = self.transfer.store((*name, *part), None, bytes).await?;

@@ -41,23 +41,26 @@ pub(crate) fn clocks(
     voters: &BTreeSet<NodeId>,
     ahead_ms: &BTreeMap<NodeId, i64>,
 ) -> ClockComparison {
-    let mut known: BTreeMap<NodeId, i64> =
+    let mut offsets: BTreeMap<NodeId, i64> =
         ahead_ms.iter().filter(|(id, _)| voters.contains(id)).map(|(id, ms)| (*id, *ms)).gather();
     if voters.contains(&own) {
-        known.insert(own, 0);
+        offsets.insert(own, 0);
     }
-    let with = |time: i64| {
-        let near = known.iter().filter(|(_, other)| other.abs_diff(time) <= CLOCK_SKEW_MS);
+    let agreeing = |time: i64| {
+        let near = offsets.iter().filter(|(_, other)| other.abs_diff(time) <= CLOCK_SKEW_MS);
         near.map(|(id, _)| *id).collect::<Vec<_>>()
     };
     let is_majority = |nodes: &[NodeId]| nodes.len() > 1 && nodes.len() > voters.len() / 2;
-    let mut majority = with(0);
+    let mut majority = agreeing(0);
     majority.retain(|id| *id != own);
-    let shared = with(0);
+    let shared = agreeing(0);
     if is_majority(&shared) {
         return ClockComparison { trust: ClockTrust::Shared, ahead_ms: 0, majority };
     }
-    let other = known.values().map(|time| (*time, with(*time))).find(|(_, with)| is_majority(with));
+    let other = offsets
+        .values()
+        .map(|time| (*time, agreeing(*time)))
+        .find(|(_, agreeing)| is_majority(agreeing));
     match other {
         Some((time, majority)) => {
             ClockComparison { trust: ClockTrust::Contradicted, ahead_ms: -time, majority }
@@ -83,24 +86,27 @@ pub(crate) fn histories(
     own: &[HistorySample],
     others: &BTreeMap<NodeId, Vec<HistorySample>>,
 ) -> HistoryComparison {
-    let mut differ = HistoryComparison::Equal;
+    let mut verdict = HistoryComparison::Equal;
     for (index, digest) in own {
-        let mut with: BTreeMap<u128, Vec<NodeId>> = BTreeMap::new();
+        let mut nodes_by_digest: BTreeMap<u128, Vec<NodeId>> = BTreeMap::new();
         for (node, points) in others {
             let same_entry = points.iter().find(|(at, _)| at == index);
             if let Some((_, theirs)) = same_entry.filter(|(_, theirs)| theirs != digest) {
-                with.entry(*theirs).or_default().push(*node);
+                nodes_by_digest.entry(*theirs).or_default().push(*node);
             }
         }
-        let voting = |nodes: &[NodeId]| nodes.iter().filter(|id| voters.contains(id)).count();
-        if with.values().any(|nodes| voting(nodes) > voters.len() / 2) {
+        let voter_count = |nodes: &[NodeId]| nodes.iter().filter(|id| voters.contains(id)).count();
+        if nodes_by_digest.values().any(|nodes| voter_count(nodes) > voters.len() / 2) {
             return HistoryComparison::Diverged(*index);
         }
-        if !with.is_empty() {
-            differ = HistoryComparison::Differ(*index, with.into_values().flatten().collect());
+        if !nodes_by_digest.is_empty() {
+            verdict = HistoryComparison::Differ(
+                *index,
+                nodes_by_digest.into_values().flatten().collect(),
+            );
         }
     }
-    differ
+    verdict
 }
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ const HANDOVER_INTERVAL: Duration = Duration::from_secs(60);
 /// The result of the latest comparison of clocks.
 #[derive(Default)]
 pub(crate) struct ClockCheck {
-    seen: Mutex<Observations>,
+    observations: Mutex<Observations>,
 }
 
 #[derive(Default)]
@@ -50,8 +50,8 @@ impl Observations {
 impl ClockCheck {
     /// `began` is when the comparison began, by the monotonic clock and the wall clock.
     pub(crate) fn compared(&self, clocks: ClockComparison, began: (Instant, u64)) {
-        let mut seen = self.seen.lock();
-        if seen.clocks.trust != clocks.trust {
+        let mut observations = self.observations.lock();
+        if observations.clocks.trust != clocks.trust {
             let ahead_s = clocks.ahead_ms / 1_000;
             match clocks.trust {
                 ClockTrust::Shared => {
@@ -67,62 +67,66 @@ impl ClockCheck {
             }
         }
 
-        seen.clocks = clocks;
-        seen.compared = Some(began);
+        observations.clocks = clocks;
+        observations.compared = Some(began);
     }
 
     /// This node's clock status, and its lead over the majority's clock in milliseconds.
     pub(crate) fn trust(&self) -> (ClockTrust, i64) {
-        let seen = self.seen.lock();
-        (seen.clocks.trust, seen.clocks.ahead_ms)
+        let observations = self.observations.lock();
+        (observations.clocks.trust, observations.clocks.ahead_ms)
     }
 
     /// The settled time for deletions that would result if this leader reported its clock now.
     pub(crate) fn settles_at_ms(&self, store: &Store) -> u64 {
-        let (seen, now_ms) = (self.seen.lock(), host::unix_ms());
-        if store.active_version() < version::SETTLED_TIME || seen.is_shared() {
+        let (observations, now_ms) = (self.observations.lock(), host::unix_ms());
+        if store.active_version() < version::SETTLED_TIME || observations.is_shared() {
             return now_ms;
         }
-        let ran_ms = seen.reported_at.map_or(0, |since| millis(since.elapsed()));
+        let ran_ms = observations.reported_at.map_or(0, |since| millis(since.elapsed()));
         let Times { settled_ms, .. } = store.times();
-        let passed_ms = settled_ms.saturating_add(ran_ms);
-        if now_ms.abs_diff(passed_ms) <= CLOCK_SKEW_MS { now_ms } else { passed_ms.min(now_ms) }
+        let extrapolated_ms = settled_ms.saturating_add(ran_ms);
+        if now_ms.abs_diff(extrapolated_ms) <= CLOCK_SKEW_MS {
+            now_ms
+        } else {
+            extrapolated_ms.min(now_ms)
+        }
     }
 
     /// Proposes this node's clock status if it is the leader. Returns whether that succeeded.
     pub(crate) async fn propose(&self, group: &Group) -> bool {
         let (shared, reported_at) = {
-            let seen = self.seen.lock();
-            (seen.is_shared(), seen.reported_at)
+            let observations = self.observations.lock();
+            (observations.is_shared(), observations.reported_at)
         };
         let (now, Some(reported_at)) = (Instant::now(), reported_at) else { return false };
         let ran_ms = millis(now.saturating_duration_since(reported_at));
-        let received = group.propose_as_leader(vec![Command::Clock { shared, ran_ms }]).await;
-        if received {
-            self.seen.lock().reported_at = Some(now);
+        let is_committed = group.propose_as_leader(vec![Command::Clock { shared, ran_ms }]).await;
+        if is_committed {
+            self.observations.lock().reported_at = Some(now);
         }
-        received
+        is_committed
     }
 
     /// Whether a leader with a wrong clock should transfer leadership in this term. A lost request is retried.
     pub(crate) fn may_hand_over(&self, term: u64) -> bool {
-        let (mut seen, now) = (self.seen.lock(), Instant::now());
-        let may = seen
+        let (mut observations, now) = (self.observations.lock(), Instant::now());
+        let is_allowed = observations
             .handed_over
             .is_none_or(|(then, at)| then == term || now.duration_since(at) >= HANDOVER_INTERVAL);
-        if may {
-            seen.handed_over = Some((term, now));
+        if is_allowed {
+            observations.handed_over = Some((term, now));
         }
-        may
+        is_allowed
     }
 
     /// Starts to measure how long this node has led, unless it does so already.
     pub(crate) fn record_leading(&self) {
-        self.seen.lock().reported_at.get_or_insert_with(Instant::now);
+        self.observations.lock().reported_at.get_or_insert_with(Instant::now);
     }
 
     /// Ends that measurement.
     pub(crate) fn record_following(&self) {
-        self.seen.lock().reported_at = None;
+        self.observations.lock().reported_at = None;
     }
 }

@@ -100,7 +100,7 @@ pub(super) struct LatencyStats {
 
 impl LatencyStats {
     /// The peers that elections depend on: all of them before there is a membership.
-    fn voting(&self, voters: &[NodeId]) -> impl Iterator<Item = (NodeId, &Peer)> {
+    fn voting_peers(&self, voters: &[NodeId]) -> impl Iterator<Item = (NodeId, &Peer)> {
         let votes = move |id: &NodeId| voters.is_empty() || voters.contains(id);
         self.peers.iter().filter(move |(id, _)| votes(id)).map(|(id, peer)| (*id, peer))
     }
@@ -111,7 +111,7 @@ impl LatencyStats {
             let sync = self.syncs.settled().max(peer.report.and_then(|report| report.sync));
             Some(peer.round_trips.settled()? + sync.unwrap_or_default())
         };
-        self.voting(voters).filter_map(with_sync).max()
+        self.voting_peers(voters).filter_map(with_sync).max()
     }
 
     pub(super) fn status(
@@ -121,7 +121,8 @@ impl LatencyStats {
         voters: &[NodeId],
         is_replica: bool,
     ) -> LatencyStatus {
-        let reports = || self.voting(voters).filter_map(|(id, peer)| Some((id, peer.report?)));
+        let reports =
+            || self.voting_peers(voters).filter_map(|(id, peer)| Some((id, peer.report?)));
         let theirs = reports().filter_map(|(_, report)| report.measured).max();
         let measured = self.measured(voters).max(theirs);
         let settings = reports().map(|(id, report)| (id, report.expected)).collect();
@@ -129,7 +130,7 @@ impl LatencyStats {
             true => replica_advice(expected, measured),
             false => advice(expected, measured, &settings),
         };
-        let shown = |(id, peer): (&NodeId, &Peer)| {
+        let peer_latency = |(id, peer): (&NodeId, &Peer)| {
             let latency = PeerLatency {
                 round_trip: peer.round_trips.median()?,
                 sync: peer.report.and_then(|report| report.sync),
@@ -138,7 +139,8 @@ impl LatencyStats {
             };
             Some((*id, latency))
         };
-        let (sync, peers) = (self.syncs.median(), self.peers.iter().filter_map(shown).collect());
+        let (sync, peers) =
+            (self.syncs.median(), self.peers.iter().filter_map(peer_latency).collect());
         LatencyStatus { expected, avoids_leading, sync, peers, measured, advice }
     }
 }

@@ -87,8 +87,8 @@ pub(crate) async fn find(
 
 /// Whether this is a wildcard listen address.
 pub(crate) fn is_wildcard(address: &str) -> bool {
-    let listens: Result<SocketAddr, _> = address.parse();
-    listens.is_ok_and(|address| address.ip().is_unspecified())
+    let parsed: Result<SocketAddr, _> = address.parse();
+    parsed.is_ok_and(|address| address.ip().is_unspecified())
 }
 
 /// Rejects a removal that would leave no responsive majority, which would stop all writes.
@@ -103,14 +103,14 @@ pub(crate) async fn check_remaining_quorum(
     voters.retain(|id| *id != node);
     let until = group.deadline(HANDSHAKE_TIMEOUT);
     let others = voters.iter().filter(|id| **id != group.node_id);
-    let greeted = others.map(|id| group.transport.greet(*id, members.get(id), until));
-    let silent = join_all(greeted).await.iter().filter(|answer| answer.is_err()).count();
+    let handshakes = others.map(|id| group.transport.greet(*id, members.get(id), until));
+    let unresponsive = join_all(handshakes).await.iter().filter(|answer| answer.is_err()).count();
     // Without other voters the node leads, and finds no successor.
-    if silent * 2 < voters.len() || voters.is_empty() {
+    if unresponsive * 2 < voters.len() || voters.is_empty() {
         return Ok(());
     }
     Err(NodeChangeError::Refused(format!(
-        "{silent} of the {} remaining voting nodes do not respond, so the cluster would lose quorum; \
+        "{unresponsive} of the {} remaining voting nodes do not respond, so the cluster would lose quorum; \
          start them, or remove them first",
         voters.len()
     )))

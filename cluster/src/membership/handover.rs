@@ -52,13 +52,14 @@ impl Handover {
     pub(crate) fn successor(
         &self,
         status: &ReplicaStatus,
-        among: impl IntoIterator<Item = NodeId>,
+        candidates: impl IntoIterator<Item = NodeId>,
     ) -> Option<NodeId> {
         // A voter that is being demoted already has the `replica` flag.
-        let stays = |id: &NodeId| {
+        let remains_voter = |id: &NodeId| {
             status.voters.contains(id) && status.members.get(id).is_some_and(|it| !it.replica)
         };
-        let others = among.into_iter().filter(|id| *id != self.group.node_id && stays(id));
+        let others =
+            candidates.into_iter().filter(|id| *id != self.group.node_id && remains_voter(id));
         others.max_by_key(|&id| {
             let is_ready = self.latencies.answers(id) && is_close_behind(status, id);
             let is_willing = is_ready && !self.avoids_leading(id);

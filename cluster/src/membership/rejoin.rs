@@ -77,11 +77,11 @@ pub fn name_successor<'a>(
     request: CertificateRequest,
 ) -> BoxFuture<'a, Result<(NodeId, String), String>> {
     Box::pin(async move {
-        let asking =
+        let client =
             RejoinClient { transport: caller(options, peers)?, shard: options.shard, peers };
-        let named = asking.successor(options, request).await;
-        asking.transport.close().await;
-        named
+        let result = client.successor(options, request).await;
+        client.transport.close().await;
+        result
     })
 }
 
@@ -97,18 +97,20 @@ impl RejoinClient<'_> {
         options: &ClusterOptions,
         request: CertificateRequest,
     ) -> Result<(NodeId, String), String> {
-        let own = local_authority(options.authority.clone()).await.ok();
-        if own.is_none() {
+        let local_ca = local_authority(options.authority.clone()).await.ok();
+        if local_ca.is_none() {
             // First, or a learner would be left that can never start.
-            self.any(RejoinRequest::Authority).await?;
+            self.request_from_any_peer(RejoinRequest::Authority).await?;
         }
         let peer_addr = options.peer_addr.clone();
-        let Granted::Number(node) = self.any(RejoinRequest::Number { peer_addr }).await? else {
+        let Granted::Number(node) =
+            self.request_from_any_peer(RejoinRequest::Number { peer_addr }).await?
+        else {
             return Err("unexpected response".to_owned());
         };
-        let certified = match own {
+        let certified = match local_ca {
             Some(authority) => certify(authority, node, request).await,
-            None => self.any(RejoinRequest::Certificate { node, request }).await,
+            None => self.request_from_any_peer(RejoinRequest::Certificate { node, request }).await,
         };
         match certified? {
             Granted::Certificate(certificate) => Ok((node, certificate)),
@@ -117,7 +119,7 @@ impl RejoinClient<'_> {
     }
 
     /// Asks one peer after the other, until one grants it.
-    async fn any(&self, request: RejoinRequest) -> Result<Granted, String> {
+    async fn request_from_any_peer(&self, request: RejoinRequest) -> Result<Granted, String> {
         let call = Call::Rejoin { shard: self.shard, request };
         let mut refusals = Vec::new();
         for &peer in self.peers.keys() {
@@ -182,21 +184,21 @@ fn successor_of(group: &Group, node: NodeId) -> Option<NodeId> {
 async fn reserve(group: &Group, old: NodeId, peer_addr: String) -> Result<NodeId, NodeChangeError> {
     let deadline = group.deadline(CHANGE_TIMEOUT);
     let next = highest_node_id(group, deadline).await? + 1;
-    let stays = !group.store().retired_nodes().contains(&old);
-    let known = group.replica.members().remove(&old).filter(|_| stays);
-    let known = known.ok_or(NodeChangeError::NotFound(old))?;
-    if is_running(group, old, &known).await {
+    let is_active = !group.store().retired_nodes().contains(&old);
+    let predecessor = group.replica.members().remove(&old).filter(|_| is_active);
+    let predecessor = predecessor.ok_or(NodeChangeError::NotFound(old))?;
+    if is_running(group, old, &predecessor).await {
         // The caller runs on a copy of its folder or of its keys.
         return Err(NodeChangeError::Refused(format!(
             "node {old} is still running at {}",
-            known.peer_addr
+            predecessor.peer_addr
         )));
     }
     let member = MemberNode {
-        peer_addr: if is_wildcard(&peer_addr) { known.peer_addr } else { peer_addr },
-        client_addr: known.client_addr,
-        store_id: successor_store(known.store_id),
-        replica: known.replica,
+        peer_addr: if is_wildcard(&peer_addr) { predecessor.peer_addr } else { peer_addr },
+        client_addr: predecessor.client_addr,
+        store_id: successor_store(predecessor.store_id),
+        replica: predecessor.replica,
     };
     // Propose even if it is already known: only that proves that it is committed.
     let node = successor_of(group, old).unwrap_or(next);
@@ -211,9 +213,9 @@ async fn reserve(group: &Group, old: NodeId, peer_addr: String) -> Result<NodeId
 
 /// Whether a member answers, on the data folder that it joined with.
 async fn is_running(group: &Group, node: NodeId, member: &MemberNode) -> bool {
-    let greeted = group.transport.greet(node, Some(member), group.deadline(HANDSHAKE_TIMEOUT));
+    let handshake = group.transport.greet(node, Some(member), group.deadline(HANDSHAKE_TIMEOUT));
     node == group.node_id
-        || matches!(greeted.await, Ok(Answer::Hello(hello)) if hello.store_id == member.store_id)
+        || matches!(handshake.await, Ok(Answer::Hello(hello)) if hello.store_id == member.store_id)
 }
 
 /// Removes this node's former IDs, then makes it a voter unless it is a replica. Idempotent; returns once both are done.

@@ -158,7 +158,7 @@ impl Transport {
     }
 
     /// Logs a rejection, unless it repeats the previous one.
-    fn refused(&self, target: NodeId, reason: &str) {
+    fn log_refusal(&self, target: NodeId, reason: &str) {
         let last = self.peer(target).refusal.lock().replace(reason.to_owned());
         if last.as_deref() != Some(reason) {
             tracing::error!("{reason}");
@@ -184,8 +184,8 @@ impl Transport {
                 addresses.push(address);
             }
         }
-        let turn = peer.failed_connects.load(Ordering::Relaxed) % addresses.len().max(1);
-        addresses.into_iter().nth(turn)
+        let attempt = peer.failed_connects.load(Ordering::Relaxed) % addresses.len().max(1);
+        addresses.into_iter().nth(attempt)
     }
 
     /// Records the address that a peer announced.
@@ -349,7 +349,7 @@ impl Transport {
         deadline: Instant,
     ) -> Result<Hello, String> {
         let peer = self.peer(target);
-        let _making = peer.short.connecting.lock().await;
+        let _connect_guard = peer.short.connecting.lock().await;
         let deadline = deadline.min(Instant::now() + self.scale(CONNECT_TIMEOUT));
         let live = timeout_at(deadline, self.connect(target, None, address, false))
             .await
@@ -367,7 +367,7 @@ impl Transport {
         lane: Lane,
     ) -> Result<Arc<OpenConnection>, String> {
         let live = self.any_connection(target, node, lane).await?;
-        check_store(node, &live.hello).inspect_err(|reason| self.refused(target, reason))?;
+        check_store(node, &live.hello).inspect_err(|reason| self.log_refusal(target, reason))?;
         Ok(live)
     }
 
@@ -382,7 +382,7 @@ impl Transport {
         if let Some(live) = slot.live() {
             return Ok(live);
         }
-        let making = slot.connecting.clone().lock_owned().await;
+        let connect_guard = slot.connecting.clone().lock_owned().await;
         if let Some(live) = slot.live() {
             return Ok(live);
         }
@@ -390,15 +390,15 @@ impl Transport {
         let (transport, node) = (self.clone(), node.cloned());
         let (done, created) = oneshot::channel();
         host::spawn(async move {
-            let created = transport.make(target, node.as_ref(), lane).await;
-            drop(making);
+            let created = transport.open_connection(target, node.as_ref(), lane).await;
+            drop(connect_guard);
             let _ = done.send(created);
         });
         created.await.unwrap_or_else(|_| Err("this node is shutting down".to_owned()))
     }
 
     /// Makes one of a peer's connections.
-    async fn make(
+    async fn open_connection(
         &self,
         target: NodeId,
         node: Option<&MemberNode>,
@@ -406,16 +406,17 @@ impl Transport {
     ) -> Result<Arc<OpenConnection>, String> {
         let peer = self.peer(target);
         let slot = peer.slot(lane);
-        let turn = peer.failed_connects.load(Ordering::Relaxed);
+        let attempt = peer.failed_connects.load(Ordering::Relaxed);
         let address = self.address(target, node).ok_or("its address is not known")?;
         let connecting = self.connect(target, node, &address, true);
         let live = timeout_at(Instant::now() + self.scale(CONNECT_TIMEOUT), connecting)
             .await
             .unwrap_or_else(|_| Err(format!("{address} does not respond")))
             .inspect_err(|_| {
-                // Once for all lines: two steps may lead back to the same address.
+                // Advance once for all of the peer's connections: advancing twice may rotate back to the same address.
                 let relaxed = Ordering::Relaxed;
-                let _ = peer.failed_connects.compare_exchange(turn, turn + 1, relaxed, relaxed);
+                let _ =
+                    peer.failed_connects.compare_exchange(attempt, attempt + 1, relaxed, relaxed);
             })?;
         *slot.live.lock() = Some(live.clone());
         Ok(live)
@@ -430,7 +431,7 @@ impl Transport {
         is_known: bool,
     ) -> Result<Arc<OpenConnection>, String> {
         let connection = self.inner.link.connect(target, address).await?;
-        let greeted = match greet(&*connection, &self.inner.own).await {
+        let handshake = match greet(&*connection, &self.inner.own).await {
             Ok(Answer::Hello(hello)) => Ok(hello),
             Ok(Answer::Greeting(greeting)) => {
                 check_runs(&*connection, &self.inner.own, (target, &greeting))
@@ -449,16 +450,16 @@ impl Transport {
                 Err(reason)
             }
             Ok(Answer::Refused(reason)) => {
-                self.refused(target, &format!("node {target} refuses this node: {reason}"));
+                self.log_refusal(target, &format!("node {target} refuses this node: {reason}"));
                 Err(reason)
             }
             Err(reason) => Err(reason),
             Ok(_) => Err("unexpected response to the handshake".to_owned()),
         };
-        let hello = greeted.inspect_err(|_| connection.close())?;
+        let hello = handshake.inspect_err(|_| connection.close())?;
         if let Err(reason) = check_store(node, &hello) {
             connection.close();
-            self.refused(target, &reason);
+            self.log_refusal(target, &reason);
             return Err(reason);
         }
         *self.peer(target).refusal.lock() = None;

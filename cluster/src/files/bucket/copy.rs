@@ -36,7 +36,7 @@ pub(super) struct Copier {
     /// Objects that need no second put if they can still be read.
     written: BTreeSet<ObjectName>,
     skipped: BTreeMap<FileId, Instant>,
-    confirmed: Option<Instant>,
+    confirmed_at: Option<Instant>,
     /// The file at which the last round failed. The next begins after it, so that one refused file holds up no other.
     failed: Option<FileId>,
 }
@@ -51,7 +51,7 @@ impl Copier {
         state: &BucketState,
     ) -> Result<bool, FileError> {
         if state.total(&[Stage::Copying]).files == 0 {
-            return begin(mover, state).await;
+            return begin_moves(mover, state).await;
         }
         let mut files = mover
             .group
@@ -71,14 +71,14 @@ impl Copier {
         let mut files = batch(files, BATCH_BYTES);
         // While a member blocks written files, reading them in every round would only cost traffic.
         let waiting = files.iter().find(|it| it.objects().all(|name| self.written.contains(&name)));
-        self.confirm(mover, waiting).await?;
+        self.confirm_readable(mover, waiting).await?;
 
         let (verified, copied) = self.copy_all(mover, &files).await;
         files.retain(|it| it.objects().all(|name| verified.contains(&name)));
         self.written.extend(verified);
-        self.confirm(mover, files.first()).await?;
+        self.confirm_readable(mover, files.first()).await?;
         let has_moved = mover.step(MoveStep::Finish, &files).await?;
-        let has_begun = has_capacity && begin(mover, &mover.state().await?).await?;
+        let has_begun = has_capacity && begin_moves(mover, &mover.state().await?).await?;
         copied.map(|()| has_moved || has_begun)
     }
 
@@ -129,8 +129,12 @@ impl Copier {
 
     /// Fails unless every member that answers can read a file's first object, and those are a majority. A node may have joined or
     /// restarted with other `AWS_*` variables, and so may this one.
-    async fn confirm(&mut self, mover: &Mover, file: Option<&Placement>) -> Result<(), FileError> {
-        let is_due = self.confirmed.is_none_or(|at| at.elapsed() >= CONFIRMATION_TTL);
+    async fn confirm_readable(
+        &mut self,
+        mover: &Mover,
+        file: Option<&Placement>,
+    ) -> Result<(), FileError> {
+        let is_due = self.confirmed_at.is_none_or(|at| at.elapsed() >= CONFIRMATION_TTL);
         let Some(file) = file.filter(|_| is_due) else { return Ok(()) };
         let name = ObjectName::new(file.current(), 0);
         let found = mover
@@ -157,7 +161,7 @@ impl Copier {
                 "too few nodes confirm that they can read the bucket".to_owned(),
             ));
         }
-        self.confirmed = Some(Instant::now());
+        self.confirmed_at = Some(Instant::now());
         Ok(())
     }
 }
@@ -169,12 +173,12 @@ fn is_urgent(mover: &Mover) -> bool {
 }
 
 /// Whether copying is throttled in favour of messages.
-fn is_paced(mover: &Mover) -> bool {
+fn is_throttled(mover: &Mover) -> bool {
     mover.files.pace.has_messages() && !is_urgent(mover)
 }
 
 /// Begins the moves of the next files that are old enough. While a voter is short of disk space, all are.
-async fn begin(mover: &Mover, state: &BucketState) -> Result<bool, FileError> {
+async fn begin_moves(mover: &Mover, state: &BucketState) -> Result<bool, FileError> {
     if state.is_on && state.is_indexing() {
         return mover.commit(BucketCommand::Index).await.map(|()| true);
     }
@@ -186,7 +190,7 @@ async fn begin(mover: &Mover, state: &BucketState) -> Result<bool, FileError> {
     if !is_urgent(mover) {
         files.retain(|it| host::unix_ms().saturating_sub(it.sent_ms) >= state.after_ms);
     }
-    let bytes = if is_paced(mover) { PACED_BATCH_BYTES } else { BATCH_BYTES };
+    let bytes = if is_throttled(mover) { PACED_BATCH_BYTES } else { BATCH_BYTES };
     mover.step(MoveStep::Begin, &batch(files, bytes)).await
 }
 
@@ -196,17 +200,20 @@ async fn copy(mover: &Mover, name: ObjectName, is_written: bool) -> Result<bool,
     let is_needed = || {
         mover.group.view(move |view| {
             // The destination after the placement: if it has changed in between, this move has ended.
-            let lasts = view
+            let is_still_copying = view
                 .placement(id)?
                 .is_some_and(|it| (it.current(), it.stage) == (name.of, Stage::Copying));
             let state = view.bucket()?;
-            Ok(state.destination.zip(view.part(id, name.part)?).filter(|_| lasts && state.is_on))
+            Ok(state
+                .destination
+                .zip(view.part(id, name.part)?)
+                .filter(|_| is_still_copying && state.is_on))
         })
     };
     let Some((at, part)) = is_needed().await?.filter(|_| mover.group.is_leader()) else {
         return Ok(false);
     };
-    if is_paced(mover) {
+    if is_throttled(mover) {
         mover.files.pace.throttle_move(part.len).await;
     }
     if is_written && bucket.read(&at, name, part).await?.is_some() {

@@ -17,7 +17,7 @@ use crate::files::error::FileError;
 
 /// The pause after an idle round or a first failure. Further failures double it, up to a limit.
 const PAUSE: Duration = Duration::from_secs(1);
-const DOUBLINGS: u32 = 3;
+const MAX_BACKOFF_DOUBLINGS: u32 = 3;
 /// Interval of each node's bucket reachability check.
 const WATCH_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -45,21 +45,24 @@ async fn await_bucket(mover: &Arc<Mover>) {
     let start = |job: Job, run| mover.group.jobs().spawn(job.limit_minutes(60), mover.clone(), run);
     let job = |name| Job::every(name, PAUSE).on_leader();
     start(job("bucket_move"), |it| {
-        repeat(it, "moving files", Work::Copy(Copier::default())).boxed()
+        run_rounds(it, "moving files", Work::Copy(Copier::default())).boxed()
     });
-    start(job("bucket_return"), |it| repeat(it, "bringing files back", Work::BringBack).boxed());
+    start(job("bucket_return"), |it| {
+        run_rounds(it, "bringing files back", Work::BringBack).boxed()
+    });
     start(job("bucket_relocate"), |it| {
-        repeat(it, "copying from the previous bucket", Work::Relocate(Relocator::default())).boxed()
+        run_rounds(it, "copying from the previous bucket", Work::Relocate(Relocator::default()))
+            .boxed()
     });
     start(job("bucket_delete"), |it| {
-        repeat(it, "deleting objects", Work::Delete(Deleter::default())).boxed()
+        run_rounds(it, "deleting objects", Work::Delete(Deleter::default())).boxed()
     });
     start(Job::every("bucket_probe", WATCH_INTERVAL), |it| {
-        repeat(it, READING, Work::Watch(None)).boxed()
+        run_rounds(it, READING, Work::Watch(None)).boxed()
     });
 }
 
-async fn repeat(mover: &Mover, activity: &'static str, mut work: Work) {
+async fn run_rounds(mover: &Mover, activity: &'static str, mut work: Work) {
     let mut failures = 0;
     while jobs::is_wanted() {
         let result = round(mover, &mut work).await;
@@ -72,7 +75,7 @@ async fn repeat(mover: &Mover, activity: &'static str, mut work: Work) {
             Ok(false) => jobs::tick().await,
             Err(_) => jobs::tick_after(PAUSE * (1 << failures)).await,
         };
-        failures = if result.is_ok() { 0 } else { DOUBLINGS.min(failures + 1) };
+        failures = if result.is_ok() { 0 } else { MAX_BACKOFF_DOUBLINGS.min(failures + 1) };
     }
     mover.files.bucket.report(activity, None);
 }
@@ -81,7 +84,7 @@ async fn repeat(mover: &Mover, activity: &'static str, mut work: Work) {
 async fn round(mover: &Mover, work: &mut Work) -> Result<bool, FileError> {
     let state = &mover.state().await?;
     match (work, mover.check_folder(state).await) {
-        (Work::Watch(last), Ok(())) => watch(mover, state, last).await,
+        (Work::Watch(last), Ok(())) => probe_bucket(mover, state, last).await,
         (Work::Copy(copier), Ok(())) => copier.round(mover, state).await,
         (Work::Delete(deleter), Ok(())) => deleter.round(mover).await,
         (Work::Relocate(relocator), Ok(())) => relocator.round(mover, state).await,
@@ -92,7 +95,7 @@ async fn round(mover: &Mover, work: &mut Work) -> Result<bool, FileError> {
 }
 
 /// Makes one request, so that an outage and its end show without a download. Forgets or repairs lost objects.
-async fn watch(
+async fn probe_bucket(
     mover: &Mover,
     state: &BucketState,
     last: &mut Option<ObjectName>,
@@ -115,8 +118,9 @@ async fn watch(
         },
         (Some(at), None) => {
             // Some services answer 403 for a name that does not exist.
-            let known = mover.group.view(|view| view.placements_at(Stage::Moved, None, 1)).await?;
-            let probed = match known.first() {
+            let moved_files =
+                mover.group.view(|view| view.placements_at(Stage::Moved, None, 1)).await?;
+            let probed = match moved_files.first() {
                 Some(file) => bucket.store()?.probe(at, ObjectName::new(file.current(), 0)).await,
                 None => bucket.store()?.list(at, None).await.map(drop),
             };

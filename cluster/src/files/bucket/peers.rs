@@ -21,7 +21,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 /// Additional time for a peer's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-const CONTENT: Bytes = Bytes::from_static(b"probe");
+const PROBE_CONTENT: Bytes = Bytes::from_static(b"probe");
 
 /// Queries all members, including this one. `None` means no response.
 pub(crate) async fn ask_all(
@@ -75,18 +75,20 @@ pub(crate) async fn answer(group: &Group, files: &Arc<Files>, call: BucketCall) 
     let mut answer = BucketAnswer::default();
     match call {
         BucketCall::Probe { at, name, part, writes } => {
-            let probed = within(if writes { PROBE_TIMEOUT } else { READ_TIMEOUT }, async {
-                let others = async { if writes { exercise(files, &at).await } else { Ok(()) } };
-                let (read, others) = join(read(files, &at, name, part), others).await;
-                read.and(others)
+            let probed = with_timeout(if writes { PROBE_TIMEOUT } else { READ_TIMEOUT }, async {
+                let write_probe =
+                    async { if writes { probe_write_access(files, &at).await } else { Ok(()) } };
+                let (probe_read, write_probe) =
+                    join(probe_read(files, &at, name, part), write_probe).await;
+                probe_read.and(write_probe)
             });
             answer.problems.extend(probed.await.err());
         }
-        BucketCall::Holds { index, files: asked } => {
+        BucketCall::Holds { index, files: file_ids } => {
             // If it stays behind, it holds none.
             let _ = group.wait_applied(index, group.deadline(RESPONSE_TIMEOUT)).await;
-            for id in asked {
-                if holds(group, files, id, index).await == Some(true) {
+            for id in file_ids {
+                if has_all_parts(group, files, id, index).await == Some(true) {
                     answer.files.push(id);
                 }
             }
@@ -98,14 +100,14 @@ pub(crate) async fn answer(group: &Group, files: &Arc<Files>, call: BucketCall) 
 
 /// Whether this node has all parts of a file, and no reconciliation against a state before `index` can still remove
 /// one.
-async fn holds(group: &Group, files: &Arc<Files>, id: FileId, index: u64) -> Option<bool> {
+async fn has_all_parts(group: &Group, files: &Arc<Files>, id: FileId, index: u64) -> Option<bool> {
     if !files.ledger.is_settled(id, index) {
         return Some(false);
     }
-    let (parts, own) = (group.view(move |view| view.parts(id)).await.ok()?, files.clone());
+    let (parts, local_files) = (group.view(move |view| view.parts(id)).await.ok()?, files.clone());
     let names: Vec<_> =
         (0..).zip(&parts).map(|(number, part)| PartName::new(id, number, part)).collect();
-    host::blocking(move || own.parts.are_durable(&names))
+    host::blocking(move || local_files.parts.are_durable(&names))
         .await
         .inspect_err(|_| files.ledger.failed())
         .ok()
@@ -117,22 +119,22 @@ pub(crate) async fn probe_all(
     files: &Arc<Files>,
     at: &Destination,
 ) -> Result<(), String> {
-    let (name, part) = (probe_name(files), Part::of(&CONTENT, 0));
+    let (name, part) = (probe_name(files), Part::of(&PROBE_CONTENT, 0));
     let store = files.bucket.store().map_err(|why| why.to_string())?;
-    let written = within(PROBE_TIMEOUT, async {
+    let written = with_timeout(PROBE_TIMEOUT, async {
         // First, since some services create a mistyped bucket at its first write.
         store.list(at, None).await.map_err(|why| format!("cannot list: {why}"))?;
-        store.put(at, name, CONTENT).await.map_err(|why| format!("cannot write: {why}"))
+        store.put(at, name, PROBE_CONTENT).await.map_err(|why| format!("cannot write: {why}"))
     });
     written.await.map_err(|why| format!("node {}: {why}", group.node_id))?;
     let answers =
         ask_all(group, files, BucketCall::Probe { at: at.clone(), name, part, writes: true }).await;
     // The probes have said whether deleting works.
-    let _ = within(PROBE_TIMEOUT, store.delete(at, name)).await;
-    let silent = answers.iter().filter(|(_, answer)| answer.is_none());
-    let silent =
-        silent.map(|(node, _)| format!("node {node} does not respond; start or remove it"));
-    problems(&answers).into_iter().chain(silent).next().map_or(Ok(()), Err)
+    let _ = with_timeout(PROBE_TIMEOUT, store.delete(at, name)).await;
+    let unresponsive = answers.iter().filter(|(_, answer)| answer.is_none());
+    let unresponsive =
+        unresponsive.map(|(node, _)| format!("node {node} does not respond; start or remove it"));
+    problems(&answers).into_iter().chain(unresponsive).next().map_or(Ok(()), Err)
 }
 
 /// A name that no file's object has, since moves count from 1.
@@ -140,7 +142,7 @@ fn probe_name(files: &Files) -> ObjectName {
     ObjectName::new((FileId(u128::from(files.new_attempt()).to_be_bytes()), 0), 0)
 }
 
-async fn within(
+async fn with_timeout(
     time: Duration,
     work: impl Future<Output = Result<(), String>>,
 ) -> Result<(), String> {
@@ -149,16 +151,21 @@ async fn within(
     })
 }
 
-async fn read(files: &Files, at: &Destination, name: ObjectName, part: Part) -> Result<(), String> {
+async fn probe_read(
+    files: &Files,
+    at: &Destination,
+    name: ObjectName,
+    part: Part,
+) -> Result<(), String> {
     let found =
         files.bucket.read(at, name, part).await.map_err(|why| format!("cannot read: {why}"))?;
     found.map(drop).ok_or_else(|| "it does not find an object that was just written; check that AWS_ENDPOINT names the same service on all nodes".to_owned())
 }
 
-async fn exercise(files: &Files, at: &Destination) -> Result<(), String> {
+async fn probe_write_access(files: &Files, at: &Destination) -> Result<(), String> {
     let (store, name) = (files.bucket.store().map_err(|why| why.to_string())?, probe_name(files));
     let writing = async {
-        store.put(at, name, CONTENT).await.map_err(|why| format!("cannot write: {why}"))?;
+        store.put(at, name, PROBE_CONTENT).await.map_err(|why| format!("cannot write: {why}"))?;
         store.delete(at, name).await.map_err(|why| format!("cannot delete: {why}"))
     };
     let (listed, written) = join(store.list(at, None), writing).await;

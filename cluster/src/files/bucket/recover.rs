@@ -19,12 +19,12 @@ pub(crate) async fn page(
     mover: &Mover,
     from: Option<&dyn Backups>,
     after: Option<ObjectName>,
-    reads: bool,
+    verify_content: bool,
 ) -> Result<CopiedPage, FileError> {
     let Some(to) = &mover.state().await?.destination else { return Ok(CopiedPage::default()) };
     let bucket = &mover.files.bucket;
     let (source, trusts) = (&|name, part| read(mover, from, name, part).boxed(), &|name| {
-        !reads && !bucket.lost.lock().contains(&name)
+        !verify_content && !bucket.lost.lock().contains(&name)
     });
     let copy =
         ObjectCopy { store: mover.group.store(), objects: bucket.store()?, to, source, trusts };

@@ -72,19 +72,21 @@ impl ObjectCopy<'_> {
     pub fn page(&self, after: Option<ObjectName>) -> BoxFuture<'_, Result<CopiedPage, String>> {
         Box::pin(async move {
             let (names, next) = self.view(move |view| names_after(view, after)).await?;
-            let (mut listed, mut reached) = (BTreeMap::new(), after);
-            while reached < names.last().copied() {
-                let more = self.objects.list(self.to, reached).await?;
-                reached = more.last().map(|(name, _)| name).or(names.last()).copied();
+            let (mut listed, mut list_cursor) = (BTreeMap::new(), after);
+            while list_cursor < names.last().copied() {
+                let more = self.objects.list(self.to, list_cursor).await?;
+                list_cursor = more.last().map(|(name, _)| name).or(names.last()).copied();
                 listed.extend(more);
             }
             let (mut page, mut error, began) = (CopiedPage::default(), None, Instant::now());
             // Running requests are awaited: a put that is dropped may arrive at any time.
-            let (ends, listed, last) = (&AtomicBool::new(false), &listed, names.last().copied());
-            let copy =
-                |name| async move { (name, self.object(name, listed.get(&name).copied()).await) };
+            let (should_stop, listed, last) =
+                (&AtomicBool::new(false), &listed, names.last().copied());
+            let copy = |name| async move {
+                (name, self.copy_object(name, listed.get(&name).copied()).await)
+            };
             let mut copies = stream::iter(names)
-                .take_while(|_| ready(!ends.load(Ordering::Relaxed)))
+                .take_while(|_| ready(!should_stop.load(Ordering::Relaxed)))
                 .map(copy)
                 .buffered(CONCURRENCY);
             while let Some((name, outcome)) = copies.next().await {
@@ -95,7 +97,8 @@ impl ObjectCopy<'_> {
                     Err(why) => error = Some(why),
                 }
                 page.next = Some(name);
-                ends.store(error.is_some() || began.elapsed() >= PAGE_TIME, Ordering::Relaxed);
+                should_stop
+                    .store(error.is_some() || began.elapsed() >= PAGE_TIME, Ordering::Relaxed);
             }
             if page.next == last {
                 page.next = next;
@@ -106,10 +109,10 @@ impl ObjectCopy<'_> {
 
     /// Writes one object if it is needed. Returns `false` if the source lacks it.
     pub(super) async fn replace(&self, name: ObjectName) -> Result<bool, String> {
-        Ok(!matches!(self.object(name, None).await?, Outcome::Missing))
+        Ok(!matches!(self.copy_object(name, None).await?, Outcome::Missing))
     }
 
-    async fn object(&self, name: ObjectName, len: Option<u64>) -> Result<Outcome, String> {
+    async fn copy_object(&self, name: ObjectName, len: Option<u64>) -> Result<Outcome, String> {
         let is_needed = || {
             let (id, copy) = (name.of.0, (self.to.clone(), name.of));
             self.view(move |view| {
@@ -121,13 +124,13 @@ impl ObjectCopy<'_> {
             })
         };
         let Some(part) = is_needed().await? else { return Ok(Outcome::Unneeded) };
-        let exists = || async {
+        let is_intact = || async {
             self.objects
                 .get(self.to, name)
                 .await
                 .map(|it| it.is_some_and(|bytes| part.matches(&bytes)))
         };
-        if len == Some(part.len.into()) && ((self.trusts)(name) || exists().await?) {
+        if len == Some(part.len.into()) && ((self.trusts)(name) || is_intact().await?) {
             return Ok(Outcome::Unneeded);
         }
         match (
@@ -138,7 +141,7 @@ impl ObjectCopy<'_> {
             (None, _) => return Ok(Outcome::Missing),
             (Some(bytes), _) => self.objects.put(self.to, name, bytes).await?,
         }
-        match exists().await? || is_needed().await?.is_none() {
+        match is_intact().await? || is_needed().await?.is_none() {
             true => Ok(Outcome::Copied),
             false => {
                 Err("an object that was just written is missing or has other bytes".to_owned())
@@ -148,10 +151,10 @@ impl ObjectCopy<'_> {
 
     async fn view<T: Send + 'static>(
         &self,
-        ask: impl FnOnce(&View<'_>) -> Result<T, Fault> + Send + 'static,
+        query: impl FnOnce(&View<'_>) -> Result<T, Fault> + Send + 'static,
     ) -> Result<T, String> {
         let store = self.store.clone();
-        host::blocking(move || store.view(ask)).await.map_err(|why| why.to_string())
+        host::blocking(move || store.view(query)).await.map_err(|why| why.to_string())
     }
 }
 

@@ -55,27 +55,27 @@ async fn a_long_call_holds_up_no_short_one() {
     let short = transport.hello(2, deadline);
     tokio::select! {
         biased;
-        _ = long => panic!("it has no end"),
+        _ = long => panic!("the long call must never complete"),
         answer = short => assert_eq!(answer.unwrap(), hello(2)),
     }
 }
 
 #[tokio::test]
-async fn a_connection_that_stands_does_not_reach_a_member_on_another_data_folder() {
+async fn an_open_connection_rejects_a_member_with_another_data_folder() {
     let own = own();
     let link = Arc::new(SequentialPeer(tokio::sync::Mutex::default()));
     let transport = Transport::new(link, own, BTreeMap::from([(2, "peer:1".to_owned())]));
     let deadline = Instant::now() + Duration::from_secs(60);
     assert_eq!(transport.hello(2, deadline).await.unwrap().store_id, 1);
-    let on = |store_id| MemberNode {
+    let member_with_store = |store_id| MemberNode {
         peer_addr: "peer:1".to_owned(),
         client_addr: "a:1".to_owned(),
         store_id,
         replica: false,
     };
-    let refusal = transport.greet(2, Some(&on(7)), deadline).await.unwrap_err();
+    let refusal = transport.greet(2, Some(&member_with_store(7)), deadline).await.unwrap_err();
     assert!(matches!(&refusal, TransportError::Unreachable(why) if why.contains("joined with")));
-    assert!(transport.greet(2, Some(&on(1)), deadline).await.is_ok());
+    assert!(transport.greet(2, Some(&member_with_store(1)), deadline).await.is_ok());
 }
 
 /// A peer that answers a handshake only when released.
