@@ -28,7 +28,7 @@ pub(crate) struct Contents {
     /// How often the deletion of each move's objects was begun.
     deletions: BTreeMap<Move, u32>,
     /// The moves with a put after their first deletion.
-    late: BTreeSet<Move>,
+    delayed: BTreeSet<Move>,
     /// Those of them that may leave orphans: the second deletion came before the put too, or failed.
     pub(crate) excused: BTreeSet<Move>,
 }
@@ -46,7 +46,7 @@ impl SimBucket {
     async fn request<T>(
         &self,
         late_ms: u64,
-        work: impl FnOnce(&mut Contents) -> T + Send + 'static,
+        operation: impl FnOnce(&mut Contents) -> T + Send + 'static,
     ) -> Result<T, String> {
         let delay =
             || sleep(Duration::from_millis(self.draw(if self.draw(60) == 1 { 1_500 } else { 10 })));
@@ -55,14 +55,14 @@ impl SimBucket {
             return Err("it is down".to_owned());
         }
         if self.draw(70) == 1 {
-            let (this, late) = (self.clone(), sleep(Duration::from_millis(self.draw(late_ms))));
+            let (this, delayed) = (self.clone(), sleep(Duration::from_millis(self.draw(late_ms))));
             tokio::spawn(async move {
-                late.await;
-                work(&mut this.0.lock());
+                delayed.await;
+                operation(&mut this.0.lock());
             });
             return Err("it timed out".to_owned());
         }
-        let answer = work(&mut self.0.lock());
+        let answer = operation(&mut self.0.lock());
         delay().await;
         Ok(answer)
     }
@@ -75,7 +75,7 @@ impl ObjectStore for SimBucket {
         let is_stored = self.draw(70) != 1;
         self.request(LATE_MS.0, move |it| {
             let deletions = it.deletions.get(&name.of).copied().unwrap_or(0);
-            it.late.extend((deletions > 0).then_some(name.of));
+            it.delayed.extend((deletions > 0).then_some(name.of));
             it.excused.extend((deletions > 1).then_some(name.of));
             it.folders.extend(is_stored.then_some((name, folder)));
             it.objects.extend(is_stored.then_some((name, bytes)));
@@ -95,7 +95,7 @@ impl ObjectStore for SimBucket {
         *self.0.lock().deletions.entry(name.of).or_default() += u32::from(name.part == 0);
         let deleted = self.request(LATE_MS.1, move |it| drop(it.objects.remove(&name))).await;
         let mut contents = self.0.lock();
-        if deleted.is_err() && contents.late.contains(&name.of) {
+        if deleted.is_err() && contents.delayed.contains(&name.of) {
             contents.excused.insert(name.of);
         }
         deleted

@@ -36,7 +36,7 @@ pub(crate) struct RequiredMessage {
     seq: u64,
     at_ms: u64,
     /// The queue that awaits it, and its position there; none if its conversation keeps it anyway.
-    awaited: Option<(UserId, u64)>,
+    awaited_by: Option<(UserId, u64)>,
 }
 
 /// The conversation that a command purges, and the last sequence purged.
@@ -73,7 +73,7 @@ impl DeletionChecker {
         batch: &Batch,
     ) -> Result<Vec<RequiredMessage>, Fault> {
         self.latest_ms = self.latest_ms.max(batch.at_ms);
-        let mut needed = Vec::new();
+        let mut required = Vec::new();
         let releases = batch.commands.iter().filter_map(released);
         let requested = releases.filter(|release| self.requested.contains(release));
         let exempt: Vec<_> = requested.map(|(conversation, _)| conversation).collect();
@@ -84,17 +84,17 @@ impl DeletionChecker {
                 .iter()
                 .all(|side| side.iter().any(may_change_causes));
             if !is_between && !exempt.contains(&conversation) {
-                needed.extend(self.needed(view, &conversation, to)?);
+                required.extend(self.required(view, &conversation, to)?);
             }
         }
-        Ok(needed)
+        Ok(required)
     }
 
     /// Describes any deletion by the entry that had no cause.
     pub(crate) fn after(
         &mut self,
         view: &View<'_>,
-        needed: &[RequiredMessage],
+        required: &[RequiredMessage],
     ) -> Result<Option<String>, Fault> {
         let cutoff_ms = view.oldest()?.before_ms;
         if cutoff_ms > 0 {
@@ -103,81 +103,85 @@ impl DeletionChecker {
             };
             self.cutoff_ms = cutoff_ms.min((self.latest_ms + 1).saturating_sub(min_age_ms));
         }
-        for RequiredMessage { conversation, record: before, seq, at_ms, awaited } in needed {
+        for RequiredMessage { conversation, record: before, seq, at_ms, awaited_by } in required {
             let Some(record) = view.conversation(conversation)? else { continue };
             let retention = before.retention;
             let has_changed = (record.retention, record.existence) != (retention, before.existence);
             if record.let_go.to < *seq || has_changed || *at_ms < self.cutoff_ms {
                 continue;
             }
-            let gone = format!("message {seq} of {conversation} was released");
-            let Some((owner, index)) = awaited else {
-                return Ok(Some(format!("{gone}, whose retention is {retention:?}")));
+            let description = format!("message {seq} of {conversation} was released");
+            let Some((owner, index)) = awaited_by else {
+                return Ok(Some(format!("{description}, whose retention is {retention:?}")));
             };
-            let reads = owner.is_feed() || view.role_of(owner, conversation)?.is_some();
-            if reads && first_awaited(view, owner)?.is_some_and(|first| first <= *index) {
-                return Ok(Some(format!("{gone} before {owner:?} took item {index}")));
+            let is_reader = owner.is_feed() || view.role_of(owner, conversation)?.is_some();
+            if is_reader && first_unacked_item(view, owner)?.is_some_and(|first| first <= *index) {
+                return Ok(Some(format!("{description} before {owner:?} took item {index}")));
             }
         }
         Ok(None)
     }
 
     /// For each reader, the oldest message up to `to` that must be retained.
-    fn needed(
+    fn required(
         &self,
         view: &View<'_>,
         id: &ConversationId,
         to: u64,
     ) -> Result<Vec<RequiredMessage>, Fault> {
         let Some(record) = view.conversation(id)? else { return Ok(Vec::new()) };
-        let shown = self.shown(view, id, to)?;
-        let Some((&oldest, _)) = shown.first_key_value() else { return Ok(Vec::new()) };
-        let needed = |seq, awaited| RequiredMessage {
+        let retained_timestamps = self.retained_timestamps(view, id, to)?;
+        let Some((&oldest, _)) = retained_timestamps.first_key_value() else {
+            return Ok(Vec::new());
+        };
+        let required = |seq, awaited_by| RequiredMessage {
             conversation: id.clone(),
             record: record.clone(),
             seq,
-            at_ms: shown[&seq],
-            awaited,
+            at_ms: retained_timestamps[&seq],
+            awaited_by,
         };
         if !matches!(record.retention, Retention::UntilDelivered { .. }) {
-            return Ok(vec![needed(oldest, None)]);
+            return Ok(vec![required(oldest, None)]);
         }
         let mut all = Vec::new();
         for owner in view.members(id)?.keys().chain([&UserId::feed()]) {
-            if let Some((seq, index)) = awaited(view, owner, id, &shown)? {
-                all.push(needed(seq, Some((owner.clone(), index))));
+            if let Some((seq, index)) =
+                first_unacked_message(view, owner, id, &retained_timestamps)?
+            {
+                all.push(required(seq, Some((owner.clone(), index))));
             }
         }
         Ok(all)
     }
 
     /// The timestamps of messages up to `to` that are neither expired nor evictable, by sequence.
-    fn shown(
+    fn retained_timestamps(
         &self,
         view: &View<'_>,
         id: &ConversationId,
         to: u64,
     ) -> Result<BTreeMap<u64, u64>, Fault> {
-        let (mut shown, mut after) = (BTreeMap::new(), 0);
+        let (mut retained_timestamps, mut after) = (BTreeMap::new(), 0);
         while after < to {
             let page =
                 view.history(id, None, HistoryRange::After(after), MAX_PAGE, self.latest_ms)?;
             after = page.messages.last().filter(|_| page.more).map_or(to, |last| last.seq);
             let kept = page.messages.iter().filter(|it| it.seq <= to && it.at_ms >= self.cutoff_ms);
-            shown.extend(kept.map(|message| (message.seq, message.at_ms)));
+            retained_timestamps.extend(kept.map(|message| (message.seq, message.at_ms)));
         }
-        Ok(shown)
+        Ok(retained_timestamps)
     }
 }
 
 /// The first of these messages that some reader of a queue has not acknowledged, and its queue position.
-fn awaited(
+fn first_unacked_message(
     view: &View<'_>,
     owner: &UserId,
     id: &ConversationId,
     messages: &BTreeMap<u64, u64>,
 ) -> Result<Option<(u64, u64)>, Fault> {
-    let Some(first) = first_awaited(view, owner)? else { return Ok(None) };
+    let Some(first) = first_unacked_item(view, owner)? else { return Ok(None) };
     let mut after = first - 1;
     loop {
         let page = view.queue_page(owner, after, MAX_PAGE, 0)?;
@@ -197,7 +201,7 @@ fn awaited(
 }
 
 /// The first queue item that some reader has not acknowledged, if any. A user without a reader has acknowledged nothing.
-fn first_awaited(view: &View<'_>, owner: &UserId) -> Result<Option<u64>, Fault> {
+fn first_unacked_item(view: &View<'_>, owner: &UserId) -> Result<Option<u64>, Fault> {
     let mut hooks = view.feed().webhooks;
     hooks.retain(|(_, hook)| hook.settings.queue() == *owner);
     let active = hooks.iter().filter(|(_, hook)| {

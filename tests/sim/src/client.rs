@@ -73,7 +73,7 @@ pub(crate) struct Clients {
 
 /// One client.
 pub(crate) struct Client {
-    all: Clients,
+    shared: Clients,
     random: Random,
     process: u64,
     user: String,
@@ -89,21 +89,21 @@ pub(crate) struct Client {
     sends: u64,
     /// Sent, with an unknown outcome.
     unconfirmed: Vec<PendingSend>,
-    settled: Option<PendingSend>,
+    last_acked: Option<PendingSend>,
 }
 
 impl Client {
     /// The client of this number.
     pub(crate) fn new(
-        all: Clients,
+        shared: Clients,
         process: u64,
         user: usize,
         device: &str,
         random: Random,
     ) -> Self {
-        let (user, token) = all.users[user].clone();
+        let (user, token) = shared.users[user].clone();
         Self {
-            all,
+            shared,
             random,
             process,
             user,
@@ -115,23 +115,23 @@ impl Client {
             only_new: false,
             sends: 0,
             unconfirmed: Vec::new(),
-            settled: None,
+            last_acked: None,
         }
     }
 
     /// Whether something that it sent was acknowledged.
-    pub(crate) fn is_settled(&self) -> bool {
-        self.settled.is_some()
+    pub(crate) fn has_acked_send(&self) -> bool {
+        self.last_acked.is_some()
     }
 
     fn stopping(&self) -> bool {
-        self.all.stop.load(Ordering::Relaxed)
+        self.shared.stop.load(Ordering::Relaxed)
     }
 
     /// Runs until clients are stopped.
     pub(crate) async fn run(mut self) {
         while !self.stopping() {
-            let node = self.random.within(1, self.all.nodes);
+            let node = self.random.within(1, self.shared.nodes);
             if let Some(mut connection) = self.connect(node).await {
                 self.session(&mut connection, node).await;
                 self.applied = self.applied.max(connection.applied);
@@ -145,23 +145,23 @@ impl Client {
 
     async fn session(&mut self, connection: &mut Connection, node: u64) {
         for _ in 0..self.random.within(1, 60) {
-            let pause = self.random.within(1, self.all.pause_ms);
+            let pause = self.random.within(1, self.shared.pause_ms);
             connection.listen(Instant::now() + Duration::from_millis(pause)).await;
             if connection.has_ended() || self.stopping() {
                 return;
             }
-            let who = Caller { process: self.process, node };
-            let went = match self.random.within(0, 99) {
-                _ if self.random.percent(self.all.other_ops_percent) => {
-                    self.act(connection, who).await
+            let caller = Caller { process: self.process, node };
+            let is_usable = match self.random.within(0, 99) {
+                _ if self.random.percent(self.shared.other_ops_percent) => {
+                    self.act(connection, caller).await
                 }
-                0..50 => self.send(connection, who).await,
-                50..55 => self.burst(connection, who).await,
-                55..70 => self.pull(connection, who).await,
-                70..90 => self.acknowledge(connection, who).await,
-                90..95 => self.history(connection, who).await,
-                95 => self.create(connection, who).await,
-                96 => self.change_members(connection, who).await,
+                0..50 => self.send(connection, caller).await,
+                50..55 => self.burst(connection, caller).await,
+                55..70 => self.pull(connection, caller).await,
+                70..90 => self.acknowledge(connection, caller).await,
+                90..95 => self.history(connection, caller).await,
+                95 => self.create(connection, caller).await,
+                96 => self.change_members(connection, caller).await,
                 97 => {
                     let time = Duration::from_millis(self.random.within(100, 8_000));
                     connection.hang(time).await;
@@ -173,7 +173,7 @@ impl Client {
                     true
                 }
             };
-            if !went {
+            if !is_usable {
                 return;
             }
         }
@@ -182,20 +182,20 @@ impl Client {
     /// Connects to a node; `None` on failure.
     pub(crate) async fn connect(&mut self, node: u64) -> Option<Connection> {
         let encoding = *self.random.pick(&[Encoding::Json, Encoding::MessagePack]);
-        let who = Caller { process: self.process, node };
+        let caller = Caller { process: self.process, node };
         let after = self.random.percent(40).then_some(self.seen);
         let window = *self.random.pick(&[None, Some(1), Some(3), Some(20), Some(0)]);
         let (after, window) = if self.only_new { (Some(self.seen), None) } else { (after, window) };
         let (user, device) = (self.user.clone(), self.device.clone());
         let op = Op::Connect { user, device, after, window };
         let mut connection = Connection::open(
-            self.all.net.clone(),
-            self.all.record.clone(),
-            who,
+            self.shared.net.clone(),
+            self.shared.record.clone(),
+            caller,
             self.user.clone(),
             encoding,
         );
-        let call = self.all.record.begin(who, op);
+        let call = self.shared.record.begin(caller, op);
         connection.call = call;
         connection.timeout = self.timeout;
         let kind = DeviceKind::App;
@@ -226,11 +226,11 @@ impl Client {
                     resumed: connected.resumed,
                     applied: connected.applied,
                 };
-                self.all.record.ok(who, call, answer);
+                self.shared.record.ok(caller, call, answer);
                 Some(connection)
             }
             result => {
-                self.failed(who, call, result);
+                self.record_failure(caller, call, result);
                 connection.leave(self.random.percent(50));
                 None
             }
@@ -238,39 +238,39 @@ impl Client {
     }
 
     /// Records a failed call. Returns whether the connection is still usable.
-    fn failed(&self, who: Caller, call: u64, result: Result<OkBody, CallError>) -> bool {
+    fn record_failure(&self, caller: Caller, call: u64, result: Result<OkBody, CallError>) -> bool {
         match result {
             Ok(_) => {
-                self.all.record.unknown(who, call, "an answer to something else");
+                self.shared.record.unknown(caller, call, "an answer to something else");
                 false
             }
             Err(CallError::Gone(why)) => {
-                self.all.record.unknown(who, call, why);
+                self.shared.record.unknown(caller, call, why);
                 false
             }
             Err(CallError::Answered(error)) if error.code.outcome_unknown() => {
-                self.all.record.unknown(who, call, error.code.as_str());
+                self.shared.record.unknown(caller, call, error.code.as_str());
                 true
             }
             Err(CallError::Answered(error)) => {
-                self.all.record.fail(who, call, error.code.as_str());
+                self.shared.record.fail(caller, call, error.code.as_str());
                 true
             }
         }
     }
 
-    async fn pull(&mut self, connection: &mut Connection, who: Caller) -> bool {
+    async fn pull(&mut self, connection: &mut Connection, caller: Caller) -> bool {
         let after = if self.random.percent(50) { 0 } else { self.random.within(0, self.seen) };
         let linearizable = self.random.percent(40);
         let limit = Some(u32::try_from(self.random.within(1, 80)).expect("a small number"));
-        self.page(connection, who, after, limit, linearizable, false).await.is_some()
+        self.page(connection, caller, after, limit, linearizable, false).await.is_some()
     }
 
     /// Reads a page of the user's queue. Returns its last sequence and whether more follows.
     pub(crate) async fn page(
         &mut self,
         connection: &mut Connection,
-        who: Caller,
+        caller: Caller,
         after: u64,
         limit: Option<u32>,
         linearizable: bool,
@@ -279,21 +279,25 @@ impl Client {
         self.applied = self.applied.max(connection.applied);
         let applied = Some(self.applied);
         let op = Op::Pull { user: self.user.clone(), after, linearizable, applied, last };
-        let call = self.all.record.begin(who, op);
+        let call = self.shared.record.begin(caller, op);
         match connection.call(Operation::Pull(Pull { after, limit, linearizable, applied })).await {
             Ok(OkBody::Page(page)) => {
                 self.applied = self.applied.max(page.applied);
                 let newest = page.items.last().map_or(after, |item| item.seq);
                 let (items, head, tail) = (page.items, page.head, page.tail);
                 let (more, applied) = (page.more, page.applied);
-                self.all.record.ok(who, call, Answer::Items { items, head, tail, more, applied });
+                self.shared.record.ok(
+                    caller,
+                    call,
+                    Answer::Items { items, head, tail, more, applied },
+                );
                 Some((newest, more))
             }
-            result => self.failed(who, call, result).then_some((after, false)),
+            result => self.record_failure(caller, call, result).then_some((after, false)),
         }
     }
 
-    async fn acknowledge(&mut self, connection: &mut Connection, who: Caller) -> bool {
+    async fn acknowledge(&mut self, connection: &mut Connection, caller: Caller) -> bool {
         if connection.seen == 0 {
             return true;
         }
@@ -301,20 +305,20 @@ impl Client {
             if self.random.percent(80) { connection.seen.saturating_sub(3).max(1) } else { 1 };
         let seq = self.random.within(low, connection.seen);
         let op = Op::Ack { user: self.user.clone(), device: self.device.clone(), seq };
-        let call = self.all.record.begin(who, op);
+        let call = self.shared.record.begin(caller, op);
         match connection.call(Operation::Ack(Ack { seq })).await {
             Ok(OkBody::Acked(acked)) => {
                 self.applied = self.applied.max(acked.applied);
-                self.all.record.ok(who, call, Answer::Acked { cursor: acked.cursor });
+                self.shared.record.ok(caller, call, Answer::Acked { cursor: acked.cursor });
                 true
             }
-            result => self.failed(who, call, result),
+            result => self.record_failure(caller, call, result),
         }
     }
 
-    async fn history(&mut self, connection: &mut Connection, who: Caller) -> bool {
+    async fn history(&mut self, connection: &mut Connection, caller: Caller) -> bool {
         let group =
-            self.all.groups.lock().iter().find(|(_, all)| all.contains(&self.user)).cloned();
+            self.shared.groups.lock().iter().find(|(_, all)| all.contains(&self.user)).cloned();
         let Some((conversation, _)) = group else { return true };
         let op = Op::History {
             user: self.user.clone(),
@@ -322,36 +326,36 @@ impl Client {
             after: 0,
             last: false,
         };
-        let call = self.all.record.begin(who, op);
+        let call = self.shared.record.begin(caller, op);
         let conversation = CompactString::new(&conversation);
         let applied = Some(self.applied);
         let request =
             History { conversation, before: None, after: Some(0), limit: Some(100), applied };
         match connection.call(Operation::History(request)).await {
             Ok(page @ OkBody::History(_)) => {
-                self.all.record.ok(who, call, Answer::of(&page));
+                self.shared.record.ok(caller, call, Answer::of(&page));
                 true
             }
-            result => self.failed(who, call, result),
+            result => self.record_failure(caller, call, result),
         }
     }
 
     /// Makes a group or a channel with some users.
-    pub(crate) async fn create(&mut self, connection: &mut Connection, who: Caller) -> bool {
+    pub(crate) async fn create(&mut self, connection: &mut Connection, caller: Caller) -> bool {
         self.sends += 1;
         let client_id = format!("{}-{}", self.process, self.sends);
         let mut members: Vec<String> =
-            self.all.users.iter().map(|(user, _)| user.clone()).collect();
+            self.shared.users.iter().map(|(user, _)| user.clone()).collect();
         self.random.shuffle(&mut members);
-        let some = self.random.within(1, members.len() as u64);
-        members.truncate(usize::try_from(some).expect("a few users"));
+        let member_count = self.random.within(1, members.len() as u64);
+        members.truncate(usize::try_from(member_count).expect("a few users"));
         members.retain(|user| *user != self.user);
         // A separate random stream keeps existing seeds' other choices unchanged.
         let mut random = self.random.fork(&client_id);
-        let silent_members = self.all.silent_members.iter().filter(|_| random.percent(40));
+        let silent_members = self.shared.silent_members.iter().filter(|_| random.percent(40));
         members.extend(silent_members.map(|name| (*name).to_owned()));
         let until_delivered = random.percent(30);
-        let is_channel = random.percent(self.all.other_ops_percent);
+        let is_channel = random.percent(self.shared.other_ops_percent);
         let request = CreateConversation {
             kind: if is_channel { ConversationKind::Channel } else { ConversationKind::Group },
             members: members.iter().map(CompactString::new).collect(),
@@ -361,16 +365,16 @@ impl Client {
         };
         members.push(self.user.clone());
         let operation = Operation::CreateConversation(request);
-        let call = self.begin(who, &operation);
+        let call = self.begin(caller, &operation);
         match connection.call(operation).await {
             Ok(OkBody::Created(created)) => {
                 self.applied = self.applied.max(created.applied);
                 let conversation = String::from(created.conversation);
-                self.all.groups.lock().push((conversation.clone(), members));
-                self.all.record.ok(who, call, Answer::Created { conversation });
+                self.shared.groups.lock().push((conversation.clone(), members));
+                self.shared.record.ok(caller, call, Answer::Created { conversation });
                 true
             }
-            result => self.failed(who, call, result),
+            result => self.record_failure(caller, call, result),
         }
     }
 }

@@ -33,7 +33,7 @@ pub(crate) enum CallError {
 pub(crate) struct Connection {
     net: Net,
     record: Record,
-    who: Caller,
+    caller: Caller,
     user: String,
     conn: u64,
     encoding: Encoding,
@@ -63,16 +63,16 @@ impl Connection {
     pub(crate) fn open(
         net: Net,
         record: Record,
-        who: Caller,
+        caller: Caller,
         user: String,
         encoding: Encoding,
     ) -> Self {
-        let node: Host = who.node;
+        let node: Host = caller.node;
         let (conn, frames) = net.open(node, encoding);
         Self {
             net,
             record,
-            who,
+            caller,
             user,
             conn,
             encoding,
@@ -114,7 +114,7 @@ impl Connection {
 
     async fn execute(&mut self, request: &Request) -> Result<Response, CallError> {
         let waiting = BTreeMap::from([self.send_request(request)]);
-        self.answers(waiting).await.pop_first().expect("one call, one answer").1
+        self.responses(waiting).await.pop_first().expect("one call, one answer").1
     }
 
     /// Pipelines several calls. Returns their responses in order.
@@ -135,7 +135,7 @@ impl Connection {
             AnyAnswer::Released(ok) => ok,
             AnyAnswer::Added(_) => unreachable!("an answer is decoded as its operation's"),
         };
-        self.answers(waiting).await.into_values().map(|answer| answer.map(released)).collect()
+        self.responses(waiting).await.into_values().map(|answer| answer.map(released)).collect()
     }
 
     fn send_request(&mut self, operation: &Request) -> (u64, RequestKind) {
@@ -147,15 +147,15 @@ impl Connection {
         (id, kind)
     }
 
-    async fn answers(
+    async fn responses(
         &mut self,
         mut waiting: BTreeMap<u64, RequestKind>,
     ) -> BTreeMap<u64, Result<Response, CallError>> {
         let deadline = Instant::now() + self.timeout;
-        let mut answers = BTreeMap::new();
-        let gone = loop {
+        let mut responses = BTreeMap::new();
+        let failure_reason = loop {
             if waiting.is_empty() {
-                return answers;
+                return responses;
             }
             if self.ended {
                 break "the connection ended";
@@ -163,20 +163,20 @@ impl Connection {
             let Ok(frame) = timeout_at(deadline, self.frames.recv()).await else {
                 break "no answer in time";
             };
-            if let Some((id, answer)) = self.take(frame.flatten(), &waiting) {
+            if let Some((id, answer)) = self.handle_frame(frame.flatten(), &waiting) {
                 waiting.remove(&id);
-                answers.insert(id, answer.map_err(CallError::Answered));
+                responses.insert(id, answer.map_err(CallError::Answered));
             }
         };
-        answers.extend(waiting.into_keys().map(|id| (id, Err(CallError::Gone(gone)))));
-        answers
+        responses.extend(waiting.into_keys().map(|id| (id, Err(CallError::Gone(failure_reason)))));
+        responses
     }
 
     /// Receives frames until the deadline.
     pub(crate) async fn listen(&mut self, until: Instant) {
         while !self.ended {
             let Ok(frame) = timeout_at(until, self.frames.recv()).await else { return };
-            self.take(frame.flatten(), &BTreeMap::new());
+            self.handle_frame(frame.flatten(), &BTreeMap::new());
         }
     }
 
@@ -205,15 +205,15 @@ impl Connection {
         if quietly {
             self.net.mute(self.conn);
         } else {
-            self.net.send(CLIENTS, self.who.node, Payload::Gone { conn: self.conn });
+            self.net.send(CLIENTS, self.caller.node, Payload::Gone { conn: self.conn });
         }
     }
 
     fn send(&self, bytes: Bytes) {
-        self.net.send(CLIENTS, self.who.node, Payload::FromClient { conn: self.conn, bytes });
+        self.net.send(CLIENTS, self.caller.node, Payload::FromClient { conn: self.conn, bytes });
     }
 
-    fn take(
+    fn handle_frame(
         &mut self,
         frame: Option<Bytes>,
         waiting: &BTreeMap<u64, RequestKind>,
@@ -234,14 +234,14 @@ impl Connection {
                 }
                 return Some((id, outcome));
             }
-            Ok(Some(Frame::Push(push))) => self.take_push(push),
+            Ok(Some(Frame::Push(push))) => self.handle_push(push),
             Ok(_) => {}
             Err(_) => self.ended = true,
         }
         None
     }
 
-    fn take_push(&mut self, push: current::Push) {
+    fn handle_push(&mut self, push: current::Push) {
         match AnyPush::from_current(push) {
             Some(AnyPush::Released(Push::Items(push))) if self.is_recorded => {
                 self.applied = self.applied.max(push.applied);
@@ -249,7 +249,7 @@ impl Connection {
                 let op = Op::Push { user: self.user.clone(), connection: self.call };
                 let (items, tail) = (push.items, push.tail);
                 let answer = Answer::Items { items, head: 0, tail, more: false, applied: 0 };
-                self.record.record_event(self.who, op, answer);
+                self.record.record_event(self.caller, op, answer);
             }
             Some(AnyPush::Released(Push::Items(push))) => self.pushes.push(push),
             Some(AnyPush::Added(AddedPush::Piece(chunk))) => self.chunks.push(chunk),

@@ -84,11 +84,11 @@ impl World {
         &mut self,
         local_ms: u64,
         what: &str,
-        mut holds: impl FnMut(&Self) -> bool,
+        mut condition: impl FnMut(&Self) -> bool,
     ) -> anyhow::Result<()> {
         let limit_ms = self.plan.slowness.scale(local_ms);
         let end_ms = self.now_ms + limit_ms;
-        while !holds(self) {
+        while !condition(self) {
             ensure!(self.trace.violation().is_none(), "a rule is broken");
             ensure!(self.now_ms < end_ms, "{what} within {limit_ms} ms: {}", self.describe_nodes());
             self.turn();
@@ -118,10 +118,10 @@ impl World {
 
     /// Commits a command through the backend. It must be accepted.
     pub(crate) fn commit(&mut self, command: Command) -> anyhow::Result<Reply> {
-        let (backend, shown) = (self.backend.clone(), format!("{command:?}"));
-        let settled =
+        let (backend, description) = (self.backend.clone(), format!("{command:?}"));
+        let outcome =
             self.complete(None, async move { backend.retry_until_known(command).await })?;
-        settled.map(|done| done.reply).map_err(|why| anyhow!("{shown} was rejected: {why}"))
+        outcome.map(|done| done.reply).map_err(|why| anyhow!("{description} was rejected: {why}"))
     }
 
     /// Executes one operator step.
@@ -152,11 +152,11 @@ impl World {
 
     /// The leader, if all members serve and follow it.
     pub(crate) fn common_leader(&self) -> Option<Host> {
-        let mut named = self
+        let mut reported_leaders = self
             .intact_nodes()
             .into_iter()
             .map(|id| self.running(id).filter(|it| it.cluster.is_ready())?.cluster.status().leader);
-        let first = named.next()??;
-        named.all(|other| other == Some(first)).then_some(first)
+        let first = reported_leaders.next()??;
+        reported_leaders.all(|other| other == Some(first)).then_some(first)
     }
 }

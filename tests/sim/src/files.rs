@@ -174,7 +174,7 @@ impl Uploader {
                     );
                 }
                 Some(Ok(Some((_, now)))) => acknowledged = now,
-                // A day has passed.
+                // The upload expired, because the clocks jumped by a day.
                 Some(Ok(None)) => return,
                 Some(Err(_)) | None => sleep(Duration::from_millis(100)).await,
             }
@@ -285,11 +285,11 @@ impl World {
         {
             self.trace.violate("files", what.to_string());
         }
-        self.flip_in_a_part();
+        self.corrupt_random_part();
     }
 
     /// Now and then, flips a bit of a part that all nodes have: each part once, so that an intact copy is left.
-    fn flip_in_a_part(&mut self) {
+    fn corrupt_random_part(&mut self) {
         let Some((random, flipped)) = &mut self.part_flips else { return };
         if random.within(1, TURNS_PER_FLIP) > 1 {
             return;

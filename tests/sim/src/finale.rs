@@ -27,7 +27,7 @@ use crate::world::World;
 /// Deadline after the last fault for every node to complete a write, in milliseconds.
 pub(crate) const SERVE_MS: u64 = 12_000;
 /// Deadline for all planned membership changes, in milliseconds.
-const ROSTER_MS: u64 = 60_000;
+const MEMBERSHIP_MS: u64 = 60_000;
 /// Deadline for nodes to learn of their removal, in milliseconds.
 const LEAVE_MS: u64 = 12_000;
 /// Deadline for queues to be trimmed to their limits, in milliseconds.
@@ -43,15 +43,15 @@ const ERASURE_MS: u64 = 90_000;
 /// Deadline for the leader to interrupt abandoned streaming messages, in milliseconds.
 const INTERRUPT_MS: u64 = 3 * STREAMING_SILENCE_MS;
 /// Deadline for all nodes to converge, in milliseconds.
-const AGREE_MS: u64 = 20_000;
+const CONVERGE_MS: u64 = 20_000;
 /// Deadline for a sent message to be pushed.
-const PUSH: Duration = Duration::from_secs(7);
+const PUSH_TIMEOUT: Duration = Duration::from_secs(7);
 /// Deadline for clients to stop and a user's deletion to finish, in milliseconds.
 const STOP_MS: u64 = 120_000;
 /// Processes that probe and read at the end are numbered from here.
-const PROBES: u64 = 1_000;
-const PROBES_OF_LINKS: u64 = 1_100;
-const READERS: u64 = 2_000;
+const PROBE_PROCESSES: u64 = 1_000;
+const PARTITION_PROBE_PROCESSES: u64 = 1_100;
+const READER_PROCESSES: u64 = 2_000;
 
 /// Ends all faults and checks the final invariants. Violations are recorded in the trace.
 pub(crate) fn finish(world: &mut World, seed: u64) {
@@ -59,10 +59,10 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
     world.hold_leader();
     world.stop_clients();
     let random = Random::new(seed).fork("finale");
-    wait(world, ROSTER_MS, "nodes did not join or leave", |world| world.roster.is_done());
+    wait(world, MEMBERSHIP_MS, "nodes did not join or leave", |world| world.roster.is_done());
     wait(world, LEAVE_MS, "a node that was removed serves on", World::removed_nodes_know);
     if world.trace.violation().is_none() {
-        serve(world, &random);
+        check_all_nodes_write(world, &random);
     }
     if world.trace.violation().is_none() {
         activate_newest_version(world);
@@ -108,16 +108,16 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
             nodes.all(|node| {
                 let status = node.cluster.erasure();
                 // A scheduled pass keeps the log for days while a member is lost.
-                let spares_peer = status.obstacle == Some(Obstacle::Log)
+                let waits_for_peer = status.obstacle == Some(Obstacle::Log)
                     && status.setting.requested_ms <= status.erased_before_ms
                     && node.cluster.status().nodes.len() > world.intact_nodes().len();
                 // Expiry takes a minute, and up to a day while no majority confirms the leader's clock.
-                !status.is_running || spares_peer || status.obstacle == Some(Obstacle::Deletions)
+                !status.is_running || waits_for_peer || status.obstacle == Some(Obstacle::Deletions)
             })
         });
     }
     if world.trace.violation().is_none() {
-        wait(world, AGREE_MS, "nodes did not agree", World::nodes_agree);
+        wait(world, CONVERGE_MS, "nodes did not agree", World::nodes_agree);
     }
     if world.trace.violation().is_none() {
         world.check_roles();
@@ -182,7 +182,7 @@ pub(crate) fn remove_lost_nodes(world: &mut World) {
             world.roster.plan(&[Step::Leave { node, dead: true }]);
         }
     }
-    wait(world, ROSTER_MS, "lost nodes were not removed", |world| world.roster.is_done());
+    wait(world, MEMBERSHIP_MS, "lost nodes were not removed", |world| world.roster.is_done());
 }
 
 /// The newest state machine version must become active. That waits for every voter, so for the removal of a lost one.
@@ -190,13 +190,13 @@ fn activate_newest_version(world: &mut World) {
     let is_active = |world: &World| world.reference.store.active_version() == NEWEST_VERSION;
     if !is_active(world) {
         remove_lost_nodes(world);
-        wait(world, AGREE_MS, "the state machine version was not raised", is_active);
+        wait(world, CONVERGE_MS, "the state machine version was not raised", is_active);
     }
 }
 
 /// Every intact node must complete a write in time.
-fn serve(world: &mut World, random: &Random) {
-    let served = begin_probes(world, PROBES, &world.intact_nodes(), random);
+fn check_all_nodes_write(world: &mut World, random: &Random) {
+    let served = begin_probes(world, PROBE_PROCESSES, &world.intact_nodes(), random);
     wait(world, SERVE_MS, "not every node carried out a write", |world| {
         // A node may find only now that its disk is damaged.
         let served = served.lock();
@@ -212,7 +212,7 @@ fn check_partial_partition(world: &mut World, random: &Random) {
     };
     world.trace.line(&format!("{majority:?} still hear each other: {directions:?} are cut"));
     world.net.cut(directions);
-    let served = begin_probes(world, PROBES_OF_LINKS, &majority, &random);
+    let served = begin_probes(world, PARTITION_PROBE_PROCESSES, &majority, &random);
     wait(world, SERVE_MS, "a connected majority carried out no write", |_| {
         !served.lock().is_empty()
     });
@@ -231,15 +231,15 @@ fn begin_probes(
 ) -> Arc<Mutex<BTreeSet<Host>>> {
     let served: Arc<Mutex<BTreeSet<Host>>> = Arc::default();
     for &node in nodes {
-        let who = Caller { process: first_process + node, node };
-        let client = world.probe_client(who.process, 0, random);
-        world.client_runtime.spawn(probe(client, who, served.clone()));
+        let caller = Caller { process: first_process + node, node };
+        let client = world.probe_client(caller.process, 0, random);
+        world.client_runtime.spawn(probe(client, caller, served.clone()));
     }
     served
 }
 
-async fn probe(mut client: Client, who: Caller, served: Arc<Mutex<BTreeSet<Host>>>) {
-    let node = who.node;
+async fn probe(mut client: Client, caller: Caller, served: Arc<Mutex<BTreeSet<Host>>>) {
+    let node = caller.node;
     client.only_new = true;
     loop {
         // To learn where the queue ends.
@@ -247,10 +247,10 @@ async fn probe(mut client: Client, who: Caller, served: Arc<Mutex<BTreeSet<Host>
             connection.leave(false);
         }
         if let Some(mut connection) = client.connect(node).await {
-            let sent = client.send(&mut connection, who).await;
+            let sent = client.send(&mut connection, caller).await;
             // The message is also in the sender's queue, and must be pushed after a hint or a poll.
-            let until = Instant::now() + PUSH;
-            let pushed = sent && client.is_settled() && connection.pushed(until).await;
+            let until = Instant::now() + PUSH_TIMEOUT;
+            let pushed = sent && client.has_acked_send() && connection.pushed(until).await;
             connection.leave(false);
             if pushed {
                 break;
@@ -267,7 +267,7 @@ fn read_everything(world: &mut World, random: &Random) {
     let mut readers: Vec<JoinHandle<()>> = Vec::new();
     for &node in &nodes {
         for user in 0..world.clients.users.len() {
-            let process = READERS + node * 100 + user as u64;
+            let process = READER_PROCESSES + node * 100 + user as u64;
             let client = world.probe_client(process, user, random);
             readers.push(world.client_runtime.spawn(read_queue(client, node, process)));
         }
@@ -281,7 +281,7 @@ fn read_everything(world: &mut World, random: &Random) {
 }
 
 async fn read_queue(mut client: Client, node: Host, process: u64) {
-    let who = Caller { process, node };
+    let caller = Caller { process, node };
     'again: loop {
         let Some(mut connection) = client.connect(node).await else {
             sleep(Duration::from_millis(100)).await;
@@ -289,7 +289,7 @@ async fn read_queue(mut client: Client, node: Host, process: u64) {
         };
         let mut after = 0;
         loop {
-            match client.page(&mut connection, who, after, Some(200), true, true).await {
+            match client.page(&mut connection, caller, after, Some(200), true, true).await {
                 Some((newest, true)) if newest > after => after = newest,
                 Some((_, false)) => break 'again connection.leave(false),
                 _ => {
@@ -315,7 +315,11 @@ fn status(world: &World, id: Host) {
         // Clients read users' queues, and not the feed.
         references: counts.references - feed::len(store),
     };
-    world.record.record_event(Caller { process: READERS, node: id }, Op::Status {}, answer);
+    world.record.record_event(
+        Caller { process: READER_PROCESSES, node: id },
+        Op::Status {},
+        answer,
+    );
     if let Err(what) = feed::check(store) {
         world.trace.violate("feed", format!("node {id}: {what}"));
     }

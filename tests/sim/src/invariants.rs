@@ -1,10 +1,10 @@
 //! Invariants of the nodes' internal state, checked at every step.
 //!
-//! - Promise 13: equal applied index, equal digest; and the same after a node was away.
-//! - Promise 14: at most one leader a term; logs agree on what is committed, and a leader has all of
+//! - Guarantee 13: equal applied index, equal digest; and the same after a node was away.
+//! - Guarantee 14: at most one leader a term; logs agree on what is committed, and a leader has all of
 //!   it; purged ≤ checkpoint ≤ applied ≤ committed.
-//! - Promise 16: a node that met a fault neither leads nor changes its vote.
-//! - Promise 18: memory stays under its bounds.
+//! - Guarantee 16: a node that met a fault neither leads nor changes its vote.
+//! - Guarantee 18: memory stays under its bounds.
 
 use std::collections::BTreeMap;
 
@@ -33,8 +33,8 @@ pub(crate) struct Invariants {
 
 #[derive(Default)]
 struct NodeObservation {
-    compared: u64,
-    led: u64,
+    next_log_index: u64,
+    checked_leader_term: u64,
     applied: Option<u64>,
     vote_at_fault: Option<Option<Vec<u8>>>,
 }
@@ -53,18 +53,18 @@ impl Invariants {
     /// Checks a node after its turn. `dirty_bytes` is the dirty memory limit, plus the one entry that may exceed it.
     pub(crate) fn check_node(&mut self, node: &Node, dirty_bytes: usize, trace: &Trace) {
         let Some(running) = &node.running else { return };
-        if self.fail_stop(node.id, running, trace) {
+        if self.check_fail_stop(node.id, running, trace) {
             return;
         }
-        if self.digest(node.id, running, trace) {
-            bounds(node.id, running, dirty_bytes, trace);
+        if self.check_digest(node.id, running, trace) {
+            check_memory_bound(node.id, running, dirty_bytes, trace);
         }
-        self.election(node.id, running, trace);
-        self.log_matching(node.id, running, trace);
+        self.check_election(node.id, running, trace);
+        self.check_log_matching(node.id, running, trace);
     }
 
-    /// Whether the node has met a fault.
-    fn fail_stop(&mut self, id: Host, running: &Running, trace: &Trace) -> bool {
+    /// Checks that a failed node neither leads nor votes. Returns whether the node has failed.
+    fn check_fail_stop(&mut self, id: Host, running: &Running, trace: &Trace) -> bool {
         if running.cluster.fault().is_none() {
             return false;
         }
@@ -84,8 +84,8 @@ impl Invariants {
         true
     }
 
-    /// Whether the node has applied anything since the last check.
-    fn digest(&mut self, id: Host, running: &Running, trace: &Trace) -> bool {
+    /// Compares the node's digest with its peers'. Returns whether it has applied anything since the last check.
+    fn check_digest(&mut self, id: Host, running: &Running, trace: &Trace) -> bool {
         let (Some(position), digest) = running.store.digest() else { return false };
         let observed = self.nodes.entry(id).or_default();
         if observed.applied == Some(position.index) {
@@ -104,7 +104,7 @@ impl Invariants {
         true
     }
 
-    fn election(&mut self, id: Host, running: &Running, trace: &Trace) {
+    fn check_election(&mut self, id: Host, running: &Running, trace: &Trace) {
         let status = running.cluster.status();
         if status.role == "leader" {
             let leader = *self.leaders.entry(status.term).or_insert_with(|| {
@@ -115,13 +115,13 @@ impl Invariants {
                 let what = format!("nodes {leader} and {id} lead term {}", status.term);
                 trace.violate("election safety", what);
             }
-            self.leader_completeness(id, status.term, running, trace);
+            self.check_leader_completeness(id, status.term, running, trace);
         }
-        self.log_order(id, running, trace);
+        self.check_log_order(id, running, trace);
     }
 
     /// Purged ≤ checkpoint ≤ applied ≤ last in the log, where there is one.
-    fn log_order(&self, id: Host, running: &Running, trace: &Trace) {
+    fn check_log_order(&self, id: Host, running: &Running, trace: &Trace) {
         let state = running.log.state();
         let checkpoint = running.store.checkpoint_state().applied;
         let applied = running.store.applied_state().applied;
@@ -136,14 +136,14 @@ impl Invariants {
     }
 
     /// A new leader's log has all that was committed before its term.
-    fn leader_completeness(&mut self, id: Host, term: u64, running: &Running, trace: &Trace) {
+    fn check_leader_completeness(&mut self, id: Host, term: u64, running: &Running, trace: &Trace) {
         let observed = self.nodes.entry(id).or_default();
-        if observed.led == term {
+        if observed.checked_leader_term == term {
             return;
         }
-        observed.led = term;
+        observed.checked_leader_term = term;
         let state = running.log.state();
-        let newest = self.committed.iter().rev().find(|(_, (of, _))| *of < term);
+        let newest = self.committed.iter().rev().find(|(_, (entry_term, _))| *entry_term < term);
         let Some((&index, _)) = newest else { return };
         if state.last.is_none_or(|last| last.index < index) {
             let what = format!("node {id} leads term {term} without entry {index}");
@@ -152,33 +152,34 @@ impl Invariants {
     }
 
     /// Checks that all nodes agree on committed entries.
-    fn log_matching(&mut self, id: Host, running: &Running, trace: &Trace) {
+    fn check_log_matching(&mut self, id: Host, running: &Running, trace: &Trace) {
         let Some(applied) = running.store.applied_state().applied else { return };
         let applied = applied.index;
         let observed = self.nodes.entry(id).or_default();
-        if observed.compared > applied {
+        if observed.next_log_index > applied {
             return;
         }
-        let Ok(entries) = running.log.read(observed.compared, applied + 1, READ_BYTES) else {
+        let Ok(entries) = running.log.read(observed.next_log_index, applied + 1, READ_BYTES) else {
             return;
         };
         for entry in entries {
             let index = entry.position.index;
-            let this = (entry.position.term, xxh3_64(&entry.payload));
-            let known = *self.committed.entry(index).or_insert(this);
-            if known != this {
+            let fingerprint = (entry.position.term, xxh3_64(&entry.payload));
+            let known = *self.committed.entry(index).or_insert(fingerprint);
+            if known != fingerprint {
                 let what = format!("node {id} applied another entry {index} than others");
                 trace.violate("log matching", what);
             }
-            observed.compared = index + 1;
+            observed.next_log_index = index + 1;
         }
-        if running.log.state().purged.is_some_and(|purged| purged.index >= observed.compared) {
-            observed.compared = applied + 1;
+        if running.log.state().purged.is_some_and(|purged| purged.index >= observed.next_log_index)
+        {
+            observed.next_log_index = applied + 1;
         }
     }
 }
 
-fn bounds(id: Host, running: &Running, dirty_bytes: usize, trace: &Trace) {
+fn check_memory_bound(id: Host, running: &Running, dirty_bytes: usize, trace: &Trace) {
     let dirty = running.store.tier_stats().dirty_bytes;
     if dirty > dirty_bytes + MAX_ENTRY_BYTES {
         trace.violate("bounds", format!("node {id} has {dirty} dirty bytes"));

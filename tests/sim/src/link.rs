@@ -17,21 +17,21 @@ use crate::random::Random;
 /// One node's network endpoint.
 pub(crate) struct SimLink {
     net: Net,
-    own: NodeId,
+    node_id: NodeId,
     /// Inbound peer messages, taken by the serving task.
     inbox: Mutex<Option<mpsc::UnboundedReceiver<Envelope>>>,
 }
 
 impl SimLink {
     /// Creates an endpoint that receives peer messages from `inbox`.
-    pub(crate) fn new(net: Net, own: NodeId, inbox: mpsc::UnboundedReceiver<Envelope>) -> Self {
-        Self { net, own, inbox: Mutex::new(Some(inbox)) }
+    pub(crate) fn new(net: Net, node_id: NodeId, inbox: mpsc::UnboundedReceiver<Envelope>) -> Self {
+        Self { net, node_id, inbox: Mutex::new(Some(inbox)) }
     }
 }
 
 struct SimConnection {
     net: Net,
-    own: NodeId,
+    node_id: NodeId,
     target: NodeId,
     conn: u64,
     closed: Arc<AtomicBool>,
@@ -44,15 +44,15 @@ impl Link for SimLink {
         target: NodeId,
         _address: &str,
     ) -> Result<Arc<dyn LinkConnection>, String> {
-        let (net, own, conn) = (self.net.clone(), self.own, self.net.number());
-        let answer = net.call(own, target, conn, |call| Payload::Connect { call, conn });
+        let (net, node_id, conn) = (self.net.clone(), self.node_id, self.net.number());
+        let answer = net.call(node_id, target, conn, |call| Payload::Connect { call, conn });
         match answer.await {
             Ok(Some(_)) => {}
             _ => return Err("refused".to_owned()),
         }
         let closed = Arc::new(AtomicBool::new(false));
-        net.watch(conn, own, closed.clone());
-        Ok(Arc::new(SimConnection { net, own, target, conn, closed }))
+        net.watch(conn, node_id, closed.clone());
+        Ok(Arc::new(SimConnection { net, node_id, target, conn, closed }))
     }
 
     async fn serve(&self, server: PeerServer) {
@@ -60,18 +60,18 @@ impl Link for SimLink {
         let Some(mut inbox) = inbox else { return };
         // Connections, and whether each has completed its handshake.
         let connections: Arc<Mutex<BTreeMap<u64, bool>>> = Arc::default();
-        while let Some(Envelope { from, what, .. }) = inbox.recv().await {
-            match what {
+        while let Some(Envelope { from, payload, .. }) = inbox.recv().await {
+            match payload {
                 Payload::Connect { call, conn } => {
                     connections.lock().insert(conn, false);
                     let bytes = Some(Bytes::new());
-                    self.net.send(self.own, from, Payload::Reply { call, bytes });
+                    self.net.send(self.node_id, from, Payload::Reply { call, bytes });
                 }
                 Payload::Close { conn } => {
                     connections.lock().remove(&conn);
                 }
                 Payload::Request { call, conn, bytes } => {
-                    let (net, own, server) = (self.net.clone(), self.own, server.clone());
+                    let (net, node_id, server) = (self.net.clone(), self.node_id, server.clone());
                     let connections = connections.clone();
                     tokio::spawn(async move {
                         let late = net.late.take(from, &bytes);
@@ -87,7 +87,7 @@ impl Link for SimLink {
                             tokio::time::sleep(late.delay).await;
                             answer = answer.filter(|_| !late.is_lost);
                         }
-                        net.send(own, from, Payload::Reply { call, bytes: answer });
+                        net.send(node_id, from, Payload::Reply { call, bytes: answer });
                     });
                 }
                 _ => {}
@@ -96,7 +96,7 @@ impl Link for SimLink {
     }
 
     async fn close(&self) {
-        self.net.leave(self.own);
+        self.net.leave(self.node_id);
     }
 }
 
@@ -107,12 +107,12 @@ async fn answer(
     conn: u64,
     request: &Bytes,
 ) -> Option<Bytes> {
-    let greeted = *connections.lock().get(&conn)?;
-    if greeted {
+    let has_handshake = *connections.lock().get(&conn)?;
+    if has_handshake {
         return server.answer(from, request).await.ok().map(Bytes::from);
     }
-    let (answer, welcome) = server.greet(from, request).await.ok()?;
-    match welcome {
+    let (answer, is_accepted) = server.greet(from, request).await.ok()?;
+    match is_accepted {
         true => connections.lock().insert(conn, true),
         false => connections.lock().remove(&conn),
     };
@@ -137,7 +137,7 @@ impl LinkConnection for SimConnection {
             return Err(lost());
         }
         let (conn, bytes) = (self.conn, Bytes::from(request.concat()));
-        let answer = self.net.call(self.own, self.target, conn, |call| Payload::Request {
+        let answer = self.net.call(self.node_id, self.target, conn, |call| Payload::Request {
             call,
             conn,
             bytes,
@@ -158,7 +158,7 @@ impl LinkConnection for SimConnection {
     fn close(&self) {
         if !self.closed.swap(true, Ordering::Relaxed) {
             self.net.reset(self.conn);
-            self.net.send(self.own, self.target, Payload::Close { conn: self.conn });
+            self.net.send(self.node_id, self.target, Payload::Close { conn: self.conn });
         }
     }
 }

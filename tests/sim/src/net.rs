@@ -70,7 +70,7 @@ pub(crate) struct Envelope {
     /// The recipient.
     pub(crate) to: Host,
     /// The payload.
-    pub(crate) what: Payload,
+    pub(crate) payload: Payload,
 }
 
 struct Call {
@@ -147,8 +147,8 @@ impl Net {
     }
 
     /// Disables or enables random network faults.
-    pub(crate) fn set_fault_free(&self, calm: bool) {
-        self.state.lock().is_fault_free = calm;
+    pub(crate) fn set_fault_free(&self, is_fault_free: bool) {
+        self.state.lock().is_fault_free = is_fault_free;
     }
 
     /// Adds `round_trip_ms` to every round trip between nodes.
@@ -159,8 +159,8 @@ impl Net {
     /// Whether messages may be lost or far later than usual just now.
     pub(crate) fn is_unreliable(&self) -> bool {
         let state = self.state.lock();
-        let has_weather = state.conditions.late_permille + state.conditions.lost_permille > 0;
-        !state.cut.is_empty() || !state.is_fault_free && has_weather || self.late.is_set()
+        let has_random_faults = state.conditions.late_permille + state.conditions.lost_permille > 0;
+        !state.cut.is_empty() || !state.is_fault_free && has_random_faults || self.late.is_set()
     }
 
     /// Messages delivered so far.
@@ -232,9 +232,9 @@ impl Net {
     pub(crate) fn forget(&self, host: Host) {
         let mut state = self.state.lock();
         for (call, caller) in state.calls_to(host) {
-            let noticed = state.now_ms + IDLE_MS + state.random.within(0, 500);
-            let what = Payload::Reply { call, bytes: None };
-            state.put(noticed, Envelope { from: caller, to: caller, what });
+            let timeout_at_ms = state.now_ms + IDLE_MS + state.random.within(0, 500);
+            let payload = Payload::Reply { call, bytes: None };
+            state.schedule(timeout_at_ms, Envelope { from: caller, to: caller, payload });
         }
         state.inboxes.remove(&host);
         state.listeners.remove(&host);
@@ -247,14 +247,14 @@ impl Net {
         let mut state = self.state.lock();
         state.inboxes.remove(&host);
         for (call, caller) in state.calls_to(host) {
-            let what = Payload::Reply { call, bytes: None };
-            state.send(Envelope { from: host, to: caller, what });
+            let payload = Payload::Reply { call, bytes: None };
+            state.send(Envelope { from: host, to: caller, payload });
         }
     }
 
     /// Sends a one-way message.
-    pub(crate) fn send(&self, from: Host, to: Host, what: Payload) {
-        self.state.lock().send(Envelope { from, to, what });
+    pub(crate) fn send(&self, from: Host, to: Host, payload: Payload) {
+        self.state.lock().send(Envelope { from, to, payload });
     }
 
     /// Sends a request that expects a response.
@@ -263,14 +263,14 @@ impl Net {
         from: Host,
         to: Host,
         conn: u64,
-        what: impl FnOnce(u64) -> Payload,
+        payload: impl FnOnce(u64) -> Payload,
     ) -> oneshot::Receiver<Option<Bytes>> {
         let (reply, answer) = oneshot::channel();
         let mut state = self.state.lock();
         state.next += 1;
         let call = state.next;
         state.calls.insert(call, Call { caller: from, target: to, conn, reply });
-        state.send(Envelope { from, to, what: what(call) });
+        state.send(Envelope { from, to, payload: payload(call) });
         answer
     }
 
@@ -320,7 +320,7 @@ impl Net {
             let envelope = entry.remove();
             let direction = (envelope.from, envelope.to);
             let is_call =
-                matches!(envelope.what, Payload::Connect { .. } | Payload::Request { .. });
+                matches!(envelope.payload, Payload::Connect { .. } | Payload::Request { .. });
             if state.cut.contains(&direction) || is_call && state.blocked.contains(&direction) {
                 state.lose(&envelope);
                 continue;
@@ -335,7 +335,7 @@ impl Net {
     }
 
     fn trace_delivery(&self, envelope: &Envelope) {
-        let (kind, number, bytes): (u8, u64, &[u8]) = match &envelope.what {
+        let (kind, number, bytes): (u8, u64, &[u8]) = match &envelope.payload {
             Payload::Connect { conn, .. } => (1, *conn, &[]),
             Payload::Request { call, bytes, .. } => (2, *call, bytes),
             Payload::Reply { call, bytes } => (3, *call, bytes.as_deref().unwrap_or_default()),
@@ -360,12 +360,12 @@ impl State {
 
     /// Whether it follows a gap in its stream. The synthetic close that ends a client's wait always arrives.
     fn is_torn(&self, envelope: &Envelope) -> bool {
-        let torn = envelope.what.stream().is_some_and(|stream| self.torn.contains(&stream));
+        let torn = envelope.payload.stream().is_some_and(|stream| self.torn.contains(&stream));
         torn && envelope.from != envelope.to
     }
 
     fn send(&mut self, envelope: Envelope) {
-        let stream = envelope.what.stream();
+        let stream = envelope.payload.stream();
         let mut at = self.now_ms + self.delay();
         match stream {
             Some((conn, _)) if self.mute.contains(&conn) => return,
@@ -381,49 +381,55 @@ impl State {
             }
             None => at += self.round_trip_ms / 2,
         }
-        let doubled = matches!(envelope.what, Payload::Request { .. })
+        let is_duplicated = matches!(envelope.payload, Payload::Request { .. })
             && !self.is_fault_free
             && self.random.next() % 1_000 < self.conditions.duplicated_permille;
-        if doubled {
+        if is_duplicated {
             let late = self.now_ms + self.delay() + self.random.within(0, 400);
-            self.put(late, envelope.clone());
+            self.schedule(late, envelope.clone());
         }
-        self.put(at, envelope);
+        self.schedule(at, envelope);
     }
 
     /// Drops a message, or sometimes delivers it much later. Callers detect a loss by timeout. A client connection is
     /// closed entirely.
     fn lose(&mut self, envelope: &Envelope) {
-        let noticed = self.now_ms + IDLE_MS + self.random.within(0, 500);
-        let stream = envelope.what.stream();
+        let timeout_at_ms = self.now_ms + IDLE_MS + self.random.within(0, 500);
+        let stream = envelope.payload.stream();
         // It may be held for ever, so its caller must not wait for it either.
         if stream.is_none() && self.random.percent(30) {
             self.held.push(envelope.clone());
         }
-        match envelope.what {
+        match envelope.payload {
             Payload::Open { conn, .. }
             | Payload::FromClient { conn, .. }
             | Payload::Gone { conn }
             | Payload::ToClient { conn, .. } => {
                 self.torn.extend(stream);
                 if self.mute.insert(conn) && self.random.percent(50) {
-                    let what = Payload::ToClient { conn, bytes: None };
-                    self.put(noticed, Envelope { from: CLIENTS, to: CLIENTS, what });
+                    let payload = Payload::ToClient { conn, bytes: None };
+                    self.schedule(timeout_at_ms, Envelope { from: CLIENTS, to: CLIENTS, payload });
                 }
             }
             Payload::Request { call, .. } => {
-                let what = Payload::Reply { call, bytes: None };
-                self.put(noticed, Envelope { from: envelope.from, to: envelope.from, what });
+                let payload = Payload::Reply { call, bytes: None };
+                self.schedule(
+                    timeout_at_ms,
+                    Envelope { from: envelope.from, to: envelope.from, payload },
+                );
             }
             Payload::Reply { call, .. } => {
-                let what = Payload::Reply { call, bytes: None };
-                self.put(noticed, Envelope { from: envelope.to, to: envelope.to, what });
+                let payload = Payload::Reply { call, bytes: None };
+                self.schedule(
+                    timeout_at_ms,
+                    Envelope { from: envelope.to, to: envelope.to, payload },
+                );
             }
             Payload::Connect { .. } | Payload::Close { .. } => {}
         }
     }
 
-    fn put(&mut self, at: u64, envelope: Envelope) {
+    fn schedule(&mut self, at: u64, envelope: Envelope) {
         self.next += 1;
         let key = (at, self.next);
         self.in_flight.insert(key, envelope);
@@ -439,7 +445,7 @@ impl State {
     }
 
     fn dispatch(&mut self, envelope: Envelope) {
-        match envelope.what {
+        match envelope.payload {
             Payload::Reply { call, bytes } => {
                 if let Some(call) =
                     self.calls.remove(&call).filter(|call| call.caller == envelope.to)
@@ -455,15 +461,15 @@ impl State {
             }
             Payload::ToClient { conn, bytes } => {
                 let ended = bytes.is_none();
-                let taken =
+                let is_received =
                     self.clients.get(&conn).is_some_and(|client| client.send(bytes).is_ok());
-                if ended || !taken {
+                if ended || !is_received {
                     self.clients.remove(&conn);
                 }
             }
             Payload::Open { .. } | Payload::FromClient { .. } | Payload::Gone { .. } => {
-                if let Some(door) = self.listeners.get(&envelope.to) {
-                    let _ = door.send(envelope);
+                if let Some(listener) = self.listeners.get(&envelope.to) {
+                    let _ = listener.send(envelope);
                 }
             }
             _ => self.deliver_to_node(envelope),

@@ -79,7 +79,7 @@ struct Stopping {
     /// The time spent shutting down, excluding pauses, in milliseconds.
     took_ms: u64,
     /// Whether it was the leader when the shutdown began.
-    led: bool,
+    was_leader: bool,
 }
 
 /// How long a node may take to stop: once for its sessions and once for its leadership, in
@@ -160,10 +160,10 @@ pub(crate) struct Node {
 impl Node {
     /// A node on an empty disk.
     pub(crate) fn new(id: Host, plan: &Plan, random: &Random) -> Self {
-        let is_first = id <= plan.nodes;
+        let is_initial_member = id <= plan.nodes;
         Self {
             id,
-            membership: if is_first {
+            membership: if is_initial_member {
                 MembershipState::Member
             } else {
                 MembershipState::NotStarted
@@ -176,7 +176,7 @@ impl Node {
             clock: Clock::default(),
             paused_until: None,
             missed_ms: 0,
-            start_at: is_first.then_some(0),
+            start_at: is_initial_member.then_some(0),
             damaged: false,
             excused: false,
             lost: false,
@@ -226,7 +226,7 @@ impl Node {
         &mut self,
         plan: &Plan,
         net: &Net,
-        around: &Environment,
+        environment: &Environment,
         now_ms: u64,
     ) -> Result<(), String> {
         self.start_at = None;
@@ -238,7 +238,8 @@ impl Node {
             .start_paused(true)
             .build()
             .map_err(|error| error.to_string())?;
-        let (cluster, store, log, edge) = runtime.block_on(self.bring_up(plan, net, around))?;
+        let (cluster, store, log, edge) =
+            runtime.block_on(self.bring_up(plan, net, environment))?;
         self.running = Some(Running { runtime, cluster, store, log, edge, stopping: None });
         Ok(())
     }
@@ -259,7 +260,7 @@ impl Node {
         &mut self,
         plan: &Plan,
         net: &Net,
-        around: &Environment,
+        environment: &Environment,
     ) -> Result<(Cluster, Arc<Store>, Arc<Log>, LocalEdge), String> {
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let fault = |fault: roost_storage::Fault| fault.to_string();
@@ -288,7 +289,7 @@ impl Node {
         let link = SimLink::new(net.clone(), self.id, net.listen(self.id));
         let cluster = Cluster::start_on(
             Arc::new(link),
-            self.options(plan, &around.disks),
+            self.options(plan, &environment.disks),
             log.clone(),
             store.clone(),
             disk,
@@ -296,11 +297,11 @@ impl Node {
         )
         .await
         .map_err(|error| error.to_string())?;
-        cluster.use_object_store(Arc::new(around.bucket.clone()));
+        cluster.use_object_store(Arc::new(environment.bucket.clone()));
         if plan.has_feed {
             tokio::spawn(feed::enable(cluster.clone(), store.clone()));
         }
-        let auth = Auth::load(&around.keys, &[] as &[&Path], &[] as &[&Path])
+        let auth = Auth::load(&environment.keys, &[] as &[&Path], &[] as &[&Path])
             .map_err(|error| error.to_string())?;
         let listen = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
         let options = EdgeOptions {
@@ -310,7 +311,7 @@ impl Node {
             ..EdgeOptions::on(listen)
         };
         let edge = LocalEdge::new(cluster.clone(), hub, auth, options);
-        edge.call_webhooks(around.receiver.endpoint());
+        edge.call_webhooks(environment.receiver.endpoint());
         tokio::spawn(sessions::listen(net.clone(), self.id, edge.clone()));
         Ok((cluster, store, log, edge))
     }
@@ -398,8 +399,8 @@ impl Node {
             cluster.shutdown(GRACE).await;
             stopped.store(true, Ordering::Relaxed);
         });
-        let led = running.cluster.status().role == "leader";
-        running.stopping = Some(Stopping { done, took_ms: 0, led });
+        let was_leader = running.cluster.status().role == "leader";
+        running.stopping = Some(Stopping { done, took_ms: 0, was_leader });
     }
 
     /// Whether it was told to stop.
@@ -418,7 +419,7 @@ impl Node {
         let running = self.running.as_ref()?;
         let stopping = running.stopping.as_ref().filter(|it| it.done.load(Ordering::Relaxed))?;
         let leader = running.cluster.status().leader;
-        Some(match (stopping.led, leader.is_some_and(|leader| leader != self.id)) {
+        Some(match (stopping.was_leader, leader.is_some_and(|leader| leader != self.id)) {
             (true, true) => "handed over and stopped",
             (true, false) => "stopped, with nobody to hand over to",
             (false, _) => "stopped",
@@ -454,13 +455,13 @@ impl Node {
     /// For how long it has run on a disk or an engine that failed, in milliseconds.
     pub(crate) fn failed_for_ms(&mut self, now_ms: u64) -> u64 {
         // A failed write of an uploaded file's part is not fatal.
-        let was_a_part =
+        let is_upload_failure =
             self.running.as_ref().is_some_and(|it| it.cluster.file_status().failed > 0);
         // Raft stops only after its pending sync.
         let failed = self.running.is_some()
             && !self.is_hung()
             && self.paused_until.is_none()
-            && (self.engine.has_failed() || self.disk.has_failed() && !was_a_part);
+            && (self.engine.has_failed() || self.disk.has_failed() && !is_upload_failure);
         if !failed {
             self.failed_ms = None;
             return 0;
@@ -468,8 +469,8 @@ impl Node {
         now_ms - *self.failed_ms.get_or_insert(now_ms)
     }
 
-    /// Kills it; `power` decides whether its disk loses what was not synced.
-    pub(crate) fn kill(&mut self, net: &Net, power: bool) {
+    /// Kills it; `loses_power` decides whether its disk loses what was not synced.
+    pub(crate) fn kill(&mut self, net: &Net, loses_power: bool) {
         self.missed_ms = 0;
         self.paused_until = None;
         self.failed_ms = None;
@@ -479,7 +480,7 @@ impl Node {
             runtime.shutdown_background();
         }
         let seed = self.random.next();
-        let policy = match (power, seed % 3) {
+        let policy = match (loses_power, seed % 3) {
             (false, _) => CrashPolicy::KeepAll,
             (true, 0) => CrashPolicy::LoseUnsynced,
             (true, _) => CrashPolicy::Torn { seed },

@@ -354,7 +354,8 @@ impl Plan {
     fn draw_members(&mut self, random: &mut Random) {
         let times = if random.percent(65) { 0 } else { random.within(1, 3) };
         // A damaged disk already uses up the fault tolerance.
-        let damage = self.faults.iter().any(|fault| matches!(fault.kind, Kind::Flip { .. }));
+        let has_disk_damage =
+            self.faults.iter().any(|fault| matches!(fault.kind, Kind::Flip { .. }));
         let mut members: Vec<Host> = (1..=self.nodes).collect();
         let mut at_ms = random.within(WARMUP_MS, WARMUP_MS + (self.faults_end_ms - WARMUP_MS) / 2);
         for _ in 0..times {
@@ -363,27 +364,27 @@ impl Plan {
             let dies_after_ms = random.percent(40).then(|| random.within(50, 2_500));
             let join = Step::Join { node, dies_after_ms };
             random.shuffle(&mut members);
-            let leaves = members.pop().expect("there is always one");
+            let departing = members.pop().expect("there is always one");
             let (wiped, dead) = (random.percent(30), random.percent(50));
             let steps = match random.within(0, 3) {
                 0 => {
-                    members.push(leaves);
+                    members.push(departing);
                     vec![join]
                 }
-                _ if wiped && !damage && random.fork("copy").percent(50) => vec![
-                    Step::Copy { node: leaves },
-                    Step::Rewind { node: leaves },
-                    Step::Leave { node: leaves, dead: false },
+                _ if wiped && !has_disk_damage && random.fork("copy").percent(50) => vec![
+                    Step::Copy { node: departing },
+                    Step::Rewind { node: departing },
+                    Step::Leave { node: departing, dead: false },
                     join,
                 ],
-                _ if wiped && !damage => {
+                _ if wiped && !has_disk_damage => {
                     vec![
-                        Step::Wipe { node: leaves },
-                        Step::Leave { node: leaves, dead: false },
+                        Step::Wipe { node: departing },
+                        Step::Leave { node: departing, dead: false },
                         join,
                     ]
                 }
-                _ => vec![join, Step::Leave { node: leaves, dead: dead && !damage }],
+                _ => vec![join, Step::Leave { node: departing, dead: dead && !has_disk_damage }],
             };
             members.push(node);
             self.faults.push(Fault { at_ms, for_ms: 0, kind: Kind::Members { steps } });
@@ -394,7 +395,7 @@ impl Plan {
     fn draw(&self, random: &mut Random, name: &str) -> Kind {
         let node = random.within(1, self.nodes);
         match name {
-            "crash" => Kind::Crash { nodes: self.some(random), power: random.percent(70) },
+            "crash" => Kind::Crash { nodes: self.random_nodes(random), power: random.percent(70) },
             "disk" => {
                 let trouble = *random.pick(&[Trouble::Eio, Trouble::Full, Trouble::Power]);
                 Kind::Disk { node, after: random.within(1, 60), trouble }
@@ -405,7 +406,7 @@ impl Plan {
                     *random.pick(&[Trouble::Power, Trouble::Power, Trouble::Eio, Trouble::Full]);
                 Kind::Away { node, since: Since::Start, after: random.within(1, 40), trouble }
             }
-            "pause" => Kind::Pause { nodes: self.some(random) },
+            "pause" => Kind::Pause { nodes: self.random_nodes(random) },
             "cut" => {
                 let flap_ms = random.percent(25).then(|| random.within(50, 700));
                 Kind::Cut { directions: self.directions(random), flap_ms }
@@ -430,7 +431,7 @@ impl Plan {
     }
 
     /// One node, several, or all.
-    fn some(&self, random: &mut Random) -> Vec<Host> {
+    fn random_nodes(&self, random: &mut Random) -> Vec<Host> {
         let mut nodes: Vec<Host> = (1..=self.nodes).collect();
         random.shuffle(&mut nodes);
         let count = match random.within(0, 9) {
@@ -449,19 +450,19 @@ impl Plan {
         let with_clients = random.percent(40);
         let sides = |at: usize| nodes.split_at(at);
         let mut cut = BTreeSet::new();
-        let mut both = |a: Host, b: Host| cut.extend([(a, b), (b, a)]);
+        let mut cut_both_ways = |a: Host, b: Host| cut.extend([(a, b), (b, a)]);
         match random.within(0, 4) {
-            0 => nodes[1..].iter().for_each(|&other| both(nodes[0], other)),
+            0 => nodes[1..].iter().for_each(|&other| cut_both_ways(nodes[0], other)),
             1 => {
-                let (few, many) = sides(nodes.len() / 2);
-                few.iter().for_each(|&a| many.iter().for_each(|&b| both(a, b)));
+                let (minority, majority) = sides(nodes.len() / 2);
+                minority.iter().for_each(|&a| majority.iter().for_each(|&b| cut_both_ways(a, b)));
             }
             2 => {
                 // Each node reaches only the adjacent nodes in a ring.
                 for (i, &a) in nodes.iter().enumerate() {
                     for (j, &b) in nodes.iter().enumerate().skip(i + 1) {
                         if j - i != 1 && !(i == 0 && j == nodes.len() - 1 && nodes.len() > 3) {
-                            both(a, b);
+                            cut_both_ways(a, b);
                         }
                     }
                 }

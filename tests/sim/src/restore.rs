@@ -43,7 +43,7 @@ struct ExternalState {
     device: IdleDevice,
     mirror: Mirror,
     /// Whether the backup includes this state.
-    is_saved: bool,
+    is_in_backup: bool,
 }
 
 /// The current cluster's history.
@@ -68,7 +68,8 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
     let mut timeline = Timeline::default();
     timeline.mirror.read(world, &conversation())?;
     let earlier = world.random.percent(50).then(|| Backup::take(world, source)).transpose()?;
-    let mut moments = vec![ExternalState { is_saved: true, ..timeline.advance(world)? }];
+    let mut external_states =
+        vec![ExternalState { is_in_backup: true, ..timeline.advance(world)? }];
 
     import::begin(world)?;
     world.environment.receiver.set_down(true);
@@ -83,10 +84,10 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
     import::finish(world)?;
 
     for _ in 0..world.random.within(1, 2) {
-        moments.push(timeline.advance(world)?);
-        let mut plain = new_device(world)?;
-        plain.sends_resume_token = false;
-        timeline.sync(world, &plain)?;
+        external_states.push(timeline.advance(world)?);
+        let mut tokenless_device = new_device(world)?;
+        tokenless_device.sends_resume_token = false;
+        timeline.sync(world, &tokenless_device)?;
         catch_up_webhooks(world)?;
 
         world.trace.line(&format!("the cluster is restored from node {source}'s backup"));
@@ -94,15 +95,15 @@ pub(crate) fn run(world: &mut World, from_replica: bool) -> anyhow::Result<()> {
         let resume_ms = world.now_ms + PAUSED_MS;
         timeline = saved.clone();
         // Without a resume token, a restore shows only until the queue has grown past the device's position.
-        timeline.sync(world, &plain)?;
+        timeline.sync(world, &tokenless_device)?;
         let joins = [Step::Join { node: 2, dies_after_ms: None }, Step::JoinReplica { node: 2 }];
         let join = *world.random.pick(&joins);
         world.take_step(join)?;
         let new: Vec<_> = (0..world.random.within(1, 2))
             .map(|_| timeline.advance(world))
             .collect::<Result<_, _>>()?;
-        moments.iter().try_for_each(|moment| timeline.check(world, moment))?;
-        moments.extend(new);
+        external_states.iter().try_for_each(|external| timeline.check(world, external))?;
+        external_states.extend(new);
         check_deleted_user(world)?;
         import::finish(world)?;
         world.advance(resume_ms.saturating_sub(world.now_ms));
@@ -162,7 +163,7 @@ impl Timeline {
             self.mirror.read(world, &conversation())?,
             "a feed cursor of this history was refused"
         );
-        Ok(ExternalState { assigned_ids, device, mirror: self.mirror.clone(), is_saved: false })
+        Ok(ExternalState { assigned_ids, device, mirror: self.mirror.clone(), is_in_backup: false })
     }
 
     /// Brings a device online until it shows exactly this history's messages.
@@ -179,20 +180,23 @@ impl Timeline {
     }
 
     /// Reconnects external clients with their state from before the restore.
-    fn check(&self, world: &mut World, moment: &ExternalState) -> anyhow::Result<()> {
-        let ExternalState { assigned_ids, device, mirror, is_saved } = moment;
-        assigned_ids.check(&world.reference.store, *is_saved)?;
-        let is_ahead = !is_saved || device.memory.lock().messages != mirror.messages;
+    fn check(&self, world: &mut World, external: &ExternalState) -> anyhow::Result<()> {
+        let ExternalState { assigned_ids, device, mirror, is_in_backup } = external;
+        assigned_ids.check(&world.reference.store, *is_in_backup)?;
+        let is_ahead = !is_in_backup || device.memory.lock().messages != mirror.messages;
         self.sync(world, device)?;
         let was_reset = std::mem::take(&mut device.memory.lock().was_reset);
         ensure!(was_reset == is_ahead, "{} got `restored`: {was_reset}", device.name);
         let mut mirror = mirror.clone();
-        let continues = mirror.read(world, &conversation())?;
+        let is_cursor_accepted = mirror.read(world, &conversation())?;
         ensure!(
-            continues == *is_saved,
-            "the feed cursor of {assigned_ids:?} was accepted: {continues}"
+            is_cursor_accepted == *is_in_backup,
+            "the feed cursor of {assigned_ids:?} was accepted: {is_cursor_accepted}"
         );
-        ensure!(!continues || mirror.messages == self.messages, "the feed gave {mirror:?}");
+        ensure!(
+            !is_cursor_accepted || mirror.messages == self.messages,
+            "the feed gave {mirror:?}"
+        );
         Ok(())
     }
 

@@ -39,8 +39,8 @@ pub(crate) struct MembershipQueue {
     /// When the first of them began.
     began_ms: Option<u64>,
     /// The request in flight, and its deadline.
-    asked: Option<(Outcome, u64)>,
-    repeat_at_ms: u64,
+    in_flight: Option<(Outcome, u64)>,
+    retry_at_ms: u64,
     /// The nodes that were made replicas.
     pub(crate) replicas: BTreeSet<Host>,
 }
@@ -86,10 +86,10 @@ impl World {
             Step::Demote { node } => NodeChange::Demote { node },
             Step::Leave { node, .. } => NodeChange::Remove { node },
         };
-        if let Some((outcome, until_ms)) = &self.roster.asked {
-            let (outcome, late) = (outcome.lock().take(), self.now_ms >= *until_ms);
+        if let Some((outcome, until_ms)) = &self.roster.in_flight {
+            let (outcome, timed_out) = (outcome.lock().take(), self.now_ms >= *until_ms);
             match outcome {
-                None if !late => return,
+                None if !timed_out => return,
                 Some(Ok(NodeChanged::Done)) => return self.finish_step(),
                 // An earlier attempt succeeded, but its response was lost.
                 Some(Err(NodeChangeError::NotFound(_))) => return self.finish_step(),
@@ -97,10 +97,10 @@ impl World {
                 Some(other) => self.trace.line(&format!("{step:?}: {other:?}")),
                 None => {}
             }
-            self.roster.asked = None;
-            self.roster.repeat_at_ms = self.now_ms + PAUSE_MS;
+            self.roster.in_flight = None;
+            self.roster.retry_at_ms = self.now_ms + PAUSE_MS;
         }
-        if self.now_ms >= self.roster.repeat_at_ms {
+        if self.now_ms >= self.roster.retry_at_ms {
             self.request_change(request);
         }
     }
@@ -132,8 +132,8 @@ impl World {
 
     /// Whether the current step's duration has just reached `after_ms`.
     fn has_lasted(&self, after_ms: u64) -> bool {
-        let lasts_ms = self.now_ms - self.roster.began_ms.unwrap_or(self.now_ms);
-        (after_ms..after_ms + self.plan.tick_ms).contains(&lasts_ms)
+        let elapsed_ms = self.now_ms - self.roster.began_ms.unwrap_or(self.now_ms);
+        (after_ms..after_ms + self.plan.tick_ms).contains(&elapsed_ms)
     }
 
     fn begin_step(&mut self, step: Step) {
@@ -182,7 +182,7 @@ impl World {
     fn finish_step(&mut self) {
         let Some(step) = self.roster.steps.pop_front() else { return };
         self.trace.line(&format!("done: {step:?}"));
-        (self.roster.began_ms, self.roster.asked) = (None, None);
+        (self.roster.began_ms, self.roster.in_flight) = (None, None);
         match step {
             Step::Join { node, .. } => self.node(node).membership = MembershipState::Member,
             Step::JoinReplica { node } | Step::Demote { node } => {
@@ -202,9 +202,9 @@ impl World {
         if members.is_empty() {
             return;
         }
-        let asked = *self.random.pick(&members);
-        if let Some(outcome) = self.node(asked).change_nodes(request, TIMEOUT_MS) {
-            self.roster.asked = Some((outcome, self.now_ms + TIMEOUT_MS));
+        let target = *self.random.pick(&members);
+        if let Some(outcome) = self.node(target).change_nodes(request, TIMEOUT_MS) {
+            self.roster.in_flight = Some((outcome, self.now_ms + TIMEOUT_MS));
         }
     }
 

@@ -108,12 +108,12 @@ pub(crate) fn run(settings: &Settings) -> anyhow::Result<Outcome> {
     set_rng(StdRng::seed_from_u64(settings.seed));
     let settings = settings.clone();
     let turns = Arc::new(AtomicU64::new(0));
-    let taken = turns.clone();
+    let turn_counter = turns.clone();
     // A new thread seeds its hash maps from the simulation's seed.
     let simulation = thread::Builder::new()
         .name("simulation".to_owned())
         .stack_size(64 * 1024 * 1024)
-        .spawn(move || simulate(&settings, taken))?;
+        .spawn(move || simulate(&settings, turn_counter))?;
     if let Some(turn) = find_hung_turn(&simulation, &turns, TURN_CPU_LIMIT) {
         anyhow::bail!("VIOLATION of liveness at turn {turn}: a task never waits");
     }
@@ -223,13 +223,13 @@ mod tests {
     use super::*;
 
     /// Runs a simulation that either hangs in turn 7 until released, or ends normally.
-    fn endless(continues: bool) -> Option<u64> {
+    fn run_watchdog(hangs: bool) -> Option<u64> {
         let turns = Arc::new(AtomicU64::new(0));
-        let end = Arc::new(AtomicBool::new(!continues));
-        let (taken, reported) = (turns.clone(), end.clone());
+        let end = Arc::new(AtomicBool::new(!hangs));
+        let (turn_counter, should_end) = (turns.clone(), end.clone());
         let simulation = thread::spawn(move || {
-            taken.store(7, Ordering::Relaxed);
-            while !reported.load(Ordering::Relaxed) {
+            turn_counter.store(7, Ordering::Relaxed);
+            while !should_end.load(Ordering::Relaxed) {
                 std::hint::spin_loop();
             }
         });
@@ -241,7 +241,7 @@ mod tests {
 
     #[test]
     fn a_turn_that_never_ends_is_found_and_a_run_that_ends_is_not() {
-        assert_eq!(endless(true), Some(7));
-        assert_eq!(endless(false), None);
+        assert_eq!(run_watchdog(true), Some(7));
+        assert_eq!(run_watchdog(false), None);
     }
 }

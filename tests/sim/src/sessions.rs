@@ -18,8 +18,8 @@ const AHEAD_FRAMES: usize = 1_024;
 pub(crate) async fn listen(net: Net, node: Host, edge: LocalEdge) {
     let mut inbox = net.listen_clients(node);
     let mut open: BTreeMap<u64, mpsc::Sender<Bytes>> = BTreeMap::new();
-    while let Some(Envelope { what, .. }) = inbox.recv().await {
-        match what {
+    while let Some(Envelope { payload, .. }) = inbox.recv().await {
+        match payload {
             Payload::Open { conn, encoding } => {
                 let (from_client, frames) = mpsc::channel(AHEAD_FRAMES);
                 open.insert(conn, from_client);

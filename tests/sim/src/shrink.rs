@@ -67,7 +67,7 @@ pub(crate) fn shrink(seed: u64, original: RunOptions) -> anyhow::Result<()> {
         let (succeeded, output) = wait(start(&options.arguments(seed))?)?;
         Ok((!succeeded).then(|| rule(&output)))
     };
-    let Some(requested) = violated_rule(&original)? else {
+    let Some(target_rule) = violated_rule(&original)? else {
         print_line(&format!(
             "seed {seed} does not fail again: something that no seed decides is in it"
         ));
@@ -79,10 +79,10 @@ pub(crate) fn shrink(seed: u64, original: RunOptions) -> anyhow::Result<()> {
     let mut runs = 0;
     let smallest = smallest(&size, original, |options| {
         runs += 1;
-        Ok(runs <= SHRINK_RUNS && violated_rule(options)?.as_ref() == Some(&requested))
+        Ok(runs <= SHRINK_RUNS && violated_rule(options)?.as_ref() == Some(&target_rule))
     })?;
     print_line(&format!(
-        "the smallest run found that breaks {requested}: {}",
+        "the smallest run found that breaks {target_rule}: {}",
         smallest.command(seed)
     ));
     Ok(())
@@ -154,13 +154,13 @@ mod tests {
 
     const SIZE: Size = Size { faults: 13, clients: 7, until_ms: 20_000 };
 
-    fn found(fails: impl Fn(&RunOptions) -> bool) -> RunOptions {
+    fn shrink_with(fails: impl Fn(&RunOptions) -> bool) -> RunOptions {
         smallest(&SIZE, RunOptions::default(), |options| Ok(fails(options))).unwrap()
     }
 
     #[test]
     fn only_the_faults_clients_and_time_that_a_failure_needs_are_left() {
-        let options = found(|options| {
+        let options = shrink_with(|options| {
             let keep = options.keep.clone().unwrap_or_default();
             keep.contains(&3)
                 && keep.contains(&11)
@@ -174,20 +174,21 @@ mod tests {
 
     #[test]
     fn a_failure_that_needs_no_fault_keeps_none() {
-        let options = found(|_| true);
+        let options = shrink_with(|_| true);
         assert_eq!((options.keep, options.clients), (Some(vec![]), Some(1)));
         assert_eq!(options.until_ms, Some(MIN_MS));
     }
 
     #[test]
     fn a_failure_that_needs_everything_stays_whole() {
-        let options =
-            found(|options| options.keep.as_ref().is_some_and(|keep| keep.len() == SIZE.faults));
+        let options = shrink_with(|options| {
+            options.keep.as_ref().is_some_and(|keep| keep.len() == SIZE.faults)
+        });
         assert_eq!(options.keep.map(|keep| keep.len()), Some(SIZE.faults));
     }
 
     #[test]
-    fn a_form_is_what_one_types() {
+    fn options_format_as_a_command_line() {
         let options = RunOptions {
             keep: Some(vec![1, 4]),
             clients: Some(2),

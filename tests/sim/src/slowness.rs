@@ -100,7 +100,7 @@ impl World {
         if has_faults
             || self.elections.has_lasting_fault
             || self.plan.slowness.avoids_leading == Some(leader)
-            || self.is_disturbed()
+            || self.has_election_cause()
         {
             self.elections.cause_ms = self.now_ms;
         }
@@ -120,9 +120,9 @@ impl World {
     }
 
     /// Whether anything else than lasting slowness may move leadership.
-    fn is_disturbed(&self) -> bool {
+    fn has_election_cause(&self) -> bool {
         let members = || self.nodes.iter().filter(|node| node.is_intact_member());
-        let is_unwell = |node: &Node| {
+        let is_unhealthy = |node: &Node| {
             node.is_stopping()
                 || node
                     .running
@@ -136,7 +136,7 @@ impl World {
             || self.nodes.iter().any(|node| {
                 matches!(node.membership, MembershipState::Joining | MembershipState::Leaving)
             })
-            || members().any(is_unwell)
+            || members().any(is_unhealthy)
             || skew_ms > CLOCK_SKEW_MS / 2
     }
 

@@ -2,7 +2,7 @@
 //! down for a while.
 //!
 //! One webhook reads the feed. Another reads the queue of a bot, which is in the clients' groups and replies to every call.
-//! A cursor in the log may pass only what the receiver took; in the end both have caught up, and each reply was sent once.
+//! A cursor in the log may pass only events that the receiver accepted; in the end both have caught up, and each reply was sent once.
 //! That `until_delivered` waits for the cursors is judged with all other [`causes`](crate::causes).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -90,16 +90,16 @@ pub(crate) async fn set(backend: Backend, receiver: Receiver, webhooks: Webhooks
     backend.sleep_until(webhooks.at_ms).await;
     let feed = Command::Feed { kept: Some(FeedKept::default()) };
     backend.retry_until_known(feed).await.expect("the default feed is valid");
-    for (name, reads) in [(FEED, None), (BOT, Some(BOT))] {
-        let op = Op::SetWebhook { name: name.to_owned(), user: reads.map(str::to_owned) };
-        backend.record(op, setting(name, reads)).await;
+    for (name, queue_owner) in [(FEED, None), (BOT, Some(BOT))] {
+        let op = Op::SetWebhook { name: name.to_owned(), user: queue_owner.map(str::to_owned) };
+        backend.record(op, setting(name, queue_owner)).await;
     }
 }
 
 /// The command that sets a webhook for a user's queue, or for the feed.
-pub(crate) fn setting(name: &str, reads: Option<&str>) -> Command {
+pub(crate) fn setting(name: &str, queue_owner: Option<&str>) -> Command {
     let settings = WebhookSettings {
-        user: reads.map(user),
+        user: queue_owner.map(user),
         url: URL.to_owned(),
         secrets: vec!["secret".to_owned()],
         kinds: Vec::new(),
@@ -142,7 +142,7 @@ impl Receiver {
 
     /// Whether the feed's webhook has delivered this message.
     pub(crate) fn has_received(&self, message: &(String, u64)) -> bool {
-        self.state.lock().hooks[FEED].events.values().any(|shown| shown.contains(message))
+        self.state.lock().hooks[FEED].events.values().any(|delivered| delivered.contains(message))
     }
 
     /// The endpoint that nodes call.
@@ -159,8 +159,8 @@ impl Receiver {
         let (delay_ms, arrives, returns, is_too_large) = {
             let State { random, down_ms, is_reliable, .. } = &mut *self.state.lock();
             let is_down = down_ms.contains(&self.record.now_ms());
-            let mut works = || *is_reliable || !is_down && !random.percent(FAILED_PERCENT);
-            let (arrives, returns) = (works(), works());
+            let mut succeeds = || *is_reliable || !is_down && !random.percent(FAILED_PERCENT);
+            let (arrives, returns) = (succeeds(), succeeds());
             let is_too_large = may_split && !*is_reliable && random.percent(TOO_LARGE_PERCENT);
             (random.within(1, 20), arrives, returns, is_too_large)
         };
@@ -170,13 +170,13 @@ impl Receiver {
             return Err(413);
         }
         self.trace.line(&format!("webhook call {id}: arrives {arrives}, returns {returns}"));
-        let response = arrives.then(|| self.take(&id, &call)).ok_or(503_u16)?;
+        let response = arrives.then(|| self.process_call(&id, &call)).ok_or(503_u16)?;
         sleep(Duration::from_millis(delay_ms)).await;
         returns.then_some(response).ok_or(504)
     }
 
     /// Processes a call and returns the response body.
-    fn take(&self, id: &str, body: &Value) -> Vec<u8> {
+    fn process_call(&self, id: &str, body: &Value) -> Vec<u8> {
         let events = body["events"].as_array().expect("a call has events");
         let name = body["webhook"].as_str().expect("a call names its webhook");
         let mut state = self.state.lock();
@@ -190,7 +190,7 @@ impl Receiver {
             }
         }
         // The generator's webhooks are not checked.
-        let Some(taken) = state.hooks.get_mut(name) else { return Vec::new() };
+        let Some(accepted) = state.hooks.get_mut(name) else { return Vec::new() };
         let (mut newest, mut messages) = (0, Vec::new());
         for event in events {
             let seq = event["id"].as_str().and_then(|id| id.get(EVENT_ID_PREFIX..));
@@ -204,7 +204,7 @@ impl Receiver {
             if event["kind"] == "message" || event["kind"] == "recall" {
                 messages.extend(message.clone());
             }
-            taken.events.entry(seq).or_default().extend(message);
+            accepted.events.entry(seq).or_default().extend(message);
         }
         let received = Answer::Heard { messages, last: false };
         self.record.record_event(CALLER, Op::Webhook { name: name.to_owned() }, received);
@@ -222,8 +222,8 @@ impl Receiver {
     pub(crate) fn check_cursors(&self, store: &Store) -> Result<Option<String>, Fault> {
         let mut state = self.state.lock();
         for (id, hook) in store.feed().webhooks {
-            let Some(taken) = state.hooks.get_mut(id.as_str()) else { continue };
-            let from = taken.checked.replace(hook.taken).unwrap_or(hook.taken);
+            let Some(accepted) = state.hooks.get_mut(id.as_str()) else { continue };
+            let from = accepted.checked.replace(hook.taken).unwrap_or(hook.taken);
             if hook.taken < from {
                 return Ok(Some(format!("webhook {id} went back from {from} to {}", hook.taken)));
             }
@@ -236,9 +236,10 @@ impl Receiver {
                         continue;
                     };
                     let expected = (conversation.to_string(), message.seq);
-                    let found = taken.events.get(&item.seq);
-                    let is_right = found.is_some_and(|all| all.iter().all(|it| *it == expected));
-                    if !is_right && message.sender != owner {
+                    let found = accepted.events.get(&item.seq);
+                    let is_delivered =
+                        found.is_some_and(|all| all.iter().all(|it| *it == expected));
+                    if !is_delivered && message.sender != owner {
                         let passed = format!("webhook {id} passed event {}", item.seq);
                         return Ok(Some(format!("{passed}, {expected:?}; it took {found:?}")));
                     }

@@ -25,33 +25,34 @@ const RECENT: usize = 30;
 
 impl Client {
     /// Issues any operation.
-    pub(super) async fn act(&mut self, connection: &mut Connection, who: Caller) -> bool {
+    pub(super) async fn act(&mut self, connection: &mut Connection, caller: Caller) -> bool {
         let kinds = if self.random.percent(30) { &FREQUENT[..] } else { OperationKind::ALL };
         let kind = *self.random.pick(kinds);
         if kind == OperationKind::CreateConversation {
-            return self.create(connection, who).await;
+            return self.create(connection, caller).await;
         }
         let Some(operation) = self.operation(kind) else { return true };
-        let call = self.begin(who, &operation);
+        let call = self.begin(caller, &operation);
         match connection.call(operation).await {
             Ok(ok) => {
                 self.applied = self.applied.max(ok.applied());
-                self.all.record.ok(who, call, Answer::of(&ok));
+                self.shared.record.ok(caller, call, Answer::of(&ok));
                 true
             }
-            result => self.failed(who, call, result),
+            result => self.record_failure(caller, call, result),
         }
     }
 
     /// One of the newest messages that its user sent, or that are in its groups.
     fn message(&mut self) -> Option<KnownMessage> {
         let groups = if self.random.percent(50) { self.own_groups() } else { Vec::new() };
-        let all = self.all.messages.lock();
-        let is_near = |known: &&KnownMessage| {
+        let all = self.shared.messages.lock();
+        let is_candidate = |known: &&KnownMessage| {
             known.sender == self.user || groups.contains(&known.conversation)
         };
-        let near: Vec<&KnownMessage> = all.iter().rev().filter(is_near).take(RECENT).collect();
-        (!near.is_empty()).then(|| (*self.random.pick(&near)).clone())
+        let candidates: Vec<&KnownMessage> =
+            all.iter().rev().filter(is_candidate).take(RECENT).collect();
+        (!candidates.is_empty()).then(|| (*self.random.pick(&candidates)).clone())
     }
 
     fn flag(&mut self) -> Option<bool> {
@@ -147,9 +148,9 @@ impl Client {
     }
 
     fn change(&mut self, conversation: CompactString) -> ChangeConversation {
-        let mut who =
+        let mut permission =
             || *self.random.pick(&[None, None, None, Some(Who::Members), Some(Who::Admins)]);
-        let (write, add, change) = (who(), who(), who());
+        let (write, add, change) = (permission(), permission(), permission());
         let history = *self.random.pick(&[None, None, Some(Past::All), Some(Past::Joined)]);
         ChangeConversation {
             conversation,

@@ -10,10 +10,10 @@ use crate::record::Caller;
 
 impl Client {
     /// Sends several new messages before the first one is answered.
-    pub(super) async fn burst(&mut self, connection: &mut Connection, who: Caller) -> bool {
+    pub(super) async fn burst(&mut self, connection: &mut Connection, caller: Caller) -> bool {
         let count = self.random.within(2, 8);
         let sends: Vec<_> = (0..count).map(|_| self.new_send()).collect();
-        let calls: Vec<_> = sends.iter().map(|send| self.begin(who, send)).collect();
+        let calls: Vec<_> = sends.iter().map(|send| self.begin(caller, send)).collect();
         let results = connection.calls(sends.clone()).await;
         // The sends of one connection take effect in the order in which they were sent.
         let mut newest: BTreeMap<String, u64> = BTreeMap::new();
@@ -23,10 +23,10 @@ impl Client {
                 let before = newest.insert(sent.conversation.to_string(), sent.seq);
                 if before.is_some_and(|before| before >= sent.seq) {
                     let what = format!("call {call} overtook one that its connection sent before");
-                    self.all.record.violate("order of sends", what);
+                    self.shared.record.violate("order of sends", what);
                 }
             }
-            succeeded &= self.sent(who, call, send, result);
+            succeeded &= self.record_send(caller, call, send, result);
         }
         succeeded
     }

@@ -42,12 +42,12 @@ impl Editor {
     /// Runs until clients are stopped.
     pub(crate) async fn run(mut self) {
         while !self.client.stopping() {
-            let known: Vec<u64> = self.shown().collect();
+            let seqs: Vec<u64> = self.live_seqs().collect();
             match self.client.random.within(0, 12) {
                 0..4 if self.messages.len() < MAX_MESSAGES => self.send().await,
-                4..7 if !known.is_empty() => self.edit(known).await,
-                7 if !known.is_empty() => self.recall(known).await,
-                8 | 9 if !known.is_empty() => self.react(known).await,
+                4..7 if !seqs.is_empty() => self.edit(seqs).await,
+                7 if !seqs.is_empty() => self.recall(seqs).await,
+                8 | 9 if !seqs.is_empty() => self.react(seqs).await,
                 10 => self.remark().await,
                 _ if !self.messages.is_empty() => self.read().await,
                 _ => {}
@@ -57,17 +57,17 @@ impl Editor {
     }
 
     /// The sequences of the messages that were not recalled.
-    fn shown(&self) -> impl Iterator<Item = u64> {
+    fn live_seqs(&self) -> impl Iterator<Item = u64> {
         self.messages.iter().filter(|(_, body)| body.is_some()).map(|(seq, _)| *seq)
     }
 
-    fn next_name(&mut self) -> String {
+    fn next_client_id(&mut self) -> String {
         self.changes += 1;
         format!("editor-{}", self.changes)
     }
 
     async fn send(&mut self) {
-        let name = self.next_name();
+        let name = self.next_client_id();
         let request = SendMessage {
             target: Target::User(CompactString::new(&self.client.user)),
             client_id: CompactString::new(&name),
@@ -84,29 +84,29 @@ impl Editor {
         }
     }
 
-    async fn edit(&mut self, known: Vec<u64>) {
-        let (seq, name) = (*self.client.random.pick(&known), self.next_name());
+    async fn edit(&mut self, seqs: Vec<u64>) {
+        let (seq, name) = (*self.client.random.pick(&seqs), self.next_client_id());
         let request = Edit {
             conversation: self.conversation.clone(),
             seq,
             client_id: CompactString::new(&name),
             body: name.clone().into_bytes().into(),
         };
-        let settled = self.retry_until_known(Operation::Edit(request)).await;
-        self.changed(seq, Some(name), settled);
+        let outcome = self.retry_until_known(Operation::Edit(request)).await;
+        self.record_change(seq, Some(name), outcome);
     }
 
-    async fn recall(&mut self, known: Vec<u64>) {
-        let (seq, name) = (*self.client.random.pick(&known), self.next_name());
+    async fn recall(&mut self, seqs: Vec<u64>) {
+        let (seq, name) = (*self.client.random.pick(&seqs), self.next_client_id());
         let client_id = CompactString::new(&name);
         let request = Recall { conversation: self.conversation.clone(), seq, client_id };
-        let settled = self.retry_until_known(Operation::Recall(request)).await;
-        self.changed(seq, None, settled);
+        let outcome = self.retry_until_known(Operation::Recall(request)).await;
+        self.record_change(seq, None, outcome);
     }
 
     /// Adds or removes a reaction.
-    async fn react(&mut self, known: Vec<u64>) {
-        let seq = *self.client.random.pick(&known);
+    async fn react(&mut self, seqs: Vec<u64>) {
+        let seq = *self.client.random.pick(&seqs);
         let on = !self.reacted.contains(&seq);
         let (conversation, reaction) = (self.conversation.clone(), "+1".into());
         if self.commit_metadata(Operation::React(React { conversation, seq, reaction, on })).await {
@@ -122,7 +122,7 @@ impl Editor {
 
     /// Gives a friend another name.
     async fn remark(&mut self) {
-        let remark = CompactString::new(self.next_name());
+        let remark = CompactString::new(self.next_client_id());
         let request = SetRelation {
             user: "friend".into(),
             remark: Some(remark.clone()),
@@ -148,8 +148,8 @@ impl Editor {
     }
 
     /// Records a change. A recall that is retried after the dedup window finds no message.
-    fn changed(&mut self, seq: u64, body: Option<String>, settled: Option<Settled>) {
-        match settled {
+    fn record_change(&mut self, seq: u64, body: Option<String>, outcome: Option<Settled>) {
+        match outcome {
             Some((Ok(OkBody::Changed(changed)), _)) => {
                 self.client.applied = self.client.applied.max(changed.applied);
             }
@@ -183,14 +183,14 @@ impl Editor {
         if let Ok(OkBody::History(page)) = connection.call(Operation::History(history)).await {
             let found: BTreeMap<u64, Option<&str>> =
                 page.messages.iter().map(|message| (message.seq, message.body.text())).collect();
-            let of_known = |seq: &u64| found.get(seq).copied().flatten();
-            let wrong = self.messages.iter().find(|(seq, body)| of_known(seq) != body.as_deref());
-            if let Some((seq, body)) = wrong {
-                let found = of_known(seq);
+            let body_at = |seq: &u64| found.get(seq).copied().flatten();
+            let mismatch = self.messages.iter().find(|(seq, body)| body_at(seq) != body.as_deref());
+            if let Some((seq, body)) = mismatch {
+                let found = body_at(seq);
                 self.violate(format!("history shows {found:?} as message {seq}, not {body:?}"));
             }
-            let shown = page.messages.iter().filter(|one| self.messages.contains_key(&one.seq));
-            for message in shown {
+            let tracked = page.messages.iter().filter(|one| self.messages.contains_key(&one.seq));
+            for message in tracked {
                 let mut reactions = message.more.iter().flat_map(|more| &more.reactions);
                 if reactions.any(|one| one.mine) != self.reacted.contains(&message.seq) {
                     self.violate(format!("other reactions than there are: {message:?}"));
@@ -224,6 +224,6 @@ impl Editor {
     }
 
     fn violate(&self, what: String) {
-        self.client.all.record.violate("changed messages", what);
+        self.client.shared.record.violate("changed messages", what);
     }
 }

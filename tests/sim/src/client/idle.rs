@@ -69,10 +69,10 @@ impl IdleDevice {
 
     async fn run(self, all: Clients, nodes: Vec<Host>, timeout: Duration) {
         for node in nodes.into_iter().cycle() {
-            let (net, record, who) =
+            let (net, record, caller) =
                 (all.net.clone(), all.record.clone(), Caller { process: 0, node });
             let mut connection =
-                Connection::open(net, record, who, self.user.clone(), Encoding::Json);
+                Connection::open(net, record, caller, self.user.clone(), Encoding::Json);
             (connection.is_recorded, connection.timeout) = (false, timeout);
             if let Err(what) = self.session(&mut connection).await {
                 return all

@@ -73,10 +73,10 @@ impl DeletionScenario {
     }
 
     /// Runs the whole scenario, even past the end of the faults.
-    pub(crate) async fn run(mut self, backend: Backend, keys: TokenKeys, leaving: DeletionPlan) {
-        let record = self.host.all.record.clone();
+    pub(crate) async fn run(mut self, backend: Backend, keys: TokenKeys, plan: DeletionPlan) {
+        let record = self.host.shared.record.clone();
         let group = self.create().await;
-        let DeletionPlan { at_ms, keeps_messages } = leaving;
+        let DeletionPlan { at_ms, keeps_messages } = plan;
         let delete = async {
             backend.sleep_until(at_ms).await;
             let op = Op::DeleteUser { user: GUEST.to_owned(), keeps_messages };
@@ -88,12 +88,12 @@ impl DeletionScenario {
         while deletion().is_none_or(|(_, step)| step.is_some()) {
             sleep(POLL_INTERVAL).await;
         }
-        let left = store.view(|view| {
+        let leftovers = store.view(|view| {
             let (conversations, _) = view.conversations(&guest(), None, 1, 0)?;
             let queue = view.queue_page(&guest(), 0, 1, 0)?.items;
             Ok::<_, Fault>(conversations.len() + queue.len() + view.devices(&guest())?.len())
         });
-        if !left.is_ok_and(|left| left == 0) {
+        if !leftovers.is_ok_and(|leftovers| leftovers == 0) {
             record.violate("deleted users", "something is left of the guest".to_owned());
         }
         let first = deletion().map(|(deletion, _)| deletion);
@@ -106,7 +106,7 @@ impl DeletionScenario {
             self.check_deleted(&backend, keeps_messages).await?;
             let issued_ms = deleted_ms.max(store.now_ms()) + 2_000;
             self.guest.token = token_at(&keys, GUEST, issued_ms).map_err(|why| why.to_string())?;
-            self.check_newcomer().await?;
+            self.check_recreated_user().await?;
             self.check_history(keeps_messages).await
         };
         // A request for the deletion whose outcome was unknown may have deleted the new guest.
@@ -162,29 +162,38 @@ impl DeletionScenario {
     }
 
     /// The old token is refused, and the host sees what it should.
-    async fn check_deleted(&mut self, backend: &Backend, keeps: bool) -> Result<(), String> {
+    async fn check_deleted(
+        &mut self,
+        backend: &Backend,
+        keeps_guest_messages: bool,
+    ) -> Result<(), String> {
         let applied = backend.store.applied_state().applied.map_or(0, |position| position.index);
         (self.guest.applied, self.host.applied) = (applied, applied);
         match self.guest.retry_until_known(Operation::Pull(Pull::default()), Until::Answered).await
         {
-            Some((Err(ErrorCode::Unauthorized), _)) => self.check_history(keeps).await,
+            Some((Err(ErrorCode::Unauthorized), _)) => {
+                self.check_history(keeps_guest_messages).await
+            }
             other => Err(format!("a token from before the deletion got {other:?}")),
         }
     }
 
     /// The host has its own messages, and the old guest's only if they are kept, under another name.
-    async fn check_history(&mut self, keeps: bool) -> Result<(), String> {
+    async fn check_history(&mut self, keeps_guest_messages: bool) -> Result<(), String> {
         let conversations: BTreeSet<_> = self.sent.keys().map(|(id, _)| id.clone()).collect();
         for conversation in conversations {
-            let shown = history(&mut self.host, &conversation).await?;
-            let mut of_guest = shown.iter().filter(|message| is_sent_by(message, GUEST));
-            if let Some(message) = of_guest.find(|message| !keeps || message.sender == GUEST) {
+            let visible = history(&mut self.host, &conversation).await?;
+            let mut guest_messages = visible.iter().filter(|message| is_sent_by(message, GUEST));
+            if let Some(message) =
+                guest_messages.find(|message| !keeps_guest_messages || message.sender == GUEST)
+            {
                 return Err(format!("the host still sees {message:?}"));
             }
             for ((id, seq), body) in &self.sent {
-                let stays = *id == conversation && (keeps || body.starts_with(HOST));
-                let is_it = |it: &Message| it.seq == *seq && it.body.text() == Some(body);
-                if stays && !self.may_evict && !shown.iter().any(is_it) {
+                let must_remain =
+                    *id == conversation && (keeps_guest_messages || body.starts_with(HOST));
+                let is_match = |it: &Message| it.seq == *seq && it.body.text() == Some(body);
+                if must_remain && !self.may_evict && !visible.iter().any(is_match) {
                     return Err(format!("the host lost {body}, message {seq} of {id}"));
                 }
             }
@@ -193,7 +202,7 @@ impl DeletionScenario {
     }
 
     /// A new user of that name reaches the host, and sees nothing of what was written before.
-    async fn check_newcomer(&mut self) -> Result<(), String> {
+    async fn check_recreated_user(&mut self) -> Result<(), String> {
         // The old guest may have used this client id.
         let first = send_request(Target::User(HOST.into()), &format!("{GUEST}-1"), "new");
         let sent = match self.guest.retry_until_known(first, Until::Answered).await {
@@ -201,8 +210,9 @@ impl DeletionScenario {
             other => return Err(format!("the new guest's message got {other:?}")),
         };
         (self.guest.applied, self.host.applied) = (sent.applied, sent.applied);
-        let shown = history(&mut self.host, &sent.conversation).await?;
-        if !self.may_evict && !shown.iter().any(|it| it.sender == GUEST && is_sent_by(it, "new")) {
+        let visible = history(&mut self.host, &sent.conversation).await?;
+        if !self.may_evict && !visible.iter().any(|it| it.sender == GUEST && is_sent_by(it, "new"))
+        {
             return Err("the new guest's message did not reach the host".to_owned());
         }
         let mut seen = history(&mut self.guest, &sent.conversation).await?;

@@ -13,16 +13,17 @@ impl Client {
     pub(super) async fn change_members(
         &mut self,
         connection: &mut Connection,
-        who: Caller,
+        caller: Caller,
     ) -> bool {
-        let groups = self.all.groups.lock().clone();
+        let groups = self.shared.groups.lock().clone();
         if groups.is_empty() {
             return true;
         }
         let (conversation, _) = self.random.pick(&groups).clone();
         let id = CompactString::new(&conversation);
         let user = self.user.clone();
-        let mut users: Vec<String> = self.all.users.iter().map(|(user, _)| user.clone()).collect();
+        let mut users: Vec<String> =
+            self.shared.users.iter().map(|(user, _)| user.clone()).collect();
         self.random.shuffle(&mut users);
         users.truncate(usize::try_from(self.random.within(1, 2)).expect("a small number"));
         let members = users.iter().map(CompactString::new).collect();
@@ -47,21 +48,21 @@ impl Client {
                 (op, Operation::Leave(Leave { conversation: id }), false)
             }
         };
-        let call = self.all.record.begin(who, op);
+        let call = self.shared.record.begin(caller, op);
         match connection.call(operation).await {
             Ok(OkBody::Members(members)) => {
                 self.applied = self.applied.max(members.applied);
                 self.record_members(&conversation, &users, joins);
-                self.all.record.ok(who, call, Answer::Members { count: members.members });
+                self.shared.record.ok(caller, call, Answer::Members { count: members.members });
                 true
             }
-            result => self.failed(who, call, result),
+            result => self.record_failure(caller, call, result),
         }
     }
 
     /// Updates the clients' view of a group, which a concurrent change may make stale.
     fn record_members(&self, conversation: &str, users: &[String], joins: bool) {
-        let mut groups = self.all.groups.lock();
+        let mut groups = self.shared.groups.lock();
         let Some((_, members)) = groups.iter_mut().find(|(id, _)| id == conversation) else {
             return;
         };

@@ -68,11 +68,11 @@ impl Client {
         &mut self,
         window: u32,
     ) -> Result<Connection, CallError> {
-        let Self { all, random, user, token, device, applied, process, .. } = self;
-        let who = Caller { process: *process, node: random.within(1, all.nodes) };
+        let Self { shared, random, user, token, device, applied, process, .. } = self;
+        let caller = Caller { process: *process, node: random.within(1, shared.nodes) };
         let encoding = *random.pick(&[Encoding::Json, Encoding::MessagePack]);
-        let (net, record) = (all.net.clone(), all.record.clone());
-        let mut connection = Connection::open(net, record, who, user.clone(), encoding);
+        let (net, record) = (shared.net.clone(), shared.record.clone());
+        let mut connection = Connection::open(net, record, caller, user.clone(), encoding);
         connection.is_recorded = false;
         let request = Connect {
             token: token.clone().into(),

@@ -25,7 +25,7 @@ impl Client {
             return send;
         }
         if self.random.percent(5)
-            && let Some(send) = self.settled.clone()
+            && let Some(send) = self.last_acked.clone()
         {
             return send;
         }
@@ -43,12 +43,12 @@ impl Client {
             Target::Conversation(self.random.pick(&groups).clone())
         };
         let client_id = self.client_id();
-        let long = *self.random.pick(&[0, 0, 0, 40, 400, 3_000]);
-        let mut body = format!("{client_id} {}", "x".repeat(long));
+        let padding = *self.random.pick(&[0, 0, 0, 40, 400, 3_000]);
+        let mut body = format!("{client_id} {}", "x".repeat(padding));
         // Some expire within the run, some when a clock jumps, some never.
         let lifetimes = [300, 5_000, 60_000, 2 * 3_600_000, 10 * 24 * 3_600_000];
         let ttl_ms = self.random.percent(20).then(|| *self.random.pick(&lifetimes));
-        let has_extras = !self.only_new && self.random.percent(self.all.other_ops_percent);
+        let has_extras = !self.only_new && self.random.percent(self.shared.other_ops_percent);
         let extras = if has_extras { self.extras(&target) } else { Extras::default() };
         if has_extras && self.random.within(0, 199) == 0 {
             body += &"y".repeat(MAX_BODY_BYTES - body.len());
@@ -66,7 +66,7 @@ impl Client {
     fn extras(&mut self, target: &Target) -> Extras {
         let newest = match target {
             Target::Conversation(id) => {
-                let all = self.all.messages.lock();
+                let all = self.shared.messages.lock();
                 all.iter().rev().find(|known| known.conversation == *id).map(|known| known.seq)
             }
             Target::User(_) => None,
@@ -76,8 +76,8 @@ impl Client {
             mentions.push(self.any_user());
         }
         if self.random.percent(5) {
-            let stranger = |n| CompactString::new(format!("{n:x>MAX_ID_BYTES$}"));
-            mentions.extend((mentions.len()..MAX_MENTIONS).map(stranger));
+            let unknown_user = |n| CompactString::new(format!("{n:x>MAX_ID_BYTES$}"));
+            mentions.extend((mentions.len()..MAX_MENTIONS).map(unknown_user));
         }
         Extras {
             reply_to: newest.filter(|_| self.random.percent(40)),
@@ -108,33 +108,33 @@ impl Client {
 
     /// One of the users who have clients.
     pub(super) fn any_user(&mut self) -> CompactString {
-        CompactString::new(&self.random.pick(&self.all.users).0)
+        CompactString::new(&self.random.pick(&self.shared.users).0)
     }
 
     /// The groups that it believes its user to be in.
     pub(super) fn own_groups(&self) -> Vec<CompactString> {
-        let all = self.all.groups.lock();
+        let all = self.shared.groups.lock();
         let own = all.iter().filter(|(_, members)| members.contains(&self.user));
         own.map(|(id, _)| CompactString::new(id)).collect()
     }
 
     /// Sends a new message or retries an earlier one.
-    pub(crate) async fn send(&mut self, connection: &mut Connection, who: Caller) -> bool {
+    pub(crate) async fn send(&mut self, connection: &mut Connection, caller: Caller) -> bool {
         let send = self.next_send();
-        let call = self.begin(who, &send);
+        let call = self.begin(caller, &send);
         let result = connection.call(send.clone()).await;
-        self.sent(who, call, send, result)
+        self.record_send(caller, call, send, result)
     }
 
     /// Records an invocation and returns its call ID.
-    pub(super) fn begin(&self, who: Caller, operation: &Operation) -> u64 {
-        self.all.record.begin(who, Op::of(&self.user, &self.device, operation))
+    pub(super) fn begin(&self, caller: Caller, operation: &Operation) -> u64 {
+        self.shared.record.begin(caller, Op::of(&self.user, &self.device, operation))
     }
 
     /// Records a send's outcome; returns whether the connection is still usable.
-    pub(super) fn sent(
+    pub(super) fn record_send(
         &mut self,
-        who: Caller,
+        caller: Caller,
         call: u64,
         send: PendingSend,
         result: Result<OkBody, CallError>,
@@ -142,15 +142,19 @@ impl Client {
         match result {
             Ok(ref ok @ OkBody::Sent(ref sent)) => {
                 self.applied = self.applied.max(sent.applied);
-                self.settled = Some(send);
+                self.last_acked = Some(send);
                 let (conversation, sender) = (sent.conversation.clone(), self.user.clone());
-                self.all.messages.lock().push(KnownMessage { conversation, seq: sent.seq, sender });
-                self.all.record.ok(who, call, Answer::of(ok));
+                self.shared.messages.lock().push(KnownMessage {
+                    conversation,
+                    seq: sent.seq,
+                    sender,
+                });
+                self.shared.record.ok(caller, call, Answer::of(ok));
                 true
             }
             result => {
                 self.unconfirmed.push(send);
-                self.failed(who, call, result)
+                self.record_failure(caller, call, result)
             }
         }
     }

@@ -92,15 +92,15 @@ impl Streamer {
             self.client.applied = self.client.applied.max(sent.applied);
             self.newest.store(sent.seq, Ordering::Relaxed);
             // Some are abandoned, as by a sender that dies.
-            let (whole, dies) = (text_of(sent.seq), self.client.random.percent(25));
-            let end = if dies {
-                self.boundary(&whole, START.len(), whole.len() as u64)
+            let (full_text, is_abandoned) = (text_of(sent.seq), self.client.random.percent(25));
+            let end = if is_abandoned {
+                self.boundary(&full_text, START.len(), full_text.len() as u64)
             } else {
-                whole.len()
+                full_text.len()
             };
-            self.append(sent.seq, &whole[..end]).await;
-            if !dies {
-                self.finish(sent.seq, whole).await;
+            self.append(sent.seq, &full_text[..end]).await;
+            if !is_abandoned {
+                self.finish(sent.seq, full_text).await;
             }
         }
     }
@@ -125,8 +125,8 @@ impl Streamer {
                 (chunk.conversation, chunk.seq) = (self.conversation.clone(), seq);
                 (chunk.offset, chunk.body) = (offset as u64, text[offset..end].to_owned());
                 match connection.call_added(chunk).await {
-                    Ok(AnyAnswer::Added(AddedAnswer::Appended(has))) => {
-                        offset = usize::try_from(has.offset).unwrap_or(usize::MAX);
+                    Ok(AnyAnswer::Added(AddedAnswer::Appended(appended))) => {
+                        offset = usize::try_from(appended.offset).unwrap_or(usize::MAX);
                     }
                     Err(CallError::Answered(error)) if error.code == ErrorCode::BadRequest => {
                         return connection.leave(false);
@@ -148,9 +148,10 @@ impl Streamer {
     }
 
     /// Completes a message with its full text, which every node must then show.
-    async fn finish(&mut self, seq: u64, whole: String) {
+    async fn finish(&mut self, seq: u64, full_text: String) {
         let (conversation, client_id) = (self.conversation.clone(), format!("end-{seq}").into());
-        let edit = Edit { conversation, seq, client_id, body: whole.clone().into_bytes().into() };
+        let edit =
+            Edit { conversation, seq, client_id, body: full_text.clone().into_bytes().into() };
         match self.client.retry_until_known(Operation::Edit(edit), Until::Stopped).await {
             Some((Ok(OkBody::Changed(changed)), _)) => {
                 self.client.applied = self.client.applied.max(changed.applied);
@@ -162,7 +163,7 @@ impl Streamer {
         }
         let Some(mut connection) = self.connect().await else { return };
         if let Some(found) = self.partial(&mut connection, seq).await
-            && (found.streaming || found.body != whole)
+            && (found.streaming || found.body != full_text)
         {
             self.violate(format!("message {seq} was finished, and is {found:?}"));
         }
@@ -192,10 +193,10 @@ impl Streamer {
             .listen(Instant::now() + Duration::from_millis(self.client.random.within(1, 300)))
             .await;
         for chunk in std::mem::take(&mut connection.chunks) {
-            let (whole, offset) =
+            let (full_text, offset) =
                 (text_of(chunk.seq), usize::try_from(chunk.offset).unwrap_or(usize::MAX));
-            if !whole.get(offset..).is_some_and(|rest| rest.starts_with(&chunk.body)) {
-                self.violate(format!("{chunk:?} was pushed, of {whole:?}"));
+            if !full_text.get(offset..).is_some_and(|rest| rest.starts_with(&chunk.body)) {
+                self.violate(format!("{chunk:?} was pushed, of {full_text:?}"));
             }
         }
         match self.client.random.within(0, 19) {
@@ -279,7 +280,7 @@ impl Streamer {
     }
 
     fn violate(&self, what: String) {
-        self.client.all.record.violate("streamed messages", what);
+        self.client.shared.record.violate("streamed messages", what);
     }
 }
 
@@ -297,11 +298,11 @@ pub(crate) fn any_is_streaming(view: &View<'_>) -> Result<bool, Fault> {
 pub(crate) fn find_corrupt_stream(view: &View<'_>) -> Result<Option<String>, Fault> {
     let Some(id) = view.keyed(STREAMER)? else { return Ok(None) };
     for seq in 1..=view.conversation(&id)?.map_or(0, |record| record.tail) {
-        let (message, whole) = (view.message(&id, None, seq, 0)?, text_of(seq));
-        let is_right = message.as_ref().is_some_and(|message| match message.progress() {
-            Progress::Finished { .. } => message.body == whole,
+        let (message, full_text) = (view.message(&id, None, seq, 0)?, text_of(seq));
+        let is_valid = message.as_ref().is_some_and(|message| match message.progress() {
+            Progress::Finished { .. } => message.body == full_text,
             Progress::Interrupted { .. } => {
-                message.body.len() >= START.len() && whole.as_bytes().starts_with(&message.body)
+                message.body.len() >= START.len() && full_text.as_bytes().starts_with(&message.body)
             }
             Progress::Whole | Progress::Streaming => false,
         });
@@ -310,8 +311,8 @@ pub(crate) fn find_corrupt_stream(view: &View<'_>) -> Result<Option<String>, Fau
             let edited_at_ms = message.more.as_ref().and_then(|it| it.edited_at_ms);
             edited_at_ms.is_some_and(|at_ms| at_ms < message.at_ms + DEDUP_WINDOW_MS)
         });
-        if !is_right || is_edited {
-            return Ok(Some(format!("message {seq} ended as {message:?}, of {whole:?}")));
+        if !is_valid || is_edited {
+            return Ok(Some(format!("message {seq} ended as {message:?}, of {full_text:?}")));
         }
     }
     Ok(None)

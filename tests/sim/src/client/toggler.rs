@@ -22,7 +22,7 @@ const DELAYS: [(u64, bool); 3] = [(600, true), (1_500, true), (3_500, false)];
 /// Runs two devices of one user until the workload stops.
 pub(crate) async fn toggle_member([mut first, mut second]: [Client; 2], backend: Backend) {
     backend.ready().await;
-    let (net, member) = (first.all.net.clone(), CompactString::new(&first.all.users[1].0));
+    let (net, member) = (first.shared.net.clone(), CompactString::new(&first.shared.users[1].0));
     let mut group = None;
     while !first.stopping() {
         sleep(PAUSE).await;
@@ -68,24 +68,24 @@ pub(crate) async fn toggle_member([mut first, mut second]: [Client; 2], backend:
 
 impl Client {
     async fn connect_at_random(&mut self) -> Option<(Connection, Caller)> {
-        let node = self.random.within(1, self.all.nodes);
+        let node = self.random.within(1, self.shared.nodes);
         Some((self.connect(node).await?, Caller { process: self.process, node }))
     }
 
     /// Makes one recorded call, without a retry, and closes the connection.
     async fn call_once(
         &self,
-        (mut connection, who): (Connection, Caller),
+        (mut connection, caller): (Connection, Caller),
         operation: Operation,
     ) -> Option<OkBody> {
-        let call = self.begin(who, &operation);
+        let call = self.begin(caller, &operation);
         let result = connection.call(operation).await;
         connection.leave(false);
         let Ok(ok) = result else {
-            self.failed(who, call, result);
+            self.record_failure(caller, call, result);
             return None;
         };
-        self.all.record.ok(who, call, Answer::of(&ok));
+        self.shared.record.ok(caller, call, Answer::of(&ok));
         Some(ok)
     }
 }

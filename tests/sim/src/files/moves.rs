@@ -107,11 +107,11 @@ impl World {
                     && store.view(|view| view.needs_parts(placement.file))?
                 {
                     let path = PartName::new(placement.file, object.part, &part).path();
-                    let lacking = self.nodes.iter().filter(|it| {
+                    let voters_without_part = self.nodes.iter().filter(|it| {
                         voters.contains(&it.id) && matches!(it.disk.exists(&path), Ok(false))
                     });
                     ensure!(
-                        2 * lacking.count() <= voters.len(),
+                        2 * voters_without_part.count() <= voters.len(),
                         "most voters lack part {} of {placement:?}",
                         object.part
                     );
@@ -126,11 +126,11 @@ impl World {
         self.check_copies()?;
         let (store, contents) = (&self.reference.store, self.environment.bucket.0.lock());
         let state = store.view(|view| view.bucket())?;
-        let busy = state.waiting().files
+        let pending_moves = state.waiting().files
             + state.total(&[Stage::Copying, Stage::Returning]).files
             + state.deleting
             + u64::from(store.view(|view| view.relocation())?.is_some());
-        ensure!(busy == 0, "files do not move: {state:?}");
+        ensure!(pending_moves == 0, "files do not move: {state:?}");
         for name in contents.objects.keys().filter(|name| !contents.excused.contains(&name.of)) {
             ensure!(store.view(|view| view.has_objects(name.of))?, "the bucket keeps {name}");
         }

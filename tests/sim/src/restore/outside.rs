@@ -22,7 +22,7 @@ pub(super) fn request<
     F: Future<Output = Result<T, ErrorBody>> + Send + 'static,
 >(
     world: &mut World,
-    ask: impl Fn(LocalEdge, String) -> F,
+    send_request: impl Fn(LocalEdge, String) -> F,
 ) -> anyhow::Result<Result<T, ErrorBody>> {
     const PAUSE_MS: u64 = 200;
     let (token, end_ms) = (backend_token(&world.environment.keys)?, world.now_ms + STEP_MS);
@@ -31,7 +31,7 @@ pub(super) fn request<
         let nodes = world.intact_nodes();
         let node = *world.random.pick(&nodes);
         let edge = world.running(node).context("the node is down")?.edge.clone();
-        match world.complete(Some(node), ask(edge, token.clone()))? {
+        match world.complete(Some(node), send_request(edge, token.clone()))? {
             Err(error) if error.retry && world.now_ms < end_ms => world.advance(PAUSE_MS),
             result => return Ok(result),
         }
@@ -74,8 +74,8 @@ impl AssignedIds {
         let file = request(world, |edge, token| {
             let params = from_value(json!({ "user": name, "size": 1 })).expect("a valid upload");
             async move {
-                let (service, by) = edge.backend(&token).await?;
-                Ok(service.create_upload(&by, params, "").await?.file.id)
+                let (service, caller) = edge.backend(&token).await?;
+                Ok(service.create_upload(&caller, params, "").await?.file.id)
             }
         })?;
         let file = file.map_err(|why| anyhow!("an upload was refused: {why:?}"))?;
@@ -89,14 +89,14 @@ impl AssignedIds {
     }
 
     /// Checks that each ID leads to this user's data if the backup had it, and otherwise to nothing.
-    pub(super) fn check(&self, store: &Store, is_saved: bool) -> anyhow::Result<()> {
+    pub(super) fn check(&self, store: &Store, is_in_backup: bool) -> anyhow::Result<()> {
         let group = match store.conversation(&self.group)? {
             Some(_) => store.view(|view| view.members(&self.group))?.keys().next().cloned(),
             None => None,
         };
         let file = store.view(|view| view.file(self.file))?.and_then(|it| it.owner);
         let report = store.view(|view| view.report(self.report))?.map(|it| it.reporter);
-        let expected = is_saved.then(|| self.owner.clone());
+        let expected = is_in_backup.then(|| self.owner.clone());
         // An upload that was never sent ends after an hour, by which clocks may differ.
         let file = file.or_else(|| expected.clone());
         for (what, owner) in [("group", group), ("file", file), ("report", report)] {
@@ -115,15 +115,18 @@ pub(super) struct Mirror {
 
 impl Mirror {
     /// Reads to the feed's end; `false` if it is told that its cursor is no longer valid.
-    pub(super) fn read(&mut self, world: &mut World, of: &ConversationId) -> anyhow::Result<bool> {
+    pub(super) fn read(
+        &mut self,
+        world: &mut World,
+        conversation_id: &ConversationId,
+    ) -> anyhow::Result<bool> {
         loop {
-            let query =
-                json!({ "after": self.cursor, "kinds": "message", "conversation": of.as_str() });
+            let query = json!({ "after": self.cursor, "kinds": "message", "conversation": conversation_id.as_str() });
             let page: Result<Value, _> = request(world, |edge, token| {
                 let query = from_value(query.clone()).expect("a valid query");
                 async move {
-                    let (service, by) = edge.backend(&token).await?;
-                    let mut reader = service.feed_reader(&by, &query)?;
+                    let (service, caller) = edge.backend(&token).await?;
+                    let mut reader = service.feed_reader(&caller, &query)?;
                     Ok(json!(service.read_feed(&mut reader, std::time::Duration::ZERO).await?))
                 }
             })?;
@@ -135,7 +138,7 @@ impl Mirror {
             for event in page["events"].as_array().into_iter().flatten() {
                 let (seq, body) =
                     from_value(json!([event["message"]["seq"], event["message"]["body"]]))?;
-                let old = self.messages.insert((of.to_string(), seq), body);
+                let old = self.messages.insert((conversation_id.to_string(), seq), body);
                 ensure!(old.is_none(), "the feed has {event} after {old:?}");
             }
             self.cursor = page["next"].as_str().map(str::to_owned);
