@@ -66,7 +66,7 @@ struct RetryAfter {
 const ACCOUNT: &str = "acme-account";
 const PROOFS: &str = "acme-proofs";
 const ORDER: &str = "acme-order";
-const HOLD: &str = "acme-hold";
+const RETRY_AFTER: &str = "acme-hold";
 
 fn metadata_key(name: &str) -> MetadataKey {
     MetadataKey::Setting(SettingId::new(name).expect("a short name"))
@@ -78,20 +78,22 @@ pub(crate) fn start(service: &Arc<Service>, certificates: &Arc<Certificates>) {
         let job = |name| Job::every(name, POLL_INTERVAL).and_on(service.hub.settings_changed());
         let start =
             |job, run| service.jobs.spawn(job, (service.clone(), certificates.clone()), run);
-        start(job("acme_certificate"), |(it, certificates)| show(it, certificates).boxed());
+        start(job("acme_certificate"), |(it, certificates)| {
+            serve_certificates(it, certificates).boxed()
+        });
         start(job("acme_renewal").on_leader().limit_minutes(60), |(it, certificates)| {
             renew(it, certificates).boxed()
         });
     }
 }
 
-fn leads(service: &Service) -> bool {
+fn is_leader(service: &Service) -> bool {
     service.cluster.status().leader == Some(service.cluster.node_id())
 }
 
 async fn renew(service: &Service, certificates: &Certificates) {
     let names = service.options.acme_domains.join(", ");
-    let (mut next, mut steps) = (Instant::now(), 0);
+    let (mut next, mut backoff_steps) = (Instant::now(), 0);
     while jobs::tick().await {
         // Older state machine versions have no settings.
         if service.version() >= version::METADATA && Instant::now() >= next {
@@ -110,11 +112,11 @@ async fn renew(service: &Service, certificates: &Certificates) {
                     let outcome = Box::pin(Attempt::run(service, certificates)).await;
                     if outcome.is_ok() {
                         tracing::info!("a certificate for {names} was issued");
-                        steps = 0;
+                        backoff_steps = 0;
                     }
-                    next = Instant::now() + BACKOFF.pause(steps, Duration::ZERO);
+                    next = Instant::now() + BACKOFF.pause(backoff_steps, Duration::ZERO);
                     outcome.err().map(|why| {
-                        steps += 2;
+                        backoff_steps += 2;
                         with_cause(&*why)
                     })
                 }
@@ -150,12 +152,12 @@ async fn next_action(service: &Service) -> Result<Action, Failure> {
         return Ok(Action::Nothing);
     }
     let now_ms = service.cluster.unix_ms();
-    let hold = get::<RetryAfter>(service, HOLD).await?.filter(|hold| {
-        // A hold further in the future was written by a wrong clock.
-        hold.request == order::request(&service.options)
-            && (now_ms..now_ms + 2 * MAX_RETRY_AFTER_MS).contains(&hold.until_ms)
+    let backoff = get::<RetryAfter>(service, RETRY_AFTER).await?.filter(|backoff| {
+        // A backoff further in the future was written by a wrong clock.
+        backoff.request == order::request(&service.options)
+            && (now_ms..now_ms + 2 * MAX_RETRY_AFTER_MS).contains(&backoff.until_ms)
     });
-    Ok(hold.map_or(Action::Certificate, Action::Wait))
+    Ok(backoff.map_or(Action::Certificate, Action::Wait))
 }
 
 /// Whether a certificate is to be ordered: there is none, the names or the directory changed, or it is time to renew.
@@ -183,10 +185,10 @@ fn renewal_ms(Validity { from_ms, until_ms, .. }: &Validity, obtained_ms: u64) -
 
 /// Removes what a finished order left behind.
 async fn clean_up(service: &Service) -> Result<(), Failure> {
-    for name in [PROOFS, HOLD, ORDER] {
+    for name in [PROOFS, RETRY_AFTER, ORDER] {
         if get::<serde_json::Value>(service, name).await?.is_some() {
             service.cluster.read_barrier(service.deadline()).await?;
-            if leads(service) && !is_due(service).await? {
+            if is_leader(service) && !is_due(service).await? {
                 set(service, name, |value: &mut Option<serde_json::Value>| *value = None).await?;
             }
         }
@@ -195,17 +197,17 @@ async fn clean_up(service: &Service) -> Result<(), Failure> {
 }
 
 /// Serves the stored certificate and challenge responses.
-async fn show(service: &Service, certificates: &Certificates) {
-    let (mut answered, mut installed, mut reported) = (ChallengeDigests::default(), None, None);
+async fn serve_certificates(service: &Service, certificates: &Certificates) {
+    let (mut published, mut installed, mut reported) = (ChallengeDigests::default(), None, None);
     while jobs::tick().await {
         let proofs = get::<ChallengeDigests>(service, PROOFS).await.map(Option::unwrap_or_default);
         // Each challenge response needs a new key. Those of a failed order stay until the next order.
-        if let Some(proofs) = proofs.ok().filter(|proofs| *proofs != answered) {
+        if let Some(proofs) = proofs.ok().filter(|proofs| *proofs != published) {
             certificates.answer(proofs.0.iter().filter_map(|(name, digest)| {
-                let (chain, key) = answer(name, digest).ok()?;
+                let (chain, key) = challenge_certificate(name, digest).ok()?;
                 Some((name.clone(), chain, key))
             }));
-            answered = proofs;
+            published = proofs;
         }
         let found = stored::load(service).await.ok().flatten();
         if let Some(found) = found.filter(|found| installed.as_ref() != Some(found)) {
@@ -229,7 +231,7 @@ fn install(certificates: &Certificates, issued: &Issued, names: &[String]) -> Re
 }
 
 /// Builds the challenge certificate for a domain (RFC 8737).
-fn answer(
+fn challenge_certificate(
     name: &str,
     digest: &str,
 ) -> Result<(CertificateDer<'static>, PrivateKeyDer<'static>), Failure> {

@@ -147,8 +147,8 @@ impl ActiveCertificates {
             certificate = Certificate::from(&issued);
         }
         let Certificate { chain, key } = certificate.copy();
-        let drops_one = self.trusted.iter().any(|ca| !keys.trusted().contains(ca));
-        service.cluster.renew_tls(&PeerTls::new(keys.trusted(), chain, key)?, drops_one)?;
+        let distrusts_a_ca = self.trusted.iter().any(|ca| !keys.trusted().contains(ca));
+        service.cluster.renew_tls(&PeerTls::new(keys.trusted(), chain, key)?, distrusts_a_ca)?;
         self.https.set_node_certificate(certificate.copy()).map_err(Error::msg)?;
         (self.on_renewal)(certificate.copy())?;
         (self.certificate, self.trusted) = (certificate, keys.trusted().to_vec());
@@ -158,19 +158,19 @@ impl ActiveCertificates {
     }
 }
 
-pub(crate) fn start_job(service: &Arc<Service>, in_use: ActiveCertificates) {
+pub(crate) fn start_job(service: &Arc<Service>, active: ActiveCertificates) {
     let job =
         Job::every("certificate_authority", POLL_INTERVAL).and_on(service.hub.settings_changed());
     service
         .jobs
-        .spawn(job, (service.clone(), in_use), |(it, in_use)| sync_loop(it, in_use).boxed());
+        .spawn(job, (service.clone(), active), |(it, active)| sync_loop(it, active).boxed());
 }
 
 /// Keeps this node's keys and certificates in line with the cluster's.
-async fn sync_loop(service: &Arc<Service>, in_use: &mut ActiveCertificates) {
+async fn sync_loop(service: &Arc<Service>, active: &mut ActiveCertificates) {
     let (mut pause, mut polls) = (POLL_INTERVAL, 0);
     while jobs::tick_after(pause).await {
-        pause = match jobs::report(poll(service, in_use).await) {
+        pause = match jobs::report(poll(service, active).await) {
             Some(true) => POLL_INTERVAL,
             _ if polls < STARTUP_POLLS => STARTUP_POLL_INTERVAL,
             _ => FAST_POLL_INTERVAL,
@@ -180,7 +180,7 @@ async fn sync_loop(service: &Arc<Service>, in_use: &mut ActiveCertificates) {
 }
 
 /// Does any pending work. Returns whether none is left.
-async fn poll(service: &Service, in_use: &mut ActiveCertificates) -> anyhow::Result<bool> {
+async fn poll(service: &Service, active: &mut ActiveCertificates) -> anyhow::Result<bool> {
     let mut keys = match read_keys(service).await {
         // An application that embeds the node manages its keys.
         Err(KeyError::Missing { .. }) => return Ok(true),
@@ -210,13 +210,15 @@ async fn poll(service: &Service, in_use: &mut ActiveCertificates) -> anyhow::Res
     }
     let has_key = keys.has_key(&needed) || fetch_key(service, needed).await?;
     let Some(setting) = setting else { return Ok(has_key) };
-    in_use.renew(service, &keys).await?;
+    active.renew(service, &keys).await?;
     let (node, mut confirmed) = (service.cluster.node_id(), setting.clone());
     confirmed.confirm(node, &service.cluster.awaited_members());
-    if has_key && in_use.is_issued_by(keys.ca()) && confirmed != setting {
-        let changed = change(service, about(), |now: &mut Option<Setting>| {
-            if let Some(now) = now.as_mut().filter(|now| now.trusted() == in_use.trusted) {
-                now.confirm(node, &service.cluster.awaited_members());
+    if has_key && active.is_issued_by(keys.ca()) && confirmed != setting {
+        let changed = change(service, about(), |latest: &mut Option<Setting>| {
+            if let Some(latest) =
+                latest.as_mut().filter(|latest| latest.trusted() == active.trusted)
+            {
+                latest.confirm(node, &service.cluster.awaited_members());
             }
             Ok::<_, ErrorBody>(())
         });
@@ -274,16 +276,16 @@ pub async fn start(service: &Service) -> Result<(), ErrorBody> {
         return Err(submit_error(&SubmitError::Rejected(Rejection::NotYet(MIN_VERSION))));
     }
     let keys = read_keys(service).await.map_err(internal)?;
-    let own = |setting: &Option<Setting>| setting.clone().filter(|it| it.applies_to(&keys));
-    if own(&stored(service, &about())?).is_some_and(|it| it.rotation.is_some()) {
+    let applicable = |setting: &Option<Setting>| setting.clone().filter(|it| it.applies_to(&keys));
+    if applicable(&stored(service, &about())?).is_some_and(|it| it.rotation.is_some()) {
         return Ok(());
     }
     let next = to_pem(&[with_keys(service, |keys| keys.make_next()).await.map_err(internal)?]);
     let rotation = Rotation { next, step: Step::Trusting, finishing: false, confirmed: [].into() };
     change(service, about(), |setting: &mut Option<Setting>| {
         let first = || Setting { current: to_pem(&keys.trusted()[..1]), rotation: None };
-        let begun = setting.insert(own(setting).unwrap_or_else(first));
-        begun.rotation.get_or_insert_with(|| rotation.clone());
+        let updated = setting.insert(applicable(setting).unwrap_or_else(first));
+        updated.rotation.get_or_insert_with(|| rotation.clone());
         Ok(())
     })
     .await

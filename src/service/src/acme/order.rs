@@ -28,8 +28,8 @@ use tokio::time::{Instant, sleep};
 
 use super::stored::{self, Issued, Origin};
 use super::{
-    ACCOUNT, ChallengeDigests, Failure, HOLD, MAX_RETRY_AFTER_MS, ORDER, PROOFS, RetryAfter, get,
-    leads, set,
+    ACCOUNT, ChallengeDigests, Failure, MAX_RETRY_AFTER_MS, ORDER, PROOFS, RETRY_AFTER, RetryAfter,
+    get, is_leader, set,
 };
 use crate::limits::MAX_ACME_RESPONSE_BYTES;
 use crate::outbound::with_cause;
@@ -90,7 +90,7 @@ pub(super) fn request(options: &EdgeOptions) -> String {
 pub(super) struct Attempt<'a> {
     service: &'a Service,
     certificates: &'a Certificates,
-    caller: AcmeHttpClient,
+    client: AcmeHttpClient,
 }
 
 impl<'a> Attempt<'a> {
@@ -104,7 +104,7 @@ impl<'a> Attempt<'a> {
         let attempt = Self {
             service,
             certificates,
-            caller: AcmeHttpClient { http, retry_after: Arc::default() },
+            client: AcmeHttpClient { http, retry_after: Arc::default() },
         };
         let outcome = attempt.obtain().await;
         if let Err(why) = &outcome {
@@ -116,25 +116,29 @@ impl<'a> Attempt<'a> {
 
     /// Stores what a failure means for later attempts, on any node.
     async fn record_failure(&self, why: &Failure) -> Result<(), Failure> {
-        let retry_after = *self.caller.retry_after.lock();
+        let retry_after = *self.client.retry_after.lock();
         if let Some(pause) = retry_after {
             let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
-            let hold = RetryAfter {
+            let backoff = RetryAfter {
                 request: request(&self.service.options),
                 until_ms: self.service.cluster.unix_ms() + pause_ms.min(MAX_RETRY_AFTER_MS),
                 reason: with_cause(&**why),
             };
-            self.write(|| set(self.service, HOLD, |known| *known = Some(hold.clone()))).await?;
+            self.write(|| {
+                set(self.service, RETRY_AFTER, |current| *current = Some(backoff.clone()))
+            })
+            .await?;
         }
         if problem(why).is_some_and(|problem| is_kind(problem, "accountDoesNotExist")) {
-            set(self.service, ACCOUNT, |known: &mut Option<StoredAccount>| *known = None).await?;
+            set(self.service, ACCOUNT, |current: &mut Option<StoredAccount>| *current = None)
+                .await?;
         }
         Ok(())
     }
 
     async fn obtain(&self) -> Result<(), Failure> {
         let account = self.account().await?;
-        let pending = match self.resumable(&account).await? {
+        let pending = match self.resumable_order(&account).await? {
             Some(pending) => pending,
             None => self.place_order(&account).await?,
         };
@@ -142,7 +146,7 @@ impl<'a> Attempt<'a> {
         let issued = match self.validate_chain(&pem, &pending) {
             Ok(issued) => issued,
             Err(why) => {
-                *self.caller.retry_after.lock() = Some(UNUSABLE_CERTIFICATE_BACKOFF);
+                *self.client.retry_after.lock() = Some(UNUSABLE_CERTIFICATE_BACKOFF);
                 self.write(|| set(self.service, ORDER, |it: &mut Option<Pending>| *it = None))
                     .await?;
                 return Err(format!("the authority issued an unusable certificate: {why}").into());
@@ -162,7 +166,7 @@ impl<'a> Attempt<'a> {
         loop {
             let why = match write().await {
                 Ok(done) => return Ok(done),
-                Err(why) if !leads(self.service) => return Err(why),
+                Err(why) if !is_leader(self.service) => return Err(why),
                 Err(why) => format!("the ACME state cannot be stored: {why}"),
             };
             if self.certificates.set_problem(Some(&why)) {
@@ -175,7 +179,7 @@ impl<'a> Attempt<'a> {
     /// The cluster's account at the configured CA, created on first use.
     async fn account(&self) -> Result<Account, Failure> {
         let directory = &self.service.options.acme_directory;
-        let builder = || Account::builder_with_http(Box::new(self.caller.clone()));
+        let builder = || Account::builder_with_http(Box::new(self.client.clone()));
         let is_ours = |stored: &StoredAccount| stored.directory == *directory;
         let stored = match get::<StoredAccount>(self.service, ACCOUNT).await?.filter(is_ours) {
             Some(stored) => stored,
@@ -191,11 +195,11 @@ impl<'a> Attempt<'a> {
                 let new =
                     StoredAccount { version: VERSION, directory: directory.clone(), credentials };
                 // An account that another node has stored meanwhile stays.
-                let keep = |known: &mut Option<StoredAccount>| {
-                    known.take_if(|known| !is_ours(known));
-                    known.get_or_insert_with(|| new.clone()).clone()
+                let insert_if_absent = |current: &mut Option<StoredAccount>| {
+                    current.take_if(|current| !is_ours(current));
+                    current.get_or_insert_with(|| new.clone()).clone()
                 };
-                self.write(|| set(self.service, ACCOUNT, keep)).await?
+                self.write(|| set(self.service, ACCOUNT, insert_if_absent)).await?
             }
         };
         // Credentials borrow from their text while they are read.
@@ -204,7 +208,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// The stored order, unless it is for something else, is finished, or can no longer succeed.
-    async fn resumable(&self, account: &Account) -> Result<Option<Pending>, Failure> {
+    async fn resumable_order(&self, account: &Account) -> Result<Option<Pending>, Failure> {
         let Some(pending) = get::<Pending>(self.service, ORDER).await? else { return Ok(None) };
         let is_finished = stored::load(self.service).await?.is_some_and(|it| it.key == pending.key);
         if is_finished || pending.request != request(&self.service.options) {
@@ -225,20 +229,20 @@ impl<'a> Attempt<'a> {
         let key = STANDARD.encode(KeyPair::generate()?.serialize_der());
         let pending = Pending { request: request(options), url, key };
         // Authorities may return an order that exists. Then its key stays: it may be finalized already.
-        let keep = |known: &mut Option<Pending>| {
-            known.take_if(|known| known.url != pending.url);
-            let known = known.get_or_insert_with(|| pending.clone());
-            known.request.clone_from(&pending.request);
-            known.clone()
+        let insert_if_absent = |current: &mut Option<Pending>| {
+            current.take_if(|current| current.url != pending.url);
+            let current = current.get_or_insert_with(|| pending.clone());
+            current.request.clone_from(&pending.request);
+            current.clone()
         };
-        self.write(|| set(self.service, ORDER, keep)).await
+        self.write(|| set(self.service, ORDER, insert_if_absent)).await
     }
 
     /// Takes an order from whatever state it is in to its certificate chain, in PEM.
     async fn complete(&self, account: &Account, pending: &Pending) -> Result<String, Failure> {
         let deadline = Instant::now() + ATTEMPT_TIMEOUT;
         let mut answered = BTreeSet::new();
-        while leads(self.service) {
+        while is_leader(self.service) {
             let mut order = account.order(pending.url.clone()).await?;
             match order.state().status {
                 OrderStatus::Pending => self.publish_challenges(&mut order, &mut answered).await?,
@@ -256,10 +260,10 @@ impl<'a> Attempt<'a> {
                         .await?
                         .ok_or("the authority sent no certificate")?);
                 }
-                OrderStatus::Invalid => return Err(invalid(&mut order).await),
+                OrderStatus::Invalid => return Err(rejection_reason(&mut order).await),
             }
             let pause =
-                self.caller.retry_after.lock().unwrap_or(MIN_POLL_INTERVAL).max(MIN_POLL_INTERVAL);
+                self.client.retry_after.lock().unwrap_or(MIN_POLL_INTERVAL).max(MIN_POLL_INTERVAL);
             if pause > deadline.saturating_duration_since(Instant::now()) {
                 return Err("the authority has not finished the order yet".into());
             }
@@ -290,7 +294,7 @@ impl<'a> Attempt<'a> {
         if proofs.0.keys().all(|name| answered.contains(name)) {
             return Ok(());
         }
-        self.write(|| set(self.service, PROOFS, |known| *known = Some(proofs.clone()))).await?;
+        self.write(|| set(self.service, PROOFS, |current| *current = Some(proofs.clone()))).await?;
         sleep(PROPAGATION_DELAY).await;
         let mut authorizations = order.authorizations();
         while let Some(found) = authorizations.next().await {
@@ -327,7 +331,7 @@ impl<'a> Attempt<'a> {
 }
 
 /// Why an order is invalid. The cause is usually in one of its challenges.
-async fn invalid(order: &mut Order) -> Failure {
+async fn rejection_reason(order: &mut Order) -> Failure {
     let mut cause = order.state().error.as_ref().map(Problem::to_string);
     let mut authorizations = order.authorizations();
     while cause.is_none()
@@ -372,11 +376,11 @@ impl HttpClient for AcmeHttpClient {
         &self,
         request: Request<BodyWrapper<Bytes>>,
     ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, instant_acme::Error>> + Send>> {
-        let caller = self.clone();
+        let client = self.clone();
         Box::pin(async move {
             let other = |why: roost_outbound::Error| instant_acme::Error::Other(why.into());
-            let mut response = caller.http.forward(request).await.map_err(other)?;
-            *caller.retry_after.lock() = response.retry_after().filter(|it| !it.is_zero());
+            let mut response = client.http.forward(request).await.map_err(other)?;
+            *client.retry_after.lock() = response.retry_after().filter(|it| !it.is_zero());
             let status = response.head.status();
             // Only the authority's own errors are JSON; a proxy's page would be reported as bad syntax.
             let is_json = response
@@ -415,9 +419,9 @@ mod tests {
         let http = Arc::new(
             Client::new(&Default::default(), Profile::vendor(Reach::Any, STALL_TIMEOUT)).unwrap(),
         );
-        let caller = AcmeHttpClient { http, retry_after: Arc::default() };
+        let client = AcmeHttpClient { http, retry_after: Arc::default() };
         let why =
-            caller.request(request.body(BodyWrapper::default()).unwrap()).await.err().unwrap();
+            client.request(request.body(BodyWrapper::default()).unwrap()).await.err().unwrap();
         assert!(why.to_string().contains(&MAX_ACME_RESPONSE_BYTES.to_string()), "{why}");
     }
 }

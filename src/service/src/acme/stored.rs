@@ -82,12 +82,12 @@ struct Rest {
 /// The existing records, by name.
 type Records = BTreeMap<String, Bytes>;
 
-fn part(set: char, number: usize) -> String {
+fn part_name(set: char, number: usize) -> String {
     format!("acme-chain-{set}{number}")
 }
 
 fn names() -> impl Iterator<Item = String> {
-    let parts = SETS.into_iter().flat_map(|set| (0..MAX_PARTS).map(move |n| part(set, n)));
+    let parts = SETS.into_iter().flat_map(|set| (0..MAX_PARTS).map(move |n| part_name(set, n)));
     parts.chain([HEAD.to_owned()])
 }
 
@@ -112,7 +112,7 @@ fn assemble(records: &Records) -> Option<Issued> {
     if let Some(Rest { set, parts, sha256 }) = rest {
         let mut joined = Vec::new();
         for number in 0..parts {
-            joined.extend_from_slice(records.get(&part(set, number))?);
+            joined.extend_from_slice(records.get(&part_name(set, number))?);
         }
         let joined = String::from_utf8(joined).ok().filter(|it| digest(it.as_bytes()) == sha256)?;
         issued.chain.extend(joined.split(',').map(str::to_owned));
@@ -134,7 +134,7 @@ fn split(issued: &Issued, set: char) -> Result<Vec<(String, Bytes)>, String> {
         let head = serde_json::to_vec(&head).map_err(|why| why.to_string())?;
         if head.len() <= MAX_NOTE_BYTES && parts <= MAX_PARTS {
             let parts = joined.chunks(MAX_NOTE_BYTES).enumerate();
-            let parts = parts.map(|(n, bytes)| (part(set, n), Bytes::copy_from_slice(bytes)));
+            let parts = parts.map(|(n, bytes)| (part_name(set, n), Bytes::copy_from_slice(bytes)));
             return Ok(parts.chain([(HEAD.to_owned(), head.into())]).collect());
         }
     }
@@ -148,15 +148,15 @@ fn next_write(
 ) -> Result<Option<(String, Option<Bytes>)>, String> {
     let rest = decode::<Head>(records.get(HEAD)).and_then(|head| head.rest);
     if assemble(records).as_ref() == Some(issued) {
-        let used = rest.iter().flat_map(|rest| (0..rest.parts).map(|n| part(rest.set, n)));
+        let used = rest.iter().flat_map(|rest| (0..rest.parts).map(|n| part_name(rest.set, n)));
         let used: Vec<_> = used.chain([HEAD.to_owned()]).collect();
         return Ok(records
             .keys()
             .find(|name| !used.contains(name))
             .map(|name| (name.clone(), None)));
     }
-    let free = if rest.is_some_and(|rest| rest.set == SETS[0]) { SETS[1] } else { SETS[0] };
-    let mut writes = split(issued, free)?.into_iter();
+    let unused_set = if rest.is_some_and(|rest| rest.set == SETS[0]) { SETS[1] } else { SETS[0] };
+    let mut writes = split(issued, unused_set)?.into_iter();
     let missing = writes.find(|(name, value)| records.get(name) != Some(value));
     Ok(missing.map(|(name, value)| (name, Some(value))))
 }
@@ -170,7 +170,7 @@ pub(super) async fn load(service: &Service) -> Result<Option<Issued>, Failure> {
 
 /// Stores a certificate for all nodes. A call after a failure continues where that one stopped.
 pub(super) async fn save(service: &Service, issued: &Issued) -> Result<(), Failure> {
-    while super::leads(service) {
+    while super::is_leader(service) {
         let wrote = update(service, || {
             // Each write is planned from all records, so it depends on all of them.
             let version = service.cluster.store().settings_version().unwrap_or(0);
@@ -245,7 +245,7 @@ mod tests {
         let mut long =
             records(&[(HEAD, head), ("acme-chain-b0", "Ag==,A"), ("acme-chain-b1", "w==")]);
         assert_eq!(assemble(&long).unwrap().chain, ["AA==", "Ag==", "Aw=="]);
-        long.insert(part('b', 1), Bytes::from("A=="));
+        long.insert(part_name('b', 1), Bytes::from("A=="));
         assert_eq!(assemble(&long), None);
     }
 }

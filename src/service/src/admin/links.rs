@@ -65,7 +65,7 @@ impl Links {
     }
 
     /// Redeems a secret, at most once.
-    fn take(&self, secret: &str) -> Option<LinkIdentity> {
+    fn redeem(&self, secret: &str) -> Option<LinkIdentity> {
         let secret = hash(secret);
         let mut links = self.0.lock();
         let index = links.iter().position(|link| link.secret == secret)?;
@@ -125,13 +125,13 @@ impl Service {
         request: &NewSession,
         nodes: Vec<String>,
     ) -> Result<Session, ErrorBody> {
-        let identity = self.links.take(&request.secret).ok_or_else(|| {
+        let identity = self.links.redeem(&request.secret).ok_or_else(|| {
             let message =
                 "this link was already used or has expired; run `roost open` for a new one";
             error(ErrorCode::Unauthorized, message)
         })?;
         let now = self.cluster.unix_ms();
-        let ends = now + u64::try_from(SESSION_TTL.as_millis()).unwrap_or(u64::MAX);
+        let session_end_ms = now + u64::try_from(SESSION_TTL.as_millis()).unwrap_or(u64::MAX);
         let sign = |user: &UserId, rights, until: u64| {
             let ttl_s = until.saturating_sub(now) / 1_000;
             let grant = Grant { user: user.clone(), device: None, rights, ttl_s };
@@ -142,19 +142,19 @@ impl Service {
         };
         let (people, expires_at_ms) = match identity {
             LinkIdentity::Administrator(user) => {
-                let token = sign(&user, Rights::Admin, ends)?;
+                let token = sign(&user, Rights::Admin, session_end_ms)?;
                 let user = user.as_str().to_owned();
                 return Ok(Session::Console(ConsoleSession {
                     user,
                     token,
                     nodes,
-                    expires_at_ms: ends,
+                    expires_at_ms: session_end_ms,
                 }));
             }
-            LinkIdentity::DemoPair => (demo_users::generate(), ends),
+            LinkIdentity::DemoPair => (demo_users::generate(), session_end_ms),
             LinkIdentity::Person(user, until) => {
                 let name = demo_users::name(&user).unwrap_or_default();
-                (vec![(user, name)], until.min(ends))
+                (vec![(user, name)], until.min(session_end_ms))
             }
         };
         let people = people.into_iter().map(|(user, name)| {
@@ -172,21 +172,21 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_link_is_good_for_once_and_for_a_while() {
+    async fn a_link_is_single_use_and_expires() {
         let links = Links::default();
         let (one, other) = (links.add(LinkIdentity::DemoPair), links.add(LinkIdentity::DemoPair));
-        assert_eq!(links.take("guessed"), None);
-        assert_eq!(links.take(&one), Some(LinkIdentity::DemoPair));
-        assert_eq!(links.take(&one), None);
+        assert_eq!(links.redeem("guessed"), None);
+        assert_eq!(links.redeem(&one), Some(LinkIdentity::DemoPair));
+        assert_eq!(links.redeem(&one), None);
         tokio::time::advance(LINK_TTL).await;
-        assert_eq!(links.take(&other), None);
+        assert_eq!(links.redeem(&other), None);
     }
 
     #[tokio::test]
     async fn the_oldest_link_is_evicted() {
         let links = Links::default();
         let secrets: Vec<_> = (0..=MAX_LINKS).map(|_| links.add(LinkIdentity::DemoPair)).collect();
-        assert_eq!(links.take(&secrets[0]), None);
-        assert!(links.take(&secrets[1]).is_some());
+        assert_eq!(links.redeem(&secrets[0]), None);
+        assert!(links.redeem(&secrets[1]).is_some());
     }
 }

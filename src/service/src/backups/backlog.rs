@@ -54,10 +54,10 @@ pub(super) struct Backlog {
 impl Backlog {
     /// Describes missing or failed work.
     pub(super) fn problem(&self) -> Option<String> {
-        let lack = || {
+        let files_pending = || {
             format!("{} has its messages, but its uploaded files are still being copied", self.name)
         };
-        self.error.clone().or_else(|| self.lacks_files.then(lack))
+        self.error.clone().or_else(|| self.lacks_files.then(files_pending))
     }
 }
 
@@ -132,7 +132,7 @@ impl Lane {
                 .flatten()
                 .filter(|it| it.paused.is_none())
         };
-        let (mut tried, mut retry_at, mut pause) = (None, Instant::now(), POLL_INTERVAL);
+        let (mut last_attempt, mut retry_at, mut pause) = (None, Instant::now(), POLL_INTERVAL);
         while jobs::tick().await {
             let Some((backlog, schedule)) =
                 active().and_then(|it| Some((self.backlog(service, &it)?, it)))
@@ -140,7 +140,7 @@ impl Lane {
                 continue;
             };
             let task = Some((backlog.name.clone(), schedule.clone()));
-            if tried == task && Instant::now() < retry_at {
+            if last_attempt == task && Instant::now() < retry_at {
                 continue;
             }
             let is_outdated = async {
@@ -149,7 +149,7 @@ impl Lane {
                 }
             };
             let done = tokio::select! {
-                done = Box::pin(self.work(service, &schedule, &backlog)) => done,
+                done = Box::pin(self.copy_and_prune(service, &schedule, &backlog)) => done,
                 () = is_outdated => continue,
                 () = self.renew_hold(service, &schedule) => continue,
             };
@@ -158,20 +158,20 @@ impl Lane {
                 .iter()
                 .filter(|_| error != backlog.error)
                 .for_each(|why| tracing::error!("{why}"));
-            (tried, retry_at) = (task, Instant::now() + pause);
+            (last_attempt, retry_at) = (task, Instant::now() + pause);
             pause = if error.is_some() {
                 MAX_ROUND_INTERVAL.min(pause + pause / 4)
             } else {
                 POLL_INTERVAL
             };
-            let record = self.edit(service, |now| match now {
-                Some(now) if error.is_some() => now.error.clone_from(&error),
+            let record = self.edit(service, |current| match current {
+                Some(current) if error.is_some() => current.error.clone_from(&error),
                 // More was saved meanwhile.
-                Some(now) if now.name != backlog.name => {
-                    now.entries.after = now.entries.after.and(backlog.entries.upto);
-                    (now.since_ms, now.error) = (service.cluster.unix_ms(), None);
+                Some(current) if current.name != backlog.name => {
+                    current.entries.after = current.entries.after.and(backlog.entries.upto);
+                    (current.since_ms, current.error) = (service.cluster.unix_ms(), None);
                 }
-                _ => *now = None,
+                _ => *current = None,
             });
             jobs::report(record.await);
         }
@@ -194,7 +194,7 @@ impl Lane {
         }
     }
 
-    async fn work(
+    async fn copy_and_prune(
         self,
         service: &Service,
         schedule: &Schedule,
@@ -210,16 +210,16 @@ impl Lane {
         }
         if backlog.lacks_files {
             self.hold(service, schedule).await;
-            let is_whole = self.copy(service, schedule, &location, &newest).await?;
+            let is_complete = self.copy(service, schedule, &location, &newest).await?;
             if self == Self::Log {
                 return Ok(());
             }
-            self.edit(service, |now| {
-                now.iter_mut().for_each(|it| it.lacks_files &= it.name != backlog.name);
+            self.edit(service, |current| {
+                current.iter_mut().for_each(|it| it.lacks_files &= it.name != backlog.name);
             })
             .await?;
             holds::set_running(service, backlog.hold, None).await.map_err(refused)?;
-            if !is_whole {
+            if !is_complete {
                 // Clearing the outcome triggers another full backup. No complete backup is pruned for this incomplete
                 // one.
                 return keep::<Outcome>(service, Outcome::about(), None).await.map_err(refused);
@@ -228,7 +228,7 @@ impl Lane {
         prune(service, schedule, &location, &newest).await.context("older backups were not removed")
     }
 
-    /// Returns whether none of the newest backup's files was deleted before its turn.
+    /// Returns whether none of the newest backup's files was deleted before it was copied.
     async fn copy(
         self,
         service: &Service,
@@ -236,8 +236,8 @@ impl Lane {
         location: &Location,
         newest: &Name,
     ) -> anyhow::Result<bool> {
-        let lacks = || format!("{} has its messages, but lacks files", newest.text);
-        destination::check_files(service, schedule).await.with_context(lacks)?;
+        let error_context = || format!("{} has its messages, but lacks files", newest.text);
+        destination::check_files(service, schedule).await.with_context(error_context)?;
         let record: Record =
             read(service, Record::about()).await.map_err(refused)?.unwrap_or_default();
         let key = schedule.encrypt.then(|| destination::key(service, &record)).transpose()?;
@@ -277,8 +277,10 @@ async fn prune(
     if !catalog.files().contains(new) {
         bail!("the destination does not list {}", new.text);
     }
-    let now = read::<Schedule>(service, schedule_key()).await.map_err(refused)?;
-    let Some(now) = now.filter(|now| now.to == schedule.to && now.paused.is_none()) else {
+    let current = read::<Schedule>(service, schedule_key()).await.map_err(refused)?;
+    let Some(current) =
+        current.filter(|current| current.to == schedule.to && current.paused.is_none())
+    else {
         return Ok(());
     };
     let incomplete = catalog
@@ -290,7 +292,7 @@ async fn prune(
     let expired = catalog.expired(
         cluster,
         |mark| lineage.gave(mark),
-        usize::try_from(now.keep)? + incomplete,
+        usize::try_from(current.keep)? + incomplete,
     );
     // A node was killed while it copied these.
     let drafts = catalog.others().iter().filter(|name| {

@@ -140,40 +140,42 @@ pub(super) async fn holds_too_much_space(service: &Service) -> bool {
     is_too_much.await.unwrap_or(false)
 }
 
-/// Moves the log's hold up to what is saved. Ends it with the schedule, or if that has been `stalled` for too long.
+/// Moves the log's hold up to what is saved. Ends it with the schedule, or if that has been stalled for too long.
 pub(super) async fn update_log_hold(
     service: &Service,
     schedule: &Schedule,
-    stalled: Duration,
+    stalled_for: Duration,
 ) -> Result<(), ErrorBody> {
-    if due_for_log(service, schedule, stalled).await?.is_some() {
+    if log_hold_update(service, schedule, stalled_for).await?.is_some() {
         // A new leader may not have applied the newest schedule.
         service.read_barrier().await?;
-        if let Some(hold) = due_for_log(service, schedule, stalled).await? {
+        if let Some(hold) = log_hold_update(service, schedule, stalled_for).await? {
             commit(service, hold).await?;
         }
     }
     Ok(())
 }
 
-async fn due_for_log(
+async fn log_hold_update(
     service: &Service,
-    judged: &Schedule,
-    stalled: Duration,
+    observed_schedule: &Schedule,
+    stalled_for: Duration,
 ) -> Result<Option<FileCommand>, ErrorBody> {
-    // `stalled` says nothing of a schedule that was resumed or changed since.
-    let Some(schedule) = read::<Schedule>(service, schedule_key()).await?.filter(|it| it == judged)
+    // `stalled_for` says nothing of a schedule that was resumed or changed since.
+    let Some(schedule) =
+        read::<Schedule>(service, schedule_key()).await?.filter(|it| it == observed_schedule)
     else {
         return Ok(None);
     };
-    let held = service.reads.view(|view| view.backup_holds()).await?.remove(&LOG_HOLD);
-    let gives_up = |stalled| async move {
-        stalled >= STALLED_HOLD_LIMITS.1
-            || stalled >= STALLED_HOLD_LIMITS.0 && holds_too_much_space(service).await
+    let current_hold = service.reads.view(|view| view.backup_holds()).await?.remove(&LOG_HOLD);
+    let should_release = |stalled_for| async move {
+        stalled_for >= STALLED_HOLD_LIMITS.1
+            || stalled_for >= STALLED_HOLD_LIMITS.0 && holds_too_much_space(service).await
     };
-    let (backlog, has_given_up) = (Lane::Log.backlog(service, &schedule), gives_up(stalled).await);
-    let Some(log_ms) = schedule.to.and(schedule.log_ms).filter(|_| !has_given_up) else {
-        return Ok(held.map(|hold| FileCommand::Hold {
+    let (backlog, must_release) =
+        (Lane::Log.backlog(service, &schedule), should_release(stalled_for).await);
+    let Some(log_ms) = schedule.to.and(schedule.log_ms).filter(|_| !must_release) else {
+        return Ok(current_hold.map(|hold| FileCommand::Hold {
             id: LOG_HOLD,
             entries: hold.entries,
             ttl_ms: 0,
@@ -184,7 +186,7 @@ async fn due_for_log(
     let uncopied = match backlog {
         Some(it)
             if it.error.is_some()
-                && gives_up(Duration::from_millis(
+                && should_release(Duration::from_millis(
                     service.cluster.unix_ms().saturating_sub(it.since_ms),
                 ))
                 .await =>
@@ -196,7 +198,8 @@ async fn due_for_log(
     let hold = tip.and_then(|tip| {
         let saved = tip.upto.index.min(uncopied.unwrap_or(u64::MAX));
         let age_ms = service.cluster.unix_ms().saturating_sub(Name::parse(&tip.name)?.time_ms);
-        held.is_none_or(|hold| *hold.entries.start() <= saved)
+        current_hold
+            .is_none_or(|hold| *hold.entries.start() <= saved)
             .then(|| log_hold(saved, log_ms, age_ms))
     });
     Ok(hold.filter(|hold| matches!(hold, FileCommand::Hold { ttl_ms: 1.., .. })))

@@ -91,9 +91,9 @@ struct Scheduler {
     /// No full backup is tried before this.
     retry_at: Instant,
     /// No round runs early before this time.
-    early_at: Instant,
+    next_early_round_at: Instant,
     /// The erasure for which a round was last brought forward: the previous pass's time, and the request's.
-    early_for: Option<(Option<u64>, Option<u64>)>,
+    expedited_erasure: Option<(Option<u64>, Option<u64>)>,
     /// Whether the last round saved nothing.
     is_failing: bool,
 }
@@ -107,8 +107,8 @@ impl Scheduler {
             location: None,
             next_round: now,
             retry_at: now,
-            early_at: now,
-            early_for: None,
+            next_early_round_at: now,
+            expedited_erasure: None,
             is_failing: false,
         })
     }
@@ -118,7 +118,7 @@ impl Scheduler {
         let now = Instant::now();
         let may_retry = now >= self.retry_at;
         let is_early = self.schedule.log_ms.is_some()
-            && now >= self.early_at
+            && now >= self.next_early_round_at
             && (self.delays_erasure(service) || holds::holds_too_much_space(service).await);
         if is_early || now >= self.next_round || may_retry && self.is_due(service).await {
             let every = self.schedule.log_ms.map_or(MAX_ROUND_INTERVAL, Duration::from_millis);
@@ -126,7 +126,7 @@ impl Scheduler {
             self.round(service, may_retry).await;
         }
         if is_early {
-            self.early_at = Instant::now() + MIN_EARLY_ROUND_INTERVAL;
+            self.next_early_round_at = Instant::now() + MIN_EARLY_ROUND_INTERVAL;
         }
         POLL_INTERVAL.min(self.next_round.saturating_duration_since(Instant::now()))
     }
@@ -135,7 +135,7 @@ impl Scheduler {
     fn delays_erasure(&mut self, service: &Service) -> bool {
         let status = service.cluster.erasure();
         let pass = (status.erased_before_ms, status.setting.requested_ms);
-        status.obstacle == Some(Obstacle::Log) && self.early_for.replace(pass) != Some(pass)
+        status.obstacle == Some(Obstacle::Log) && self.expedited_erasure.replace(pass) != Some(pass)
     }
 
     /// Whether the cluster knows of no recent full backup to this destination.
@@ -156,13 +156,13 @@ impl Scheduler {
         }
         let (is_due, began_ms) = (self.is_due(service).await, service.cluster.unix_ms());
         self.is_failing = true;
-        let begun = async {
+        let begin_round = async {
             let location = self.location.clone().map_or_else(|| Location::parse(&self.to), Ok)?;
             self.location = Some(location.clone());
             Round::begin(service, &self.schedule, destination::with_space_guard(service, location))
                 .await
         };
-        let full = match begun.await {
+        let full = match begin_round.await {
             Ok(mut round) => {
                 if let Some(part) = round.save_part().await.transpose() {
                     self.is_failing = part.is_err();
@@ -191,7 +191,7 @@ impl Scheduler {
     async fn report(
         &self,
         service: &Service,
-        is_part: bool,
+        is_incremental: bool,
         at_ms: u64,
         saved: anyhow::Result<Tip>,
     ) -> bool {
@@ -202,15 +202,16 @@ impl Scheduler {
         };
         let error = error.map(|why| remote_error(&format!("{why:#}")));
         match (&name, &error) {
-            (Some(_), None) if is_part => {}
+            (Some(_), None) if is_incremental => {}
             (Some(name), _) => tracing::info!("created the backup {name}"),
             (None, why) => {
-                let what = if is_part { "the log backup failed" } else { "the backup failed" };
+                let what =
+                    if is_incremental { "the log backup failed" } else { "the backup failed" };
                 tracing::error!("{what}: {}", why.as_ref().map_or("", String::as_str));
             }
         }
         let (node, to) = (service.cluster.node_id(), self.to.clone());
-        let key = if is_part { Outcome::about_part() } else { Outcome::about() };
+        let key = if is_incremental { Outcome::about_part() } else { Outcome::about() };
         keep(service, key, Some(&Outcome { at_ms, node, to, name, error, upto })).await.is_ok()
     }
 }

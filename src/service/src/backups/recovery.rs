@@ -25,14 +25,14 @@ use crate::settings::stored;
 const MAX_PAUSE: Duration = Duration::from_secs(5 * 60);
 
 pub(super) fn start(service: &Arc<Service>) {
-    // Before the first download. The job reports an error.
-    drop(restoring(service));
+    // Register the source before any download needs it. If this fails, the job reports the error.
+    drop(open_restore_source(service));
     let job = Job::every("file_recovery", POLL_INTERVAL).and_on(service.hub.settings_changed());
     service.spawn(job.limit_minutes(60), |it| run(it).boxed());
 }
 
 /// The backups that this node was restored from, while it needs them.
-fn restoring(service: &Service) -> anyhow::Result<Option<Arc<FileReader>>> {
+fn open_restore_source(service: &Service) -> anyhow::Result<Option<Arc<FileReader>>> {
     let Some(source) = service.options.data.as_deref().map_or(Ok(None), FileSource::read)? else {
         return Ok(None);
     };
@@ -54,23 +54,23 @@ async fn run(service: &Service) {
     }
     *service.restoring.lock() = None;
     service.cluster.use_backups(None);
-    let mut used = None;
+    let mut active_source = None;
     loop {
-        let source = scheduled(service);
-        if source != used {
+        let source = scheduled_source(service);
+        if source != active_source {
             // The schedule reports a destination that cannot be opened.
             let open = |it: &FileSource| {
                 it.open(service.cluster.store(), &destination::temp_folder(service).ok()?).ok()
             };
             service.cluster.use_backups(source.as_ref().and_then(open).map(|it| Arc::new(it) as _));
-            used = source;
+            active_source = source;
         }
         jobs::tick().await;
     }
 }
 
 async fn finish_restore(service: &Service) -> anyhow::Result<()> {
-    let (Some(reader), Some(data)) = (restoring(service)?, &service.options.data) else {
+    let (Some(reader), Some(data)) = (open_restore_source(service)?, &service.options.data) else {
         return forget_node(service, service.node_id()).await.map_err(refused);
     };
     if restoring_node(service) != Some(service.node_id()) {
@@ -83,9 +83,9 @@ async fn finish_restore(service: &Service) -> anyhow::Result<()> {
             format!("restoring files from the backups: {what}"),
             "Keep the backups and this node until that is done",
         );
-        let mut shown = service.restoring.lock();
-        if shown.as_ref().is_none_or(|it| !it.unhealthy) {
-            *shown = Some(Warning::new("files_restoring", message, action, false));
+        let mut current_warning = service.restoring.lock();
+        if current_warning.as_ref().is_none_or(|it| !it.unhealthy) {
+            *current_warning = Some(Warning::new("files_restoring", message, action, false));
         }
     };
     let cause = || {
@@ -106,18 +106,18 @@ async fn finish_restore(service: &Service) -> anyhow::Result<()> {
             break;
         }
     }
-    let (mut fetched, mut since) = (0, Instant::now());
+    let (mut fetched, mut last_progress_at) = (0, Instant::now());
     loop {
         let status = cluster.file_status();
         if std::mem::replace(&mut fetched, status.fetched) != fetched {
-            (since, *service.restoring.lock()) = (Instant::now(), None);
+            (last_progress_at, *service.restoring.lock()) = (Instant::now(), None);
         }
         progress(format!("{} MiB are on this node's disk", status.bytes >> 20));
         if jobs::idle(cluster.await_parts(Instant::now() + POLL_INTERVAL / 2)).await {
             break;
         }
         ensure!(
-            since.elapsed() < 6 * POLL_INTERVAL,
+            last_progress_at.elapsed() < 6 * POLL_INTERVAL,
             "no part has reached this node's disk for a minute{}",
             cause()
         );
@@ -178,7 +178,7 @@ fn key(service: &Service) -> anyhow::Result<Key> {
     Key::read(&destination::keys_folder(service)?.join(KEY_FILE))
 }
 
-fn scheduled(service: &Service) -> Option<FileSource> {
+fn scheduled_source(service: &Service) -> Option<FileSource> {
     let to = stored::<Schedule>(service, &schedule_key()).ok()??.to?;
     // `about()` returns the metadata key under which a type is stored.
     let cluster = stored::<Record>(service, &Record::about()).ok()??.cluster?;
@@ -193,7 +193,7 @@ pub(crate) async fn open(
 ) -> anyhow::Result<FileReader> {
     let address = address.or_else(|| stored::<Schedule>(service, &schedule_key()).ok()??.to);
     let address = address.context("no backups are scheduled; name a directory or a bucket")?;
-    let (location, near) = (Location::parse(&address)?, destination::temp_folder(service)?);
+    let (location, temp_dir) = (Location::parse(&address)?, destination::temp_folder(service)?);
     let catalog = location.catalog().await?;
     let newest = catalog.files().last().with_context(|| format!("{address} has no backups"))?;
     let key = if newest.is_sealed { Some(key(service)?) } else { key(service).ok() };
@@ -202,11 +202,12 @@ pub(crate) async fn open(
         let mut is_wrong = true;
         for chain in clusters.iter().filter_map(|cluster| catalog.newest(cluster)) {
             is_wrong = is_wrong
-                && SavedFiles::beside(&location, &[&chain.full.text], &near)
+                && SavedFiles::beside(&location, &[&chain.full.text], &temp_dir)
                     .await?
                     .needs_other_key(key);
         }
         ensure!(!is_wrong, "{address} is encrypted with another key than this node's {KEY_FILE}");
     }
-    FileSource::of_clusters(&address, clusters, key.as_ref()).open(service.cluster.store(), &near)
+    FileSource::of_clusters(&address, clusters, key.as_ref())
+        .open(service.cluster.store(), &temp_dir)
 }

@@ -30,24 +30,22 @@ pub(crate) struct ParsedReplies {
 
 /// Parses a bot's response. `client_id` generates the ID of the reply at each index.
 pub(crate) fn read(answer: &[u8], client_id: impl Fn(usize) -> String) -> ParsedReplies {
-    let mut answered = ParsedReplies::default();
-    let replies = list(answer).unwrap_or_else(|why| {
-        answered.invalid.push(format!("the response {why}"));
+    let mut parsed = ParsedReplies::default();
+    let replies = raw_replies(answer).unwrap_or_else(|why| {
+        parsed.invalid.push(format!("the response {why}"));
         Vec::new()
     });
     for (index, reply) in replies.iter().enumerate().take(MAX_ANSWERS) {
         match message(&client_id(index), reply) {
-            Ok(reply) => answered.replies.push(reply),
-            Err(why) => answered.invalid.push(format!("reply {} was not sent: {why}", index + 1)),
+            Ok(reply) => parsed.replies.push(reply),
+            Err(why) => parsed.invalid.push(format!("reply {} was not sent: {why}", index + 1)),
         }
     }
     if replies.len() > MAX_ANSWERS {
         let count = replies.len();
-        answered
-            .invalid
-            .push(format!("only {MAX_ANSWERS} of {count} replies to one call are sent"));
+        parsed.invalid.push(format!("only {MAX_ANSWERS} of {count} replies to one call are sent"));
     }
-    answered
+    parsed
 }
 
 /// The state machine version that a reply needs. Older ones send a reply without its optional fields.
@@ -60,7 +58,7 @@ pub(crate) fn required_version(reply: &FullAnswer) -> u32 {
 }
 
 /// The elements of an answer's `replies`.
-fn list(answer: &[u8]) -> Result<Vec<&RawValue>, &'static str> {
+fn raw_replies(answer: &[u8]) -> Result<Vec<&RawValue>, &'static str> {
     let text = std::str::from_utf8(answer).map_err(|_| "is not UTF-8")?;
     let text = text.trim_start_matches('\u{feff}').trim();
     if text == "[]" || text.len() <= MAX_ACKNOWLEDGEMENT && !text.contains(['{', '[', '<']) {

@@ -142,11 +142,11 @@ impl Cursor {
             ConversationOrder::Activity => Self::ByActivity(match after {
                 None => None,
                 Some(after) => {
-                    let unknown =
+                    let invalid_cursor =
                         || bad_request("`after` must be the `next` value of a previous page");
-                    let (at_ms, id) = after.split_once('.').ok_or_else(unknown)?;
-                    let at_ms = Reverse(at_ms.parse().map_err(|_| unknown())?);
-                    Some(Activity { at_ms, id: conversation_id(id).map_err(|_| unknown())? })
+                    let (at_ms, id) = after.split_once('.').ok_or_else(invalid_cursor)?;
+                    let at_ms = Reverse(at_ms.parse().map_err(|_| invalid_cursor())?);
+                    Some(Activity { at_ms, id: conversation_id(id).map_err(|_| invalid_cursor())? })
                 }
             }),
         })
@@ -180,14 +180,16 @@ fn conversations_page(
         let (page, more): (Vec<_>, bool) = match &after {
             Cursor::ById(id) => {
                 let (page, more) = view.conversations(user, id.as_ref(), chunk, now_ms)?;
-                let entries = page.into_iter().map(|one| (Cursor::ById(Some(one.id.clone())), one));
+                let entries =
+                    page.into_iter().map(|entry| (Cursor::ById(Some(entry.id.clone())), entry));
                 (entries.collect(), more)
             }
             Cursor::ByActivity(cursor) => {
                 let (page, more) =
                     view.conversations_by_activity(user, cursor.as_ref(), chunk, now_ms)?;
-                let entries =
-                    page.into_iter().map(|(cursor, one)| (Cursor::ByActivity(Some(cursor)), one));
+                let entries = page
+                    .into_iter()
+                    .map(|(cursor, entry)| (Cursor::ByActivity(Some(cursor)), entry));
                 (entries.collect(), more)
             }
         };
@@ -222,7 +224,8 @@ fn summary_for_member(
     if let Some(last) = &mut summary.last {
         view.count_replies(&summary.id, last, now_ms)?;
     }
-    let own = summary.last.as_ref().map(|last| view.reacts(user, &summary.id, last)).transpose()?;
+    let own_reactions =
+        summary.last.as_ref().map(|last| view.reacts(user, &summary.id, last)).transpose()?;
     let mentions_only = summary.wishes.is_quiet && view.mentions_only(&summary.id, user)?;
     let join = terms_out(summary.record.terms)
         .join
@@ -238,8 +241,8 @@ fn summary_for_member(
     summary.delivered_to = (delivered_to > 0).then_some(delivered_to);
     (summary.active_at_ms, summary.stale_at_ms) = (active_at_ms, stale_at_ms);
     (summary.mentions_only, summary.terms.join) = (mentions_only, join);
-    if let Some((last, own)) = summary.last.as_mut().zip(own) {
-        mark_own(last, &own);
+    if let Some((last, own_reactions)) = summary.last.as_mut().zip(own_reactions) {
+        mark_own(last, &own_reactions);
     }
     Ok(summary)
 }

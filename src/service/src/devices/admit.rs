@@ -134,7 +134,7 @@ pub async fn admit(
         None => 0,
     };
 
-    let claim = ClientPosition {
+    let position = ClientPosition {
         after: connect.after,
         is_token_known: connect
             .mark
@@ -144,8 +144,8 @@ pub async fn admit(
         ahead: index.is_some_and(|index| connect.applied.is_some_and(|seen| seen > index)),
         assigned_offset: service.reads.seq_offset(&user, &device),
     };
-    let Start { after: start, numbers, resumed, missed, restored } = claim.start(bounds, cursor);
-    if restored && claim.is_token_known.is_none() {
+    let Start { after: start, numbers, resumed, missed, restored } = position.start(bounds, cursor);
+    if restored && position.is_token_known.is_none() {
         service.reads.set_seq_offset(&user, &device, numbers);
     }
     let is_far_behind =
@@ -212,31 +212,32 @@ async fn barrier_and_timestamp(
 ) -> Result<BarrierResult, ErrorBody> {
     let timeout = || (Instant::now() + service.options.barrier_timeout).min(deadline);
     let cluster = &service.cluster;
-    let waits = connect.applied.is_some_and(|seen| seen > cluster.applied());
+    let is_behind_client = connect.applied.is_some_and(|seen| seen > cluster.applied());
     let (mut leader_read, caught_up) = tokio::join!(
         cluster.read_point(timeout()),
         service.reads.catch_up(connect.applied, deadline),
     );
     caught_up?;
-    if waits && leader_read.is_err() {
+    if is_behind_client && leader_read.is_err() {
         // There may be a leader by now.
         leader_read = cluster.read_point(timeout()).await;
     }
     let since = leader_read.as_ref().ok().map(|point| point.time);
-    let shown = match leader_read {
+    let applied_index = match leader_read {
         Ok(point) => cluster.reach(point, timeout()).await.map(|()| point.index),
         Err(why) => Err(why),
     };
-    let why = match shown {
+    let why = match applied_index {
         Ok(index) => return Ok(BarrierResult { since, index: Some(index) }),
         Err(why) => why,
     };
     let bounds = service.reads.queue_bounds(user)?;
-    let is_known_mark =
+    let is_resume_token_known =
         connect.mark.as_deref().map(|mark| service.reads.knows(mark)).transpose()?;
     match (why, connect.after) {
         (SubmitError::NotAvailable | SubmitError::DeadlineExceeded, Some(after))
-            if is_known_mark != Some(false) && Numbers::of(after).read(after) <= bounds.tail =>
+            if is_resume_token_known != Some(false)
+                && Numbers::of(after).read(after) <= bounds.tail =>
         {
             Ok(BarrierResult { since, index: None })
         }

@@ -145,31 +145,31 @@ mod tests {
 
     const QUEUE: QueueBounds = QueueBounds { head: 3, tail: 40 };
 
-    fn start(claim: ClientPosition) -> (u64, u64, bool, bool) {
-        let Start { after, numbers, resumed, missed, restored } = claim.start(QUEUE, 30);
+    fn start(position: ClientPosition) -> (u64, u64, bool, bool) {
+        let Start { after, numbers, resumed, missed, restored } = position.start(QUEUE, 30);
         assert_eq!(missed > 0, !resumed && !restored);
         (after, numbers.0 / RENUMBER_OFFSET, resumed, restored)
     }
 
     #[test]
-    fn a_position_of_this_cluster_goes_on_and_a_trimmed_one_at_the_head() {
+    fn a_valid_position_resumes_and_a_trimmed_one_starts_at_the_head() {
         for is_token_known in [None, Some(true)] {
-            let claim = ClientPosition { is_token_known, ..ClientPosition::default() };
-            assert_eq!(start(claim), (30, 0, true, false));
+            let position = ClientPosition { is_token_known, ..ClientPosition::default() };
+            assert_eq!(start(position), (30, 0, true, false));
             for (after, expected) in [(40, (40, true)), (2, (2, true)), (1, (2, false))] {
                 let (at, resumed) = expected;
                 assert_eq!(
-                    start(ClientPosition { after: Some(after), ..claim }),
+                    start(ClientPosition { after: Some(after), ..position }),
                     (at, 0, resumed, false)
                 );
                 let after = Some(5 * RENUMBER_OFFSET + after);
-                assert_eq!(start(ClientPosition { after, ..claim }), (at, 5, resumed, false));
+                assert_eq!(start(ClientPosition { after, ..position }), (at, 5, resumed, false));
             }
         }
     }
 
     #[test]
-    fn who_keeps_marks_starts_over_from_the_head() {
+    fn a_client_with_a_lost_resume_token_restarts_from_the_head() {
         let lost = ClientPosition { is_token_known: Some(false), ..ClientPosition::default() };
         for after in [None, Some(1), Some(35), Some(60), Some(RENUMBER_OFFSET + 35)] {
             assert_eq!(start(ClientPosition { after, ..lost }), (2, 0, false, true), "{after:?}");
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn who_keeps_none_gets_higher_numbers_once_for_each_restore() {
+    fn a_client_without_resume_tokens_is_renumbered_once_per_restore() {
         let beyond = ClientPosition { after: Some(60), ..ClientPosition::default() };
         assert_eq!(start(beyond), (30, 1, false, true));
         assert_eq!(start(ClientPosition { after: Some(41), ..beyond }), (30, 1, false, true));
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_client_names_by_earlier_numbers_is_below_all() {
+    fn a_sequence_with_an_earlier_offset_maps_to_zero() {
         let numbers = Numbers::of(3 * RENUMBER_OFFSET + 7);
         assert_eq!(
             (

@@ -97,7 +97,7 @@ pub struct Download {
     parts: Vec<Part>,
     slot: Slot,
     is_moved: bool,
-    ahead: BTreeMap<u64, Prefetch>,
+    prefetches: BTreeMap<u64, Prefetch>,
     /// The deadline for the response's first bytes; `None` afterwards.
     deadline: Option<Instant>,
 }
@@ -107,7 +107,7 @@ impl Download {
     fn read_ahead(&mut self, numbers: Range<u64>) {
         for number in numbers {
             if self.is_moved
-                && !self.ahead.contains_key(&number)
+                && !self.prefetches.contains_key(&number)
                 && let Some(&part) = self.parts.get(number as usize)
                 && let Some(buffer) = self.slot.spare_buffer()
             {
@@ -115,7 +115,7 @@ impl Download {
                 let read = tokio::spawn(async move {
                     Some((cluster.read_part(id, number as u32, part).await.ok()?, buffer))
                 });
-                self.ahead.insert(number, async { read.await.ok()? }.boxed());
+                self.prefetches.insert(number, async { read.await.ok()? }.boxed());
             }
         }
     }
@@ -130,9 +130,9 @@ impl Download {
     }
 
     async fn fetch(&mut self, number: u64, part: Part) -> Result<Bytes, ErrorBody> {
-        self.ahead.retain(|other, _| *other >= number);
-        if let Some(requested) = self.ahead.remove(&number)
-            && let Some((bytes, _)) = requested.await
+        self.prefetches.retain(|other, _| *other >= number);
+        if let Some(prefetch) = self.prefetches.remove(&number)
+            && let Some((bytes, _)) = prefetch.await
         {
             return Ok(bytes);
         }
@@ -158,12 +158,12 @@ impl Download {
         if !self.is_moved {
             let read = self.cluster.read_file_start(self.id, first, MAGIC_BYTES).await;
             self.beginning = read.map_err(|why| file_error(&why))?;
-        } else if let Some(cached) = self.slot.beginning(self.id) {
+        } else if let Some(cached) = self.slot.cached_prefix(self.id) {
             self.beginning = cached;
         } else if may_ask_bucket {
             let bytes = self.part(0, first).await?;
             self.beginning = Bytes::copy_from_slice(&bytes[..MAGIC_BYTES.min(first.len) as usize]);
-            self.slot.cache_beginning(self.id, self.beginning.clone());
+            self.slot.cache_prefix(self.id, self.beginning.clone());
         } else {
             return Ok(false);
         }
@@ -188,12 +188,13 @@ impl Download {
                 );
                 let read = download.part(number, part).await?;
                 download.deadline = None;
-                let within = |offset: u64| {
+                let offset_in_part = |offset: u64| {
                     (offset - number * download.part_bytes).min(part.len.into()) as usize
                 };
                 // A copy, so that a reader who pauses does not hold the whole part.
                 let bytes = Bytes::copy_from_slice(
-                    &read[within(start)..within(end.min(start + SMALL_TRANSFER_BYTES as u64))],
+                    &read[offset_in_part(start)
+                        ..offset_in_part(end.min(start + SMALL_TRANSFER_BYTES as u64))],
                 );
                 let rest = start + bytes.len() as u64..end;
                 Ok(Some((bytes, (download, rest))))
@@ -271,7 +272,7 @@ impl Service {
             parts,
             slot,
             is_moved,
-            ahead: BTreeMap::new(),
+            prefetches: BTreeMap::new(),
             deadline: Some(self.deadline()),
         })
     }

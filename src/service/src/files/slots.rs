@@ -45,10 +45,10 @@ struct Shared {
     node: Permits,
     /// Transfers by user; `None` for backends.
     users: Mutex<HashMap<Option<UserId>, Transfers>>,
-    ahead: Arc<Semaphore>,
+    prefetch_permits: Arc<Semaphore>,
     /// By transfer: the part's number, its bytes, and when they were last used.
     buffers: Mutex<HashMap<u64, (u64, Bytes, Instant)>>,
-    beginnings: Mutex<HashMap<FileId, Bytes>>,
+    prefixes: Mutex<HashMap<FileId, Bytes>>,
     next_id: AtomicU64,
 }
 
@@ -61,16 +61,16 @@ pub(crate) struct Slots(Arc<Shared>);
 pub(super) struct Slot {
     shared: Arc<Shared>,
     user: Option<UserId>,
-    own: Arc<Permits>,
+    user_permits: Arc<Permits>,
     id: u64,
 }
 
 impl Default for Slots {
     fn default() -> Self {
-        let (node, ahead) =
+        let (node, prefetch_permits) =
             (Permits::new(MAX_TRANSFERS, MAX_PART_READS), Semaphore::new(PARTS_AHEAD).into());
-        let (users, buffers, beginnings, next_id) = Default::default();
-        Self(Arc::new(Shared { node, users, ahead, buffers, beginnings, next_id }))
+        let (users, buffers, prefixes, next_id) = Default::default();
+        Self(Arc::new(Shared { node, users, prefetch_permits, buffers, prefixes, next_id }))
     }
 }
 
@@ -81,17 +81,18 @@ impl Slots {
     }
 
     pub(super) fn take(&self, user: Option<&UserId>) -> Slot {
-        let turns = || match user {
+        let new_permits = || match user {
             Some(_) => Permits::new(MAX_TRANSFERS_PER_USER, MAX_TRANSFERS_PER_USER),
             None => Permits::new(MAX_TRANSFERS / 2, MAX_PART_READS / 2),
         };
         let mut users = self.0.users.lock();
-        let (count, own) = users.entry(user.cloned()).or_insert_with(|| (0, turns().into()));
+        let (count, user_permits) =
+            users.entry(user.cloned()).or_insert_with(|| (0, new_permits().into()));
         *count += 1;
         Slot {
             shared: self.0.clone(),
             user: user.cloned(),
-            own: own.clone(),
+            user_permits: user_permits.clone(),
             id: self.0.next_id.fetch_add(1, Ordering::Relaxed),
         }
     }
@@ -100,20 +101,23 @@ impl Slots {
 impl Slot {
     /// Waits for a permit to upload this many bytes, which is held until the result is dropped.
     pub(super) async fn upload_permit(&self, length: Option<u64>) -> impl Send {
-        let own = self.own.uploads.acquire().await;
+        let user_permit = self.user_permits.uploads.acquire().await;
         let is_small = length.is_some_and(|length| length <= SMALL_TRANSFER_BYTES as u64);
-        (own, if is_small { None } else { Some(self.shared.node.uploads.acquire().await) })
+        (user_permit, if is_small { None } else { Some(self.shared.node.uploads.acquire().await) })
     }
 
     /// Waits for a permit to read one part, which is held until the result is dropped.
     pub(super) async fn read_permit(&self, is_moved: bool) -> impl Send {
         let queue = usize::from(is_moved);
-        (self.own.reads[queue].acquire().await, self.shared.node.reads[queue].acquire().await)
+        (
+            self.user_permits.reads[queue].acquire().await,
+            self.shared.node.reads[queue].acquire().await,
+        )
     }
 
     /// A buffer for a part that is read ahead, if one is free.
     pub(super) fn spare_buffer(&self) -> Option<OwnedSemaphorePermit> {
-        self.shared.ahead.clone().try_acquire_owned().ok()
+        self.shared.prefetch_permits.clone().try_acquire_owned().ok()
     }
 
     /// Keeps a part for this transfer, if a buffer is free or idle.
@@ -138,12 +142,12 @@ impl Slot {
         Some(bytes.clone())
     }
 
-    pub(super) fn beginning(&self, file: FileId) -> Option<Bytes> {
-        self.shared.beginnings.lock().get(&file).cloned()
+    pub(super) fn cached_prefix(&self, file: FileId) -> Option<Bytes> {
+        self.shared.prefixes.lock().get(&file).cloned()
     }
 
-    pub(super) fn cache_beginning(&self, file: FileId, bytes: Bytes) {
-        let mut cached = self.shared.beginnings.lock();
+    pub(super) fn cache_prefix(&self, file: FileId, bytes: Bytes) {
+        let mut cached = self.shared.prefixes.lock();
         if cached.len() >= MAX_CACHED_PREFIXES {
             cached.clear();
         }

@@ -64,10 +64,10 @@ fn destination(
     if let Some(current) = state.destination.as_ref().filter(|_| has_objects(state)) {
         check_distinct(&to, &current.url).map_err(|why| bad_request(why.to_string()))?;
         // With the same folder and key, objects that the operator has copied count.
-        let same = (encrypt == encrypts(state))
+        let same_folder = (encrypt == encrypts(state))
             .then(|| Destination::new(to.clone(), current.folder, current.key));
-        let back = previous.filter(|it| it.url == to && it.key.is_some() == encrypt);
-        return Ok(Some(back.or(same).unwrap_or_else(|| new_destination(to, encrypt))));
+        let reverted = previous.filter(|it| it.url == to && it.key.is_some() == encrypt);
+        return Ok(Some(reverted.or(same_folder).unwrap_or_else(|| new_destination(to, encrypt))));
     }
     state.check_empty(change.abandon).map_err(bad_request)?;
     Ok(Some(new_destination(to, encrypt)))
@@ -111,8 +111,8 @@ impl Service {
         self.require_version(version::FILE_BUCKETS)?;
         let previous = self.reads.view(|view| view.relocation()).await?.map(|it| it.from);
         let (to, mut version) = (destination(&state, &change, previous)?, state.version);
-        let another = to.clone().filter(|_| to != state.destination);
-        if let Some(at) = &another {
+        let new_bucket = to.clone().filter(|_| to != state.destination);
+        if let Some(at) = &new_bucket {
             backups::destination::admit_bucket(self, at)
                 .await
                 .map_err(|why| bad_request(why.to_string()))?;
@@ -129,7 +129,7 @@ impl Service {
             }
             _ => {}
         }
-        if let Some(to) = another.filter(|_| has_objects(&state)) {
+        if let Some(to) = new_bucket.filter(|_| has_objects(&state)) {
             self.require_version(version::RELOCATIONS)?;
             self.commit(Command::Bucket(BucketCommand::Relocate { version, to: to.into() }))
                 .await?;

@@ -126,8 +126,8 @@ impl Service {
             let mut writer = self.cluster.write_file_as(&record, attempt).await?;
             let renewals = writer.renewals();
             let written = async {
-                let (count, ended) = copy_body(body, record.received, &mut writer).await?;
-                ended?;
+                let (count, body_result) = copy_body(body, record.received, &mut writer).await?;
+                body_result?;
                 if count != size {
                     let why =
                         format!("the body has {count} bytes, but the declared length is {size}");
@@ -206,14 +206,14 @@ impl Service {
         let mut writer = self.cluster.write_file(&record).await?;
         let renewals = writer.renewals();
         let written = async {
-            let (_, ended) = copy_body(body, 0, &mut writer).await?;
+            let (_, body_result) = copy_body(body, 0, &mut writer).await?;
             let offset = writer.finish().await?;
-            Ok(ended.map(|()| offset)?)
+            Ok(body_result.map(|()| offset)?)
         };
         let offset = while_renewed(renewals, written).await?;
         let id = record.upload.file.id;
-        let now = self.reads.view(move |view| view.file(id)).await?.ok_or_else(no_file)?;
-        Ok(UploadState { offset, ..(&now).into() })
+        let updated = self.reads.view(move |view| view.file(id)).await?.ok_or_else(no_file)?;
+        Ok(UploadState { offset, ..(&updated).into() })
     }
 
     /// Deletes an upload, or a file that was never sent.

@@ -188,29 +188,30 @@ impl Filter {
             return Err("too many requests are waiting for the filter".to_owned());
         };
         self.status.lock().admit(sender)?;
-        let found = call(settings, caller, payload).await;
+        let response = call(settings, caller, payload).await;
         let invalid = |why| Problem::new(Scope::Request, why, "Correct the filter's response");
-        let found = found.and_then(|answer| read(kind, payload, &answer).map_err(invalid));
+        let response =
+            response.and_then(|answer| parse_verdict(kind, payload, &answer).map_err(invalid));
         // A failed check is not repeated later, so one failure says little.
         let problem =
-            found.as_ref().err().map(|it| Problem::new(Scope::Device, &it.why, it.remedy));
+            response.as_ref().err().map(|it| Problem::new(Scope::Device, &it.why, it.remedy));
         self.monitor.request("", problem);
-        let found = found.map_err(|problem| problem.why);
-        self.status.lock().record_result(sender, found.as_ref().err());
-        found
+        let response = response.map_err(|problem| problem.why);
+        self.status.lock().record_result(sender, response.as_ref().err());
+        response
     }
 }
 
 /// The filter's settings, if the filter applies to this content and origin.
 pub(crate) fn applicable<'a>(
     active: &'a Active,
-    by: Option<Author>,
+    author: Option<Author>,
     content: Option<(Kind, &dyn Content)>,
 ) -> Option<&'a Settings> {
-    let (set, by, (kind, content)) = (active.filter.as_ref()?, by?, content?);
-    let is_wanted =
-        (by == Author::User || set.back_ends) && (kind.has_body() || set.kinds.contains(&kind));
-    (is_wanted && content.is_visible()).then_some(set)
+    let (settings, author, (kind, content)) = (active.filter.as_ref()?, author?, content?);
+    let is_wanted = (author == Author::User || settings.back_ends)
+        && (kind.has_body() || settings.kinds.contains(&kind));
+    (is_wanted && content.is_visible()).then_some(settings)
 }
 
 /// Calls a filter that is [`applicable`], and returns its rewrite, if any.
@@ -298,7 +299,7 @@ enum Refusal {
     Coded { code: Option<String>, message: String },
 }
 
-fn read(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, String> {
+fn parse_verdict(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, String> {
     let answer = answer.strip_prefix("\u{feff}".as_bytes()).unwrap_or(answer).trim_ascii();
     // What web frameworks send for a handler that returns nothing, or only a status.
     let empty = ["", "null", "ok", "\"ok\"", "created", "accepted"];
@@ -347,8 +348,8 @@ fn read(kind: Kind, payload: &Value, answer: &[u8]) -> Result<Verdict, String> {
 
 /// Whether an answer has other values for a message's `data` or `mentions`. Any other `data` is the filter's own.
 fn rewrites_extras(payload: &Value, answer: &Value) -> bool {
-    let differs = |asked: &Value, reported: &Value| {
-        !asked.is_null() && !reported.is_null() && asked != reported
+    let differs = |original: &Value, reported: &Value| {
+        !original.is_null() && !reported.is_null() && original != reported
     };
     let mut data = payload["data"].as_object().into_iter().flatten();
     differs(&payload["mentions"], &answer["mentions"])
@@ -361,20 +362,20 @@ mod tests {
 
     use super::*;
 
-    fn read(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
+    fn parse_verdict(kind: Kind, answer: &[u8]) -> Result<Verdict, String> {
         let payload = serde_json::json!({ "data": { "k": "bad" }, "mentions": ["bob"] });
-        super::read(kind, &payload, answer)
+        super::parse_verdict(kind, &payload, answer)
     }
 
     #[test]
     fn an_answer_passes_changes_or_refuses() {
-        let read = |answer: &[u8]| read(Kind::Message, answer);
+        let parse_verdict = |answer: &[u8]| parse_verdict(Kind::Message, answer);
         for pass in
             ["", " \r\n", "ok", "OK\n", "null", "{}", r#"{"ok": true}"#, r#"{"refuse": null}"#]
         {
-            assert_eq!(read(pass.as_bytes()), Ok(Verdict::Pass), "{pass}");
+            assert_eq!(parse_verdict(pass.as_bytes()), Ok(Verdict::Pass), "{pass}");
         }
-        let changed = read(br#"{"body": "****"}"#);
+        let changed = parse_verdict(br#"{"body": "****"}"#);
         let body = bytes::Bytes::from_static(b"****");
         assert_eq!(changed, Ok(Verdict::Change(Rewrite { body, content_type: None })));
         for (answer, code) in [
@@ -382,11 +383,14 @@ mod tests {
             (r#"{"refuse": {"message": "no links"}}"#, ErrorCode::Forbidden),
             (r#"{"refuse": {"code": "blocked", "message": "no links"}}"#, ErrorCode::Blocked),
         ] {
-            assert_eq!(read(answer.as_bytes()), Ok(Verdict::Refuse(error(code, "no links"))));
+            assert_eq!(
+                parse_verdict(answer.as_bytes()),
+                Ok(Verdict::Refuse(error(code, "no links")))
+            );
         }
         let long = format!(r#"{{"body": "{}"}}"#, "x".repeat(MAX_BODY_BYTES + 1));
         for invalid in [r#"{"body": 7}"#, r#"{"refuse": {"code": "xyz", "message": ""}}"#, &long] {
-            assert!(read(invalid.as_bytes()).is_err());
+            assert!(parse_verdict(invalid.as_bytes()).is_err());
         }
     }
 
@@ -395,31 +399,41 @@ mod tests {
         for invalid in
             [r#"{"refuse": "no lin"#, "<html></html>", "[]", "false", "\"no\"", "0", "{} {}"]
         {
-            assert!(read(Kind::Message, invalid.as_bytes()).is_err(), "{invalid}");
+            assert!(parse_verdict(Kind::Message, invalid.as_bytes()).is_err(), "{invalid}");
         }
-        assert!(read(Kind::Message, br#"{"error": "the model is down"}"#).is_err());
-        let marked = read(Kind::Message, "\u{feff}{\"refuse\": \"no\"}".as_bytes());
+        assert!(parse_verdict(Kind::Message, br#"{"error": "the model is down"}"#).is_err());
+        let marked = parse_verdict(Kind::Message, "\u{feff}{\"refuse\": \"no\"}".as_bytes());
         assert!(matches!(marked, Ok(Verdict::Refuse(_))));
     }
 
     #[test]
     fn what_cannot_be_changed_is_refused_instead() {
         for answer in [r#"{"name": "****"}"#, r#"{"body": "****"}"#] {
-            assert!(matches!(read(Kind::Profile, answer.as_bytes()), Ok(Verdict::Refuse(_))));
+            assert!(matches!(
+                parse_verdict(Kind::Profile, answer.as_bytes()),
+                Ok(Verdict::Refuse(_))
+            ));
         }
-        assert_eq!(read(Kind::Profile, br#"{"ok": true}"#), Ok(Verdict::Pass));
+        assert_eq!(parse_verdict(Kind::Profile, br#"{"ok": true}"#), Ok(Verdict::Pass));
         for answer in [r#"{"body": "***", "data": {"k": "***"}}"#, r#"{"mentions": []}"#] {
-            assert!(matches!(read(Kind::Message, answer.as_bytes()), Ok(Verdict::Refuse(_))));
+            assert!(matches!(
+                parse_verdict(Kind::Message, answer.as_bytes()),
+                Ok(Verdict::Refuse(_))
+            ));
         }
         for answer in
             [r#"{"data": {"k": "bad"}, "mentions": ["bob"]}"#, r#"{"data": {"score": 0}}"#]
         {
-            assert_eq!(read(Kind::Message, answer.as_bytes()), Ok(Verdict::Pass), "{answer}");
+            assert_eq!(
+                parse_verdict(Kind::Message, answer.as_bytes()),
+                Ok(Verdict::Pass),
+                "{answer}"
+            );
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nobody_waits_for_a_filter_that_is_down_and_one_sees_when_it_is_back() {
+    async fn the_breaker_opens_after_failures_and_closes_after_a_successful_probe() {
         let mut status = CallStatus::default();
         let why = "it is down".to_owned();
         let user = |n: usize| UserId::new(format!("u{n}")).unwrap();
@@ -432,7 +446,7 @@ mod tests {
         assert_eq!(status.admit(&other), Err(why.clone()));
         sleep(COOLDOWN).await;
         status.admit(&other).unwrap();
-        assert!(status.admit(&other).is_err(), "one asks, the others go on");
+        assert!(status.admit(&other).is_err(), "only one probe is admitted");
         status.record_result(&other, None);
         status.admit(&user(0)).unwrap();
         status.admit(&other).unwrap();

@@ -51,10 +51,14 @@ impl Mailbox {
         self.put_within(push, |mail| MAX_WAITING + 2 * (mail.watched.len() + mail.profiles))
     }
 
-    fn put_within(&self, push: &Arc<Push>, fits: impl FnOnce(&Mail) -> usize) -> Result<(), Full> {
+    fn put_within(
+        &self,
+        push: &Arc<Push>,
+        capacity: impl FnOnce(&Mail) -> usize,
+    ) -> Result<(), Full> {
         let mut slot = self.0.lock();
         let mail = slot.get_or_insert_default();
-        if mail.waiting.len() >= fits(mail) {
+        if mail.waiting.len() >= capacity(mail) {
             return Err(Full);
         }
         mail.waiting.push_back(Arc::clone(push));
@@ -166,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_box_is_gone() {
+    fn an_empty_mailbox_is_deallocated() {
         let mailbox = Mailbox::default();
         mailbox.put(&push()).unwrap();
         mailbox.watch(&alice(), &users(3), 5).unwrap();

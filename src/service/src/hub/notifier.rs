@@ -30,7 +30,7 @@ pub(crate) const STATE_REPLACED: u8 = 128;
 pub struct Notifier {
     waker: AtomicWaker,
     tail: AtomicU64,
-    marks: AtomicU8,
+    flags: AtomicU8,
     /// Whether the queue grew by an unknown amount.
     longer: AtomicBool,
     /// Whether the session is queued for a wave, a batched wake-up of many sessions.
@@ -147,18 +147,18 @@ impl Notifier {
     }
 
     /// Sets flags, and wakes the session.
-    pub(crate) fn set_flag(&self, mark: u8) {
+    pub(crate) fn set_flag(&self, flag: u8) {
         // Only the first flag since the last poll needs a wake-up.
-        if self.marks.fetch_or(mark, Ordering::Release) == 0 {
+        if self.flags.fetch_or(flag, Ordering::Release) == 0 {
             self.waker.wake();
         }
     }
 
     /// Ready once any flag is set.
     pub fn poll_marks(&self, cx: &mut Context<'_>) -> Poll<Marks> {
-        if self.marks.load(Ordering::Relaxed) == 0 {
+        if self.flags.load(Ordering::Relaxed) == 0 {
             self.waker.register(cx.waker());
-            if self.marks.load(Ordering::Relaxed) == 0 {
+            if self.flags.load(Ordering::Relaxed) == 0 {
                 return Poll::Pending;
             }
         }
@@ -167,23 +167,23 @@ impl Notifier {
 
     /// Whether the device was removed, and the session has not seen that yet.
     pub(crate) fn is_removed(&self) -> bool {
-        self.marks.load(Ordering::Acquire) & REMOVED != 0
+        self.flags.load(Ordering::Acquire) & REMOVED != 0
     }
 
     /// Returns and clears the flags.
     pub(crate) fn take(&self) -> Marks {
-        let marks = self.marks.swap(0, Ordering::Acquire);
-        let end = if marks & REPLACED != 0 {
+        let flags = self.flags.swap(0, Ordering::Acquire);
+        let end = if flags & REPLACED != 0 {
             Some(CloseCode::Replaced)
-        } else if marks & REMOVED != 0 {
+        } else if flags & REMOVED != 0 {
             Some(CloseCode::Unauthorized)
-        } else if marks & SLOW != 0 {
+        } else if flags & SLOW != 0 {
             Some(CloseCode::TooSlow)
         } else {
-            (marks & STOPPED != 0).then_some(CloseCode::ShuttingDown)
+            (flags & STOPPED != 0).then_some(CloseCode::ShuttingDown)
         };
-        let (must_poll, mail) = (marks & POLL != 0, marks & MAIL != 0);
-        let (tail, replaced) = (self.tail.load(Ordering::Relaxed), marks & STATE_REPLACED != 0);
+        let (must_poll, mail) = (flags & POLL != 0, flags & MAIL != 0);
+        let (tail, replaced) = (self.tail.load(Ordering::Relaxed), flags & STATE_REPLACED != 0);
         let longer = self.longer.swap(false, Ordering::Acquire);
         Marks { tail, longer, look: must_poll, replaced, mail, end }
     }

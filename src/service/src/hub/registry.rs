@@ -145,9 +145,9 @@ impl Hub {
     }
 
     /// Retains only the users with a local session.
-    pub(crate) fn retain_connected(&self, some: &mut Vec<UserId>) {
+    pub(crate) fn retain_connected(&self, candidates: &mut Vec<UserId>) {
         let users = self.users.lock();
-        some.retain(|user| users.contains_key(user));
+        candidates.retain(|user| users.contains_key(user));
     }
 
     /// Wakes sessions whose queues grew.
@@ -283,7 +283,7 @@ impl Hub {
         true
     }
 
-    fn leave(&self, user: &UserId, notifier: &Arc<Notifier>) {
+    fn unregister(&self, user: &UserId, notifier: &Arc<Notifier>) {
         let mut users = self.users.lock();
         if let Some(sessions) = users.get_mut(user) {
             sessions.retain(|entry| !Arc::ptr_eq(&entry.notifier, notifier));
@@ -299,9 +299,9 @@ impl Hub {
         self.subscribers.changed([user]);
     }
 
-    fn flag_all(&self, mark: u8) {
+    fn flag_all(&self, flag: u8) {
         for entry in self.users.lock().values().flatten() {
-            entry.notifier.set_flag(mark);
+            entry.notifier.set_flag(flag);
         }
     }
 }
@@ -330,7 +330,7 @@ impl Observer for Hub {
         if users.is_empty() || planted::is(Bug::HintLost) {
             return;
         }
-        let (mut barred, mut grown) = (Vec::new(), Vec::new());
+        let (mut blocked, mut grown) = (Vec::new(), Vec::new());
         for effect in effects {
             match effect {
                 Effect::QueueGrew { user, seq } => {
@@ -362,8 +362,9 @@ impl Observer for Hub {
                 }
                 Effect::Barred { user, by } => {
                     let sessions = users.get(user).into_iter().flatten();
-                    barred.extend(sessions.map(|entry| (Arc::clone(&entry.notifier), by)));
+                    blocked.extend(sessions.map(|entry| (Arc::clone(&entry.notifier), by)));
                 }
+                // Users may have lost the right to see each other's presence.
                 Effect::Parted { user } => self.presence.rechecks.add(user),
                 Effect::AllParted => self.presence.rechecks.add_all(),
                 Effect::Noted { about: MetadataKey::User(user) } => self.profiles.changed(user),
@@ -376,7 +377,7 @@ impl Observer for Hub {
         }
         self.wake(&grown);
         drop(users);
-        for (notifier, by) in barred {
+        for (notifier, by) in blocked {
             self.presence.hide(&notifier, by);
         }
     }
@@ -476,7 +477,7 @@ impl Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        self.hub.leave(&self.user, &self.notifier);
+        self.hub.unregister(&self.user, &self.notifier);
     }
 }
 

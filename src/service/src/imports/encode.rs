@@ -103,7 +103,7 @@ pub(super) fn part(
         (false, _) => Import::Begin(source.clone()),
     }));
     let outline = field("outline", hash(&part.outline))?;
-    let mut take = |at, step, mut details: Details| {
+    let mut push_step = |at, step, mut details: Details| {
         let (source, is_plain) = (source.clone(), !has_details && details == Details::default());
         details.outline = outline;
         steps.push(if is_plain {
@@ -120,7 +120,7 @@ pub(super) fn part(
             .map(|(n, _)| part.after.saturating_add(n))
             .collect();
         let messages = field("messages", part.messages.into_iter().map(message).collect())?;
-        take(at, Step::Messages { messages, hash }, build!(Details { stopped }));
+        push_step(at, Step::Messages { messages, hash }, build!(Details { stopped }));
         at = Position::new(part.after.saturating_add(count), hash);
     }
     let (is_last, has_members, mut details) =
@@ -138,8 +138,10 @@ pub(super) fn part(
     )?;
     let members = field("members", part.members.into_iter().map(member).collect())?;
     match part.description.map(description).transpose()? {
-        Some(description) => take(at, Step::Open { description, members, is_last }, details),
-        None if is_last || has_members => take(at, Step::Members { members, is_last }, details),
+        Some(description) => push_step(at, Step::Open { description, members, is_last }, details),
+        None if is_last || has_members => {
+            push_step(at, Step::Members { members, is_last }, details)
+        }
         None => {}
     }
     Ok(steps)

@@ -75,9 +75,9 @@ impl Service {
             let (shares, cost) = (&self.budget.shares, self.cost(&command));
             // Steps are pipelined. If they exhaust the import's share or the node's command budget,
             // wait for the earlier ones first.
-            let follows = !started.is_empty() && !shares.is_exhausted(&Sender::Import);
-            let first = follows.then(|| start(command.clone()).ok()).flatten();
-            let step = match first {
+            let can_pipeline = !started.is_empty() && !shares.is_exhausted(&Sender::Import);
+            let pipelined = can_pipeline.then(|| start(command.clone()).ok()).flatten();
+            let step = match pipelined {
                 Some(step) => step,
                 None => {
                     self.finish_steps(std::mem::take(&mut started)).await?;

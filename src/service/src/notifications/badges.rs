@@ -98,16 +98,16 @@ impl DeviceBadge {
     }
 }
 
-/// Adds badges to notifications. With `records`, also stores what each device is about to display.
+/// Adds badges to notifications. With `should_persist`, also stores what each device is about to display.
 pub(crate) async fn attach_badges(
     service: &Service,
     id: &WebhookId,
     notices: Vec<Notice>,
-    records: bool,
+    should_persist: bool,
 ) -> Result<Vec<Value>, ErrorBody> {
     let (id, now_ms) = (id.clone(), service.cluster.unix_ms());
     let read = service.reads.view(move |view| {
-        let (mut badges, mut shown) = (BTreeMap::new(), BTreeMap::new());
+        let (mut badges, mut device_badges) = (BTreeMap::new(), BTreeMap::new());
         let mut events = Vec::with_capacity(notices.len());
         for mut notice in notices {
             let badge = match badges.entry(notice.user.clone()) {
@@ -115,32 +115,32 @@ pub(crate) async fn attach_badges(
                 Entry::Vacant(new) => *new.insert(view.unread_in_all(&notice.user, now_ms)?),
             };
             let key = MetadataKey::Badge(notice.user.clone(), notice.device.clone(), id.clone());
-            let existing = match shown.remove(&key) {
+            let existing = match device_badges.remove(&key) {
                 Some(existing) => existing,
                 None => {
                     view.metadata(&key)?.and_then(|metadata| serde_json::from_slice(&metadata).ok())
                 }
             };
-            shown.insert(key, Some(DeviceBadge::with(existing, &notice, badge)));
+            device_badges.insert(key, Some(DeviceBadge::with(existing, &notice, badge)));
             notice.event["badge"] = badge.into();
             events.push(notice.event);
         }
-        Ok((events, shown))
+        Ok((events, device_badges))
     });
-    let (events, shown) = read.await?;
-    if records {
-        record(service, shown).await?;
+    let (events, device_badges) = read.await?;
+    if should_persist {
+        record(service, device_badges).await?;
     }
     Ok(events)
 }
 
 async fn record(
     service: &Service,
-    shown: BTreeMap<MetadataKey, Option<DeviceBadge>>,
+    state: BTreeMap<MetadataKey, Option<DeviceBadge>>,
 ) -> Result<(), ErrorBody> {
     let deadline = service.deadline();
-    let submitted = shown.into_iter().map(|(about, shown)| {
-        let value = shown.map(|shown| shown.encode().into());
+    let submitted = state.into_iter().map(|(about, state)| {
+        let value = state.map(|state| state.encode().into());
         // A `Note` command sets or removes the metadata record with the key `about`.
         service.cluster.submit(Command::Note { about, value }, deadline)
     });
@@ -160,7 +160,7 @@ struct Update {
     device: DeviceId,
     events: Vec<Value>,
     /// Its display state after the update, if any.
-    shown: Option<DeviceBadge>,
+    display_state: Option<DeviceBadge>,
     /// Whether it has acknowledged its whole queue.
     is_caught_up: bool,
 }
@@ -183,14 +183,15 @@ fn updates(
         let token = token.map(|metadata| PushToken::read(view, policy, (user, &device), &metadata));
         let existing =
             token.transpose()?.flatten().zip(serde_json::from_slice::<DeviceBadge>(&metadata).ok());
-        let (mut events, mut left) = (Vec::new(), None);
-        if let Some((token, mut shown)) = existing {
-            for (conversation, to) in shown.withdraw(view, user, badge, now_ms)? {
-                shown.updates += 1;
+        let (mut events, mut remaining) = (Vec::new(), None);
+        if let Some((token, mut display_state)) = existing {
+            for (conversation, to) in display_state.withdraw(view, user, badge, now_ms)? {
+                display_state.updates += 1;
                 // The ID depends on the content, which may change before a retry.
                 let content =
                     crate::webhooks::digest(&[&format!("{conversation} {to} {badge}")]) >> 32;
-                let id = format!("{}-{:x}{content:08x}", shown.latest.0, shown.updates);
+                let id =
+                    format!("{}-{:x}{content:08x}", display_state.latest.0, display_state.updates);
                 let fields =
                     json!({ "conversation": conversation, "withdrawn": to, "badge": badge });
                 events.push(token.event(&id, (user, &device), fields));
@@ -198,10 +199,16 @@ fn updates(
             if events.is_empty() {
                 continue;
             }
-            left = (badge > 0).then_some(DeviceBadge { badge, ..shown });
+            remaining = (badge > 0).then_some(DeviceBadge { badge, ..display_state });
         }
         let is_caught_up = view.device(user, &device)?.is_some_and(|record| record.cursor >= tail);
-        updates.push(Update { user: user.clone(), device, events, shown: left, is_caught_up });
+        updates.push(Update {
+            user: user.clone(),
+            device,
+            events,
+            display_state: remaining,
+            is_caught_up,
+        });
     }
     Ok(updates)
 }
@@ -212,7 +219,7 @@ pub(crate) struct Badges {
     /// Users by the time of their check, in milliseconds since the Unix epoch.
     waiting: BTreeSet<(u64, UserId)>,
     /// The sweep's cursor, and the time of its next step.
-    swept: Option<UserId>,
+    sweep_cursor: Option<UserId>,
     next_sweep: Option<Instant>,
 }
 
@@ -240,18 +247,19 @@ impl Badges {
             return Ok(None);
         }
         let updates =
-            find(service, id, checks.iter().map(|(_, user)| user.clone()).collect()).await?;
+            find_updates(service, id, checks.iter().map(|(_, user)| user.clone()).collect())
+                .await?;
         // A device that is connected and has its whole queue knows the count itself.
         let caught_up = updates.iter().filter(|update| update.is_caught_up);
         let caught_up: BTreeSet<UserId> = caught_up.map(|update| update.user.clone()).collect();
         let online = presence::online(service, &caught_up).await;
         let mut due = DueUpdates { events: Vec::new(), badge_records: BTreeMap::new(), checks };
-        for Update { user, device, events, shown, is_caught_up } in updates {
+        for Update { user, device, events, display_state, is_caught_up } in updates {
             let mut devices = online.iter().filter(|it| it.user == user).flat_map(|it| &it.devices);
             if !(is_caught_up && devices.any(|it| it.device == device)) {
                 due.events.extend(events);
             }
-            due.badge_records.insert(MetadataKey::Badge(user, device, id.clone()), shown);
+            due.badge_records.insert(MetadataKey::Badge(user, device, id.clone()), display_state);
         }
         Ok(Some(due))
     }
@@ -275,7 +283,7 @@ impl Badges {
         service: &Service,
         id: &WebhookId,
     ) -> Result<(), ErrorBody> {
-        let (started, after) = (Instant::now(), self.swept.clone());
+        let (started, after) = (Instant::now(), self.sweep_cursor.clone());
         if self.next_sweep.is_some_and(|at| at > started) {
             return Ok(());
         }
@@ -284,12 +292,12 @@ impl Badges {
             service.reads.view(move |view| view.users_with_badges(after.as_ref(), USERS_PER_STEP));
         let users = users.await?;
         let last = users.last().cloned();
-        for update in find(service, id, users.into_iter().collect()).await? {
+        for update in find_updates(service, id, users.into_iter().collect()).await? {
             self.check_after(update.user, now_ms);
         }
-        let rest = (started.elapsed() * SWEEP_THROTTLE.0).min(SWEEP_THROTTLE.1);
-        self.next_sweep = Some(Instant::now() + if last.is_some() { rest } else { SWEEP_PAUSE });
-        self.swept = last;
+        let pause = (started.elapsed() * SWEEP_THROTTLE.0).min(SWEEP_THROTTLE.1);
+        self.next_sweep = Some(Instant::now() + if last.is_some() { pause } else { SWEEP_PAUSE });
+        self.sweep_cursor = last;
         Ok(())
     }
 }
@@ -301,7 +309,7 @@ pub(crate) struct DueUpdates {
     checks: Vec<(u64, UserId)>,
 }
 
-async fn find(
+async fn find_updates(
     service: &Service,
     id: &WebhookId,
     users: BTreeSet<UserId>,
@@ -332,9 +340,9 @@ mod tests {
             expires_at_ms: None,
             event: json!({ "id": "evt" }),
         };
-        let shown =
+        let display_state =
             (0..400).fold(None, |existing, n| Some(DeviceBadge::with(existing, &notice(n), n)));
-        let record = shown.unwrap().encode();
+        let record = display_state.unwrap().encode();
         assert!((MAX_NOTE_BYTES - 100..=MAX_NOTE_BYTES).contains(&record.len()));
         let DeviceBadge { badge, mut open, .. } = serde_json::from_slice(&record).unwrap();
         assert_eq!((badge, open.pop()), (399, Some((notice(399).conversation, 398, 399))));

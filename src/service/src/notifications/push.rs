@@ -206,7 +206,7 @@ pub(crate) fn next_large(
     now_ms: u64,
 ) -> Result<Result<u64, u64>, Fault> {
     let (mut after, last) = (events.start().saturating_sub(1), *events.end());
-    // Mostly it is the first one.
+    // The first event usually matches, so read it alone first.
     for max in [1, EVENTS_PER_SCAN] {
         for item in view.queue_page(&UserId::feed(), after, max, now_ms)?.items {
             if item.seq <= last && is_large(view, &item.content) {
@@ -241,17 +241,18 @@ pub(crate) fn notices_for_event(
                 // Only members have preferences, so this page covers the page of members.
                 let preferences = view.wishes_of_members(&conversation, after, MEMBERS_PER_SCAN)?;
                 let members = members.into_iter().map(|user| {
-                    let own = preferences.binary_search_by(|(member, _)| member.cmp(&user));
-                    (user, own.is_ok_and(|index| preferences[index].1.is_quiet))
+                    let preference_index =
+                        preferences.binary_search_by(|(member, _)| member.cmp(&user));
+                    (user, preference_index.is_ok_and(|index| preferences[index].1.is_quiet))
                 });
-                context.message(&conversation, &message, members)?;
+                context.notify_members(&conversation, &message, members)?;
             }
             // Sending marks all earlier messages as read.
             vec![message.sender]
         }
         ItemContent::Read { conversation, user, seq } if !style.has_badges => {
             let fields = json!({ "conversation": conversation, "withdrawn": seq });
-            context.user(&user, (&conversation, seq, false), &fields, || Ok(true))?;
+            context.notify_devices(&user, (&conversation, seq, false), &fields, || Ok(true))?;
             Vec::new()
         }
         ItemContent::Member { change: MemberChange::Joined, .. } => Vec::new(),
@@ -285,7 +286,7 @@ pub(crate) fn notices_for_user(
     ) = event(view, seq, now_ms)?.map(|item| item.content).filter(notifies)
     {
         let member = (user.clone(), view.is_quiet(&conversation, user)?);
-        context.message(&conversation, &message, [member].into_iter())?;
+        context.notify_members(&conversation, &message, [member].into_iter())?;
     }
     Ok(context.notices.found)
 }
@@ -319,7 +320,7 @@ impl EventContext<'_> {
     }
 
     /// Notifies members of a message; each comes with whether it has turned notifications off.
-    fn message(
+    fn notify_members(
         &mut self,
         conversation: &ConversationId,
         message: &Message,
@@ -370,7 +371,7 @@ impl EventContext<'_> {
                     && !(style.blocks == Blocks::Strict
                         && view.relation(&user, &message.sender)?.blocks))
             };
-            if self.user(&user, (conversation, seq, was_streaming), &fields, is_wanted)? {
+            if self.notify_devices(&user, (conversation, seq, was_streaming), &fields, is_wanted)? {
                 self.notices.badge_checks.extend(message.expires_at_ms.map(|ms| (user, ms)));
             }
         }
@@ -382,7 +383,7 @@ impl EventContext<'_> {
 
     /// Adds notifications for a user's devices that have a push token and have not acknowledged the message (or the end
     /// of its streaming). Returns whether there were any.
-    fn user(
+    fn notify_devices(
         &mut self,
         user: &UserId,
         (conversation, seq, was_streaming): (&ConversationId, u64, bool),

@@ -54,11 +54,11 @@ struct Forwarded {
 
 impl Default for TypingThrottle {
     fn default() -> Self {
-        let passed = Forwarded {
+        let forwarded = Forwarded {
             users: RecentSet::new(THROTTLE_PERIOD, MAX_FORWARDED),
             slots: RecentSet::new(THROTTLE_PERIOD, MAX_FORWARDED),
         };
-        Self { state: Mutex::new(passed), in_flight: Arc::new(Semaphore::new(MAX_IN_FLIGHT)) }
+        Self { state: Mutex::new(forwarded), in_flight: Arc::new(Semaphore::new(MAX_IN_FLIGHT)) }
     }
 }
 
@@ -70,11 +70,11 @@ impl TypingThrottle {
     /// Whether to forward this indicator; if so, records it.
     fn try_forward(&self, typist: (ConversationId, UserId), now: Instant) -> bool {
         let Forwarded { users, slots } = &mut *self.state.lock();
-        let mut free = |slot| {
+        let mut claim_slot = |slot| {
             let slot = (typist.0.clone(), slot);
             !slots.has(&slot, now) && slots.put(slot, now)
         };
-        !users.has(&typist, now) && (0..MAX_TYPISTS).any(&mut free) && users.put(typist, now)
+        !users.has(&typist, now) && (0..MAX_TYPISTS).any(&mut claim_slot) && users.put(typist, now)
     }
 }
 
@@ -135,9 +135,9 @@ pub(crate) fn show(hub: &Hub, conversation: &ConversationId, typist: &UserId, me
     })));
     let others: Vec<&UserId> = members.keys().filter(|member| *member != typist).collect();
     let mut left = MAX_RECIPIENTS;
-    for some in others.chunks(MEMBERS_PER_LOCK) {
-        for signal in hub.notifiers(some).into_iter().take(left) {
-            signal.put_best_effort(&push);
+    for batch in others.chunks(MEMBERS_PER_LOCK) {
+        for notifier in hub.notifiers(batch).into_iter().take(left) {
+            notifier.put_best_effort(&push);
             left -= 1;
         }
         if left == 0 {
@@ -151,20 +151,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_word_of_each_and_of_a_few_users_is_passed_on_in_a_moment() {
+    fn each_period_forwards_one_indicator_per_user_for_a_few_users() {
         let (typing_throttle, now) = (TypingThrottle::default(), Instant::now());
         let typist = |conversation: &str, user: u8| {
             let user = UserId::new(format!("u{user}")).unwrap();
             (ConversationId::new(conversation).unwrap(), user)
         };
-        let passed = |conversation, now| {
+        let forwarded = |conversation, now| {
             (0..100)
                 .filter(|n| typing_throttle.try_forward(typist(conversation, n / 2), now))
                 .count()
         };
-        assert_eq!(passed("a", now), usize::from(MAX_TYPISTS));
-        assert_eq!(passed("b", now), usize::from(MAX_TYPISTS));
+        assert_eq!(forwarded("a", now), usize::from(MAX_TYPISTS));
+        assert_eq!(forwarded("b", now), usize::from(MAX_TYPISTS));
         assert!(typing_throttle.was_forwarded(&typist("a", 0), now));
-        assert_eq!(passed("a", now + THROTTLE_PERIOD * 2), usize::from(MAX_TYPISTS));
+        assert_eq!(forwarded("a", now + THROTTLE_PERIOD * 2), usize::from(MAX_TYPISTS));
     }
 }

@@ -47,7 +47,7 @@ pub(crate) struct Watches {
     /// A logical clock that orders queries and updates.
     clock: u64,
     /// Users with a disconnected device, and when its grace period ends.
-    leaving: VecDeque<(Instant, UserId)>,
+    grace_expiries: VecDeque<(Instant, UserId)>,
     /// The last user polled.
     poll_cursor: Option<UserId>,
     /// Users with an unsolicited update since then.
@@ -117,9 +117,9 @@ impl Watches {
     }
 
     fn remove_if_unused(&mut self, user: &UserId) {
-        let matches =
+        let is_in_use =
             |watched: &Watched| watched.pending_queries > 0 || !watched.watchers.is_empty();
-        if !self.users.get(user).is_some_and(matches) {
+        if !self.users.get(user).is_some_and(is_in_use) {
             self.users.remove(user);
         }
     }
@@ -153,8 +153,7 @@ impl Watches {
 
     /// Drops all devices of a lost node.
     pub(crate) fn lost(&mut self, location: Location, now: Instant) {
-        let has =
-            |received: &NodeReport| received.location == location && !received.devices.is_empty();
+        let has = |report: &NodeReport| report.location == location && !report.devices.is_empty();
         let affected = self.users.iter().filter(|(_, watched)| watched.reports.iter().any(has));
         let affected: Vec<UserId> = affected.map(|(user, _)| user.clone()).collect();
         for user in affected {
@@ -174,25 +173,25 @@ impl Watches {
         let Some(watched) = self.users.get_mut(user) else { return };
         self.clock += 1;
         let at = query_id.unwrap_or(self.clock);
-        match watched.reports.iter_mut().find(|received| received.location == location) {
-            Some(received) if received.at > at => return,
-            Some(received) => *received = NodeReport { location, at, devices },
+        match watched.reports.iter_mut().find(|report| report.location == location) {
+            Some(report) if report.at > at => return,
+            Some(report) => *report = NodeReport { location, at, devices },
             None => watched.reports.push(NodeReport { location, at, devices }),
         }
         if watched.publish_changes(user, now, OFFLINE_GRACE) {
-            self.leaving.push_back((now + OFFLINE_GRACE, user.clone()));
+            self.grace_expiries.push_back((now + OFFLINE_GRACE, user.clone()));
         }
     }
 
     /// When the next device that left counts as offline.
     pub(crate) fn next_grace_expiry(&self) -> Option<Instant> {
-        self.leaving.front().map(|(at, _)| *at)
+        self.grace_expiries.front().map(|(at, _)| *at)
     }
 
     /// Reports devices as offline once their grace period has expired.
     pub(crate) fn expire_grace_periods(&mut self, now: Instant) {
         while self.next_grace_expiry().is_some_and(|at| at <= now) {
-            let Some((_, user)) = self.leaving.pop_front() else { return };
+            let Some((_, user)) = self.grace_expiries.pop_front() else { return };
             if let Some(watched) = self.users.get_mut(&user) {
                 watched.publish_changes(&user, now, OFFLINE_GRACE);
             }
@@ -297,12 +296,12 @@ impl Watched {
                 }
             }
         }
-        let mut leaving = false;
+        let mut has_new_disconnect = false;
         visible.retain_mut(|visible| {
             if online().any(|device| device.device == visible.device.device) {
                 return true;
             }
-            leaving |= visible.disconnected_at.is_none();
+            has_new_disconnect |= visible.disconnected_at.is_none();
             let disconnected_at = *visible.disconnected_at.get_or_insert(now);
             let is_in_grace = now.saturating_duration_since(disconnected_at) < grace;
             if !is_in_grace {
@@ -310,7 +309,7 @@ impl Watched {
             }
             is_in_grace
         });
-        leaving
+        has_new_disconnect
     }
 }
 
@@ -350,7 +349,7 @@ mod tests {
         vec![OnlineUser { user: user("bob"), devices: devices.iter().map(device).collect() }]
     }
 
-    /// Bob, watched, as all nodes know him.
+    /// A fixture in which one session watches Bob.
     fn watched() -> (Watches, Arc<Notifier>, Instant) {
         let (mut watches, notifier) = (Watches::default(), Arc::new(Notifier::default()));
         watches.ask(&[user("bob")]).unwrap();
@@ -386,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn a_device_that_stays_away_is_told_once_and_at_once_when_somebody_asks() {
+    fn a_disconnect_is_reported_once_after_the_grace_period_or_on_a_query() {
         let (mut watches, notifier, now) = watched();
         watches.changed(None, bob(&["phone", "web"]), now);
         watches.changed(None, bob(&["phone"]), now);
@@ -427,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn of_two_answers_the_one_to_the_later_question_counts() {
+    fn the_response_to_the_later_query_wins() {
         let bobs = [user("bob")];
         for later_first in [false, true] {
             let (mut watches, notifier, now) = watched();
@@ -458,7 +457,7 @@ mod tests {
     }
 
     #[test]
-    fn all_have_their_turn_and_whom_nobody_wants_is_forgotten() {
+    fn every_user_is_polled_and_unwatched_users_are_dropped() {
         let (mut watches, notifier, _) = watched();
         let users: Vec<UserId> = (0..25_000).map(|n| user(&format!("u{n}"))).collect();
         watches.ask(&users).unwrap();
@@ -469,7 +468,7 @@ mod tests {
         requested.dedup();
         assert_eq!(requested.len(), 25_001);
         watches.unwatch(&notifier, &users);
-        assert!(watches.has(&users[0]), "a question is under way");
+        assert!(watches.has(&users[0]), "a query is in flight");
         watches.done(&users);
         assert_eq!((watches.users.len(), watches.watches), (1, 1));
         watches.unwatch(&notifier, &[user("bob")]);

@@ -57,11 +57,11 @@ impl Service {
         let QueueQuery { after, limit, mark, local } = query;
         let (user, deadline) = (user_id(user)?, self.deadline());
         // A position from before a restore means nothing now.
-        let is_known_mark = match &mark {
+        let is_resume_token_known = match &mark {
             Some(mark) => self.reads.gave(mark, deadline).await?,
             None => true,
         };
-        let after = if is_known_mark { after } else { 0 };
+        let after = if is_resume_token_known { after } else { 0 };
         let pull = build!(Pull { after, limit, linearizable: !local, applied: None });
         self.reads.pull(user, pull, 0, deadline).await
     }
@@ -76,8 +76,8 @@ impl Reads {
         seen: u64,
     ) -> Option<Result<Response, ErrorBody>> {
         let Request::Pull(pull) = request else { return None };
-        let shown = seen.max(pull.applied.unwrap_or(0));
-        if pull.linearizable || self.cluster.applied() < shown {
+        let required_index = seen.max(pull.applied.unwrap_or(0));
+        if pull.linearizable || self.cluster.applied() < required_index {
             return None;
         }
         let limit = match page_limit(pull.limit) {
@@ -154,8 +154,10 @@ impl Reads {
         let store = self.cluster.store();
         let applied = self.cluster.applied();
         let found = store.try_view(|view| {
-            let near = view.queue_bounds(user)?.tail.saturating_sub(after) <= MAX_INLINE_DISTANCE;
-            near.then(|| read_queue_slice(view, self.cluster.unix_ms(), user, after, limit))
+            let is_near_tail =
+                view.queue_bounds(user)?.tail.saturating_sub(after) <= MAX_INLINE_DISTANCE;
+            is_near_tail
+                .then(|| read_queue_slice(view, self.cluster.unix_ms(), user, after, limit))
                 .transpose()
         });
         match found? {

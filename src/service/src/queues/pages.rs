@@ -121,7 +121,7 @@ fn item_for_reader(
     mut item: model::Item,
     now_ms: u64,
 ) -> Result<Item, Fault> {
-    let own = match &mut item.content {
+    let own_reactions = match &mut item.content {
         model::ItemContent::Message { conversation, message }
         | model::ItemContent::Edited { conversation, message } => {
             view.count_replies(conversation, message, now_ms)?;
@@ -137,7 +137,7 @@ fn item_for_reader(
     if let ItemContent::Message { message, .. } | ItemContent::Edit { message, .. } =
         &mut item.content
     {
-        mark_own(message, &own);
+        mark_own(message, &own_reactions);
     }
     Ok(item)
 }

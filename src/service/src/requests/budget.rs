@@ -120,16 +120,16 @@ impl Budget {
             return Err(SubmitError::Overloaded);
         }
         if references > 0 {
-            let own = state.users.get(user).copied().unwrap_or(0);
+            let user_references = state.users.get(user).copied().unwrap_or(0);
             let is_over =
-                |acquired_at: usize, max: usize| acquired_at > 0 && acquired_at + references > max;
-            if is_over(own, USER_REFERENCES) {
+                |in_flight: usize, max: usize| in_flight > 0 && in_flight + references > max;
+            if is_over(user_references, USER_REFERENCES) {
                 return Err(SubmitError::RateLimited);
             }
             if is_over(state.references, MAX_REFERENCES) {
                 return Err(SubmitError::Overloaded);
             }
-            state.users.insert(user.clone(), own + references);
+            state.users.insert(user.clone(), user_references + references);
             state.references += references;
         }
         *state.count(is_ack) += 1;
@@ -160,8 +160,8 @@ impl Budget {
             let in_progress = state.commands.min(state.limit);
             // Scale the limit to what would have met the target latency, assuming that other load is constant.
             let share = (self.target.as_secs_f64() / age.as_secs_f64()).clamp(0.25, 0.75);
-            let timely = (in_progress as f64 * share) as usize;
-            state.limit = MIN_COMMANDS.max(timely).min(self.max_commands);
+            let scaled_limit = (in_progress as f64 * share) as usize;
+            state.limit = MIN_COMMANDS.max(scaled_limit).min(self.max_commands);
             state.last_decrease = Some(now);
         }
     }
@@ -190,11 +190,11 @@ impl Drop for Permit {
         self.budget.update_congestion(&mut state);
         if let Some((user, references)) = self.references.take() {
             state.references -= references;
-            let own = state.users.get_mut(&user).map(|own| {
-                *own -= references;
-                *own
+            let user_references = state.users.get_mut(&user).map(|user_references| {
+                *user_references -= references;
+                *user_references
             });
-            if own == Some(0) {
+            if user_references == Some(0) {
                 state.users.remove(&user);
             }
         }
@@ -235,7 +235,7 @@ mod tests {
         }
     }
 
-    /// Takes all available tickets.
+    /// Takes all available permits.
     fn fill(budget: &Arc<Budget>, body: usize, now: Instant) -> Vec<Permit> {
         std::iter::from_fn(|| budget.take(&user("alice"), &send(body), 0, now).ok()).collect()
     }
@@ -273,7 +273,7 @@ mod tests {
         assert!(first.is_ok());
         assert_eq!(take("alice", USER_REFERENCES / 2).unwrap_err(), SubmitError::RateLimited);
         let small = take("alice", USER_REFERENCES / 10);
-        assert!(small.is_ok() && take("alice", 0).is_ok(), "what costs little goes on");
+        assert!(small.is_ok() && take("alice", 0).is_ok(), "cheap commands are still admitted");
         let others: Vec<_> =
             (0..20).map_while(|n| take(&n.to_string(), USER_REFERENCES).ok()).collect();
         assert_eq!(others.len(), MAX_REFERENCES / USER_REFERENCES - 1, "all together have a bound");
@@ -288,9 +288,9 @@ mod tests {
         let mut now = Instant::now();
         let mut slots = vec![fill(&budget, 0, now).len()];
         for _ in 0..20 {
-            let acquired_at = fill(&budget, 0, now);
+            let permits = fill(&budget, 0, now);
             now += TARGET_LATENCY * 2;
-            acquired_at.into_iter().for_each(|permit| permit.done(now));
+            permits.into_iter().for_each(|permit| permit.done(now));
             slots.push(fill(&budget, 0, now).len());
         }
         // Twice the target latency halves the limit.
@@ -305,9 +305,9 @@ mod tests {
         let device = "phone".parse().unwrap();
         let ack = Command::Acknowledge { user: user("bob"), device, seq: 1 };
         let acks = || std::iter::from_fn(|| budget.take(&user("bob"), &ack, 0, now).ok());
-        let acquired_at: Vec<_> = acks().collect();
-        assert_eq!((acquired_at.len(), fill(&budget, 0, now).len()), (MAX_COMMANDS, MIN_COMMANDS));
-        drop(acquired_at);
+        let permits: Vec<_> = acks().collect();
+        assert_eq!((permits.len(), fill(&budget, 0, now).len()), (MAX_COMMANDS, MIN_COMMANDS));
+        drop(permits);
         assert!(acks().next().is_some());
     }
 
@@ -316,19 +316,19 @@ mod tests {
         let budget = new();
         let mut now = Instant::now();
         for _ in 0..20 {
-            let acquired_at = fill(&budget, 0, now);
+            let permits = fill(&budget, 0, now);
             now += TARGET_LATENCY * 2;
-            acquired_at.into_iter().for_each(|permit| permit.done(now));
+            permits.into_iter().for_each(|permit| permit.done(now));
         }
         while fill(&budget, 0, now).len() < MAX_COMMANDS {
-            let acquired_at = fill(&budget, 0, now);
+            let permits = fill(&budget, 0, now);
             now += TARGET_LATENCY / 2;
-            acquired_at.into_iter().for_each(|permit| permit.done(now));
+            permits.into_iter().for_each(|permit| permit.done(now));
         }
     }
 
     #[test]
-    fn what_is_dropped_without_an_outcome_teaches_nothing() {
+    fn a_permit_dropped_without_an_outcome_does_not_change_the_limit() {
         let budget = new();
         let now = Instant::now();
         drop(fill(&budget, 0, now));

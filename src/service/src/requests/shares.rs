@@ -53,7 +53,7 @@ struct State {
     /// Whether the node's budget is half used. The rest is then kept for light senders.
     is_congested: bool,
     /// How long a command takes without a heavy sender.
-    base: Duration,
+    base_latency: Duration,
     round: Round,
     /// Whether the previous round, whose commands complete in this one, had no heavy sender.
     was_light: bool,
@@ -96,7 +96,7 @@ impl Shares {
             share: INITIAL_SHARE.min(max),
             max,
             is_congested: false,
-            base: Duration::MAX,
+            base_latency: Duration::MAX,
             round,
             was_light: true,
             was_lowered: false,
@@ -139,9 +139,10 @@ impl Shares {
     /// Whether a user with one more command has far less in flight than the average sender.
     pub(super) fn is_light(&self, user: &UserId, bytes: usize, all_bytes: usize) -> bool {
         let accounts = &self.0.lock().accounts;
-        let own =
+        let user_cost =
             accounts.get(&Sender::User(user.clone())).map_or(0, |it| it.in_flight) + cost(bytes, 0);
-        own <= MIN_SHARE && all_bytes.checked_div(accounts.len()).is_some_and(|mean| 4 * own < mean)
+        user_cost <= MIN_SHARE
+            && all_bytes.checked_div(accounts.len()).is_some_and(|mean| 4 * user_cost < mean)
     }
 
     pub(super) fn set_congested(&self, is_congested: bool) {
@@ -184,17 +185,20 @@ impl State {
         // Latency without a heavy sender is due to the links, the disks or the number of users.
         let is_light = peak.min(self.share) <= MIN_SHARE && self.was_light;
         self.was_light = peak.min(self.share) <= MIN_SHARE;
-        self.base = if is_light { mean } else { self.base.min(mean) };
-        let (delay, tolerated) =
-            (mean.saturating_sub(self.base), self.base.mul_f64(TOLERANCE) + MIN_TOLERANCE);
-        self.base += delay.min(tolerated) / BASE_ROUNDS;
+        self.base_latency = if is_light { mean } else { self.base_latency.min(mean) };
+        let (delay, tolerated) = (
+            mean.saturating_sub(self.base_latency),
+            self.base_latency.mul_f64(TOLERANCE) + MIN_TOLERANCE,
+        );
+        self.base_latency += delay.min(tolerated) / BASE_ROUNDS;
         // The commands of the round after a decrease were admitted before it.
         if std::mem::take(&mut self.was_lowered) {
             return;
         }
         let share = if delay > tolerated {
             self.was_lowered = true;
-            (self.share.min(peak) as f64 * DRAIN_FACTOR * self.base.div_duration_f64(mean)) as usize
+            (self.share.min(peak) as f64 * DRAIN_FACTOR * self.base_latency.div_duration_f64(mean))
+                as usize
         } else {
             let step = if delay > tolerated / 2 { self.share / 8 } else { self.share / 2 };
             (self.share + step).min(INITIAL_SHARE.max(2 * peak))

@@ -175,12 +175,14 @@ impl Service {
         let is_admitted = rate_result.is_ok()
             && !needs_text
             && checks.device.is_none_or(|device| device.check(self, cached.version).is_ok());
-        let passes = is_admitted
-            && restricting(checks, &row, &cached).is_none()
+        let needs_no_check = is_admitted
+            && applicable_policy(checks, &row, &cached).is_none()
             && filter::applicable(&cached, checks.filter, row.content).is_none();
-        let Some(version) = cached.version.filter(|version| passes && turns.admits(*version))
+        let Some(version) =
+            cached.version.filter(|version| needs_no_check && turns.admits(*version))
         else {
-            let is_optimistic = passes || is_admitted && matches!(request, Request::Send(_));
+            let is_optimistic =
+                needs_no_check || is_admitted && matches!(request, Request::Send(_));
             if let Some(version) = cached.version.filter(|_| is_optimistic) {
                 let (turn, slot) = turns.next_on(version);
                 let submission = Submission { origin, request, rates, turn, deadline };
@@ -253,7 +255,7 @@ impl Service {
     /// What a check, the budget or the cluster says.
     pub async fn finish(&self, started: Started) -> Result<Committed, Failure> {
         let Started(stage, _charge) = started;
-        let (request, rate_result, copy) = match stage {
+        let (request, rate_result, cached_settings) = match stage {
             Stage::Submitted(permit, pending) => {
                 return outcome(permit, pending).await.map_err(Failure::Submit);
             }
@@ -266,32 +268,33 @@ impl Service {
                 (request, Ok(()), None)
             }
             Stage::Unchecked(request, rate_result) => (request, rate_result, None),
-            Stage::Optimistic(request, copy) => (request, Ok(()), Some(copy)),
+            Stage::Optimistic(request, cached_settings) => (request, Ok(()), Some(cached_settings)),
         };
         // Boxed, so that the usual command does not carry this future's size.
-        Box::pin(self.check_and_submit(request, rate_result, copy)).await
+        Box::pin(self.check_and_submit(request, rate_result, cached_settings)).await
     }
 
-    /// Checks a request, against fresh settings unless the `copy` is enough, and submits it in its turn.
+    /// Checks a request, against fresh settings unless `cached_settings` suffice, and submits it in its turn.
     async fn check_and_submit(
         &self,
         submission: Submission,
         rate_result: Result<(), ErrorBody>,
-        copy: Option<(Arc<Active>, Slot)>,
+        cached_settings: Option<(Arc<Active>, Slot)>,
     ) -> Result<Committed, Failure> {
         let Submission { origin, request, rates, mut turn, deadline } = submission;
         let (row, checks) = (table::row(&request)?, origin.caller.checks());
         let check = Check { service: self, origin: &origin, row: &row, deadline };
         let mut filter_result = None;
-        if let Some(copy) = copy
-            && let Some(result) = check.try_optimistic(&mut turn, copy, &mut filter_result).await
+        if let Some(cached_settings) = cached_settings
+            && let Some(result) =
+                check.try_optimistic(&mut turn, cached_settings, &mut filter_result).await
         {
             turn.wait_for_earlier().await;
             return result;
         }
-        let passed = check.run_checks(&mut turn, rates, rate_result, filter_result).await;
+        let checked = check.run_checks(&mut turn, rates, rate_result, filter_result).await;
         turn.wait_for_earlier().await;
-        let (mut command, mut preconditions) = passed?;
+        let (mut command, mut preconditions) = checked?;
         let is_rewritten = matches!(
             command,
             Command::Post { asked: Some(_), .. }
@@ -300,8 +303,8 @@ impl Service {
         if shown::is_needed(self, &command) {
             command = Box::pin(shown::complete(self, checks.device, command, deadline)).await?;
         }
-        let guarded = checks.device.filter(|_| self.version() >= version::PERMISSIONS);
-        if let Some(device) = guarded {
+        let guarded_device = checks.device.filter(|_| self.version() >= version::PERMISSIONS);
+        if let Some(device) = guarded_device {
             if preconditions.len() < MAX_MEMBERS_PER_COMMAND {
                 preconditions.push(Ground::IssuedAt(device.grant.issued_at_ms.unwrap_or(0)));
             }
@@ -318,7 +321,7 @@ impl Service {
         drop(turn);
         let result = outcome(permit, pending).await;
         drop(submitted);
-        if guarded.is_some() && is_stale(&result) {
+        if guarded_device.is_some() && is_stale(&result) {
             return Err(check.stale_error().await.into());
         }
         if is_rewritten && result == Err(Rejection::ClientIdReused.into()) {
@@ -436,7 +439,11 @@ fn is_stale(result: &Result<Committed, SubmitError>) -> bool {
 }
 
 /// A write's policy, if these settings may refuse it for this caller.
-fn restricting<'a>(checks: Checks<'_>, row: &Row<'a>, settings: &Active) -> Option<Policy<'a>> {
+fn applicable_policy<'a>(
+    checks: Checks<'_>,
+    row: &Row<'a>,
+    settings: &Active,
+) -> Option<Policy<'a>> {
     row.policy.filter(|it| {
         (checks.device.is_some() || it.governs_backends()) && it.restricts(&settings.policies)
     })

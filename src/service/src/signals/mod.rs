@@ -59,10 +59,12 @@ impl Live {
         if limiters.len() >= EVICT_ABOVE_USERS && limiters.len() == limiters.capacity() {
             limiters.retain(|_, pace| !pace.is_idle(now));
         }
-        limiters.entry(user.clone()).or_default().take(SIGNALS_PER_MINUTE, now).map_err(|left| {
-            let message = format!("a user can send {SIGNALS_PER_MINUTE} signals a minute");
-            error(ErrorCode::RateLimited, message).after_ms(left.as_millis() as u64 + 1)
-        })
+        limiters.entry(user.clone()).or_default().take(SIGNALS_PER_MINUTE, now).map_err(
+            |retry_after| {
+                let message = format!("a user can send {SIGNALS_PER_MINUTE} signals a minute");
+                error(ErrorCode::RateLimited, message).after_ms(retry_after.as_millis() as u64 + 1)
+            },
+        )
     }
 }
 
@@ -149,9 +151,10 @@ pub(crate) fn deliver(
                 notify(hub, &recipients, from, Push::Signal(push));
             }
             LiveContent::Piece { seq, offset, text } => {
-                let has = deliver_piece(hub, view, (&conversation, seq), from, (offset, &text))?;
-                let has = has.filter(|has| *has < offset);
-                gaps.extend(has.map(|offset| Gap { conversation, seq, offset }));
+                let text_len =
+                    deliver_piece(hub, view, (&conversation, seq), from, (offset, &text))?;
+                let text_len = text_len.filter(|text_len| *text_len < offset);
+                gaps.extend(text_len.map(|offset| Gap { conversation, seq, offset }));
             }
         }
     }
@@ -198,13 +201,13 @@ fn deliver_piece(
     let (Some(message), Some(record)) = (message, view.conversation(conversation)?) else {
         return Ok(None);
     };
-    let (has, is_notified) = {
+    let (text_len, is_notified) = {
         let mut texts = hub.live.texts.lock();
-        let Ok(has) = texts.append(conversation, &message, chunk) else { return Ok(None) };
-        (has, texts.is_delivered(&key))
+        let Ok(text_len) = texts.append(conversation, &message, chunk) else { return Ok(None) };
+        (text_len, texts.is_delivered(&key))
     };
     if is_notified {
-        return Ok(Some(has));
+        return Ok(Some(text_len));
     }
     let mut members = view.company(conversation)?.keys().cloned().collect();
     hub.retain_connected(&mut members);
@@ -216,15 +219,17 @@ fn deliver_piece(
     }
     // Under the lock, so that pieces from several nodes are pushed in order.
     let mut texts = hub.live.texts.lock();
-    let Some((offset, body)) = texts.take_undelivered(&key) else { return Ok(Some(has)) };
+    let Some((offset, body)) = texts.take_undelivered(&key) else { return Ok(Some(text_len)) };
     let mut push = Append::default();
     push.conversation = CompactString::from(conversation.clone());
     (push.seq, push.offset, push.body) = (seq, offset, body);
     notify(hub, &recipients, from, Push::Piece(push));
-    Ok(Some(has))
+    Ok(Some(text_len))
 }
 
 fn notify(hub: &Hub, recipients: &[UserId], from: (&UserId, Option<&DeviceId>), push: Push) {
     let push = Arc::new(push);
-    hub.notifiers_except(recipients, from).iter().for_each(|signal| signal.put_best_effort(&push));
+    hub.notifiers_except(recipients, from)
+        .iter()
+        .for_each(|notifier| notifier.put_best_effort(&push));
 }

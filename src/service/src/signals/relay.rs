@@ -49,12 +49,12 @@ pub(super) struct TextUpdate {
 }
 
 impl PeerQueue {
-    fn grew(&mut self, key: &Key, grown: &TextUpdate) {
+    fn grew(&mut self, key: &Key, update: &TextUpdate) {
         let entry = self.texts.entry(key.clone()).or_insert_with(|| {
             self.order.push_back(key.clone());
-            grown.clone()
+            update.clone()
         });
-        entry.offset = entry.offset.min(grown.offset);
+        entry.offset = entry.offset.min(update.offset);
     }
 
     /// The events of the next call.
@@ -84,29 +84,29 @@ impl PeerQueue {
 /// # Errors
 /// `overloaded` if this node is far behind with its own sessions.
 pub(super) fn signal(service: &Service, event: &LiveEvent) -> Result<(), ErrorBody> {
-    let is_full = |waiting: &PeerQueue| waiting.signals.len() >= MAX_WAITING;
+    let is_full = |queue: &PeerQueue| queue.signals.len() >= MAX_WAITING;
     if service.hub.live.relay.0.lock().get(&service.node_id()).is_some_and(is_full) {
         let message = "too many signals are waiting on this node";
         return Err(error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS));
     }
-    enqueue_for_all(service, |waiting| {
-        if !is_full(waiting) {
-            waiting.signals.push_back(event.clone());
+    enqueue_for_all(service, |queue| {
+        if !is_full(queue) {
+            queue.signals.push_back(event.clone());
         }
     });
     Ok(())
 }
 
 /// Broadcasts a text from an offset on, even if that part is empty.
-pub(super) fn grew(service: &Service, key: &Key, grown: &TextUpdate) {
-    enqueue_for_all(service, |waiting| waiting.grew(key, grown));
+pub(super) fn grew(service: &Service, key: &Key, update: &TextUpdate) {
+    enqueue_for_all(service, |queue| queue.grew(key, update));
 }
 
 fn enqueue_for_all(service: &Service, add: impl Fn(&mut PeerQueue)) {
     let nodes = service.cluster.peers().into_iter().chain([service.node_id()]);
-    let mut all = service.hub.live.relay.0.lock();
+    let mut queues = service.hub.live.relay.0.lock();
     for node in nodes {
-        add(all.entry(node).or_insert_with(|| {
+        add(queues.entry(node).or_insert_with(|| {
             let (cluster, reads) = (service.cluster.clone(), service.reads.clone());
             host::spawn(send_all(cluster, reads, Arc::clone(&service.hub), node));
             PeerQueue::default()
@@ -118,15 +118,15 @@ fn enqueue_for_all(service: &Service, add: impl Fn(&mut PeerQueue)) {
 async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
     let relay = &hub.live.relay.0;
     loop {
-        let (events, is_all) = {
-            let mut all = relay.lock();
-            let Some(waiting) = all.get_mut(&node) else { return };
-            let events = waiting.take(&hub);
+        let (events, is_drained) = {
+            let mut queues = relay.lock();
+            let Some(queue) = queues.get_mut(&node) else { return };
+            let events = queue.take(&hub);
             if events.is_empty() {
-                all.remove(&node);
+                queues.remove(&node);
                 return;
             }
-            (events, waiting.signals.is_empty() && waiting.order.is_empty())
+            (events, queue.signals.is_empty() && queue.order.is_empty())
         };
         let writers = writers(&events);
         let gaps = if node == cluster.node_id() {
@@ -135,20 +135,20 @@ async fn send_all(cluster: Cluster, reads: Reads, hub: Arc<Hub>, node: NodeId) {
         } else {
             cluster.tell_live(node, events).await.ok()
         };
-        if let Some(waiting) = relay.lock().get_mut(&node) {
+        if let Some(queue) = relay.lock().get_mut(&node) {
             if gaps.is_none() {
                 // The queued signals would be stale.
-                waiting.signals.clear();
+                queue.signals.clear();
             }
             for Gap { conversation, seq, offset } in gaps.into_iter().flatten() {
                 let key = (conversation, seq);
-                if let Some(grown) = writers.get(&key).filter(|grown| offset < grown.offset) {
+                if let Some(update) = writers.get(&key).filter(|update| offset < update.offset) {
                     // Resend the whole text, so that the node can check it against its own prefix.
-                    waiting.grew(&key, &TextUpdate { offset: 0, ..grown.clone() });
+                    queue.grew(&key, &TextUpdate { offset: 0, ..update.clone() });
                 }
             }
         }
-        if is_all && !writers.is_empty() {
+        if is_drained && !writers.is_empty() {
             sleep(BATCH_DELAY).await;
         }
     }

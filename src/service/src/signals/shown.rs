@@ -19,7 +19,7 @@ use crate::settings::active;
 use crate::{Service, filter};
 
 /// An edit that would end a streaming message, with the same fingerprint: its retry may find the message ended.
-fn as_end(command: &Command) -> Option<StreamingEnd> {
+fn as_streaming_end(command: &Command) -> Option<StreamingEnd> {
     let end = match command {
         Command::Revise {
             user,
@@ -57,7 +57,7 @@ fn as_end(command: &Command) -> Option<StreamingEnd> {
 pub(crate) fn is_needed(service: &Service, command: &Command) -> bool {
     let key = match command {
         Command::ReportMessage(report) => Some((report.conversation.clone(), report.seq)),
-        _ => as_end(command).map(|end| (end.edit.conversation, end.edit.seq)),
+        _ => as_streaming_end(command).map(|end| (end.edit.conversation, end.edit.seq)),
     };
     key.filter(|_| service.version() >= version::STOPS).is_some_and(|(id, seq)| {
         !matches!(
@@ -76,10 +76,10 @@ pub(crate) async fn complete(
 ) -> Result<Command, ErrorBody> {
     if let Command::ReportMessage(report) = &mut command {
         let key = (report.conversation.clone(), report.seq);
-        let texts = texts(service, &key, TextRequest::Read, deadline).await?;
-        report.so_far = newest(&texts).map(|text| text.to_owned().into());
+        let texts = collect_texts(service, &key, TextRequest::Read, deadline).await?;
+        report.so_far = longest_text(&texts).map(|text| text.to_owned().into());
     }
-    let Some(mut end) = as_end(&command) else { return Ok(command) };
+    let Some(mut end) = as_streaming_end(&command) else { return Ok(command) };
     let id = end.edit.conversation.clone();
     if service
         .reads
@@ -123,13 +123,13 @@ pub(super) async fn compare(
     deadline: Instant,
 ) -> Result<(), ErrorBody> {
     let key = (end.edit.conversation.clone(), message.seq);
-    let texts = texts(service, &key, TextRequest::Hold, deadline).await?;
+    let texts = collect_texts(service, &key, TextRequest::Hold, deadline).await?;
     let start = String::from_utf8_lossy(&message.body);
     let body = match &end.edit.body {
         Some(body) => body,
-        None => end
-            .so_far
-            .insert(filtered(service, &key, message, newest(&texts).unwrap_or(&start)).await?),
+        None => end.so_far.insert(
+            filter_text(service, &key, message, longest_text(&texts).unwrap_or(&start)).await?,
+        ),
     };
     end.replaces_shown = texts.iter().any(|text| !body.starts_with(text.as_bytes()));
     // An unchanged start stays as it is stored: if it is not UTF-8, its text may be too long for a body.
@@ -139,15 +139,15 @@ pub(super) async fn compare(
 
 /// This node's text and the leader's, which continues all others. If the message is older than the leader's term, the
 /// leader may lack pieces that members have seen, so the text of each node that answers follows.
-async fn texts(
+async fn collect_texts(
     service: &Service,
     key: &Key,
     request: TextRequest,
     deadline: Instant,
 ) -> Result<Vec<String>, ErrorBody> {
     let own = service.hub.live.texts.lock().text(key).map(str::to_owned);
-    let leaders = leader::ask(service, key, request, deadline).await?;
-    let mut texts = Vec::from_iter(own.into_iter().chain(leaders));
+    let leader_text = leader::ask(service, key, request, deadline).await?;
+    let mut texts = Vec::from_iter(own.into_iter().chain(leader_text));
     let (requested, since_ms) = (key.clone(), leader::record_term(service));
     let message =
         service.reads.view(move |view| streaming_message(view, &requested, view.shown_ms()));
@@ -160,7 +160,7 @@ async fn texts(
     Ok(texts)
 }
 
-fn newest(texts: &[String]) -> Option<&str> {
+fn longest_text(texts: &[String]) -> Option<&str> {
     texts
         .iter()
         .map(String::as_str)
@@ -168,7 +168,7 @@ fn newest(texts: &[String]) -> Option<&str> {
 }
 
 /// The streamed text to store: nothing if the filter rejects it as a final text.
-async fn filtered(
+async fn filter_text(
     service: &Service,
     key: &Key,
     message: &Message,

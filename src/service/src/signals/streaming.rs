@@ -35,7 +35,7 @@ fn message_for(
 }
 
 /// The message that a user may append to.
-async fn own_streaming(by: &Reader<'_>, key: &Key) -> Result<Message, ErrorBody> {
+async fn appendable_message(by: &Reader<'_>, key: &Key) -> Result<Message, ErrorBody> {
     let (user, key, clock_ms) = (by.user.clone(), key.clone(), by.service.cluster.unix_ms());
     let found = by.service.reads.view(move |view| {
         if let Some(why) = view.why_not_write(&user, &key.0, clock_ms)? {
@@ -74,9 +74,9 @@ async fn extend(
         if by.device.is_some() {
             sleep_until(service.filter.shares.pace(&by.user, Some(key))?).await;
         }
-        let change =
+        let rewrite =
             filter::check_stream_text(service, filter, (&key.0, message), text, true).await?;
-        if change.is_some_and(|change| change.body != text) {
+        if rewrite.is_some_and(|rewrite| rewrite.body != text) {
             return Ok((existing_len, String::new()));
         }
     }
@@ -88,7 +88,7 @@ async fn extend(
         }
     }
     active::fresh(service, by.deadline).await?;
-    own_streaming(by, key).await.and(Err(limit_error(LimitReached)))
+    appendable_message(by, key).await.and(Err(limit_error(LimitReached)))
 }
 
 impl Query for Append {
@@ -102,7 +102,7 @@ impl Query for Append {
             // A mute, a stop or a filter may have been acknowledged at another node.
             active::fresh(by.service, by.deadline).await?;
         }
-        let (message, texts) = (own_streaming(&by, &key).await?, &by.service.hub.live.texts);
+        let (message, texts) = (appendable_message(&by, &key).await?, &by.service.hub.live.texts);
         let text = texts.lock().text(&key).map(str::to_owned);
         let mut text = text.unwrap_or_else(|| String::from_utf8_lossy(&message.body).into_owned());
         let existing_len = text.len();
@@ -111,24 +111,26 @@ impl Query for Append {
             let message = format!("the text would be longer than {MAX_BODY_BYTES} bytes");
             return Err(error(ErrorCode::TooLarge, message));
         }
-        let show = |from: usize, chunk: &str| {
+        let publish = |from: usize, chunk: &str| {
             let offset =
                 texts.lock().append(&key.0, &message, (from as u64, chunk)).map_err(limit_error)?;
-            let grown = TextUpdate {
+            let update = TextUpdate {
                 user: by.user.clone(),
                 device: by.device.clone(),
                 offset: from as u64,
             };
-            relay::grew(by.service, &key, &grown);
+            relay::grew(by.service, &key, &update);
             Ok(build!(Appended { offset }))
         };
         if text.len() == existing_len {
-            return show(existing_len, "");
+            return publish(existing_len, "");
         }
         match Box::pin(extend(&by, &key, &message, (&text, existing_len))).await {
-            Ok((from, chunk)) => show(from, &chunk),
+            Ok((from, chunk)) => publish(from, &chunk),
             // A rate-limited sender must not time out as inactive.
-            Err(why) if why.code == ErrorCode::RateLimited => show(existing_len, "").and(Err(why)),
+            Err(why) if why.code == ErrorCode::RateLimited => {
+                publish(existing_len, "").and(Err(why))
+            }
             Err(why) => Err(why),
         }
     }

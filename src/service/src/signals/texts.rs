@@ -28,7 +28,7 @@ struct Text {
     /// When a piece came last, even an empty one.
     last_piece_at: Option<Instant>,
     /// When it was last read for a command that ends the message.
-    held: Option<Instant>,
+    frozen_at: Option<Instant>,
 }
 
 /// The texts of all streaming messages.
@@ -54,19 +54,19 @@ impl Texts {
         message: &Message,
         chunk: (u64, &str),
     ) -> Result<u64, LimitReached> {
-        let entry = self.open(conversation, message)?;
+        let entry = self.get_or_create(conversation, message)?;
         entry.last_piece_at = Some(Instant::now());
         let new = new_suffix(entry.text.len(), chunk);
         let new =
             if entry.text.ends_with(&chunk.1[..chunk.1.len() - new.len()]) { new } else { "" };
         let sender = entry.sender.clone();
         self.reserve(&sender, new.len())?;
-        let entry = self.open(conversation, message)?;
+        let entry = self.get_or_create(conversation, message)?;
         entry.text.push_str(new);
         Ok(entry.text.len() as u64)
     }
 
-    fn open(
+    fn get_or_create(
         &mut self,
         conversation: &ConversationId,
         message: &Message,
@@ -78,7 +78,7 @@ impl Texts {
             let (sender, delivered) = (message.sender.clone(), text.len());
             self.texts.insert(
                 key.clone(),
-                Text { sender, text, delivered, last_piece_at: None, held: None },
+                Text { sender, text, delivered, last_piece_at: None, frozen_at: None },
             );
         }
         Ok(self.texts.get_mut(&key).expect("inserted above"))
@@ -90,22 +90,23 @@ impl Texts {
         conversation: &ConversationId,
         message: &Message,
     ) -> Result<(), LimitReached> {
-        self.open(conversation, message).map(|entry| entry.held = Some(Instant::now()))
+        self.get_or_create(conversation, message)
+            .map(|entry| entry.frozen_at = Some(Instant::now()))
     }
 
     /// Whether the command that ends it may still be under way.
     pub(super) fn is_held(&self, key: &Key) -> bool {
-        let held = self.texts.get(key).and_then(|entry| entry.held);
-        held.is_some_and(|at| at.elapsed() < Duration::from_millis(STREAMING_SILENCE_MS))
+        let frozen_at = self.texts.get(key).and_then(|entry| entry.frozen_at);
+        frozen_at.is_some_and(|at| at.elapsed() < Duration::from_millis(STREAMING_SILENCE_MS))
     }
 
     fn reserve(&mut self, sender: &UserId, bytes: usize) -> Result<(), LimitReached> {
-        let own = self.bytes_by_sender.get(sender).copied().unwrap_or(0) + bytes;
-        if own > STREAMING_BYTES_PER_USER || self.bytes + bytes > STREAMING_BYTES {
+        let sender_bytes = self.bytes_by_sender.get(sender).copied().unwrap_or(0) + bytes;
+        if sender_bytes > STREAMING_BYTES_PER_USER || self.bytes + bytes > STREAMING_BYTES {
             return Err(LimitReached);
         }
         self.bytes += bytes;
-        self.bytes_by_sender.insert(sender.clone(), own);
+        self.bytes_by_sender.insert(sender.clone(), sender_bytes);
         Ok(())
     }
 
@@ -141,7 +142,9 @@ impl Texts {
         let bytes = OVERHEAD_BYTES + text.len();
         self.bytes -= bytes;
         match self.bytes_by_sender.remove(&sender) {
-            Some(own) if own > bytes => drop(self.bytes_by_sender.insert(sender, own - bytes)),
+            Some(sender_bytes) if sender_bytes > bytes => {
+                drop(self.bytes_by_sender.insert(sender, sender_bytes - bytes))
+            }
             _ => {}
         }
     }

@@ -111,16 +111,21 @@ async fn run(service: &Arc<Service>, caller: &Caller) {
 /// Calls one webhook as long as it is there and this node leads.
 async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
     let (mut failures, mut task_state) = (0, TaskState::default());
-    while let Some((hook, status)) = current(&service, &id) {
-        let mut grown = service.hub.queue_grew(&hook.settings.queue());
+    while let Some((hook, status)) = active_webhook(&service, &id) {
+        let mut queue_growth = service.hub.queue_grew(&hook.settings.queue());
         let source = Source::of(&id, &hook, status, service.version());
         let to = Receiver { service: &service, caller: &caller, id: &id, settings: &hook.settings };
-        match (DeliveryStep { to, hook: &hook, source, task_state: &mut task_state }).take().await {
+        match (DeliveryStep { to, hook: &hook, source, task_state: &mut task_state })
+            .execute()
+            .await
+        {
             Ok(Step::Done) => {
                 failures = 0;
                 jobs::end_step().await;
             }
-            Ok(Step::Nothing) => drop(jobs::idle(timeout(POLL_INTERVAL, grown.changed())).await),
+            Ok(Step::Nothing) => {
+                drop(jobs::idle(timeout(POLL_INTERVAL, queue_growth.changed())).await)
+            }
             Err(Failure::Gone) => {
                 pause(&service, &id, hook).await;
                 sleep(POLL_INTERVAL).await;
@@ -138,7 +143,7 @@ async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
                     call_status.error = Some(why.to_string());
                     call_status.next_try_ms = Some(next_try_ms);
                 });
-                jobs::idle(wait(&service, &id, delay)).await;
+                jobs::idle(back_off(&service, &id, delay)).await;
                 failures += 1;
             }
         }
@@ -162,7 +167,7 @@ struct TaskState {
 }
 
 /// The webhook, if this node is to call it.
-fn current(service: &Service, id: &WebhookId) -> Option<(Webhook, FeedStatus)> {
+fn active_webhook(service: &Service, id: &WebhookId) -> Option<(Webhook, FeedStatus)> {
     let status = service.cluster.store().feed();
     let (_, hook) = status.webhooks.iter().find(|(known, _)| known == id)?;
     let hook = hook.clone();
@@ -170,14 +175,15 @@ fn current(service: &Service, id: &WebhookId) -> Option<(Webhook, FeedStatus)> {
 }
 
 /// Waits before the next try, unless somebody changes the webhook meanwhile.
-async fn wait(service: &Service, id: &WebhookId, pause: Duration) {
-    let (until, before) = (Instant::now() + pause, current(service, id).map(|(hook, _)| hook));
-    while Instant::now() < until && current(service, id).map(|(hook, _)| hook) == before {
+async fn back_off(service: &Service, id: &WebhookId, pause: Duration) {
+    let (until, before) =
+        (Instant::now() + pause, active_webhook(service, id).map(|(hook, _)| hook));
+    while Instant::now() < until && active_webhook(service, id).map(|(hook, _)| hook) == before {
         sleep(POLL_INTERVAL.min(pause)).await;
     }
 }
 
-/// One step of a webhook.
+/// One delivery step. The webhook's `taken` is its last delivered event, and `next` the last event of its pending call.
 struct DeliveryStep<'a> {
     to: Receiver<'a>,
     hook: &'a Webhook,
@@ -187,7 +193,7 @@ struct DeliveryStep<'a> {
 
 impl DeliveryStep<'_> {
     /// Makes the call that the log has as pending, or commits the next call's range.
-    async fn take(mut self) -> Result<Step, Failure> {
+    async fn execute(mut self) -> Result<Step, Failure> {
         let Webhook { taken, next, .. } = *self.hook;
         let is_push = notify::wants_only_notifications(self.to.settings);
         let mut idle = Step::Nothing;
@@ -199,7 +205,7 @@ impl DeliveryStep<'_> {
         }
         if next == taken {
             return Ok(match self.batch_end(taken).await {
-                Some(next) if next > taken => self.deliver(taken, next, Vec::new()).await,
+                Some(next) if next > taken => self.commit_cursor(taken, next, Vec::new()).await,
                 _ => idle,
             });
         }
@@ -222,7 +228,12 @@ impl DeliveryStep<'_> {
         let reduced_batch = self.task_state.reduced_batch.map(|(max, _)| after.saturating_add(max));
         // In a replay, no call mixes events that have their replies with events that have none.
         let boundaries = self.replied_ranges().await?.into_iter().flat_map(<[u64; 2]>::from);
-        Some(boundaries.filter(|border| *border > after).chain(reduced_batch).fold(end, u64::min))
+        Some(
+            boundaries
+                .filter(|boundary| *boundary > after)
+                .chain(reduced_batch)
+                .fold(end, u64::min),
+        )
     }
 
     /// The ranges of events that a bot has replied to.
@@ -274,7 +285,7 @@ impl DeliveryStep<'_> {
                     Command::ShortenCall { id: self.to.id.clone(), next, to: taken + max };
                 let service = self.to.service;
                 let done = service.cluster.submit(command, service.deadline()).await;
-                return Ok(self.settle(done.ok()).await);
+                return Ok(self.handle_commit(done.ok()).await);
             }
             (Err(why), _) => return Err(why),
         }
@@ -327,10 +338,10 @@ impl DeliveryStep<'_> {
     /// Commits the call's success and the next call's range.
     async fn advance(&self, replies: Vec<FullAnswer>) -> Step {
         let taken = self.hook.next;
-        self.deliver(taken, self.batch_end(taken).await.unwrap_or(taken), replies).await
+        self.commit_cursor(taken, self.batch_end(taken).await.unwrap_or(taken), replies).await
     }
 
-    async fn deliver(&self, taken: u64, next: u64, answers: Vec<FullAnswer>) -> Step {
+    async fn commit_cursor(&self, taken: u64, next: u64, answers: Vec<FullAnswer>) -> Step {
         let Receiver { service, id, settings, .. } = self.to;
         let bot = settings.user.as_ref().filter(|_| !answers.is_empty());
         let has_extras = answers.iter().any(|full| full.extras != Extras::default());
@@ -344,10 +355,10 @@ impl DeliveryStep<'_> {
             Some(bot) => reply(service, id, bot, &command).await.ok(),
             None => service.cluster.submit(command, service.deadline()).await.ok(),
         };
-        self.settle(done).await
+        self.handle_commit(done).await
     }
 
-    async fn settle(&self, done: Option<Committed>) -> Step {
+    async fn handle_commit(&self, done: Option<Committed>) -> Step {
         match done.map(|done| done.reply) {
             Some(Reply::Refused(refused)) => {
                 let reasons = refused.iter().map(|why| format!("a reply was not sent: {why}"));
@@ -373,7 +384,7 @@ async fn reply(
     command: &Command,
 ) -> Result<Committed, submit::Failure> {
     loop {
-        let settings = current(service, id).map(|(hook, _)| hook.settings);
+        let settings = active_webhook(service, id).map(|(hook, _)| hook.settings);
         let settings = settings.filter(|settings| settings.user.as_ref() == Some(bot));
         let settings =
             Some(Box::new(settings.ok_or(submit::Failure::Submit(Rejection::Changed.into()))?));
@@ -401,9 +412,10 @@ async fn pause(service: &Service, id: &WebhookId, hook: Webhook) {
     let paused = Some("its receiver answered 410 Gone".to_owned());
     let settings = WebhookSettings { paused, ..hook.settings.clone() };
     // A webhook that was changed or removed during the call stays as it is.
-    let called = Condition::Webhook { id: id.clone(), settings: Some(Box::new(hook.settings)) };
+    let is_unchanged =
+        Condition::Webhook { id: id.clone(), settings: Some(Box::new(hook.settings)) };
     let command = Command::SetWebhook { id: id.clone(), settings, after: None };
-    let command = guarded(service, command, called);
+    let command = guarded(service, command, is_unchanged);
     // If this fails, the next call gets the same response.
     let _ = service.cluster.submit(command, service.deadline()).await;
 }

@@ -103,11 +103,11 @@ pub async fn next(
     wait: Duration,
 ) -> Result<Page, ErrorBody> {
     let Question { after, filter, limit } = question;
-    let Some(mut after) = after else { return begin(service).await };
+    let Some(mut after) = after else { return subscribe_at_end(service).await };
     let deadline = Instant::now() + wait.min(MAX_WAIT);
-    let mut grown = service.hub.queue_grew(&UserId::feed());
+    let mut feed_growth = service.hub.queue_grew(&UserId::feed());
     loop {
-        grown.mark_unchanged();
+        feed_growth.mark_unchanged();
         // The feed grows elsewhere, so an empty page would mislead.
         service.check_fit()?;
         if service.has_stopped() {
@@ -121,7 +121,7 @@ pub async fn next(
         if !page.batch.more {
             tokio::select! {
                 // Read again, whether it changed or timed out.
-                _ = timeout_at(deadline, grown.changed()) => {}
+                _ = timeout_at(deadline, feed_growth.changed()) => {}
                 () = service.stopping() => return Ok(page),
             }
         }
@@ -144,7 +144,7 @@ pub(crate) fn digest(parts: &[&str]) -> u64 {
 }
 
 /// Enables the feed if needed, and returns its end.
-async fn begin(service: &Service) -> Result<Page, ErrorBody> {
+async fn subscribe_at_end(service: &Service) -> Result<Page, ErrorBody> {
     service.read_barrier().await?;
     if service.cluster.store().feed().kept.is_none() {
         // An administrator may be setting other bounds right now.
@@ -183,10 +183,10 @@ async fn read(
         let (filter, clock_ms) = (filter.clone(), service.cluster.unix_ms());
         service.reads.view(move |view| {
             let status = view.feed();
-            let (is_own_mark, is_kept) = (view.gave(after.mark), status.kept.is_some());
+            let (is_token_known, is_enabled) = (view.gave(after.mark), status.kept.is_some());
             Ok((
-                is_own_mark,
-                is_kept,
+                is_token_known,
+                is_enabled,
                 page(view, &Source::Feed(status), after, &filter, limit, clock_ms)?,
             ))
         })

@@ -63,42 +63,46 @@ fn the_same_device_is_replaced_and_others_stay() {
 fn an_older_connection_admitted_later_yields_to_the_newer_one() {
     let hub = Hub::new();
     let device = DeviceId::new("phone").unwrap();
-    let (gave_up, notifier) = ((hub.arrival(), Some(SINCE)), Arc::new(Notifier::default()));
+    let (earlier_arrival, notifier) = ((hub.arrival(), Some(SINCE)), Arc::new(Notifier::default()));
     let (current, _registration) = register(&hub, "alice", "phone");
     let app_device = (&device, DeviceKind::App);
-    let late = hub.register(&user("alice"), app_device, gave_up, 0, Arc::clone(&notifier));
+    let late = hub.register(&user("alice"), app_device, earlier_arrival, 0, Arc::clone(&notifier));
     assert_eq!(notifier.take().end, Some(CloseCode::Replaced));
     drop(late);
     assert_eq!((current.take().end, hub.devices()), (None, 1));
 }
 
 #[test]
-fn a_device_claimed_elsewhere_loses_its_seat_here() {
+fn a_later_claim_from_another_node_replaces_the_session() {
     let hub = Hub::new();
     let (phone, _a) = register(&hub, "alice", "phone");
     let (laptop, _b) = register(&hub, "alice", "laptop");
     let device = DeviceId::new("phone").unwrap();
     hub.device_claimed(&user("alice"), &device, ClaimTime { term: 7, count: 999 });
     hub.device_claimed(&user("alice"), &device, ClaimTime { term: 6, count: 2_000 });
-    assert_eq!(phone.take().end, None, "the claim came late: the device is back here since");
+    assert_eq!(phone.take().end, None, "claims older than the session are ignored");
     hub.device_claimed(&user("alice"), &device, ClaimTime { term: 8, count: 1 });
     assert_eq!(phone.take().end, Some(CloseCode::Replaced));
     assert_eq!(laptop.take().end, None);
 }
 
 #[test]
-fn a_seat_taken_without_a_leader_yields_to_a_later_claim_only() {
+fn a_session_registered_without_a_leader_yields_only_to_a_later_claim() {
     let hub = Hub::new();
     let device = DeviceId::new("phone").unwrap();
-    for (claimed, dated, replaced) in [(5, 6, false), (6, 5, true)] {
+    for (claimed, connected, replaced) in [(5, 6, false), (6, 5, true)] {
         let notifier = Arc::new(Notifier::default());
         let app_device = (&device, DeviceKind::App);
         let when = (hub.arrival(), None);
         let registration = hub.register(&user("alice"), app_device, when, 0, Arc::clone(&notifier));
         let untimestamped = registration.untimestamped();
         hub.device_claimed(&user("alice"), &device, ClaimTime { term: 1, count: claimed });
-        assert_eq!(notifier.take().end, None, "nobody knows yet who came later");
-        assert!(untimestamped.set_timestamp(ClaimTime { term: 1, count: dated }));
+        assert_eq!(
+            notifier.take().end,
+            None,
+            "the order is unknown until the session has a timestamp"
+        );
+        assert!(untimestamped.set_timestamp(ClaimTime { term: 1, count: connected }));
         assert_eq!(notifier.take().end.is_some(), replaced);
         drop(registration);
         assert!(!untimestamped.is_registered() && !untimestamped.set_timestamp(SINCE));

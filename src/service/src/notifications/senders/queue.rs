@@ -79,12 +79,12 @@ struct Device {
 impl Device {
     /// The index of the oldest notification that may be sent, or of the newest of its burst.
     fn next(&self) -> Option<usize> {
-        let is_free = |job: &Job| {
+        let is_sendable = |job: &Job| {
             self.holds.iter().all(|(held, _, is_sent)| {
                 !held.collapses_with(job) || !is_sent && job.seq() > held.seq()
             })
         };
-        let oldest = self.waiting.iter().position(is_free)?;
+        let oldest = self.waiting.iter().position(is_sendable)?;
         let collapses = |it: &Job| it.seq().is_some() && it.collapses_with(&self.waiting[oldest]);
         match self.waiting.iter().filter(|it| collapses(it)).count() >= BURST {
             true => self.waiting.iter().rposition(collapses),
@@ -140,7 +140,7 @@ impl Queue {
     /// The next notification to attempt, whose result must be reported. With `may_retry`, retries that are due come first.
     pub(super) fn take(&mut self, now: Instant, may_retry: bool) -> Option<(Recipient, Job)> {
         let is_due =
-            |line: &BTreeSet<(Instant, Recipient)>| line.first().is_some_and(|it| it.0 <= now);
+            |timers: &BTreeSet<(Instant, Recipient)>| timers.first().is_some_and(|it| it.0 <= now);
         while is_due(&self.held) {
             self.ready.push_back(self.held.pop_first()?.1);
         }
@@ -228,14 +228,14 @@ impl Queue {
         let mut times: Vec<u64> = failing.flat_map(|it| &it.waiting).map(|job| job.at_ms).collect();
         times.sort_unstable();
         let excess = &times[..times.len().saturating_sub(MAX_PUSH_RETRIES)];
-        let cut_ms = excess.last().copied();
-        let mut ties = excess.iter().filter(|at_ms| Some(**at_ms) == cut_ms).count();
+        let cutoff_ms = excess.last().copied();
+        let mut ties = excess.iter().filter(|at_ms| Some(**at_ms) == cutoff_ms).count();
         for device in self.devices.values_mut() {
             let (is_failing, previous_len) = (device.failures > 0, device.waiting.len());
             device.waiting.retain(|job| {
-                let is_tie = is_failing && Some(job.at_ms) == cut_ms && ties > 0;
+                let is_tie = is_failing && Some(job.at_ms) == cutoff_ms && ties > 0;
                 ties -= usize::from(is_tie);
-                let is_excess = is_tie || is_failing && Some(job.at_ms) < cut_ms;
+                let is_excess = is_tie || is_failing && Some(job.at_ms) < cutoff_ms;
                 !is_excess && now_ms.saturating_sub(job.at_ms) <= MAX_PUSH_AGE_MS
             });
             self.len -= previous_len - device.waiting.len();

@@ -67,7 +67,7 @@ impl Settings {
     pub(crate) fn new(
         options: &EdgeOptions,
         request: &NewSender,
-        known: Option<&Self>,
+        existing: Option<&Self>,
     ) -> Result<Self, ErrorBody> {
         refuse_foreign_fields(request)?;
         check_text("text", request.text.as_deref(), MAX_PUSH_TEXT_BYTES)?;
@@ -77,13 +77,13 @@ impl Settings {
             .as_deref()
             .map(|url| outbound::base_url(options, "url", url))
             .transpose()?;
-        let (credentials, longest) = match request.kind {
+        let (credentials, largest_field) = match request.kind {
             SenderKind::Apns => (Credentials::Apns(Apns::new(request, url)?), "text"),
             SenderKind::Fcm => {
                 (Credentials::Fcm(Fcm::new(options, request, url)?), "service_account")
             }
             _ => (
-                Credentials::WebPush(WebPush::new(request, known.and_then(Self::web_push))?),
+                Credentials::WebPush(WebPush::new(request, existing.and_then(Self::web_push))?),
                 "hosts",
             ),
         };
@@ -94,7 +94,11 @@ impl Settings {
             text: text.unwrap_or_else(|| "New message".to_owned()),
             credentials,
         };
-        check_bytes(longest, crate::settings::change::encode(&settings)?.len(), MAX_NOTE_BYTES)?;
+        check_bytes(
+            largest_field,
+            crate::settings::change::encode(&settings)?.len(),
+            MAX_NOTE_BYTES,
+        )?;
         Ok(settings)
     }
 
@@ -128,13 +132,13 @@ fn refuse_foreign_fields(request: &NewSender) -> Result<(), ErrorBody> {
     ];
     match fields.iter().find(|(_, is_set, kinds)| *is_set && !kinds.contains(&request.kind)) {
         Some((name, ..)) => {
-            Err(wrong(name, &format!("is not a setting of {}", request.kind.as_str())))
+            Err(invalid_field(name, &format!("is not a setting of {}", request.kind.as_str())))
         }
         None => Ok(()),
     }
 }
 
-fn wrong(name: &str, why: &str) -> ErrorBody {
+fn invalid_field(name: &str, why: &str) -> ErrorBody {
     bad_request(format!("`{name}` {why}"))
 }
 
@@ -145,10 +149,12 @@ fn required(
     form: &str,
     has_form: impl Fn(&str) -> bool,
 ) -> Result<String, ErrorBody> {
-    let value = value.map(str::trim).ok_or_else(|| wrong(name, "is missing"))?;
+    let value = value.map(str::trim).ok_or_else(|| invalid_field(name, "is missing"))?;
     check_bytes(name, value.len(), MAX_PUSH_TEXT_BYTES)?;
-    let is_good = !value.is_empty() && has_form(value);
-    is_good.then(|| value.to_owned()).ok_or_else(|| wrong(name, &format!("must be {form}")))
+    let is_valid = !value.is_empty() && has_form(value);
+    is_valid
+        .then(|| value.to_owned())
+        .ok_or_else(|| invalid_field(name, &format!("must be {form}")))
 }
 
 fn consists_of(text: &str, others: &str) -> bool {
@@ -156,7 +162,7 @@ fn consists_of(text: &str, others: &str) -> bool {
 }
 
 impl WebPush {
-    fn new(request: &NewSender, known: Option<&Self>) -> Result<Self, ErrorBody> {
+    fn new(request: &NewSender, existing: Option<&Self>) -> Result<Self, ErrorBody> {
         let is_contact = |text: &str| {
             Url::parse(text).is_ok_and(|url| match url.scheme() {
                 "mailto" => url.path().contains('@') && !text.contains(' '),
@@ -166,9 +172,10 @@ impl WebPush {
         let subject =
             required("subject", request.subject.as_deref(), "a mailto: or https: URL", is_contact)?;
         let key = match &request.key {
-            Some(key) => EcKey::parse(key)
-                .ok_or_else(|| wrong("key", "must be a P-256 private key, in PEM or base64url"))?,
-            None => known.map_or_else(EcKey::generate, |known| known.key.clone()),
+            Some(key) => EcKey::parse(key).ok_or_else(|| {
+                invalid_field("key", "must be a P-256 private key, in PEM or base64url")
+            })?,
+            None => existing.map_or_else(EcKey::generate, |existing| existing.key.clone()),
         };
         check_count("hosts", request.hosts.as_ref().map_or(0, Vec::len), MAX_PUSH_HOSTS)?;
         let hosts =
@@ -194,7 +201,7 @@ fn host_pattern(text: &str) -> Result<String, ErrorBody> {
         Ok(host) if !rest.contains('*') && (star.is_empty() || matches!(host, Host::Domain(_))) => {
             Ok(format!("{star}{host}{port}"))
         }
-        _ => Err(wrong(
+        _ => Err(invalid_field(
             "hosts",
             "must have host names such as push.example or *.push.example, and no URLs",
         )),
@@ -203,7 +210,8 @@ fn host_pattern(text: &str) -> Result<String, ErrorBody> {
 
 impl Apns {
     fn new(request: &NewSender, url: Option<String>) -> Result<Self, ErrorBody> {
-        let key = EcKey::parse(request.key.as_deref().ok_or_else(|| wrong("key", "is missing"))?);
+        let key =
+            EcKey::parse(request.key.as_deref().ok_or_else(|| invalid_field("key", "is missing"))?);
         let id = |name, value: &Option<String>| {
             let is_id = |text: &str| text.len() == 10 && consists_of(text, "");
             required(name, value.as_deref(), "10 letters or digits", is_id)
@@ -211,7 +219,10 @@ impl Apns {
         let default_url = if request.sandbox { apns::SANDBOX_URL } else { apns::URL };
         Ok(Self {
             key: key.ok_or_else(|| {
-                wrong("key", "must be the contents of a .p8 file: a P-256 private key in PEM")
+                invalid_field(
+                    "key",
+                    "must be the contents of a .p8 file: a P-256 private key in PEM",
+                )
             })?,
             key_id: id("key_id", &request.key_id)?,
             team_id: id("team_id", &request.team_id)?,
@@ -232,7 +243,7 @@ impl Fcm {
         let account = request
             .service_account
             .as_ref()
-            .ok_or_else(|| wrong("service_account", "is missing"))?;
+            .ok_or_else(|| invalid_field("service_account", "is missing"))?;
         let account = match account {
             Value::String(text) => {
                 serde_json::from_str(text.trim_start_matches('\u{feff}')).unwrap_or_default()
@@ -241,7 +252,7 @@ impl Fcm {
         };
         check_bytes("service_account", account.to_string().len(), MAX_NOTE_BYTES)?;
         if account["type"] != "service_account" {
-            return Err(wrong(
+            return Err(invalid_field(
                 "service_account",
                 "must be a service account's JSON key, whose `type` is `service_account`",
             ));
@@ -255,7 +266,7 @@ impl Fcm {
             token_url.map(|url| outbound::base_url(options, "service_account.token_uri", url));
         Ok(Self {
             key: key.ok_or_else(|| {
-                wrong(
+                invalid_field(
                     "service_account.private_key",
                     "must be an RSA private key in PEM, of 2,048 bits or more",
                 )

@@ -69,7 +69,7 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         badges: Badges::default(),
         requests: JoinSet::new(),
         in_flight: HashMap::new(),
-        ended: 0,
+        completed: 0,
     };
     while task.resume().await.is_err() {
         jobs::tick_after(SAVE_INTERVAL).await;
@@ -109,7 +109,7 @@ struct Task<'a> {
     /// Each request's recipient and start time.
     in_flight: HashMap<Id, (Recipient, Instant)>,
     /// The requests that have ended since there was nothing to send.
-    ended: usize,
+    completed: usize,
 }
 
 /// The context for store reads.
@@ -149,8 +149,8 @@ impl Reader {
             if is_large {
                 match push::next_large(view, position.seq..=last, self.now_ms)? {
                     Ok(seq) => position = position.max(ScanPosition::at(seq)),
-                    Err(passed) => {
-                        position = ScanPosition::at(passed.min(last) + 1);
+                    Err(scanned) => {
+                        position = ScanPosition::at(scanned.min(last) + 1);
                         continue;
                     }
                 }
@@ -321,7 +321,7 @@ impl Task<'_> {
             self.in_flight.values().filter(|(_, started)| now - *started < SLOW_REQUEST).count();
         let slots = MAX_IN_FLIGHT
             .0
-            .min(INITIAL_CONCURRENCY + self.ended + self.in_flight.len() - recent_requests);
+            .min(INITIAL_CONCURRENCY + self.completed + self.in_flight.len() - recent_requests);
         let space =
             slots.saturating_sub(recent_requests).min(MAX_IN_FLIGHT.1 - self.in_flight.len());
         // Devices that have failed get half of the slots at most.
@@ -329,7 +329,7 @@ impl Task<'_> {
         let batch: Vec<_> = (0..space).map_while(|n| self.queue.take(now, n < retries)).collect();
         if batch.is_empty() {
             if self.in_flight.is_empty() {
-                self.ended = 0;
+                self.completed = 0;
             }
             return false;
         }
@@ -386,19 +386,21 @@ impl Task<'_> {
             Ok((notices, updates))
         });
         let (notices, updates) = read.await?;
-        let subject: Vec<_> = notices
+        let recipients: Vec<_> = notices
             .iter()
             .map(|it| ((it.user.clone(), it.device.clone()), it.expires_at_ms))
             .collect();
         let events =
             badges::attach_badges(self.service, self.id, notices, self.has_badges()).await?;
-        let all =
-            subject.into_iter().zip(events).map(|((to, ends_ms), event)| (to, ends_ms, event));
+        let all = recipients
+            .into_iter()
+            .zip(events)
+            .map(|((to, expiry_ms), event)| (to, expiry_ms, event));
         let now_ms = self.service.cluster.unix_ms();
-        let prepared = all.chain(updates).map(|(to, ends_ms, event)| {
+        let prepared = all.chain(updates).map(|(to, expiry_ms, event)| {
             let token = event["token"].as_str().unwrap_or_default().to_owned();
-            let left_ms = ends_ms.map(|ms: u64| ms.saturating_sub(now_ms));
-            (to, (token, Notification::new(event, &self.settings.text, left_ms)))
+            let ttl_ms = expiry_ms.map(|ms: u64| ms.saturating_sub(now_ms));
+            (to, (token, Notification::new(event, &self.settings.text, ttl_ms)))
         });
         Ok(prepared.collect())
     }
@@ -420,7 +422,7 @@ impl Task<'_> {
             let (id, result) = joined
                 .unwrap_or_else(|why| (why.id(), Err("the request was aborted".to_owned().into())));
             let Some((to, _)) = self.in_flight.remove(&id) else { continue };
-            self.ended = MAX_IN_FLIGHT.0.min(self.ended + 1);
+            self.completed = MAX_IN_FLIGHT.0.min(self.completed + 1);
             match result {
                 Ok(()) | Err(Failure::Refused(_) | Failure::InvalidToken(..)) => {
                     let merged = self.queue.sent(to, Instant::now());

@@ -9,7 +9,7 @@ use roost_storage::command::{Command, Condition, Ground, Rejection};
 use roost_storage::version;
 use tokio::time::Instant;
 
-use super::{Failure, outcome, restricting};
+use super::{Failure, applicable_policy, outcome};
 use crate::Service;
 use crate::devices::turns::{Slot, Turn};
 use crate::errors::error;
@@ -89,11 +89,11 @@ impl Check<'_> {
         })
     }
 
-    /// Returns the write's command and preconditions. `rate_result` is the result of charging the rate limits in `counted`.
+    /// Returns the write's command and preconditions. `rate_result` is the result of charging the rate limits in `charged_rates`.
     pub(super) async fn run_checks(
         &self,
         turn: &mut Turn,
-        counted: Rates,
+        charged_rates: Rates,
         rate_result: Result<(), ErrorBody>,
         filter_result: FilterResult,
     ) -> Result<(Command, Vec<Ground>), ErrorBody> {
@@ -102,7 +102,7 @@ impl Check<'_> {
         if let Some(device) = checks.device {
             device.check(service, fresh.version)?;
             match rates::of(&fresh.policies) {
-                same if same == counted => rate_result?,
+                same if same == charged_rates => rate_result?,
                 other => service.charge_rate_limit(device, other, row, Instant::now())?,
             }
         }
@@ -132,7 +132,7 @@ impl Check<'_> {
     /// Checks the write's policy. Returns the preconditions ("grounds") that must still hold at apply time.
     async fn authorize(&self, settings: &Active) -> Result<Vec<Ground>, ErrorBody> {
         let Self { service, origin, row, .. } = *self;
-        let Some(policy) = restricting(origin.caller.checks(), row, settings) else {
+        let Some(policy) = applicable_policy(origin.caller.checks(), row, settings) else {
             return Ok(Vec::new());
         };
         match policy.authorize(service, &settings.policies, &origin.user).await {
