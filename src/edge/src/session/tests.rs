@@ -47,7 +47,7 @@ impl Script {
     fn step(&mut self, event: Event) -> Vec<String> {
         let mut actions = Vec::new();
         self.0.step(&|| NOW_MS, event, &mut actions);
-        actions.iter().filter_map(shown).collect()
+        actions.iter().filter_map(format_action).collect()
     }
 
     fn client(&mut self, json: &str) -> Vec<String> {
@@ -76,7 +76,7 @@ impl Script {
         self.step(Event::Page(Ok(PushPage { head: 1, items, tail, applied: 9, mark: None })))
     }
 
-    /// The transport takes over everything.
+    /// Reports all queued frames as written.
     fn written(&mut self) -> Vec<String> {
         let (frames, bytes) = self.0.queued();
         self.step(Event::Written { frames, bytes })
@@ -110,7 +110,7 @@ fn admitted(window: u64, cursor: u64, tail: u64) -> Event {
 }
 
 /// An action as text; counting is not shown.
-fn shown(action: &Action) -> Option<String> {
+fn format_action(action: &Action) -> Option<String> {
     Some(match action {
         Action::Count { .. } | Action::CountPushed(_) => return None,
         Action::Send(frame) => format_frame(frame),
@@ -291,7 +291,7 @@ fn few_reads_run_at_once() {
 }
 
 #[test]
-fn acknowledgements_travel_together() {
+fn acknowledgements_are_batched() {
     let mut s = Script::connected(0, 0, 9);
     assert_eq!(s.client(&ack(2, 1)), ["submit [2]: acknowledge 1"]);
     assert!(s.client(&ack(3, 2)).is_empty());
@@ -307,7 +307,7 @@ fn acknowledgements_travel_together() {
 }
 
 #[test]
-fn an_acknowledgement_of_the_future_is_the_stores_to_refuse() {
+fn an_ack_beyond_the_tail_is_submitted_alone_and_rejected_by_the_store() {
     let mut s = Script::connected(0, 0, 2);
     assert_eq!(s.client(&ack(2, 1)), ["submit [2]: acknowledge 1"]);
     s.client(&ack(3, 999));
@@ -334,14 +334,14 @@ fn a_hint_wakes_the_push_and_a_late_one_does_nothing() {
 #[test]
 fn what_is_in_the_mailbox_waits_for_a_client_that_does_not_read() {
     let typing = Push::Typing(build!(TypingPush { conversation: "c".into(), user: "bob".into() }));
-    let shown = r#"< push {"typing":{"conversation":"c","user":"bob"}}"#;
+    let expected = r#"< push {"typing":{"conversation":"c","user":"bob"}}"#;
     let mut s = Script::connected(10, 0, 0);
     assert_eq!(s.step(Event::Mail), ["take mail"]);
-    assert_eq!(s.step(Event::Pushes(vec![Arc::new(typing)])), [shown]);
+    assert_eq!(s.step(Event::Pushes(vec![Arc::new(typing)])), [expected]);
     s.0.set_max_unsent(1);
     assert!(s.step(Event::Mail).is_empty());
     assert_eq!(s.written(), ["take mail"]);
-    assert!(s.step(Event::Nothing).is_empty(), "it is taken once a mark");
+    assert!(s.step(Event::Nothing).is_empty(), "the mailbox is drained once per notification");
 }
 
 #[test]
@@ -409,7 +409,7 @@ fn too_many_open_requests_stop_the_reading() {
 }
 
 #[test]
-fn operations_that_nobody_knows_are_refused() {
+fn unknown_operations_are_refused() {
     let mut s = Script::connected(0, 0, 0);
     for operation in [r#""dance": {}"#, r#""wave": null"#] {
         let request = format!(r#"{{"id": 9, {operation}}}"#);
@@ -419,7 +419,7 @@ fn operations_that_nobody_knows_are_refused() {
 }
 
 #[test]
-fn nonsense_ends_the_connection() {
+fn a_malformed_frame_closes_the_connection() {
     for nonsense in ["", "hello", "[]", r#"{"ping": {}}"#, r#"{"id": -1, "ping": {}}"#, "{"] {
         let mut s = Script::connected(0, 0, 0);
         let done = s.client(nonsense);
@@ -441,7 +441,7 @@ fn ping_tells_the_time() {
 }
 
 #[test]
-fn a_stopping_node_answers_what_it_took_and_takes_nothing_more() {
+fn a_stopping_node_answers_pending_requests_and_reads_no_more() {
     let mut s = Script::connected(10, 0, 0);
     s.client(&send(2, "a"));
     assert!(s.step(Event::ShuttingDown).is_empty());
@@ -456,7 +456,7 @@ fn a_stopping_node_answers_what_it_took_and_takes_nothing_more() {
 }
 
 #[test]
-fn each_end_has_its_code() {
+fn each_close_reason_has_its_code() {
     for (code, number) in [
         (CloseCode::Replaced, 4002),
         (CloseCode::Unauthorized, 4001),

@@ -42,7 +42,7 @@ pub(crate) struct PushWindow {
     /// Whether to read even if nothing new is known.
     must_poll: bool,
     /// Whether a hint said that the queue grew beyond `tail`.
-    longer: bool,
+    grew_past_tail: bool,
     /// The item limit of the read in progress.
     reading: Option<usize>,
 }
@@ -51,8 +51,18 @@ impl PushWindow {
     /// A window whose first item is `start` + 1.
     pub(crate) fn new(window: u64, cursor: u64, start: u64, tail: u64) -> Self {
         let (acknowledged, pushed) = (start, start);
-        let (never_acked, must_poll, longer, reading) = (true, false, false, None);
-        Self { window, acknowledged, cursor, never_acked, pushed, tail, must_poll, longer, reading }
+        let (never_acked, must_poll, grew_past_tail, reading) = (true, false, false, None);
+        Self {
+            window,
+            acknowledged,
+            cursor,
+            never_acked,
+            pushed,
+            tail,
+            must_poll,
+            grew_past_tail,
+            reading,
+        }
     }
 
     /// How many items may be pushed now.
@@ -68,7 +78,7 @@ impl PushWindow {
 
     /// Records a hint that the queue grew by an unknown amount.
     pub(crate) fn grew_by_unknown(&mut self) {
-        self.longer = true;
+        self.grew_past_tail = true;
     }
 
     /// Whether a client that has acknowledged `seq` loses nothing by waiting for the reply: it has handled all that
@@ -84,7 +94,7 @@ impl PushWindow {
 
     /// Whether there is something to read now.
     pub(crate) fn is_due(&self) -> bool {
-        let grew = self.capacity() > 0 && (self.longer || self.tail > self.pushed);
+        let grew = self.capacity() > 0 && (self.grew_past_tail || self.tail > self.pushed);
         self.reading.is_none() && self.window > 0 && (self.must_poll || grew)
     }
 
@@ -110,7 +120,7 @@ impl PushWindow {
         if !self.is_due() {
             return None;
         }
-        (self.must_poll, self.longer) = (false, false);
+        (self.must_poll, self.grew_past_tail) = (false, false);
         let limit = usize::try_from(self.capacity()).unwrap_or(MAX_PAGE).min(MAX_PAGE);
         self.reading = Some(limit);
         Some(QueueRead { after: self.pushed, limit })
