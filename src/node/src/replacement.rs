@@ -46,7 +46,7 @@ fn folder(config: &NodeConfig, name: &str) -> PathBuf {
 
 /// Whether the offered state fits on the disk only if the store is deleted first. Part of it may be downloaded already.
 fn needs_space(config: &NodeConfig, offer: Offer, files_bytes: u64) -> bool {
-    let [own, state, spool] =
+    let [engine_bytes, state, spool] =
         ["engine", "state", "transfer"].map(|name| allocated_bytes(&folder(config, name)));
     let limits = DiskLimits::from(config);
     // `room` is the disk space: `used` bytes of a limit of `most`.
@@ -56,7 +56,9 @@ fn needs_space(config: &NodeConfig, offer: Offer, files_bytes: u64) -> bool {
         .max_disk
         .map_or(disk.most, |max| (max - max / 10).saturating_sub(files_bytes).min(disk.most));
     let total = (space.used + offer.store_bytes).saturating_sub(state + spool);
-    total > limit - limit / 20 && own > offer.store_bytes / 16 && total.saturating_sub(own) < limit
+    total > limit - limit / 20
+        && engine_bytes > offer.store_bytes / 16
+        && total.saturating_sub(engine_bytes) < limit
 }
 
 /// Asks for a restart when a snapshot begins to arrive that needs the store's space.
@@ -74,12 +76,12 @@ pub(crate) fn start(cluster: &Cluster, config: &NodeConfig, disk: &Arc<dyn Disk>
                 let Some(offer) = offer else { continue };
                 let (config, disk, files) =
                     (config.clone(), disk.clone(), cluster.file_status().bytes);
-                let mark = move || {
+                let write_marker = move || {
                     needs_space(&config, offer, files)
                         .then(|| replace(&*disk, MARKER, ""))
                         .transpose()
                 };
-                if jobs::report(host::blocking(mark).await).flatten().is_some() {
+                if jobs::report(host::blocking(write_marker).await).flatten().is_some() {
                     tracing::warn!("{REASON}: restarting to replace it");
                     return restart.notify_one();
                 }
@@ -114,7 +116,7 @@ impl Replacement<'_> {
         if abandoned_engine(&config.data).is_some() {
             self.abandon_store()?;
         }
-        let (mut until, mut reported, mut required_bytes) = (None, String::new(), 0);
+        let (mut until, mut last_logged, mut required_bytes) = (None, String::new(), 0);
         let spool = loop {
             let (began, min) =
                 (Instant::now(), log.state().purged.map_or(0, |purged| purged.index));
@@ -125,12 +127,12 @@ impl Replacement<'_> {
                 },
                 Err(why) => why,
             };
-            let is_over = began > *until.get_or_insert_with(|| Instant::now() + RETRY_TIMEOUT);
-            if is_over && abandoned_engine(&config.data).is_none() {
+            let timed_out = began > *until.get_or_insert_with(|| Instant::now() + RETRY_TIMEOUT);
+            if timed_out && abandoned_engine(&config.data).is_none() {
                 return Err(why);
             }
-            if std::mem::replace(&mut reported, format!("{why:#}")) != reported {
-                tracing::info!("no neighbour helps yet: {reported}");
+            if std::mem::replace(&mut last_logged, format!("{why:#}")) != last_logged {
+                tracing::info!("no neighbour helps yet: {last_logged}");
             }
             sleep(POLL_INTERVAL).await;
         };
@@ -220,15 +222,15 @@ impl Replacement<'_> {
     /// Replaces the store with an empty engine of the same kind. Idempotent.
     fn abandon_store(&self) -> anyhow::Result<()> {
         let (data, engine) = (&self.config.data, folder(self.config, "engine"));
-        let known = abandoned_engine(data);
+        let abandoned_kind = abandoned_engine(data);
         let kind = self
             .config
             .engine
-            .or(known)
+            .or(abandoned_kind)
             .or_else(|| engine::whose_files(&engine))
             .unwrap_or_default();
         replace(&**self.disk, MARKER, &format!("{ABANDONED}{kind}"))?;
-        if let Some(incident) = self.incident.filter(|_| known.is_none()) {
+        if let Some(incident) = self.incident.filter(|_| abandoned_kind.is_none()) {
             quarantine::move_to_quarantine(data, &["engine", "state"], incident)?;
         }
         remove_folder(&engine).and_then(|()| remove_folder(&folder(self.config, "state")))?;

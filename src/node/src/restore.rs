@@ -53,19 +53,19 @@ pub struct Saved {
 impl Saved {
     /// Verifies all files and checks for gaps. Returns the result of [`check_part`] for each part.
     fn check(&self) -> anyhow::Result<Vec<(PartEnds, Option<Lineage>)>> {
-        let mut reached = check_backup(&self.file)?.applied.map_or(0, |applied| applied.index);
+        let mut last_index = check_backup(&self.file)?.applied.map_or(0, |applied| applied.index);
         let mut parts = Vec::new();
         for part in &self.log {
             let name = &part.address;
             let (ends @ PartEnds { after, last }, lineage) = check_part(part)?;
-            if after.index > reached {
+            if after.index > last_index {
                 bail!(
-                    "{name} follows entry {}, but the preceding files end at {reached}: a file is missing. `roost \
+                    "{name} follows entry {}, but the preceding files end at {last_index}: a file is missing. `roost \
                      backup list` shows the times that --until can still restore",
                     after.index
                 );
             }
-            reached = reached.max(last.index);
+            last_index = last_index.max(last.index);
             parts.push((ends, lineage));
         }
         Ok(parts)
@@ -164,14 +164,18 @@ pub fn restore_to_bucket(
 pub fn restore_messages(
     config: &NodeConfig,
     saved: &Saved,
-    (part, later): (SavedParts<'_>, &FileSource),
+    (part, deferred_source): (SavedParts<'_>, &FileSource),
     files_to: Option<&str>,
 ) -> anyhow::Result<(Restored, Option<Destination>)> {
     let unused: PutObject<'_> = &|_, _, _| bail!("an unfinished upload is in the bucket");
     restore_with(
         config,
         saved,
-        Pass { saved: part, bucket: files_to.zip(Some(unused)), scope: Scope::Unfinished(later) },
+        Pass {
+            saved: part,
+            bucket: files_to.zip(Some(unused)),
+            scope: Scope::Unfinished(deferred_source),
+        },
     )
 }
 
@@ -253,21 +257,21 @@ fn build(
         }
     }
 
-    if let (Scope::Unfinished(later), 1..) = (source.scope, files) {
-        let mut later = later.clone();
-        later.old_bucket =
+    if let (Scope::Unfinished(deferred_source), 1..) = (source.scope, files) {
+        let mut deferred_source = deferred_source.clone();
+        deferred_source.old_bucket =
             store.view(|view| view.bucket())?.destination.filter(|_| destination.is_some());
-        later.write(&config.data)?;
+        deferred_source.write(&config.data)?;
     }
     let store_id = rand::random();
-    let own = MemberNode {
+    let member = MemberNode {
         peer_addr: config.peer_address(),
         client_addr: config.client_address(),
         store_id,
         replica: false,
     };
     let log = Log::open(disk.clone(), &shard_folder().join("log"), LogOptions::default())?;
-    begin_history_with(config.node_id, own, &log, &store, cancelled, destination.clone())?;
+    begin_history_with(config.node_id, member, &log, &store, cancelled, destination.clone())?;
     write_identity(disk.as_ref(), config.node_id, store_id)?;
     Ok((
         Restored { last, counts, token_keys: valid_token_keys(&store)?, files, missing_files },
@@ -281,42 +285,42 @@ fn build(
 /// A read or write fails.
 pub fn begin_restored_history(
     node_id: NodeId,
-    own: MemberNode,
+    member: MemberNode,
     log: &Log,
     store: &Store,
 ) -> anyhow::Result<()> {
-    begin_history_with(node_id, own, log, store, Vec::new(), None)
+    begin_history_with(node_id, member, log, store, Vec::new(), None)
 }
 
 fn begin_history_with(
     node_id: NodeId,
-    own: MemberNode,
+    member: MemberNode,
     log: &Log,
     store: &Store,
     commands: Vec<Command>,
     destination: Option<Destination>,
 ) -> anyhow::Result<()> {
     // From its first entry on, this history differs from every other one that continues the backup.
-    let mut first = vec![
+    let mut initial_commands = vec![
         // `Rules` activates a state machine version.
         Command::Rules { version: version::NEWEST },
         // `Life` begins a new epoch.
         Command::Life { id: rand::random() },
         Command::Restored(rand::random_range(MIN_SKIPPED_IDS..=MAX_SKIPPED_IDS)),
     ];
-    first.push(Command::Bucket(BucketCommand::Restore(destination.map(Box::new))));
-    first.extend(commands);
-    first.extend(pause_outbound(store)?);
-    first.extend(new_backup_identity(store)?);
+    initial_commands.push(Command::Bucket(BucketCommand::Restore(destination.map(Box::new))));
+    initial_commands.extend(commands);
+    initial_commands.extend(pause_outbound(store)?);
+    initial_commands.extend(new_backup_identity(store)?);
     // The key folder says which authority is trusted: it may be from another time than the backup.
     // And the old cluster's signed URLs are not valid here.
     for about in [authority_setting(), url_key_setting(), FileSource::about_node()] {
         if store.view(|view| view.metadata(&about))?.is_some() {
             // A `Note` command sets or removes the metadata record with the key `about`.
-            first.push(Command::Note { about, value: None });
+            initial_commands.push(Command::Note { about, value: None });
         }
     }
-    recovery::restored(node_id, own, (log, store), first)?;
+    recovery::restored(node_id, member, (log, store), initial_commands)?;
     Ok(())
 }
 
@@ -334,13 +338,13 @@ fn is_same_history(
             .and_then(|part| state.continues(part))
             .unwrap_or(ends.last.term <= applied.term));
     }
-    let mut there = ends.after;
+    let mut position_at_applied = ends.after;
     read_part(file.reader()?, |entry| {
         let is_before = entry.position.index <= applied.index;
-        there = if is_before { entry.position } else { there };
+        position_at_applied = if is_before { entry.position } else { position_at_applied };
         Ok(is_before)
     })?;
-    Ok(there == applied && part.and_then(|part| part.continues(state)) != Some(false))
+    Ok(position_at_applied == applied && part.and_then(|part| part.continues(state)) != Some(false))
 }
 
 /// Commands that give the cluster its own id for backups, so that it neither continues nor prunes the old one's chains.
