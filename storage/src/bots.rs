@@ -64,28 +64,28 @@ impl<L: Metadata + ?Sized> BotLookup for L {}
 pub(crate) fn deliver(
     tx: &mut Tx<'_>,
     id: &WebhookId,
-    (taken, next): (u64, u64),
+    (acknowledged, next): (u64, u64),
     answers: Vec<FullAnswer>,
 ) -> Result<Reply, Refusal> {
     check_count(answers.len())?;
-    let answering = feed::deliver(tx, id, taken, next)?;
-    let Some((user, after)) = answering.filter(|_| !answers.is_empty()) else {
+    let replying_bot = feed::deliver(tx, id, acknowledged, next)?;
+    let Some((user, after)) = replying_bot.filter(|_| !answers.is_empty()) else {
         return Ok(Reply::Done);
     };
     let (count, deduplicates) = (answers.len(), tx.ledger.state.since(version::BOT_REPLIES));
     let answered = if deduplicates { tx.answered(&user, id)? } else { Vec::new() };
-    if answered.iter().any(|&(from, to)| from < taken && after < to) {
+    if answered.iter().any(|&(from, to)| from < acknowledged && after < to) {
         return Ok(Reply::Done);
     }
-    let refused = if deduplicates && tx.access(&user)?.suspended_at_ms.is_some() {
+    let rejections = if deduplicates && tx.access(&user)?.suspended_at_ms.is_some() {
         vec![Rejection::Forbidden("this user is suspended".to_owned()); count]
     } else {
         send_all(tx, &user, answers)?
     };
-    if deduplicates && refused.len() < count {
-        put_answered(tx, &user, id, &insert_range(answered, (after, taken)))?;
+    if deduplicates && rejections.len() < count {
+        put_answered(tx, &user, id, &insert_range(answered, (after, acknowledged)))?;
     }
-    Ok(if refused.is_empty() { Reply::Done } else { Reply::Refused(refused) })
+    Ok(if rejections.is_empty() { Reply::Done } else { Reply::Refused(rejections) })
 }
 
 /// Sends replies; returns why some could not be sent.
@@ -94,7 +94,7 @@ fn send_all(
     user: &UserId,
     answers: Vec<FullAnswer>,
 ) -> Result<Vec<Rejection>, Fault> {
-    let mut refused = Vec::new();
+    let mut rejections = Vec::new();
     let mut references = 0;
     for FullAnswer { answer, extras } in answers {
         let Answer { target, client_id, body, content_type, ttl_ms } = answer;
@@ -102,7 +102,7 @@ fn send_all(
             references += tx.fan_out_count(conversation)?;
         }
         if let Err(why) = check_size("references", references, MAX_FAN_OUT) {
-            refused.push(why);
+            rejections.push(why);
             continue;
         }
         let content = Content {
@@ -115,22 +115,22 @@ fn send_all(
         };
         match send(tx, user, target, &client_id, Attempt(0), content) {
             Ok(_) => tx.expire_dedup()?,
-            Err(Refusal::Rejected(why)) => refused.push(why),
+            Err(Refusal::Rejected(why)) => rejections.push(why),
             Err(Refusal::Fault(fault)) => return Err(fault),
         }
     }
-    Ok(refused)
+    Ok(rejections)
 }
 
 /// Inserts a range that overlaps none of the others.
 fn insert_range(mut ranges: Vec<(u64, u64)>, new: (u64, u64)) -> Vec<(u64, u64)> {
     ranges.insert(ranges.partition_point(|range| *range < new), new);
     ranges.dedup_by(|later, earlier| {
-        let touches = earlier.1 == later.0;
-        if touches {
+        let is_adjacent = earlier.1 == later.0;
+        if is_adjacent {
             earlier.1 = later.1;
         }
-        touches
+        is_adjacent
     });
     if ranges.len() > MAX_ANSWERED_RANGES {
         let (from, _) = ranges.remove(0);

@@ -31,7 +31,7 @@ pub(crate) fn before_change(
         crate::imports::users::mark_profile(tx, user, false)?;
         rename_user(tx, user, old.as_ref(), new)?;
         let user = slot(tx.user_slot(user)?);
-        tx.write(|to| to.report(HotContent::User { user, change: UserChange::Profile }));
+        tx.write(|to| to.push_feed(HotContent::User { user, change: UserChange::Profile }));
     }
     Ok(())
 }

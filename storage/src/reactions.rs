@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::{Rejection, Reply};
 use crate::members::rights::{Action, check_visible, permit};
 use crate::messages::Message;
-use crate::messages::revise::{MessageRef, shown};
+use crate::messages::revise::{MessageRef, require_visible_message};
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
 use crate::store::apply::check_size;
@@ -46,7 +46,7 @@ pub type Reacting = (UserId, Vec<CompactString>);
 /// Reads reactions, for handlers and queries.
 pub(crate) trait ReactionLookup: Metadata {
     /// A member's reactions.
-    fn reacted(&self, key: &[u8]) -> Result<ReactionMask, Fault> {
+    fn reaction_mask(&self, key: &[u8]) -> Result<ReactionMask, Fault> {
         self.decoded_or_default("a member's reactions", key)
     }
 }
@@ -67,73 +67,73 @@ pub(crate) fn react(
     let MessageRef { conversation, seq } = at;
     let (head, _) = permit(tx, Some(user), &conversation, Action::React)?;
     check_visible(tx, Some(user), (&conversation, &head), seq)?;
-    let old = shown(tx, &conversation, &head, seq)?;
+    let old = require_visible_message(tx, &conversation, &head, seq)?;
     let mut new = old.clone();
-    let all = &mut new.more.get_or_insert_default().reactions;
-    let index = match all.iter().position(|known| known.text == text) {
+    let reactions = &mut new.more.get_or_insert_default().reactions;
+    let index = match reactions.iter().position(|reaction| reaction.text == text) {
         Some(index) => index,
         None if !on => return Ok(Reply::Done),
         None => {
-            check_size("different reactions", all.len() + 1, MAX_REACTIONS)?;
+            check_size("different reactions", reactions.len() + 1, MAX_REACTIONS)?;
             if tx.ledger.state.since(version::PERMISSIONS) {
-                introduce(tx, keys::introduced(&conversation, seq, user))?;
+                count_new_reaction(tx, keys::introduced(&conversation, seq, user))?;
             }
-            all.push(Reaction { text, count: 0 });
-            all.len() - 1
+            reactions.push(Reaction { text, count: 0 });
+            reactions.len() - 1
         }
     };
     let key = keys::reaction(&conversation, seq, user);
-    let known = tx.reacted(&key)?;
-    let own = 1 << index;
-    if (known & own != 0) == on {
+    let old_mask = tx.reaction_mask(&key)?;
+    let bit = 1 << index;
+    if (old_mask & bit != 0) == on {
         return Ok(Reply::Done);
     }
-    let count = &mut all[index].count;
+    let count = &mut reactions[index].count;
     *count = if on { *count + 1 } else { count.saturating_sub(1) };
-    let now = known ^ own;
-    metadata::put(tx, key, (now != 0).then(|| codec::encode(&now).into()))?;
-    let chat = tx.conversation_slot(&conversation)?;
-    let own = tx.user_slot(user)?;
-    let notifies_all = tx.load_member_set(chat)? <= MAX_MEMBERS_TOLD_OF_REACTIONS;
+    let new_mask = old_mask ^ bit;
+    metadata::put(tx, key, (new_mask != 0).then(|| codec::encode(&new_mask).into()))?;
+    let conversation_slot = tx.conversation_slot(&conversation)?;
+    let user_slot = tx.user_slot(user)?;
+    let notifies_all = tx.load_member_set(conversation_slot)? <= MAX_MEMBERS_TOLD_OF_REACTIONS;
     let recipients = if notifies_all {
-        tx.load_members(chat)?;
+        tx.load_members(conversation_slot)?;
         Vec::new()
     } else if *user != old.sender && tx.membership(&old.sender, &conversation)?.is_some() {
-        vec![own, tx.user_slot(&old.sender)?]
+        vec![user_slot, tx.user_slot(&old.sender)?]
     } else {
-        vec![own]
+        vec![user_slot]
     };
     tx.write(|to| {
-        to.replace(chat, &old, new);
+        to.replace(conversation_slot, &old, new);
         let content = HotContent::Reaction {
-            conversation: slot(chat),
-            user: slot(own),
+            conversation: slot(conversation_slot),
+            user: slot(user_slot),
             seq,
             place: u8::try_from(index).expect("there are few reactions"),
             on,
         };
         if notifies_all {
-            to.broadcast(chat, &content);
+            to.broadcast(conversation_slot, &content);
         }
         for member in recipients {
             to.enqueue(member, content.clone());
         }
-        to.report(content);
+        to.push_feed(content);
     });
     Ok(Reply::Done)
 }
 
 /// Counts a reaction that a member is the first to use on a message, so that no member takes all slots.
-fn introduce(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Refusal> {
+fn count_new_reaction(tx: &mut Tx<'_>, key: Vec<u8>) -> Result<(), Refusal> {
     let count = tx.decoded_or_default::<u32>("a member's new reactions", &key)? + 1;
     check_size("new reactions by one member", count as usize, MAX_REACTIONS_INTRODUCED)?;
     Ok(metadata::put(tx, key, Some(codec::encode(&count).into()))?)
 }
 
 /// The reactions of a message that these bits stand for.
-fn texts(message: &Message, reacted: ReactionMask) -> Vec<CompactString> {
+fn texts(message: &Message, mask: ReactionMask) -> Vec<CompactString> {
     let all = message.more.iter().flat_map(|more| &more.reactions).enumerate();
-    let own = all.filter(|(index, _)| reacted >> index & 1 == 1);
+    let own = all.filter(|(index, _)| mask >> index & 1 == 1);
     own.map(|(_, reaction)| reaction.text.clone()).collect()
 }
 
@@ -163,8 +163,8 @@ impl View<'_> {
         if message.more.as_ref().is_none_or(|more| more.reactions.is_empty()) {
             return Ok(Vec::new());
         }
-        let reacted = self.reacted(&keys::reaction(conversation, message.seq, user))?;
-        Ok(texts(message, reacted))
+        let mask = self.reaction_mask(&keys::reaction(conversation, message.seq, user))?;
+        Ok(texts(message, mask))
     }
 
     /// A page of a message's reactions, by user ID after `after`, and whether more follow.
@@ -183,8 +183,8 @@ impl View<'_> {
             return Ok((Vec::new(), false));
         }
         let prefix = keys::reactions(conversation, message.seq);
-        let (reacted, more) = self.decoded_page("a member's reactions", prefix, after, limit)?;
-        let reactions = reacted.into_iter().map(|(user, reacted)| (user, texts(message, reacted)));
+        let (mask, more) = self.decoded_page("a member's reactions", prefix, after, limit)?;
+        let reactions = mask.into_iter().map(|(user, mask)| (user, texts(message, mask)));
         Ok((reactions.collect(), more))
     }
 }

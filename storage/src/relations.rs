@@ -82,7 +82,7 @@ pub(crate) trait RelationLookup: Metadata {
 
     /// Whether `user` is blocked by `by`.
     fn is_blocked_by(&self, user: &UserId, by: &UserId) -> Result<bool, Fault> {
-        self.decoded_or_default("who is blocked", &keys::barred(user, by))
+        self.decoded_or_default("who is blocked", &keys::blocked_by(user, by))
     }
 }
 
@@ -119,7 +119,7 @@ pub(crate) fn relate_and_notify(
     }
     match contact {
         Some(true) => request_contact(&mut own, &mut theirs, text),
-        Some(false) => part(&mut own, &mut theirs),
+        Some(false) => end_contact(&mut own, &mut theirs),
         None => {}
     }
     if let Some(remark) = remark {
@@ -128,7 +128,7 @@ pub(crate) fn relate_and_notify(
     if let Some(blocks) = blocks {
         own.blocks = blocks;
         if blocks && own.contact == Contact::Wanted {
-            part(&mut own, &mut theirs);
+            end_contact(&mut own, &mut theirs);
         }
     }
     let [own_changed, theirs_changed] = [own != old[0], theirs != old[1]];
@@ -155,7 +155,7 @@ pub(crate) fn relate_and_notify(
         if notifies_other && theirs_changed {
             to.enqueue(slots[1], content([slots[1], slots[0]]));
         }
-        to.report(content(slots));
+        to.push_feed(content(slots));
         if old[0].contact == Contact::Yes && own.contact != Contact::Yes {
             to.emit(Effect::Parted { user: user.clone() });
         }
@@ -187,7 +187,7 @@ fn request_contact(
 }
 
 /// Ends a contact, and any pending request.
-fn part(own: &mut Relation, theirs: &mut Relation) {
+fn end_contact(own: &mut Relation, theirs: &mut Relation) {
     (own.contact, theirs.contact) = (Contact::No, Contact::No);
     (own.text, theirs.text) = (None, None);
 }
@@ -202,16 +202,16 @@ fn set_block(
     tx: &mut Tx<'_>,
     user: &UserId,
     other: &UserId,
-    is_blocked_by: bool,
+    is_blocked: bool,
 ) -> Result<(), Fault> {
     metadata::put(
         tx,
-        keys::barred(other, user),
-        is_blocked_by.then(|| codec::encode(&true).into()),
+        keys::blocked_by(other, user),
+        is_blocked.then(|| codec::encode(&true).into()),
     )?;
     let id = direct_id(tx, ConversationId::direct(user, other), [user, other])?;
-    // In the conversation that somebody had with a deleted user, it stays muted.
-    if tx.ledger.state.since(version::FULL_DELETION) && !tx.are_in(&id, [user, other])? {
+    // The remaining member of a direct conversation with a deleted user stays muted.
+    if tx.ledger.state.since(version::FULL_DELETION) && !tx.are_members(&id, [user, other])? {
         return Ok(());
     }
     if tx.head(&id)?.is_none_or(|head| head.deleted) || tx.membership(other, &id)?.is_none() {
@@ -219,9 +219,9 @@ fn set_block(
     }
     let slot = tx.conversation_slot(&id)?;
     tx.load_member_set(slot)?;
-    let barred = tx.load_membership(other, &id)?;
-    let role = if is_blocked_by { Role::Muted } else { Role::Member };
-    tx.write(|to| to.set_role(slot, (other, barred), role));
+    let blocked_slot = tx.load_membership(other, &id)?;
+    let role = if is_blocked { Role::Muted } else { Role::Member };
+    tx.write(|to| to.set_role(slot, (other, blocked_slot), role));
     Ok(())
 }
 
@@ -244,14 +244,14 @@ pub(crate) fn check_not_blocked<'a>(
 /// Applies existing blocks to a new direct conversation.
 pub(crate) fn with_blocks(
     tx: &Tx<'_>,
-    maker: &UserId,
+    creator: &UserId,
     peer: &UserId,
     mut request: NewConversation,
 ) -> Result<NewConversation, Refusal> {
-    check_not_deleted(tx, [maker, peer])?;
-    check_not_blocked(tx, maker, [peer])?;
+    check_not_deleted(tx, [creator, peer])?;
+    check_not_blocked(tx, creator, [peer])?;
     if tx.ledger.state.since(version::METADATA)
-        && tx.relation(maker, peer)?.blocks
+        && tx.relation(creator, peer)?.blocks
         && let Entry::Occupied(mut peer) = request.members.entry(peer.clone())
     {
         peer.get_mut().role = Role::Muted;
@@ -300,8 +300,8 @@ impl View<'_> {
         if !self.has_metadata() {
             return Ok(BTreeSet::new());
         }
-        let barred = self.metadata_after(keys::barred_by(user), &[], usize::MAX)?;
-        barred.into_iter().map(|stored| Ok(metadata::named(stored)?.0)).collect()
+        let blockers = self.metadata_after(keys::blockers_of(user), &[], usize::MAX)?;
+        blockers.into_iter().map(|stored| Ok(metadata::with_trailing_id(stored)?.0)).collect()
     }
 }
 
@@ -322,12 +322,12 @@ pub(crate) mod keys {
     }
 
     /// Records that `by` blocks `user`, who is not notified.
-    pub(crate) fn barred(user: &UserId, by: &UserId) -> Vec<u8> {
+    pub(crate) fn blocked_by(user: &UserId, by: &UserId) -> Vec<u8> {
         key_for(Kind::BlockedBy, user.as_str(), by.as_str())
     }
 
     /// The prefix of all users who block `user`.
-    pub(crate) fn barred_by(user: &UserId) -> Vec<u8> {
+    pub(crate) fn blockers_of(user: &UserId) -> Vec<u8> {
         key_for(Kind::BlockedBy, user.as_str(), "")
     }
 

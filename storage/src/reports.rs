@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub use self::evidence::{MessageReport, REPORTER_TEXT};
 use crate::command::{Command, Fingerprint, Rejection, Reply};
 use crate::members::rights::check_visible;
-use crate::messages::revise::shown;
+use crate::messages::revise::require_visible_message;
 use crate::messages::{Message, Replies};
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
@@ -73,27 +73,31 @@ pub(crate) fn report(
     check_size("bytes of `reason`", reason.len(), MAX_REASON_BYTES)?;
     check_not_deleted(tx, [&reporter])?;
     let fingerprint = fingerprint(&subject, &reason);
-    let open = tx.metadata_after(keys::reports_by(&reporter), &[], MAX_OPEN_REPORTS)?;
-    let known = codec::encode(&fingerprint);
-    if open.iter().any(|(_, value)| *value == known) {
+    let open_reports = tx.metadata_after(keys::reports_by(&reporter), &[], MAX_OPEN_REPORTS)?;
+    let encoded_fingerprint = codec::encode(&fingerprint);
+    if open_reports.iter().any(|(_, value)| *value == encoded_fingerprint) {
         return Ok(Reply::Done);
     }
     let (user, message) = match subject {
         Reported::User(user) => {
             check_not_deleted(tx, [&user])?;
-            let known = tx.user(&user)?.filter(|_| !user.is_feed());
-            known.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
+            let record = tx.user(&user)?.filter(|_| !user.is_feed());
+            record.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
             (user, None)
         }
         Reported::Message(conversation, seq) => {
-            let head = tx.live(&conversation)?;
+            let head = tx.require_conversation(&conversation)?;
             tx.require_membership(&reporter, &conversation)?;
             check_visible(tx, Some(&reporter), (&conversation, &head), seq)?;
-            let message = copy(shown(tx, &conversation, &head, seq)?);
+            let message = evidence_copy(require_visible_message(tx, &conversation, &head, seq)?);
             (message.sender.clone(), Some((conversation, message)))
         }
     };
-    insert(tx, Report { id: 0, at_ms: tx.now_ms(), reporter, user, reason, message }, open.len())
+    insert(
+        tx,
+        Report { id: 0, at_ms: tx.now_ms(), reporter, user, reason, message },
+        open_reports.len(),
+    )
 }
 
 /// Opens a report of a message, unless it adds nothing to the reporter's latest one for that message and reason.
@@ -102,10 +106,12 @@ pub(crate) fn report_message(tx: &mut Tx<'_>, request: MessageReport) -> Result<
     check_not_deleted(tx, [&request.reporter])?;
     let found = evidence::find(tx, &request);
     let MessageReport { reporter, conversation, seq, reason, text, .. } = request;
-    let open = tx.metadata_after(keys::reports_by(&reporter), &[], MAX_OPEN_REPORTS)?;
-    let known = codec::encode(&fingerprint(&Reported::Message(conversation.clone(), seq), &reason));
-    let earlier = open.iter().rfind(|(_, value)| *value == known);
-    let earlier = earlier.map(|(key, _)| listed(tx, key)).transpose()?.and_then(|it| it.message);
+    let open_reports = tx.metadata_after(keys::reports_by(&reporter), &[], MAX_OPEN_REPORTS)?;
+    let encoded_fingerprint =
+        codec::encode(&fingerprint(&Reported::Message(conversation.clone(), seq), &reason));
+    let earlier = open_reports.iter().rfind(|(_, value)| *value == encoded_fingerprint);
+    let earlier =
+        earlier.map(|(key, _)| indexed_report(tx, key)).transpose()?.and_then(|it| it.message);
     let message = match (found, earlier) {
         (Err(Refusal::Rejected(_)), Some(_)) => return Ok(Reply::Done),
         (Ok(new), Some((_, old))) if !evidence::is_new(&new, &old, text.as_ref()) => {
@@ -114,25 +120,29 @@ pub(crate) fn report_message(tx: &mut Tx<'_>, request: MessageReport) -> Result<
         (found, _) => found?,
     };
     let (user, message) = (message.sender.clone(), Some((conversation, message)));
-    insert(tx, Report { id: 0, at_ms: tx.now_ms(), reporter, user, reason, message }, open.len())
+    insert(
+        tx,
+        Report { id: 0, at_ms: tx.now_ms(), reporter, user, reason, message },
+        open_reports.len(),
+    )
 }
 
 fn fingerprint(subject: &Reported, reason: &CompactString) -> Fingerprint {
     fields_fingerprint(b"report", &(subject, reason))
 }
 
-/// Numbers and stores a report. `open` is the reporter's count of open reports.
-fn insert(tx: &mut Tx<'_>, report: Report, open: usize) -> Result<Reply, Refusal> {
+/// Numbers and stores a report. `open_reports` is the reporter's count of open reports.
+fn insert(tx: &mut Tx<'_>, report: Report, open_reports: usize) -> Result<Reply, Refusal> {
     if report.user == report.reporter {
         return Err(Rejection::BadRequest("users cannot report themselves".to_owned()).into());
     }
-    check_size("open reports of one user", open + 1, MAX_OPEN_REPORTS)?;
+    check_size("open reports of one user", open_reports + 1, MAX_OPEN_REPORTS)?;
     // A deletion finds only users who exist.
     tx.user_slot(&report.reporter)?;
     let id = tx.decoded_or_default::<u64>("the newest report", &keys::last_report())? + 1;
     metadata::put_value(tx, keys::last_report(), Some(&id))?;
     put(tx, &Report { id, ..report })?;
-    tx.write(|to| to.report(HotContent::Report { id }));
+    tx.write(|to| to.push_feed(HotContent::Report { id }));
     Ok(Reply::Done)
 }
 
@@ -148,13 +158,13 @@ fn put(tx: &mut Tx<'_>, report: &Report) -> Result<(), Fault> {
 }
 
 /// The report that an index entry names.
-fn listed(tx: &Tx<'_>, key: &[u8]) -> Result<Report, Fault> {
+fn indexed_report(tx: &Tx<'_>, key: &[u8]) -> Result<Report, Fault> {
     let report = tx.decoded("a report", &keys::report(store::keys::last_number(key)?))?;
     report.ok_or_else(|| Fault::invariant("a report is listed, but missing"))
 }
 
 /// Copies a message without other users' activity and names, which their deletions would not find here.
-fn copy(mut message: Message) -> Message {
+fn evidence_copy(mut message: Message) -> Message {
     if let Some(more) = &mut message.more {
         more.reactions.clear();
         more.extras.mentions.clear();
@@ -169,7 +179,7 @@ pub(crate) fn close(tx: &mut Tx<'_>, id: u64) -> Result<Reply, Refusal> {
     Ok(Reply::Deleted)
 }
 
-/// Removes the oldest reports, as far as their time is up.
+/// Removes a batch of the oldest reports that have expired.
 pub(crate) fn expire(tx: &mut Tx<'_>) -> Result<Reply, Refusal> {
     let now_ms = tx.ledger.state.settled_ms();
     for (_, value) in tx.metadata_after(keys::all_reports(), &[], REPORTS_PER_STEP)? {
@@ -191,15 +201,16 @@ pub(crate) fn forget_user(
     if !tx.ledger.state.since(version::REPORTS) {
         return Ok(0);
     }
-    let (successor, lasts) = (&deletion.successor, tx.ledger.state.since(version::LASTING_REPORTS));
+    let (successor, outlives_subject) =
+        (&deletion.successor, tx.ledger.state.since(version::LASTING_REPORTS));
     let mut entries = tx.metadata_after(keys::reports_by(user), &[], REPORTS_PER_STEP)?;
-    if entries.is_empty() && !(lasts && successor == user) {
+    if entries.is_empty() && !(outlives_subject && successor == user) {
         entries = tx.metadata_after(keys::reports_about(user), &[], REPORTS_PER_STEP)?;
     }
     for (key, _) in &entries {
-        let report = listed(tx, key)?;
+        let report = indexed_report(tx, key)?;
         remove(tx, &report)?;
-        if lasts && report.reporter != *user {
+        if outlives_subject && report.reporter != *user {
             let message = report.message.map(|(id, old)| {
                 let kept = if deletion.keeps_messages { old } else { old.recalled() };
                 (id, Message { sender: successor.clone(), ..kept })
@@ -242,7 +253,7 @@ impl View<'_> {
         entries.iter().map(|(key, _)| store::keys::last_number(key)).collect()
     }
 
-    /// What has to be proposed if the oldest report's time is up at `now_ms`.
+    /// The command to propose if the oldest report has expired at `now_ms`.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

@@ -61,7 +61,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn settings(&self) -> Result<Vec<(SettingId, Bytes)>, Fault> {
         let entries = self.metadata_after(keys::all_settings(), &[], MAX_SETTINGS)?;
-        entries.into_iter().map(metadata::named).collect()
+        entries.into_iter().map(metadata::with_trailing_id).collect()
     }
 }
 

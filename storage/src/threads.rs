@@ -8,7 +8,7 @@ use std::ops::Range;
 use crate::command::Rejection;
 use crate::limits::MAX_PAGE;
 use crate::members::rights::Rights as _;
-use crate::messages::revise::shown;
+use crate::messages::revise::require_visible_message;
 use crate::messages::{
     Extras, HistoryPage, HistoryRange, Message, Progress, REPLY_LOOKBACK, Replies,
 };
@@ -22,7 +22,7 @@ use crate::store::{View, metadata, records};
 use crate::{Fault, messages, signals, store, version};
 
 /// Replies that are read at a time.
-const STEP: usize = 64;
+const REPLY_BATCH: usize = 64;
 
 /// The data of one message's index records.
 #[derive(Debug, Clone, Copy)]
@@ -130,7 +130,7 @@ pub(crate) fn check_root(
     root: u64,
 ) -> Result<(), Refusal> {
     let hidden_to = tx.hidden_to(conversation, head.terms, sender)?.max(head.recreated_after);
-    let visible = |seq| match shown(tx, conversation, head, seq) {
+    let visible = |seq| match require_visible_message(tx, conversation, head, seq) {
         Ok(message) => Ok((seq > hidden_to).then_some(message)),
         Err(Refusal::Rejected(_)) => Ok(None),
         Err(fault) => Err(fault),
@@ -203,10 +203,10 @@ impl View<'_> {
         let mut messages = Vec::new();
         let has_summary = self.few_expired((id, root), now_ms)?.is_none();
         while !seqs.is_empty() && messages.len() < max {
-            let count = (max - messages.len()).max(STEP);
+            let count = (max - messages.len()).max(REPLY_BATCH);
             let replies = if has_summary {
-                self.with_unexpired((id, root), now_ms, |lasting| {
-                    let replies = lasting.range(seqs.clone()).map(|seq| (*seq, None));
+                self.with_unexpired((id, root), now_ms, |unexpired| {
+                    let replies = unexpired.range(seqs.clone()).map(|seq| (*seq, None));
                     if is_forward {
                         replies.take(count).collect()
                     } else {
@@ -219,7 +219,7 @@ impl View<'_> {
             let is_last = replies.len() < count;
             for (seq, ends_ms) in replies {
                 if messages.len() < max && ends_ms.is_none_or(|ms| now_ms < ms) {
-                    let reply = self.seen(id, &record, seq, seq)?.pop();
+                    let reply = self.retained_messages(id, &record, seq, seq)?.pop();
                     messages.extend(reply.filter(|reply| reply.is_shown(now_ms)));
                 }
                 seqs = if is_forward { seq + 1..seqs.end } else { seqs.start..seq };
@@ -258,7 +258,7 @@ impl View<'_> {
             .collect()
     }
 
-    /// Takes the replies off a message's count that have expired, and whose content has not been removed yet.
+    /// Subtracts from a message's reply count the replies that have expired but are not purged yet.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -274,8 +274,8 @@ impl View<'_> {
         let (Replies { count, last }, thread) = (more.extras.replies, (id, message.seq));
         more.extras.replies.count = match self.few_expired(thread, now_ms)? {
             Some(expired) => count.saturating_sub(expired),
-            None => self.with_unexpired(thread, now_ms, |lasting| {
-                (lasting.len() - lasting.range(last + 1..).count()) as u64
+            None => self.with_unexpired(thread, now_ms, |unexpired| {
+                (unexpired.len() - unexpired.range(last + 1..).count()) as u64
             })?,
         };
         Ok(())

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::{Attempt, Effect, Rejection, Reply, copied};
 use crate::devices::DeviceKind;
 use crate::files::{FileId, FileRef, Files, holders};
-use crate::messages::revise::shown;
+use crate::messages::revise::require_visible_message;
 use crate::messages::send::{Content, send};
 use crate::messages::{Change, Extras, Message, Target};
 use crate::model::{ClientId, ConversationId, DeviceId, UserId};
@@ -128,7 +128,8 @@ pub(crate) fn link_with_media(
     Ok(reply)
 }
 
-/// The file must be the sender's, and the message still shown. Nothing else removes the record of the wait.
+/// Attaches a late file to its message, or gives up if `file` is `None`. The file must be the sender's, and the message
+/// still visible. Nothing else removes the pending-media record.
 pub(crate) fn attach_media(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
@@ -138,12 +139,20 @@ pub(crate) fn attach_media(
     let key = keys::awaited(conversation, seq);
     tx.metadata_at(&key)?.ok_or(Rejection::Changed)?;
     if let Some(id) = file {
-        let old = shown(tx, conversation, &tx.live(conversation)?, seq)?;
+        let old = require_visible_message(
+            tx,
+            conversation,
+            &tx.require_conversation(conversation)?,
+            seq,
+        )?;
         if !old.files().is_empty() {
             return Err(Rejection::Changed.into());
         }
-        let files =
-            holders::attached(tx, &old.sender, &Files::Asked(vec![FileRef { id, from: None }]))?;
+        let files = holders::resolve_attachments(
+            tx,
+            &old.sender,
+            &Files::Asked(vec![FileRef { id, from: None }]),
+        )?;
         // The file is part of what was sent, so this change comes before every departure.
         let mut new = Message { changed: old.changed.or(Some(Change::FIRST)), ..old.clone() };
         holders::hold_all(tx, conversation, seq, &files)?;
@@ -220,7 +229,7 @@ impl View<'_> {
         let after = after.map(keys::link).unwrap_or_default();
         let entries = self.metadata_after(keys::links_from(prefix), &after, limit)?;
         let link = |value| {
-            metadata::named(value)
+            metadata::with_trailing_id(value)
                 .and_then(|(id, value)| Ok((id, metadata::read("a link", &value)?)))
         };
         entries.into_iter().map(link).collect()
@@ -251,7 +260,7 @@ mod keys {
         links_from(device.as_str())
     }
 
-    /// The prefix of the links of all devices whose IDs begin so.
+    /// The prefix of the links of all devices whose IDs start with `prefix`.
     pub(super) fn links_from(prefix: &str) -> Vec<u8> {
         key_for(Kind::Link, "", prefix)
     }

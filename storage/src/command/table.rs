@@ -125,7 +125,7 @@ commands! { |tx|
     /// Internal: whether a majority shares the leader's time, and the monotonic time since its last such command.
     Clock { shared: bool, ran_ms: u64 } => {
         version: INITIAL, reach: Users(0), adds: false, retry: Repeats,
-        apply: Ok(tx.ledger.state.apply_clock_report(tx.ledger.stamped.at_ms, shared, ran_ms)?),
+        apply: Ok(tx.ledger.state.apply_clock_report(tx.ledger.batch_times.at_ms, shared, ran_ms)?),
     }
     /// Internal: begins an epoch, with a random ID, when a process leads for the first time.
     Life { id: u64 } => {
@@ -140,7 +140,7 @@ commands! { |tx|
     /// Starts the event feed or changes its limits; `None` ends it.
     Feed { kept: Option<FeedKept> } => {
         version: WEBHOOKS, reach: Users(0), adds: false, retry: Repeats,
-        apply: feed::keep(tx, kept),
+        apply: feed::set_retention(tx, kept),
     }
     /// Creates or changes a webhook. It continues `after` an event: by default where it is, or with new events.
     SetWebhook { id: WebhookId, settings: WebhookSettings, after: Option<u64> } => {
@@ -299,7 +299,7 @@ commands! { |tx|
     /// Ends a webhook's pending call at `to` instead of `next`, because it was too large for the receiver.
     ShortenCall { id: WebhookId, next: u64, to: u64 } => {
         version: BOT_REPLIES, reach: Users(0), adds: false, retry: Repeats,
-        apply: feed::shorten(tx, &id, next, to),
+        apply: feed::shorten_call(tx, &id, next, to),
     }
     /// [`Command::Read`], of which users whom the reader blocks are not notified.
     ReadPrivately { user: UserId, conversation: ConversationId, seq: u64 } => {
@@ -355,7 +355,7 @@ commands! { |tx|
     /// Creates a group or channel with a key, picture, data or permissions.
     Create(creation: Box<Creation>) => {
         version: DIRECTORY, reach: Users(creation.members.len() + 1), adds: true, retry: Idempotent,
-        apply: create::detailed(tx, *creation),
+        apply: create::create_with_details(tx, *creation),
     }
     /// Edits a message's body or data, or interrupts one that is streaming.
     Amend(amendment: Box<Amendment>) => {

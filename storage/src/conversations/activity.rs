@@ -7,7 +7,7 @@
 //! An imported conversation's queue item is later than its activity. It keeps its own time, and implies nothing about
 //! the others.
 //!
-//! The summary records the scan's progress. Each page advances it only as far as needed.
+//! A cached [`ActivityOrder`] records the scan's progress. Each page advances it only as far as needed.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,7 +74,7 @@ pub(crate) struct ActivityOrder {
     tail: u64,
     journal: u64,
     /// The queue range that is still to be scanned: exclusive start, inclusive end.
-    left: (u64, u64),
+    unscanned: (u64, u64),
     /// The conversations referenced by the scanned part of the queue.
     scanned: Positions,
     /// The scanned conversations that were imported and have had no activity since.
@@ -114,14 +114,14 @@ impl ActivityOrder {
             return Some(page);
         }
         let others = self.others.as_ref()?;
-        let is_last = |position: &&Activity| position.at_ms.0 >= unscanned_bound_ms;
+        let is_tied = |position: &&Activity| position.at_ms.0 >= unscanned_bound_ms;
         let scanned = self
             .scanned
             .order
             .iter()
             .rev()
             .take_while(|position| position.at_ms.0 == unscanned_bound_ms);
-        let tied = scanned.chain(others.order.iter().take_while(is_last));
+        let tied = scanned.chain(others.order.iter().take_while(is_tied));
         let tied = tied.map(|position| Activity {
             at_ms: Reverse(unscanned_bound_ms),
             id: position.id.clone(),
@@ -129,7 +129,7 @@ impl ActivityOrder {
         let mut tied: Vec<_> =
             tied.filter(|position| after.is_none_or(|after| position > after)).collect();
         tied.sort_unstable();
-        let older = others.after(after).skip_while(is_last).cloned();
+        let older = others.after(after).skip_while(is_tied).cloned();
         page.extend(tied.into_iter().chain(older).take(limit - page.len()));
         Some(page)
     }
@@ -169,20 +169,20 @@ impl View<'_> {
         now_ms: u64,
     ) -> Result<(Vec<(Activity, ConversationSummary)>, bool), Fault> {
         let limit = limit.min(MAX_PAGE);
-        let work = |known: Option<ActivityOrder>| {
+        let read_page = |cached: Option<ActivityOrder>| {
             let updated =
-                known.map(|known| self.update_order(user, known, limit + 1)).transpose()?;
+                cached.map(|cached| self.update_order(user, cached, limit + 1)).transpose()?;
             let mut order = updated.flatten().map_or_else(|| self.begin_order(user), Ok)?;
             let positions = self.positions(user, &mut order, after, limit + 1)?;
             Ok((order, positions))
         };
-        let size = |order: &ActivityOrder| {
-            // Nor is a long search for few conversations repeated.
-            let has_searched_long = order.tail - order.left.1 > READ_REFERENCES / 4;
+        let cache_size = |order: &ActivityOrder| {
+            // Also cache a small order if it took a long scan.
+            let has_searched_long = order.tail - order.unscanned.1 > READ_REFERENCES / 4;
             (order.len() >= self.thresholds().summary_conversations || has_searched_long)
                 .then(|| order.len() * ENTRY_BYTES)
         };
-        let mut positions = self.summaries.activity.with(user, work, size)?;
+        let mut positions = self.summaries.activity.with(user, read_page, cache_size)?;
         let more = positions.len() > limit;
         positions.truncate(limit);
         let mut found = Vec::with_capacity(positions.len());
@@ -209,8 +209,9 @@ impl View<'_> {
     fn begin_order(&self, user: &UserId) -> Result<ActivityOrder, Fault> {
         let journal = self.in_hot(|hot| hot.journals.silent_joins.end);
         let bounds = self.queue_bounds(user)?;
-        let left = (bounds.tail.saturating_sub(MAX_REFERENCES).max(bounds.head - 1), bounds.tail);
-        Ok(ActivityOrder { tail: bounds.tail, journal, left, ..ActivityOrder::default() })
+        let unscanned =
+            (bounds.tail.saturating_sub(MAX_REFERENCES).max(bounds.head - 1), bounds.tail);
+        Ok(ActivityOrder { tail: bounds.tail, journal, unscanned, ..ActivityOrder::default() })
     }
 
     /// Up to `limit` positions after `after`.
@@ -222,9 +223,9 @@ impl View<'_> {
         limit: usize,
     ) -> Result<Vec<(Activity, MembershipRecord)>, Fault> {
         loop {
-            self.drop_ended_last(user, order)?;
+            self.drop_trailing_departed(user, order)?;
             let Some(page) = order.page(after, limit) else {
-                self.search(user, order, limit)?;
+                self.continue_scan(user, order, limit)?;
                 continue;
             };
             let (count, mut positions) = (page.len(), Vec::with_capacity(page.len()));
@@ -242,7 +243,11 @@ impl View<'_> {
 
     /// Removes conversations that the user is no longer in from the end of the scanned ones. The last one gives the others
     /// their time, which must be the same for each page and at each node.
-    fn drop_ended_last(&self, user: &UserId, order: &mut ActivityOrder) -> Result<(), Fault> {
+    fn drop_trailing_departed(
+        &self,
+        user: &UserId,
+        order: &mut ActivityOrder,
+    ) -> Result<(), Fault> {
         while let Some(id) = order.scanned.order.last().map(|position| position.id.clone())
             && self.membership(user, &id)?.is_none()
         {
@@ -252,17 +257,22 @@ impl View<'_> {
     }
 
     /// Continues the queue scan for a limited number of conversations. At the queue's end, reads all memberships.
-    fn search(
+    fn continue_scan(
         &self,
         user: &UserId,
         order: &mut ActivityOrder,
         mut remaining: usize,
     ) -> Result<(), Fault> {
-        let (last, to) = order.left;
+        let (last, to) = order.unscanned;
         // Read larger batches when many references have yielded few conversations.
-        let each = (order.tail - to) / (order.scanned.times.len() as u64 + 1) + 1;
-        let from =
-            to.saturating_sub(READ_REFERENCES.min(each * (remaining as u64 + 1))).max(last) + 1;
+        let references_per_conversation =
+            (order.tail - to) / (order.scanned.times.len() as u64 + 1) + 1;
+        let from = to
+            .saturating_sub(
+                READ_REFERENCES.min(references_per_conversation * (remaining as u64 + 1)),
+            )
+            .max(last)
+            + 1;
         let head = self.queue_bounds(user)?.head;
         let spans =
             if from.max(head) <= to { self.kept_spans(user, from.max(head), to)? } else { None };
@@ -281,7 +291,7 @@ impl View<'_> {
         remaining += 1;
         let mut changed = BTreeSet::new();
         for span in spans.iter().rev() {
-            order.left.1 = span.first - 1;
+            order.unscanned.1 = span.first - 1;
             if let SpanContent::Conversation { conversation: id, .. } = &span.content
                 && !order.has_found(id)
                 && changed.insert(id)
@@ -313,7 +323,7 @@ impl View<'_> {
         mut order: ActivityOrder,
         limit: usize,
     ) -> Result<Option<ActivityOrder>, Fault> {
-        let (unreported, journal) = self.in_hot(|hot| {
+        let (silent_joins, journal) = self.in_hot(|hot| {
             let journal = &hot.journals.silent_joins;
             let own = journal.after(order.journal).map(|new| {
                 new.filter(|(member, _)| member == user)
@@ -327,17 +337,17 @@ impl View<'_> {
             return Ok(None);
         }
         let (mut seen, mut active) = (BTreeSet::new(), Vec::new());
-        let is_whole = self.each_new_span(user, (order.tail, tail), |span| {
+        let is_complete = self.each_new_span(user, (order.tail, tail), |span| {
             active.extend(
                 span.content.active_in(user).filter(|id| seen.insert((*id).clone())).cloned(),
             );
         })?;
-        let Some(unreported) =
-            unreported.filter(|_| is_whole && active.len() <= limit.max(order.len() / 2))
+        let Some(silent_joins) =
+            silent_joins.filter(|_| is_complete && active.len() <= limit.max(order.len() / 2))
         else {
             return Ok(None);
         };
-        for id in &unreported {
+        for id in &silent_joins {
             if self.import(id)?.is_some() {
                 return Ok(None);
             }
@@ -356,7 +366,7 @@ impl View<'_> {
             return Ok(None);
         }
         front.into_iter().for_each(|(id, at_ms)| order.scanned.insert(id, at_ms));
-        for id in unreported.into_iter().filter(|id| !order.scanned.times.contains_key(id)) {
+        for id in silent_joins.into_iter().filter(|id| !order.scanned.times.contains_key(id)) {
             order.imported.remove(&id);
             // The queue may refer to a conversation that was recreated.
             if Lookup::conversation(self, &id)?.is_some_and(|record| record.tail > 0) {
@@ -371,7 +381,7 @@ impl View<'_> {
         Ok(Some(order))
     }
 
-    /// When a conversation was last active, if a member has it as it was imported.
+    /// When a conversation was last active, if neither it nor this membership has changed since its import.
     fn imported_ms(&self, user: &UserId, id: &ConversationId) -> Result<Option<u64>, Fault> {
         let Some(import) = self.import(id)? else { return Ok(None) };
         let tail = Lookup::conversation(self, id)?.map_or(0, |record| record.tail);

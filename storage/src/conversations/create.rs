@@ -62,8 +62,8 @@ impl NewConversation {
         let mut members: Members =
             others.into_iter().map(|other| (other, member(Role::Member))).collect();
         members.insert(owner.clone(), member(role));
-        let alone = members.len() == 1 && names_owner;
-        if kind == ConversationKind::Direct && members.len() != 2 && !alone {
+        let is_self_chat = members.len() == 1 && names_owner;
+        if kind == ConversationKind::Direct && members.len() != 2 && !is_self_chat {
             let reason = "a direct conversation has exactly one other member";
             return Err(Rejection::BadRequest(reason.to_owned()));
         }
@@ -103,11 +103,11 @@ pub(crate) fn create(
         Admission::New(ticket) => ticket,
     };
     let (conversation, existed) = match kind {
-        ConversationKind::Direct => direct(tx, owner, request)?,
+        ConversationKind::Direct => find_or_create_direct(tx, owner, request)?,
         ConversationKind::Group | ConversationKind::Channel => {
             check_not_deleted(tx, request.members.keys())?;
             check_not_blocked(tx, owner, request.members.keys())?;
-            (assigned(tx, request)?, false)
+            (create_with_next_id(tx, request)?, false)
         }
     };
     tx.write(|to| {
@@ -115,13 +115,13 @@ pub(crate) fn create(
             to.journals.silent_joins.push((user, conversation.clone()), to.thresholds);
         }
         let outcome = DedupOutcome::Created { conversation: conversation.clone(), existed };
-        to.remember(ticket, outcome);
+        to.record_request(ticket, outcome);
     });
     Ok(Reply::Created { conversation, duplicate: existed })
 }
 
 /// Creates a group or channel with its details, or finds the one that has its key.
-pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Refusal> {
+pub(crate) fn create_with_details(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Refusal> {
     let Creation {
         owner,
         kind,
@@ -135,16 +135,17 @@ pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
     } = creation;
     let params = NewConversation::new(&owner, kind, members, name, retention)?;
     check_details(kind, &details)?;
-    let plain = dedup::create_fingerprint(kind, &params.members, params.name.as_deref(), retention);
-    let fingerprint = dedup::fields_fingerprint(b"details", &(plain, &details));
+    let base_fingerprint =
+        dedup::create_fingerprint(kind, &params.members, params.name.as_deref(), retention);
+    let fingerprint = dedup::fields_fingerprint(b"details", &(base_fingerprint, &details));
     let request = DedupKeyRef { sender: &owner, client_id: &client_id };
     let ticket = match tx.admit(request, fingerprint, attempt)? {
         Admission::Duplicate(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
     let Details { key, picture, data, terms } = details;
-    let known = key.as_ref().map(|key| tx.decoded("a keyed conversation", &keys::keyed(key)));
-    let (conversation, existed) = match known.transpose()?.flatten() {
+    let existing = key.as_ref().map(|key| tx.decoded("a keyed conversation", &keys::keyed(key)));
+    let (conversation, existed) = match existing.transpose()?.flatten() {
         Some(conversation) => {
             check_not_held(tx, &conversation)?;
             (conversation, true)
@@ -165,11 +166,11 @@ pub(crate) fn detailed(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Ref
                 Some(&card).filter(|it| **it != Card::default()),
             )?;
             key.map_or(Ok(()), |key| index::set_key(tx, &id, &key))?;
-            (assigned(tx, NewConversation { terms, ..params })?, false)
+            (create_with_next_id(tx, NewConversation { terms, ..params })?, false)
         }
     };
     let outcome = DedupOutcome::Created { conversation: conversation.clone(), existed };
-    tx.write(|to| to.remember(ticket, outcome));
+    tx.write(|to| to.record_request(ticket, outcome));
     Ok(Reply::Created { conversation, duplicate: existed })
 }
 
@@ -190,7 +191,7 @@ fn check_details(kind: ConversationKind, details: &Details) -> Result<(), Reject
 }
 
 /// Finds or creates a direct conversation, and reports whether it existed.
-fn direct(
+fn find_or_create_direct(
     tx: &mut Tx<'_>,
     owner: &UserId,
     request: NewConversation,
@@ -199,13 +200,13 @@ fn direct(
     let id = direct_id(tx, ConversationId::direct(owner, &peer), [owner, &peer])?;
     if let Some(head) = tx.head(&id)? {
         if head.deleted && tx.ledger.state.since(version::DIRECT_RESTART)
-            || was_left(tx, &id, owner, &peer)?
+            || has_deleted_member(tx, &id, owner, &peer)?
         {
             let request = with_blocks(tx, owner, &peer, request)?;
-            renew(tx, &id, request)?;
+            recreate(tx, &id, request)?;
             return Ok((id, false));
         }
-        tx.live(&id)?;
+        tx.require_conversation(&id)?;
         if tx.ledger.state.since(version::FULL_DELETION) {
             check_not_deleted(tx, [owner, &peer])?;
         }
@@ -216,16 +217,16 @@ fn direct(
     Ok((id, false))
 }
 
-/// Two users' direct conversation under the active version. `first` is the ID derived from their names.
+/// Two users' direct conversation under the active version. `derived_id` is the ID derived from their names.
 pub(crate) fn direct_id(
     tx: &Tx<'_>,
-    first: ConversationId,
+    derived_id: ConversationId,
     users: [&UserId; 2],
 ) -> Result<ConversationId, Fault> {
     if tx.ledger.state.since(version::FULL_DELETION) {
-        tx.current_direct(first, users)
+        tx.current_direct(derived_id, users)
     } else {
-        Ok(first)
+        Ok(derived_id)
     }
 }
 
@@ -234,7 +235,10 @@ fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> Result<ConversationId, Fault>
 }
 
 /// Creates a group or channel with the next ID, and notifies its members.
-pub(crate) fn assigned(tx: &mut Tx<'_>, request: NewConversation) -> Result<ConversationId, Fault> {
+pub(crate) fn create_with_next_id(
+    tx: &mut Tx<'_>,
+    request: NewConversation,
+) -> Result<ConversationId, Fault> {
     let id = next_id(tx, request.kind)?;
     index::rename(tx, (Names::Conversations, id.as_str()), None, request.name.as_deref())?;
     let slot = insert_conversation(tx, &id, request)?;
@@ -250,7 +254,7 @@ pub(crate) fn assigned(tx: &mut Tx<'_>, request: NewConversation) -> Result<Conv
 }
 
 /// Whether either user was deleted since they talked. A user recreated under the same ID is a different person.
-pub(crate) fn was_left(
+pub(crate) fn has_deleted_member(
     tx: &Tx<'_>,
     id: &ConversationId,
     sender: &UserId,
@@ -266,7 +270,7 @@ pub(crate) fn was_left(
 
 /// Restarts a direct conversation that was deleted or left, and returns its slot. It keeps its ID and sequence numbers,
 /// since older references use them.
-pub(crate) fn renew(
+pub(crate) fn recreate(
     tx: &mut Tx<'_>,
     id: &ConversationId,
     request: NewConversation,

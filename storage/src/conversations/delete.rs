@@ -18,7 +18,7 @@ use crate::streams::read::StreamLookup as _;
 use crate::{Fault, files, imports, members, streams, version};
 
 pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
-    let tail = tx.live(id)?.tail;
+    let tail = tx.require_conversation(id)?.tail;
     files::gc_index::index_deleted(tx, id, tail)?;
     holders::set_picture(tx, files::keys::conversation_picture(id), None)?;
     imports::corrections::record_deletion(tx, id)?;
@@ -28,7 +28,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
     if tx.load_member_set(slot)? > tx.thresholds().stream_members
         && tx.ledger.state.since(version::STREAMS)
     {
-        begin_steps(tx, id, slot)?;
+        begin_incremental_deletion(tx, id, slot)?;
         return Ok(Reply::Deleted);
     }
     // The member list is copy-on-write, so hold no reference to it while it changes.
@@ -43,7 +43,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
         to.active.conversations[slot].fan_out.clear();
         to.exclude_recipients(slot, leaving.iter().copied());
         for (name, user) in leaving {
-            to.part(slot, (name, user), MemberChange::Removed);
+            to.remove_member(slot, (name, user), MemberChange::Removed);
             to.notify_membership(user, slot, user, MemberChange::Removed);
             to.emit(Effect::Parted { user: name.clone() });
         }
@@ -57,7 +57,11 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
 }
 
 /// Notifies each member that it was removed. From then on its stored membership counts as ended.
-fn begin_steps(tx: &mut Tx<'_>, id: &ConversationId, index: usize) -> Result<(), Fault> {
+fn begin_incremental_deletion(
+    tx: &mut Tx<'_>,
+    id: &ConversationId,
+    index: usize,
+) -> Result<(), Fault> {
     tx.load_members(index)?;
     metadata::put(tx, keys::card(id), None)?;
     metadata::put(tx, members::keys::banned(id), None)?;
@@ -108,7 +112,7 @@ fn remove_members(
     tx.write(|to| {
         to.exclude_recipients(slot, leaving.iter().copied());
         for (name, user) in leaving {
-            to.part(slot, (name, user), MemberChange::Removed);
+            to.remove_member(slot, (name, user), MemberChange::Removed);
             to.emit(Effect::Parted { user: name.clone() });
         }
         if is_last {

@@ -50,7 +50,7 @@ pub(crate) trait Direct: Lookup + Sized {
     }
 
     /// Whether both users are in this direct conversation.
-    fn are_in(&self, id: &ConversationId, users: [&UserId; 2]) -> Result<bool, Fault> {
+    fn are_members(&self, id: &ConversationId, users: [&UserId; 2]) -> Result<bool, Fault> {
         let MemberSet::Inline(members) = self.member_set(id)? else { return Ok(false) };
         Ok(users.into_iter().all(|user| members.contains_key(user)))
     }
@@ -62,7 +62,7 @@ pub(crate) trait Direct: Lookup + Sized {
         first: ConversationId,
         users: [&UserId; 2],
     ) -> Result<ConversationId, Fault> {
-        if self.are_in(&first, users)? {
+        if self.are_members(&first, users)? {
             return Ok(first);
         }
         let Some(record) = Lookup::conversation(self, &first)? else { return Ok(first) };
@@ -87,7 +87,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn direct(&self, user: &UserId, other: &UserId) -> Result<Option<ConversationId>, Fault> {
         let id = self.current_direct(ConversationId::direct(user, other), [user, other])?;
-        Ok(self.are_in(&id, [user, other])?.then_some(id))
+        Ok(self.are_members(&id, [user, other])?.then_some(id))
     }
 
     /// The time until which this name belonged to a deleted user, in milliseconds since the Unix epoch; [`u64::MAX`]

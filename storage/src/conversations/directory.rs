@@ -19,7 +19,7 @@ use crate::users::query::DeletionLookup;
 use crate::{Fault, store, version};
 
 /// Entries read after a seek. Few, since another seek may follow at once.
-const READ_AFTER_JUMP: usize = 8;
+const READ_AFTER_SEEK: usize = 8;
 
 /// A list's prefix filter. The matched field is also the sort key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -93,9 +93,9 @@ impl View<'_> {
         after: &[u8],
         limit: usize,
     ) -> Result<Listing<UserId>, Fault> {
-        let all = keys::names_from(Names::Users, "");
-        let skip = |key: &[u8], id: &str| skip(keys::name_in(key, &all, id));
-        self.list(&all, after, limit, skip, |user| self.is_listed_user(user))
+        let prefix = keys::names_from(Names::Users, "");
+        let skip = |key: &[u8], id: &str| skip(keys::name_in(key, &prefix, id));
+        self.list(&prefix, after, limit, skip, |user| self.is_listed_user(user))
     }
 
     /// Like [`Self::users_by_name`], for groups and channels.
@@ -108,9 +108,9 @@ impl View<'_> {
         after: &[u8],
         limit: usize,
     ) -> Result<Listing<ConversationId>, Fault> {
-        let all = keys::names_from(Names::Conversations, "");
-        let skip = |key: &[u8], id: &str| skip(keys::name_in(key, &all, id));
-        self.list(&all, after, limit, skip, |id| Ok(self.conversation(id)?.is_some()))
+        let prefix = keys::names_from(Names::Conversations, "");
+        let skip = |key: &[u8], id: &str| skip(keys::name_in(key, &prefix, id));
+        self.list(&prefix, after, limit, skip, |id| Ok(self.conversation(id)?.is_some()))
     }
 
     /// The next `limit` conversations after this one in the order of their IDs, deleted ones included.
@@ -155,15 +155,15 @@ impl View<'_> {
                 if key <= after {
                     continue;
                 }
-                let jump = skip(&key, &id).map(|to| [prefix, to.as_bytes()].concat());
-                count = if jump.is_some() { READ_AFTER_JUMP } else { limit + 1 };
+                let seek_key = skip(&key, &id).map(|to| [prefix, to.as_bytes()].concat());
+                count = if seek_key.is_some() { READ_AFTER_SEEK } else { limit + 1 };
                 let id = store::keys::id(id.as_bytes())?;
-                let is_listed = jump.is_none() && is_listed(&id)?;
+                let is_listed = seek_key.is_none() && is_listed(&id)?;
                 if is_listed && ids.len() == limit || scanned == LISTED_PER_PAGE {
                     return Ok(Listing { ids, next: Some(after) });
                 }
                 ids.extend(is_listed.then_some(id));
-                (after, scanned) = (key.max(jump.unwrap_or_default()), scanned + 1);
+                (after, scanned) = (key.max(seek_key.unwrap_or_default()), scanned + 1);
             }
             if is_last {
                 return Ok(Listing { ids, next: None });

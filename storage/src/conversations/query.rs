@@ -18,10 +18,10 @@ use crate::store::lookup::Lookup;
 use crate::store::metadata::Metadata;
 use crate::store::query::lists::MembershipLookup as _;
 
-/// The minimum batch of memberships to read once ended ones were found.
+/// The minimum batch size of a membership scan that has had to skip removed memberships.
 pub(crate) const MIN_SCAN_BATCH: usize = 64;
-/// Memberships of each user that the search for a shared conversation reads first; it doubles that each round.
-const FIRST_COMPARED: usize = 8;
+/// Memberships read per user in the first round of the search for a shared conversation. Doubles each round.
+const INITIAL_SHARED_PAGE_SIZE: usize = 8;
 /// The year 10000. Later times stand for "never".
 const NEVER_MS: u64 = 253_402_300_800_000;
 
@@ -48,7 +48,7 @@ pub struct ConversationSummary {
     pub wishes: Preferences,
     /// When the user's mute ends, in milliseconds since the Unix epoch.
     pub muted_until_ms: Option<u64>,
-    /// Its description, apart from the name.
+    /// Its details other than the name, such as the picture, custom data and pinned messages.
     pub card: Card,
 }
 
@@ -79,7 +79,7 @@ impl View<'_> {
         DescriptionLookup::card(self, conversation)
     }
 
-    /// A user's conversations above `after` in the order of their ids, and whether there are more.
+    /// A page of a user's conversations after `after`, in ID order, and whether there are more.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
@@ -129,7 +129,7 @@ impl View<'_> {
         let last = self.last_visible(id, &record, now_ms)?;
         let unread = self.unread(id, &record, (user, read), now_ms)?.count;
         let member_set = self.member_set(id)?;
-        let with = match &member_set {
+        let direct_peer = match &member_set {
             MemberSet::Inline(members) if record.kind == ConversationKind::Direct => {
                 Some(members.keys().find(|member| *member != user).unwrap_or(user).clone())
             }
@@ -142,7 +142,7 @@ impl View<'_> {
             read,
             unread,
             last,
-            with,
+            with: direct_peer,
             members: member_set.len(),
             mentions: 0,
             wishes: Preferences::default(),
@@ -151,17 +151,23 @@ impl View<'_> {
         };
         if self.has_metadata() {
             summary.card = DescriptionLookup::card(self, id)?;
-            summary.wishes = self.preferences(id, user)?;
+            let preferences = self.preferences(id, user)?;
+            let cleared_to = preferences.cleared_to;
+            summary.wishes = preferences;
             summary.muted_until_ms = self.shown_mute(id, (user, role), now_ms)?;
             if unread > 0 {
                 summary.mentions = self.mentions_after(user, id, &summary.record, read, now_ms)?;
             }
-            let past = self.past(id, summary.record.terms, user)?.max(summary.wishes.cleared_to);
-            summary.last = summary.last.filter(|last| last.seq > past);
-            let past = past.max(summary.record.gone_to());
+            // Hide a last message that precedes the user's join, or that the user has cleared.
+            let hidden_to =
+                self.pre_join_hidden_to(id, summary.record.terms, user)?.max(cleared_to);
+            summary.last = summary.last.filter(|last| last.seq > hidden_to);
+            // Keep only the pins that this user can see.
+            let last_removed_seq = summary.record.gone_to();
+            let hidden_to = hidden_to.max(last_removed_seq);
             for seq in std::mem::take(&mut summary.card.pinned) {
-                let message = self.seen(id, &summary.record, seq, seq)?.pop();
-                if seq > past && message.is_some_and(|message| message.is_shown(now_ms)) {
+                let message = self.retained_messages(id, &summary.record, seq, seq)?.pop();
+                if seq > hidden_to && message.is_some_and(|message| message.is_shown(now_ms)) {
                     summary.card.pinned.push(seq);
                 }
             }
@@ -181,15 +187,21 @@ impl View<'_> {
         now_ms: u64,
     ) -> Result<Option<u64>, Fault> {
         let ConversationSummary { id, record, read, .. } = summary;
-        let mut times =
-            vec![summary.muted_until_ms, summary.last.as_ref().and_then(|it| it.expires_at_ms)];
+        let mut expiry_times = vec![
+            summary.muted_until_ms,
+            summary.last.as_ref().and_then(|message| message.expires_at_ms),
+        ];
         if summary.unread > 0 {
-            times.push(Some(self.unread(id, record, (user, *read), now_ms)?.valid_ms.end));
+            expiry_times.push(Some(self.unread(id, record, (user, *read), now_ms)?.valid_ms.end));
         }
         for &seq in &summary.card.pinned {
-            times.push(self.seen(id, record, seq, seq)?.pop().and_then(|it| it.expires_at_ms));
+            expiry_times.push(
+                self.retained_messages(id, record, seq, seq)?
+                    .pop()
+                    .and_then(|message| message.expires_at_ms),
+            );
         }
-        Ok(times.into_iter().flatten().filter(|ms| *ms < NEVER_MS).min())
+        Ok(expiry_times.into_iter().flatten().filter(|ms| *ms < NEVER_MS).min())
     }
 
     /// A conversation that both users are in. The cost depends on the one who has fewer conversations.
@@ -198,22 +210,22 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn shared(&self, user: &UserId, other: &UserId) -> Result<Option<ConversationId>, Fault> {
         let mut sides = [(user, other, None), (other, user, None)];
-        let mut step = FIRST_COMPARED;
+        let mut page_size = INITIAL_SHARED_PAGE_SIZE;
         loop {
-            for (one, another, after) in &mut sides {
-                let page = self.memberships(one, after.as_ref(), step)?;
-                let is_last = page.len() < step;
+            for (scanned_user, peer, after) in &mut sides {
+                let page = self.memberships(scanned_user, after.as_ref(), page_size)?;
+                let is_last_page = page.len() < page_size;
                 for (id, _) in page {
-                    if self.membership(another, &id)?.is_some() {
+                    if self.membership(peer, &id)?.is_some() {
                         return Ok(Some(id));
                     }
                     *after = Some(id);
                 }
-                if is_last {
+                if is_last_page {
                     return Ok(None);
                 }
             }
-            step = MAX_PAGE.min(2 * step);
+            page_size = MAX_PAGE.min(2 * page_size);
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::files::{FileId, holders};
 use crate::members::apply::notify_members;
 use crate::members::rights::{Action, check_visible, permit};
 use crate::messages::MAX_DATA_BYTES;
-use crate::messages::revise::shown;
+use crate::messages::revise::require_visible_message;
 use crate::model::ConversationId;
 use crate::queues::spans::HotContent;
 use crate::store::apply::check_size;
@@ -24,6 +24,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::writer::Writer;
 use crate::{codec, files, version};
 
+/// Updates a conversation's name, permissions (`terms`), or picture and data (its [`Card`]).
 pub(crate) fn describe(
     tx: &mut Tx<'_>,
     actor: &Actor,
@@ -39,10 +40,10 @@ pub(crate) fn describe(
         MAX_PICTURE_BYTES,
     )?;
     data.as_ref().map_or(Ok(()), check_data)?;
-    let act = if terms == Terms::default() { Action::Describe } else { Action::SetTerms };
-    permit(tx, actor.user(), conversation, act)?;
+    let action = if terms == Terms::default() { Action::Describe } else { Action::SetTerms };
+    permit(tx, actor.user(), conversation, action)?;
     let current = tx.card(conversation)?;
-    let mut shown = Card { version: current.version + 1, ..current.clone() };
+    let mut updated = Card { version: current.version + 1, ..current.clone() };
     let key = files::keys::conversation_picture(conversation);
     let file = picture
         .as_deref()
@@ -50,10 +51,10 @@ pub(crate) fn describe(
         .map(FileId::of_picture);
     holders::check_picture(tx, actor.user(), &key, file.flatten())?;
     if let Some(picture) = picture {
-        shown.picture = Some(picture).filter(|url| !url.is_empty());
+        updated.picture = Some(picture).filter(|url| !url.is_empty());
     }
     if let Some(data) = data {
-        shown.data = data;
+        updated.data = data;
     }
     let slot = tx.conversation_slot(conversation)?;
     let old = tx.hot.active.conversations[slot].record.clone();
@@ -63,20 +64,21 @@ pub(crate) fn describe(
     }
     if let Some(version) = version.filter(|version| *version != current.version) {
         // A retry after a lost reply finds the change already made.
-        let exists = shown == Card { version: shown.version, ..current.clone() } && new == old;
-        let done = exists && version.checked_add(1) == Some(current.version);
+        let is_already_applied =
+            updated == Card { version: updated.version, ..current.clone() } && new == old;
+        let done = is_already_applied && version.checked_add(1) == Some(current.version);
         return Ok(Reply::Described { version: current.version, done });
     }
-    let named = (Names::Conversations, conversation.as_str());
-    index::rename(tx, named, old.name.as_deref(), new.name.as_deref())?;
+    let index_entry = (Names::Conversations, conversation.as_str());
+    index::rename(tx, index_entry, old.name.as_deref(), new.name.as_deref())?;
     file.map_or(Ok(()), |file| holders::set_picture(tx, key, file))?;
-    metadata::put(tx, keys::card(conversation), Some(codec::encode(&shown).into()))?;
+    metadata::put(tx, keys::card(conversation), Some(codec::encode(&updated).into()))?;
     tx.load_members(slot)?;
     tx.write(|to| {
         to.change_conversation(slot, |record| *record = new);
         notify_changed(to, slot);
     });
-    Ok(Reply::Described { version: shown.version, done: true })
+    Ok(Reply::Described { version: updated.version, done: true })
 }
 
 pub(crate) fn check_data(data: &BTreeMap<CompactString, CompactString>) -> Result<(), Rejection> {
@@ -96,14 +98,14 @@ pub(crate) fn pin(
     check_visible(tx, actor.user(), (conversation, &head), seq)?;
     let mut card = tx.card(conversation)?;
     if on {
-        drop(shown(tx, conversation, &head, seq)?);
+        drop(require_visible_message(tx, conversation, &head, seq)?);
     }
     if card.pinned.contains(&seq) == on {
         return Ok(Reply::Done);
     }
     if on {
         for pinned in std::mem::take(&mut card.pinned) {
-            match shown(tx, conversation, &head, pinned) {
+            match require_visible_message(tx, conversation, &head, pinned) {
                 Ok(_) => card.pinned.push(pinned),
                 Err(Refusal::Rejected(_)) => {}
                 Err(fault) => return Err(fault),
@@ -125,5 +127,5 @@ pub(crate) fn pin(
 pub(crate) fn notify_changed(to: &mut Writer<'_>, index: usize) {
     notify_members(to, index);
     let (conversation, change) = (slot(index), ConversationChange::Changed);
-    to.report(HotContent::Conversation { conversation, change });
+    to.push_feed(HotContent::Conversation { conversation, change });
 }

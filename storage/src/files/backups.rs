@@ -54,7 +54,7 @@ pub(super) struct RetainedFile {
 
 impl RetainedFile {
     /// The hold that still needs this file, if any.
-    fn held_by<'a>(&self, holds: &'a Holds) -> Option<&'a BackupHold> {
+    fn active_hold<'a>(&self, holds: &'a Holds) -> Option<&'a BackupHold> {
         holds.get(&self.hold).filter(|hold| hold.entries.contains(&self.completed))
     }
 }
@@ -71,7 +71,7 @@ pub enum BackupNeed {
     Erased,
 }
 
-fn holds(store: &impl Lookup) -> Result<Holds, Fault> {
+fn load_holds(store: &impl Lookup) -> Result<Holds, Fault> {
     store.decoded_or_default("what backups hold", &keys::root(Kind::BackupHolds))
 }
 
@@ -80,7 +80,7 @@ pub(crate) fn put_holds(tx: &mut Tx<'_>, holds: &Holds) -> Result<(), Fault> {
 }
 
 /// No erased file was completed after this entry.
-fn erased_to(store: &impl Lookup) -> Result<u64, Fault> {
+fn newest_erased_entry(store: &impl Lookup) -> Result<u64, Fault> {
     store.decoded_or_default("the newest erased file", &keys::root(Kind::ErasedFiles))
 }
 
@@ -90,7 +90,7 @@ pub(super) fn hold(
     entries: RangeInclusive<u64>,
     ttl_ms: u64,
 ) -> Result<Reply, Refusal> {
-    let mut holds = holds(tx)?;
+    let mut holds = load_holds(tx)?;
     let begun = holds.remove(&id).map_or(entry_index(tx), |old| old.begun);
     if ttl_ms > 0 {
         holds.insert(
@@ -117,19 +117,20 @@ pub(super) fn dispose(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault>
     )
 }
 
-fn keep_or_erase(tx: &mut Tx<'_>, id: FileId, kept: RetainedFile) -> Result<(), Fault> {
-    let needs =
-        |hold: &BackupHold| hold.begun <= kept.deleted && hold.entries.contains(&kept.completed);
-    if let Some((hold, _)) = holds(tx)?.into_iter().find(|(_, hold)| needs(hold)) {
-        let kept = RetainedFile { hold, ..kept };
+fn keep_or_erase(tx: &mut Tx<'_>, id: FileId, retained: RetainedFile) -> Result<(), Fault> {
+    let needs = |hold: &BackupHold| {
+        hold.begun <= retained.deleted && hold.entries.contains(&retained.completed)
+    };
+    if let Some((hold, _)) = load_holds(tx)?.into_iter().find(|(_, hold)| needs(hold)) {
+        let retained = RetainedFile { hold, ..retained };
         bucket::apply::remove(tx, id, true)?;
-        put_value(tx, keys::kept_by(hold, kept.completed, id), Some(&kept))?;
-        return put_value(tx, keys::of_file(Kind::KeptFile, id), Some(&kept));
+        put_value(tx, keys::retained_by_hold(hold, retained.completed, id), Some(&retained))?;
+        return put_value(tx, keys::of_file(Kind::KeptFile, id), Some(&retained));
     }
     // In this order, a concurrent reader that misses a part also sees why.
-    let newest = erased_to(tx)?.max(kept.completed);
+    let newest = newest_erased_entry(tx)?.max(retained.completed);
     put_value(tx, keys::root(Kind::ErasedFiles), Some(&newest))?;
-    erase(tx, id, kept.parts)?;
+    erase(tx, id, retained.parts)?;
     metadata::put(tx, keys::of_file(Kind::KeptFile, id), None)
 }
 
@@ -141,16 +142,18 @@ fn erase(tx: &mut Tx<'_>, id: FileId, parts: u32) -> Result<(), Fault> {
 
 pub(super) fn release(tx: &mut Tx<'_>, files: &[FileId]) -> Result<Reply, Refusal> {
     check_size("files in one command", files.len(), FILES_PER_STEP)?;
-    let (mut holds, mut parts) = (holds(tx)?, 0);
+    let (mut holds, mut parts) = (load_holds(tx)?, 0);
     holds.retain(|_, hold| tx.ledger.state.settled_ms() < hold.until_ms);
     put_holds(tx, &holds)?;
     for &id in files {
-        let kept: Option<RetainedFile> = tx.file_metadata(&keys::of_file(Kind::KeptFile, id))?;
-        if let Some(kept) = kept.filter(|it| parts < DROPPED_PARTS && it.held_by(&holds).is_none())
+        let retained: Option<RetainedFile> =
+            tx.file_metadata(&keys::of_file(Kind::KeptFile, id))?;
+        if let Some(retained) =
+            retained.filter(|it| parts < DROPPED_PARTS && it.active_hold(&holds).is_none())
         {
-            parts += kept.parts;
-            metadata::put(tx, keys::kept_by(kept.hold, kept.completed, id), None)?;
-            keep_or_erase(tx, id, kept)?;
+            parts += retained.parts;
+            metadata::put(tx, keys::retained_by_hold(retained.hold, retained.completed, id), None)?;
+            keep_or_erase(tx, id, retained)?;
         }
     }
     Ok(Reply::Done)
@@ -162,7 +165,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn backup_holds(&self) -> Result<BTreeMap<u64, BackupHold>, Fault> {
-        holds(self)
+        load_holds(self)
     }
 
     /// A page of kept files above `after`.
@@ -188,9 +191,13 @@ impl View<'_> {
                 break;
             }
             for (key, value) in page {
-                let kept: RetainedFile = decode(&value)?;
-                if let Some(hold) = kept.held_by(holds) {
-                    after = keys::kept_by(kept.hold, *hold.entries.end(), FileId([u8::MAX; 16]));
+                let retained: RetainedFile = decode(&value)?;
+                if let Some(hold) = retained.active_hold(holds) {
+                    after = keys::retained_by_hold(
+                        retained.hold,
+                        *hold.entries.end(),
+                        FileId([u8::MAX; 16]),
+                    );
                     break;
                 }
                 found.push(keys::last_file(&key)?);
@@ -210,9 +217,9 @@ impl View<'_> {
             Some(record) => record.is_complete().then_some(self.details(id)?.completed),
             None => self
                 .file_metadata(&keys::of_file(Kind::KeptFile, id))?
-                .map(|kept: RetainedFile| kept.completed),
+                .map(|retained: RetainedFile| retained.completed),
         };
-        let holds = holds(self)?;
+        let holds = load_holds(self)?;
         Ok(completed.is_some_and(|at| holds.values().any(|hold| hold.entries.contains(&at))))
     }
 
@@ -229,15 +236,17 @@ impl View<'_> {
     ) -> Result<BackupNeed, Fault> {
         let record = self.any_file(name.file)?;
         let Some(committed) = self.part(name.file, name.number)? else {
-            let is_known = self.state().since(version::FILE_LIFECYCLE);
-            let erased_to = if is_known { erased_to(self)? } else { u64::MAX };
-            let may_lack = after.is_some_and(|after| after < erased_to)
+            let tracks_erasures = self.state().since(version::FILE_LIFECYCLE);
+            let newest_erased_entry =
+                if tracks_erasures { newest_erased_entry(self)? } else { u64::MAX };
+            let may_be_erased = after.is_some_and(|after| after < newest_erased_entry)
                 && record.is_none_or(|it| it.is_complete());
-            return Ok(if may_lack { BackupNeed::Erased } else { BackupNeed::Skip });
+            return Ok(if may_be_erased { BackupNeed::Erased } else { BackupNeed::Skip });
         };
         // The log that commits a longer version will save that.
-        let grows = record.is_some_and(|it| !it.is_complete() && part.len < it.upload.part_bytes);
-        let is_needed = committed == *part && !(grows && after.is_some());
+        let may_grow =
+            record.is_some_and(|it| !it.is_complete() && part.len < it.upload.part_bytes);
+        let is_needed = committed == *part && !(may_grow && after.is_some());
         Ok(if is_needed { BackupNeed::Save } else { BackupNeed::Skip })
     }
 }
@@ -251,10 +260,10 @@ mod tests {
     fn holds_and_kept_files_keep_their_bytes() {
         let holds = Holds::from([(7, BackupHold { entries: 2..=3, until_ms: 4, begun: 5 })]);
         assert_eq!(codec::encode(&holds), [1, 1, 7, 2, 3, 4, 5]);
-        let kept = RetainedFile { hold: 7, completed: 2, deleted: 6, parts: 1, size: 9 };
-        assert_eq!(codec::encode(&kept), [1, 7, 2, 6, 1, 9]);
+        let retained = RetainedFile { hold: 7, completed: 2, deleted: 6, parts: 1, size: 9 };
+        assert_eq!(codec::encode(&retained), [1, 7, 2, 6, 1, 9]);
         assert_eq!(
-            keys::kept_by(7, 2, FileId([9; 16]))[..20],
+            keys::retained_by_hold(7, 2, FileId([9; 16]))[..20],
             [13, 110, 0, 0, 0, 0, 0, 0, 0, 0, 7, 0, 0, 0, 0, 0, 0, 0, 2, 9]
         );
     }

@@ -85,7 +85,7 @@ impl FileCheck {
         })?;
         each(cold, keys::root(Kind::KeptFile), |key, kept: RetainedFile| {
             let id = keys::last_file(key)?;
-            listed.insert(keys::kept_by(kept.hold, kept.completed, id));
+            listed.insert(keys::retained_by_hold(kept.hold, kept.completed, id));
             let is_valid = received.remove(&id) == Some(kept.size);
             is_valid.then_some(()).ok_or_else(|| corruption(id, "is kept without its parts"))
         })?;

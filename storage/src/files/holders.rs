@@ -1,5 +1,8 @@
 //! File reference counting. A *holder* is anything that references a file: a message, a profile or conversation picture,
 //! or a *delivered message*, which was deleted once all devices had it but keeps its files for a while.
+//!
+//! A file's [`Keeping`] state is `Unsent` until a deadline, `Held` with a reference count, or `Over`
+//! (awaiting deletion).
 
 use super::jobs::has_ended;
 use super::limits::{DELIVERED_FILE_MS, FILES_PER_STEP, MAX_FILES_PER_MESSAGE};
@@ -30,14 +33,14 @@ pub(super) fn require_record(tx: &Tx<'_>, id: FileId) -> Result<FileRecord, Faul
 }
 
 /// A complete file that the user uploaded, or can see through the given holder. A backend may use any.
-pub(super) fn usable(
+pub(super) fn require_attachable(
     tx: &Tx<'_>,
     user: Option<&UserId>,
     FileRef { id, from }: &FileRef,
 ) -> Result<Attachment, Refusal> {
     let record = tx.live_file(*id)?.ok_or_else(no_file)?;
     let is_allowed = match from {
-        Some(holder) => tx.shows(user, holder, *id, tx.ledger.state.shown_ms())?,
+        Some(holder) => tx.is_visible_through(user, holder, *id, tx.ledger.state.shown_ms())?,
         None => user.is_none() || record.owner.as_ref() == user,
     };
     if !is_allowed {
@@ -49,7 +52,7 @@ pub(super) fn usable(
     Ok(record.upload.file)
 }
 
-/// Increments the reference count of a [`usable`] file.
+/// Increments the reference count of a [`require_attachable`] file.
 pub(super) fn hold(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
     let record = require_record(tx, id)?;
     let holders = if let Keeping::Held(holders) = record.keeping { holders } else { 0 };
@@ -58,11 +61,15 @@ pub(super) fn hold(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
 
 /// Decrements a file's reference count.
 pub(super) fn release(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
-    release_to(tx, id, Keeping::Over)
+    release_with_state(tx, id, Keeping::Over)
 }
 
-/// Like [`release`]. An owned file that loses its last holder gets the state `unheld`.
-fn release_to(tx: &mut Tx<'_>, id: FileId, unheld: Keeping) -> Result<(), Fault> {
+/// Like [`release`]. An owned file that loses its last holder gets the state `unreferenced_state`.
+fn release_with_state(
+    tx: &mut Tx<'_>,
+    id: FileId,
+    unreferenced_state: Keeping,
+) -> Result<(), Fault> {
     let removed = keys::of_file(Kind::RemovedFile, id);
     if let Some(holders) = tx.file_metadata::<u64>(&removed)? {
         return put_value(tx, removed, (holders > 1).then_some(&(holders - 1)));
@@ -70,7 +77,7 @@ fn release_to(tx: &mut Tx<'_>, id: FileId, unheld: Keeping) -> Result<(), Fault>
     let record = require_record(tx, id)?;
     let keeping = match record.keeping {
         Keeping::Held(holders @ 2..) => Keeping::Held(holders - 1),
-        Keeping::Held(_) if record.owner.is_some() => unheld,
+        Keeping::Held(_) if record.owner.is_some() => unreferenced_state,
         Keeping::Held(_) => Keeping::Over,
         _ => return Err(Fault::invariant(format!("file {id} does not count its holder"))),
     };
@@ -79,32 +86,38 @@ fn release_to(tx: &mut Tx<'_>, id: FileId, unheld: Keeping) -> Result<(), Fault>
 
 /// Stateless validation of the files that a sender attaches.
 pub(crate) fn check_requested(files: &Files) -> Result<(), Rejection> {
-    let asked = match files {
+    let requested = match files {
         Files::None => return Ok(()),
-        Files::Asked(asked) if !asked.is_empty() => asked,
+        Files::Asked(requested) if !requested.is_empty() => requested,
         _ => return Err(Rejection::BadRequest("`files` names no files".to_owned())),
     };
-    check_size("`files`", asked.len(), MAX_FILES_PER_MESSAGE)?;
-    if (1..asked.len()).any(|n| asked[..n].iter().any(|earlier| earlier.id == asked[n].id)) {
+    check_size("`files`", requested.len(), MAX_FILES_PER_MESSAGE)?;
+    if (1..requested.len())
+        .any(|n| requested[..n].iter().any(|earlier| earlier.id == requested[n].id))
+    {
         return Err(Rejection::BadRequest("`files` names a file twice".to_owned()));
     }
     Ok(())
 }
 
 /// Resolves a sender's file references to the attachments that the message stores.
-pub(crate) fn attached(tx: &Tx<'_>, sender: &UserId, files: &Files) -> Result<Files, Refusal> {
-    attached_by(tx, Some(sender), files)
+pub(crate) fn resolve_attachments(
+    tx: &Tx<'_>,
+    sender: &UserId,
+    files: &Files,
+) -> Result<Files, Refusal> {
+    resolve_attachments_for(tx, Some(sender), files)
 }
 
-/// Like [`attached`]. Without a sender, any user's files are allowed.
-pub(crate) fn attached_by(
+/// Like [`resolve_attachments`]. Without a sender, any user's files are allowed.
+pub(crate) fn resolve_attachments_for(
     tx: &Tx<'_>,
     sender: Option<&UserId>,
     files: &Files,
 ) -> Result<Files, Refusal> {
-    let Files::Asked(asked) = files else { return Ok(Files::None) };
+    let Files::Asked(requested) = files else { return Ok(Files::None) };
     tx.ledger.state.require(version::FILES)?;
-    let files = asked.iter().map(|file| usable(tx, sender, file));
+    let files = requested.iter().map(|file| require_attachable(tx, sender, file));
     Ok(Files::Attached(files.collect::<Result<_, _>>()?))
 }
 
@@ -134,11 +147,11 @@ pub(crate) fn release_all(
         return Ok(());
     }
     metadata::put(tx, keys::message(id, message.seq), None)?;
-    let unheld = match corrections::is_discarded(tx, id, message.seq)? {
+    let unreferenced_state = match corrections::is_discarded(tx, id, message.seq)? {
         true => Keeping::Unsent(tx.now_ms().saturating_add(super::UNSENT_FILE_MS)),
         false => Keeping::Over,
     };
-    message.files().iter().try_for_each(|file| release_to(tx, file.id, unheld))
+    message.files().iter().try_for_each(|file| release_with_state(tx, file.id, unreferenced_state))
 }
 
 /// Releases the files of one of a conversation's oldest messages. If it is removed only because all devices have it, its
@@ -173,7 +186,7 @@ pub(crate) fn release_oldest(
     put_value(tx, key, Some(&delivered))
 }
 
-/// Releases the files of those of these delivered messages that no longer hold them.
+/// Releases the files of each listed message whose download period has ended.
 pub(crate) fn end_delivered(
     tx: &mut Tx<'_>,
     messages: &[(ConversationId, u64)],
@@ -207,7 +220,7 @@ pub(crate) fn recall_delivered(
     let Some(delivered) = tx.file_metadata::<Delivered>(&key)? else { return Ok(false) };
     if let Some(member) = member {
         check_visible(tx, Some(member.0), (id, head), seq)?;
-        // No member has the feed's name.
+        // For a deleted sender, use the feed's ID, which matches no member.
         permit_revision(
             member,
             &delivered.sender.clone().unwrap_or_else(UserId::feed),
@@ -238,7 +251,7 @@ pub(crate) fn check_picture(
 ) -> Result<(), Refusal> {
     match picture {
         Some(id) if tx.file_metadata(key)? != picture => {
-            usable(tx, user, &FileRef { id, from: None }).map(drop)
+            require_attachable(tx, user, &FileRef { id, from: None }).map(drop)
         }
         _ => Ok(()),
     }
@@ -276,8 +289,8 @@ pub(crate) fn forget_user(
     let sent = tx.metadata_after(prefix.clone(), &[], ERASED_RELATIONS)?;
     for (index, _) in &sent {
         let key = index[prefix.len()..].to_vec();
-        let lost = || Fault::invariant("a delivered message is listed, but has no files");
-        let delivered: Delivered = tx.file_metadata(&key)?.ok_or_else(lost)?;
+        let missing = || Fault::invariant("a delivered message is listed, but has no files");
+        let delivered: Delivered = tx.file_metadata(&key)?.ok_or_else(missing)?;
         if keeps_messages {
             metadata::put(tx, index.clone(), None)?;
             put_value(tx, key, Some(&Delivered { sender: None, ..delivered }))?;

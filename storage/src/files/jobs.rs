@@ -18,7 +18,7 @@ use crate::{Fault, store, version};
 /// Maximum index entries that one scan reads from each index.
 const MAX_ENTRIES_PER_SCAN: usize = 4 * FILES_PER_STEP;
 /// Every nth scan reads the indexes from the start, to find entries that a clock change put there.
-const FROM_START_EVERY: u32 = 60;
+const FULL_SCAN_INTERVAL: u32 = 60;
 
 /// The progress of one scan.
 #[derive(Debug, Default)]
@@ -27,7 +27,7 @@ pub struct FileSearch {
     after: Vec<u8>,
     has_seen_delivered: bool,
     ended: bool,
-    clear: EmptyRanges,
+    empty_ranges: EmptyRanges,
 }
 
 /// Ranges that earlier scans found empty. Scanning them again would step over every tombstone.
@@ -44,13 +44,13 @@ impl FileSearch {
     /// Starts the next scan.
     #[must_use]
     pub fn again(self) -> Self {
-        let searches = (self.clear.searches + 1) % FROM_START_EVERY;
-        let clear = if searches == 0 {
+        let searches = (self.empty_ranges.searches + 1) % FULL_SCAN_INTERVAL;
+        let empty_ranges = if searches == 0 {
             EmptyRanges::default()
         } else {
-            EmptyRanges { searches, ..self.clear }
+            EmptyRanges { searches, ..self.empty_ranges }
         };
-        Self { clear, ..Self::default() }
+        Self { empty_ranges, ..Self::default() }
     }
 
     /// Whether the scan is complete.
@@ -81,10 +81,10 @@ impl View<'_> {
         search: &mut FileSearch,
         now_ms: u64,
     ) -> Result<Vec<Command>, Fault> {
-        let (state, mut found) = (self.state(), Vec::new());
+        let (state, mut commands) = (self.state(), Vec::new());
         if !state.since(version::FILES) {
             search.ended = true;
-            return Ok(found);
+            return Ok(commands);
         }
         let is_indexed = state.since(version::FILE_LIFECYCLE);
         let times = (now_ms, self.evicted_to_ms(state.now_ms, now_ms)?);
@@ -101,16 +101,16 @@ impl View<'_> {
                 }
                 search.after = key;
             }
-            found.extend((!messages.is_empty()).then_some(Command::EndDelivered { messages }));
+            commands.extend((!messages.is_empty()).then_some(Command::EndDelivered { messages }));
             if !search.has_seen_delivered {
-                return Ok(found);
+                return Ok(commands);
             }
             search.after.clear();
         }
         if is_indexed {
-            found.extend(self.due_files(&mut search.clear, now_ms)?);
+            commands.extend(self.due_files(&mut search.empty_ranges, now_ms)?);
             search.ended = true;
-            return Ok(found);
+            return Ok(commands);
         }
         let entries = self.metadata_after(keys::all_unheld(), &search.after, FILES_PER_STEP)?;
         search.ended = entries.len() < FILES_PER_STEP;
@@ -121,14 +121,18 @@ impl View<'_> {
             }
             search.after = key;
         }
-        found.extend((!files.is_empty()).then_some(Command::DropFiles { files }));
-        Ok(found)
+        commands.extend((!files.is_empty()).then_some(Command::DropFiles { files }));
+        Ok(commands)
     }
 
     /// Reads only what the indexes list as due.
-    fn due_files(&self, clear: &mut EmptyRanges, now_ms: u64) -> Result<Vec<Command>, Fault> {
+    fn due_files(
+        &self,
+        empty_ranges: &mut EmptyRanges,
+        now_ms: u64,
+    ) -> Result<Vec<Command>, Fault> {
         let applied = self.state().applied.map_or(0, |last| last.index);
-        let listed = |kind, from: u64, to: u64| {
+        let scan_index = |kind, from: u64, to: u64| {
             let (start, end) = (
                 keys::index_entry(kind, from.min(to), &[]),
                 keys::index_entry(kind, to.saturating_add(1), &[]),
@@ -136,13 +140,10 @@ impl View<'_> {
             let entries = self.metadata_before(&start, end, MAX_ENTRIES_PER_SCAN)?;
             Ok::<_, Fault>(entries.into_iter().map(move |(key, _)| key[start.len()..].to_vec()))
         };
-        let files = listed(Kind::EndedFile, clear.to_index, u64::MAX)?.chain(listed(
-            Kind::UnsentByTime,
-            clear.to_ms,
-            now_ms,
-        )?);
+        let files = scan_index(Kind::EndedFile, empty_ranges.to_index, u64::MAX)?
+            .chain(scan_index(Kind::UnsentByTime, empty_ranges.to_ms, now_ms)?);
         let files = files.map(|id| keys::last_file(&id)).collect::<Result<Vec<_>, _>>()?;
-        let messages = listed(Kind::DeliveredByTime, clear.to_ms, now_ms)?;
+        let messages = scan_index(Kind::DeliveredByTime, empty_ranges.to_ms, now_ms)?;
         let mut messages =
             messages.map(|key| keys::delivered_message(&key)).collect::<Result<Vec<_>, _>>()?;
         let deleted = keys::root(Kind::DeliveredInDeleted);
@@ -154,32 +155,32 @@ impl View<'_> {
                 messages.push(keys::delivered_message(&key)?);
             }
         }
-        let mut found = Vec::new();
-        found.extend(
+        let mut commands = Vec::new();
+        commands.extend(
             messages
                 .chunks(FILES_PER_STEP)
-                .map(|some| Command::EndDelivered { messages: some.to_vec() }),
+                .map(|chunk| Command::EndDelivered { messages: chunk.to_vec() }),
         );
-        found.extend(
-            files.chunks(FILES_PER_STEP).map(|some| Command::DropFiles { files: some.to_vec() }),
+        commands.extend(
+            files.chunks(FILES_PER_STEP).map(|chunk| Command::DropFiles { files: chunk.to_vec() }),
         );
-        found.extend(
+        commands.extend(
             gc_index::migration(self)?.flatten().map(|_| Command::File(FileCommand::Index)),
         );
-        if found.is_empty() {
-            (clear.to_index, clear.to_ms) = (applied, now_ms);
+        if commands.is_empty() {
+            (empty_ranges.to_index, empty_ranges.to_ms) = (applied, now_ms);
         }
         let holds = self.backup_holds()?;
         let has_expired = holds.values().any(|hold| hold.until_ms <= now_ms);
-        if has_expired || clear.holds.as_ref() != Some(&holds) {
+        if has_expired || empty_ranges.holds.as_ref() != Some(&holds) {
             let files = self.released_files(&holds)?;
-            clear.holds = files.is_empty().then_some(holds);
+            empty_ranges.holds = files.is_empty().then_some(holds);
             if has_expired || !files.is_empty() {
-                found.push(Command::File(FileCommand::ReleaseKept { files }));
+                commands.push(Command::File(FileCommand::ReleaseKept { files }));
             }
         }
         // A backup may begin and end between two searches, and keep what these commands delete.
-        clear.holds.take_if(|_| !found.is_empty());
-        Ok(found)
+        empty_ranges.holds.take_if(|_| !commands.is_empty());
+        Ok(commands)
     }
 }

@@ -161,6 +161,6 @@ pub(super) fn quota(user: &UserId) -> Vec<u8> {
 }
 
 /// Indexes a deleted file by the backup hold that retains it, and by the log entry that completed its upload.
-pub(super) fn kept_by(hold: u64, completed: u64, id: FileId) -> Vec<u8> {
+pub(super) fn retained_by_hold(hold: u64, completed: u64, id: FileId) -> Vec<u8> {
     with_id(index_entry(Kind::KeptByHold, hold, &completed.to_be_bytes()), id)
 }

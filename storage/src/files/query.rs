@@ -32,7 +32,7 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &Bytes) -> Result<T, Fault> {
 /// Lists the file parts that a snapshot references, excluding files that await deletion.
 ///
 /// # Errors
-/// What is wrong with the file.
+/// The file is unreadable or invalid.
 pub fn parts_of_snapshot_file(
     disk: &dyn Disk,
     path: &Path,
@@ -54,7 +54,7 @@ pub struct SnapshotFile {
 /// [`parts_of_snapshot_file`], file by file.
 ///
 /// # Errors
-/// What is wrong with the file.
+/// The file is unreadable or invalid.
 pub fn files_of_snapshot_file(
     disk: &dyn Disk,
     path: &Path,
@@ -66,7 +66,7 @@ pub fn files_of_snapshot_file(
 /// [`files_of_snapshot_file`] for a stream, which it reads to its end.
 ///
 /// # Errors
-/// What is wrong with the stream.
+/// The stream is unreadable or invalid.
 #[doc(hidden)]
 pub fn files_of_snapshot(
     source: &mut dyn std::io::Read,
@@ -127,7 +127,7 @@ pub(crate) trait FileLookup: Rights + Sized {
     }
 
     /// Whether the holder references the file and is visible to the reader at `now_ms`. A backend sees everything.
-    fn shows(
+    fn is_visible_through(
         &self,
         reader: Option<&UserId>,
         holder: &Holder,
@@ -136,10 +136,14 @@ pub(crate) trait FileLookup: Rights + Sized {
     ) -> Result<bool, Fault> {
         let picture = match holder {
             Holder::Profile(user) => keys::profile_picture(user),
-            Holder::Conversation(conversation) if self.is_in(reader, conversation)? => {
+            Holder::Conversation(conversation)
+                if self.may_access_conversation(reader, conversation)? =>
+            {
                 keys::conversation_picture(conversation)
             }
-            Holder::Message(conversation, seq) if self.is_in(reader, conversation)? => {
+            Holder::Message(conversation, seq)
+                if self.may_access_conversation(reader, conversation)? =>
+            {
                 return Ok(self.files_of(reader, conversation, *seq, now_ms)?.contains(&id));
             }
             Holder::Conversation(_) | Holder::Message(..) => return Ok(false),
@@ -147,7 +151,11 @@ pub(crate) trait FileLookup: Rights + Sized {
         Ok(self.file_metadata(&picture)? == Some(id))
     }
 
-    fn is_in(&self, reader: Option<&UserId>, id: &ConversationId) -> Result<bool, Fault> {
+    fn may_access_conversation(
+        &self,
+        reader: Option<&UserId>,
+        id: &ConversationId,
+    ) -> Result<bool, Fault> {
         reader.map_or(Ok(true), |reader| Ok(self.membership(reader, id)?.is_some()))
     }
 
@@ -237,7 +245,7 @@ impl View<'_> {
             return Ok(None);
         };
         let may_read = match (holder, reader) {
-            (Some(holder), _) => self.shows(reader, holder, id, now_ms)?,
+            (Some(holder), _) => self.is_visible_through(reader, holder, id, now_ms)?,
             (None, None) => true,
             (None, Some(_)) => {
                 record.owner.as_ref() == reader && matches!(record.keeping, Keeping::Unsent(_))

@@ -42,14 +42,14 @@ pub(super) fn put_details(tx: &mut Tx<'_>, id: FileId, details: &FileDetails) ->
 /// Stores the record of an upload that has made progress.
 pub(super) fn progress(tx: &mut Tx<'_>, mut record: FileRecord) -> Result<Reply, Refusal> {
     let may_wait = record.upload.is_resumable || record.is_complete();
-    let kept_ms = if may_wait {
+    let ttl_ms = if may_wait {
         UNSENT_FILE_MS
     } else if tx.details(record.upload.file.id)?.attempts.is_some() {
         UPLOAD_LEASE_MS
     } else {
         STALLED_UPLOAD_MS
     };
-    record.keeping = Keeping::Unsent(tx.now_ms().saturating_add(kept_ms));
+    record.keeping = Keeping::Unsent(tx.now_ms().saturating_add(ttl_ms));
     put_record(tx, &record)?;
     Ok(reply(&record))
 }
@@ -59,7 +59,12 @@ pub(super) fn reply(record: &FileRecord) -> Reply {
 }
 
 /// Adds or subtracts a file in the usage of a user, or of all users.
-fn count(tx: &mut Tx<'_>, owner: Option<&UserId>, size: u64, adds: bool) -> Result<(), Fault> {
+fn update_usage(
+    tx: &mut Tx<'_>,
+    owner: Option<&UserId>,
+    size: u64,
+    adds: bool,
+) -> Result<(), Fault> {
     let mut usage = tx.usage(owner)?;
     (usage.files, usage.bytes) = match adds {
         true => (usage.files + 1, usage.bytes + size),
@@ -85,21 +90,22 @@ pub(crate) fn begin(
         return Err(Rejection::TooLarge(format!("`size`: {}, at most {max}", file.size)).into());
     }
     check_not_deleted(tx, [owner])?;
-    if let Some(known) = existing_upload(tx, owner, &upload)? {
-        let same = Attachment { id: file.id, ..known.upload.file.clone() };
-        return match same == *file && known.owner.as_ref() == Some(owner) {
-            true => Ok(reply(&known)),
+    if let Some(existing) = existing_upload(tx, owner, &upload)? {
+        let existing_file = Attachment { id: file.id, ..existing.upload.file.clone() };
+        return match existing_file == *file && existing.owner.as_ref() == Some(owner) {
+            true => Ok(reply(&existing)),
             false => Err(Rejection::ClientIdReused.into()),
         };
     }
     let quota = tx.file_metadata(&keys::quota(owner))?.unwrap_or(quota);
-    let taken = tx.usage(Some(owner))?.charged();
-    if taken + file.size + FILE_OVERHEAD_BYTES > quota {
-        let why = format!("`size`: this user's files take {taken} of a quota of {quota} bytes");
+    let used_bytes = tx.usage(Some(owner))?.charged();
+    if used_bytes + file.size + FILE_OVERHEAD_BYTES > quota {
+        let why =
+            format!("`size`: this user's files take {used_bytes} of a quota of {quota} bytes");
         return Err(Rejection::TooLarge(why).into());
     }
     if let Some(id) = file.thumbnail {
-        let thumbnail = holders::usable(tx, Some(owner), &FileRef { id, from: None })?;
+        let thumbnail = holders::require_attachable(tx, Some(owner), &FileRef { id, from: None })?;
         if thumbnail.thumbnail.is_some() {
             return Err(bad_request("a thumbnail has no thumbnail of its own"));
         }
@@ -111,8 +117,8 @@ pub(crate) fn begin(
         put_value(tx, keys::named_upload(owner, client_id), Some(&file.id))?;
     }
     put_value(tx, keys::owned(owner, file.id), Some(&()))?;
-    count(tx, Some(owner), file.size, true)?;
-    count(tx, None, file.size, true)?;
+    update_usage(tx, Some(owner), file.size, true)?;
+    update_usage(tx, None, file.size, true)?;
     let owner = Some(owner.clone());
     progress(tx, FileRecord { upload, owner, received: 0, keeping: Keeping::Over })
 }
@@ -134,11 +140,11 @@ fn existing_upload(
     owner: &UserId,
     upload: &Upload,
 ) -> Result<Option<FileRecord>, Refusal> {
-    if let Some(known) = tx.any_file(upload.file.id)? {
-        return if known.keeping == Keeping::Over {
+    if let Some(existing) = tx.any_file(upload.file.id)? {
+        return if existing.keeping == Keeping::Over {
             Err(no_file().into())
         } else {
-            Ok(Some(known))
+            Ok(Some(existing))
         };
     }
     for kind in [Kind::RemovedFile, Kind::KeptFile] {
@@ -158,11 +164,17 @@ pub(crate) fn add_parts(
 ) -> Result<Reply, Refusal> {
     check_size("parts in one command", parts.len(), MAX_PARTS_PER_COMMAND)?;
     let mut record = tx.live_file(id)?.ok_or_else(no_file)?;
-    let (full, size) = (record.upload.part_bytes, record.upload.file.size);
+    let (part_bytes, size) = (record.upload.part_bytes, record.upload.file.size);
     let Some((last, others)) = parts.split_last() else { return Err(bad_request("no parts")) };
-    let end = (u64::from(first) + others.len() as u64) * u64::from(full) + u64::from(last.len);
-    let are_whole = others.iter().all(|part| part.len == full) && (1..=full).contains(&last.len);
-    if !are_whole || offset / u64::from(full) != u64::from(first) || end <= offset || end > size {
+    let end =
+        (u64::from(first) + others.len() as u64) * u64::from(part_bytes) + u64::from(last.len);
+    let has_valid_lengths =
+        others.iter().all(|part| part.len == part_bytes) && (1..=part_bytes).contains(&last.len);
+    if !has_valid_lengths
+        || offset / u64::from(part_bytes) != u64::from(first)
+        || end <= offset
+        || end > size
+    {
         return Err(bad_request("these parts do not fit the file"));
     }
     let numbered = || (first..).zip(parts);
@@ -230,7 +242,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
     let Attachment { id, size, thumbnail, .. } = record.upload.file;
     backups::dispose(tx, record)?;
     disown(tx, record)?;
-    count(tx, None, size, false)?;
+    update_usage(tx, None, size, false)?;
     gc_index::index_file(tx, id, None)?;
     metadata::put(tx, keys::file(id), None)?;
     put_details(tx, id, &FileDetails::default())?;
@@ -240,11 +252,11 @@ pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
         && tx.ledger.state.since(version::FILE_LIFECYCLE);
     match tx.any_file(thumbnail)? {
         // The retry will name it again.
-        Some(small @ FileRecord { keeping: Keeping::Held(1), owner: Some(_), .. })
+        Some(thumbnail_record @ FileRecord { keeping: Keeping::Held(1), owner: Some(_), .. })
             if has_failed =>
         {
             let keeping = Keeping::Unsent(tx.now_ms().saturating_add(UNSENT_FILE_MS));
-            put_record(tx, &FileRecord { keeping, ..small })
+            put_record(tx, &FileRecord { keeping, ..thumbnail_record })
         }
         _ => holders::release(tx, thumbnail),
     }
@@ -262,7 +274,7 @@ fn disown(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> {
         }
     }
     metadata::put(tx, keys::owned(owner, id), None)?;
-    count(tx, Some(owner), size, false)
+    update_usage(tx, Some(owner), size, false)
 }
 
 /// Anonymizes up to `max` of a deleted user's files, and deletes the unsent ones. Returns the count.

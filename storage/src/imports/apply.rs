@@ -46,16 +46,16 @@ pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> 
     outcome
 }
 
-fn find(tx: &Tx<'_>, source: &Source) -> Result<Option<ConversationId>, Refusal> {
+fn find_target(tx: &Tx<'_>, source: &Source) -> Result<Option<ConversationId>, Refusal> {
     if let Source::Group(key) | Source::Channel(key) = source {
         check_size("bytes of `key`", key.len(), MAX_CONVERSATION_KEY_BYTES)?;
         require(!key.is_empty(), "`key` is empty")?;
     }
-    Ok(tx.named_by(source)?)
+    Ok(tx.source_conversation(source)?)
 }
 
 fn begin(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
-    if let Some(id) = find(tx, source)? {
+    if let Some(id) = find_target(tx, source)? {
         require(tx.import_record(&id)?.is_some(), "this conversation exists already")?;
         return Ok(Reply::Created { conversation: id, duplicate: true });
     }
@@ -65,7 +65,7 @@ fn begin(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
             check_users(tx, [a, b], u64::MAX)?;
             let id = create::direct_id(tx, ConversationId::direct(a, b), [a, b])?;
             if tx.head(&id)?.is_some() {
-                create::renew(tx, &id, new)?;
+                create::recreate(tx, &id, new)?;
                 metadata::put_value(tx, keys::restart(&id), Some(&began_ms))?;
             } else {
                 create::insert_conversation(tx, &id, new)?;
@@ -73,16 +73,16 @@ fn begin(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
             id
         }
         Source::Group(key) | Source::Channel(key) => {
-            let id = create::assigned(tx, new)?;
+            let id = create::create_with_next_id(tx, new)?;
             index::set_key(tx, &id, key)?;
             id
         }
     };
-    hold(tx, id)
+    begin_staging(tx, id)
 }
 
 fn adopt(tx: &mut Tx<'_>, source: &Source, expected: Option<u128>) -> Result<Reply, Refusal> {
-    let Some(id) = find(tx, source)? else { return begin(tx, source) };
+    let Some(id) = find_target(tx, source)? else { return begin(tx, source) };
     if tx.is_held(&id)? {
         return begin(tx, source);
     }
@@ -108,14 +108,14 @@ fn adopt(tx: &mut Tx<'_>, source: &Source, expected: Option<u128>) -> Result<Rep
     // Queued garbage would later remove the new members' records.
     let budget = std::mem::replace(&mut tx.ledger.garbage_budget, max + 1);
     garbage::remove_at_once(tx, &Garbage::FormerMembers(id.clone()))?;
-    create::renew(tx, &id, NewConversation::empty(source.kind()))?;
+    create::recreate(tx, &id, NewConversation::empty(source.kind()))?;
     tx.ledger.garbage_budget = budget;
     index::set_key(tx, &id, key)?;
-    hold(tx, id)
+    begin_staging(tx, id)
 }
 
-fn hold(tx: &mut Tx<'_>, id: ConversationId) -> Result<Reply, Refusal> {
-    let (base, began_ms) = (tx.live(&id)?.tail, tx.now_ms());
+fn begin_staging(tx: &mut Tx<'_>, id: ConversationId) -> Result<Reply, Refusal> {
+    let (base, began_ms) = (tx.require_conversation(&id)?.tail, tx.now_ms());
     corrections::set_erased(tx, &id, false)?;
     record::put(tx, &id, ImportRecord { base, began_ms, ..ImportRecord::default() })?;
     Ok(Reply::Created { conversation: id, duplicate: false })
@@ -128,14 +128,14 @@ fn take_step(
     step: Step,
     details: Option<&Details>,
 ) -> Result<Reply, Refusal> {
-    let id = find(tx, source)?.ok_or(Rejection::Changed)?;
+    let id = find_target(tx, source)?.ok_or(Rejection::Changed)?;
     let stage = if matches!(step, Step::Members { .. }) { Stage::Opening } else { Stage::Held };
     let record = tx.import_record(&id)?.filter(|it| (it.stage, it.position) == (stage, at));
     let mut record = record.ok_or(Rejection::Changed)?;
-    let next = |is_last| if is_last { Stage::Done } else { Stage::Opening };
-    let none = Details::default();
-    let more = details.unwrap_or(&none);
-    restrictions::check_former(tx, (&id, &record), &step, &more.former)?;
+    let next_stage = |is_last| if is_last { Stage::Done } else { Stage::Opening };
+    let no_details = Details::default();
+    let extra = details.unwrap_or(&no_details);
+    restrictions::check_former(tx, (&id, &record), &step, &extra.former)?;
     match step {
         Step::Messages { messages, hash } => {
             let position = Position::new(at.messages + messages.len() as u64, hash);
@@ -149,29 +149,29 @@ fn take_step(
             if let Source::Direct(users) = source {
                 members::check_direct(users, &description, &members, is_last)?;
             }
-            members::open(tx, (&id, &record), description, &members, &more.unread)?;
-            corrections::open(tx, &id, more.outline)?;
-            record.stage = next(is_last);
+            members::open(tx, (&id, &record), description, &members, &extra.unread)?;
+            corrections::open(tx, &id, extra.outline)?;
+            record.stage = next_stage(is_last);
         }
         Step::Members { members, is_last } => {
-            members::add(tx, (&id, &record), &members, &more.unread)?;
-            record.stage = next(is_last);
+            members::add(tx, (&id, &record), &members, &extra.unread)?;
+            record.stage = next_stage(is_last);
         }
     }
-    restrictions::add_former(tx, (&id, &record), &more.former)?;
+    restrictions::add_former(tx, (&id, &record), &extra.former)?;
     record::put(tx, &id, record)?;
     Ok(Reply::Done)
 }
 
 fn cancel(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
-    tx.live(id)?;
+    tx.require_conversation(id)?;
     require(tx.is_held(id)?, "this conversation is in use; only a held import can be cancelled")?;
     record::forget(tx, id)?;
     delete(tx, id)
 }
 
-pub(super) fn require(holds: bool, otherwise: &str) -> Result<(), Rejection> {
-    if holds { Ok(()) } else { Err(Rejection::BadRequest(otherwise.to_owned())) }
+pub(super) fn require(condition: bool, reason: &str) -> Result<(), Rejection> {
+    if condition { Ok(()) } else { Err(Rejection::BadRequest(reason.to_owned())) }
 }
 
 /// Refuses deleted users, and names that went to somebody new after the import began. A deleted user's stand-in is accepted,

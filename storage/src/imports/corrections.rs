@@ -75,7 +75,7 @@ fn is_unused(store: &impl Lookup, id: &ConversationId) -> Result<bool, Fault> {
 }
 
 pub(super) fn discard(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
-    let tail = tx.live(id)?.tail;
+    let tail = tx.require_conversation(id)?.tail;
     require(is_unused(tx, id)?, "this conversation is in use, or was not imported")?;
     metadata::put_value(tx, keys::discarded(id), Some(&tail))?;
     record::forget(tx, id)?;
@@ -144,7 +144,7 @@ impl View<'_> {
         let after = keys::opened(after.map_or("", ConversationId::as_str));
         self.metadata_after(keys::opened(""), &after, limit)?
             .into_iter()
-            .map(|entry| Ok(metadata::named(entry)?.0))
+            .map(|entry| Ok(metadata::with_trailing_id(entry)?.0))
             .collect()
     }
 
@@ -174,7 +174,7 @@ impl View<'_> {
     pub fn held_users(&self, id: &ConversationId) -> Result<Vec<UserId>, Fault> {
         self.metadata_after(members::keys::stays_in(id), &[], 2)?
             .into_iter()
-            .map(|entry| Ok(metadata::named(entry)?.0))
+            .map(|entry| Ok(metadata::with_trailing_id(entry)?.0))
             .collect()
     }
 }

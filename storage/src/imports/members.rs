@@ -65,7 +65,7 @@ pub(super) fn open(
     let holder = files::keys::conversation_picture(id);
     let file = picture.as_deref().and_then(FileId::of_picture);
     holders::check_picture(tx, None, &holder, file)?;
-    let new = admit(tx, (id, record), members, &banned)?;
+    let new = validate_members(tx, (id, record), members, &banned)?;
 
     holders::set_picture(tx, holder, file)?;
     let pinned = pinned.iter().map(|number| record.base + number).collect();
@@ -97,27 +97,43 @@ pub(super) fn add(
     unread: &BTreeSet<UserId>,
 ) -> Result<(), Refusal> {
     let banned = tx.banned(id)?;
-    let new = admit(tx, (id, record), members, &banned)?;
+    let new = validate_members(tx, (id, record), members, &banned)?;
     Ok(join(tx, (id, record), &new, unread)?)
 }
 
-fn check_description(tx: &Tx<'_>, record: &ImportRecord, it: &Description) -> Result<(), Refusal> {
-    check_size("bytes of the name", it.name.as_ref().map_or(0, String::len), MAX_NAME_BYTES)?;
-    check_size("bytes of `picture`", it.picture.as_deref().map_or(0, str::len), MAX_PICTURE_BYTES)?;
-    check_data(&it.data)?;
-    check_size("pinned messages", it.pinned.len(), MAX_PINNED)?;
-    check_size("banned users", it.banned.len(), MAX_BANNED)?;
-    check_ttl(it.retention.ttl_ms())?;
-    let waits = matches!(it.retention, Retention::UntilDelivered { .. });
-    require(!waits, "`until_delivered` would delete the imported messages at once")?;
-    require(it.created_at_ms <= tx.now_ms(), "a time is in the future")?;
-    let known = it.pinned.iter().filter(|number| (1..=record.position.messages).contains(number));
-    require(BTreeSet::from_iter(known).len() == it.pinned.len(), "a pin is unknown or repeated")?;
-    check_users(tx, &it.banned, record.began_ms)
+fn check_description(
+    tx: &Tx<'_>,
+    record: &ImportRecord,
+    description: &Description,
+) -> Result<(), Refusal> {
+    check_size(
+        "bytes of the name",
+        description.name.as_ref().map_or(0, String::len),
+        MAX_NAME_BYTES,
+    )?;
+    check_size(
+        "bytes of `picture`",
+        description.picture.as_deref().map_or(0, str::len),
+        MAX_PICTURE_BYTES,
+    )?;
+    check_data(&description.data)?;
+    check_size("pinned messages", description.pinned.len(), MAX_PINNED)?;
+    check_size("banned users", description.banned.len(), MAX_BANNED)?;
+    check_ttl(description.retention.ttl_ms())?;
+    let awaits_delivery = matches!(description.retention, Retention::UntilDelivered { .. });
+    require(!awaits_delivery, "`until_delivered` would delete the imported messages at once")?;
+    require(description.created_at_ms <= tx.now_ms(), "a time is in the future")?;
+    let valid_pins =
+        description.pinned.iter().filter(|number| (1..=record.position.messages).contains(number));
+    require(
+        BTreeSet::from_iter(valid_pins).len() == description.pinned.len(),
+        "a pin is unknown or repeated",
+    )?;
+    check_users(tx, &description.banned, record.began_ms)
 }
 
 /// A step's final validation. Returns the joining members with their roles.
-fn admit<'a>(
+fn validate_members<'a>(
     tx: &mut Tx<'_>,
     (id, record): Importing<'_>,
     members: &'a [ImportedMember],
@@ -157,7 +173,7 @@ fn admit<'a>(
         new.push((member, role));
     }
     if !id.is_direct() {
-        let head = tx.live(id)?;
+        let head = tx.require_conversation(id)?;
         ensure_capacity(tx, (id, &head), &users)?;
     }
     Ok(new)

@@ -9,7 +9,7 @@ use super::{MAX_STEP_MESSAGES, MAX_STEP_REACTIONS};
 use crate::command::Rejection;
 use crate::files::holders;
 use crate::messages::endings::never_counted;
-use crate::messages::revise::shown;
+use crate::messages::revise::require_visible_message;
 use crate::messages::send::{check_content, record_outsider};
 use crate::messages::{Message, MessageDetails, Progress};
 use crate::model::{ConversationId, UserId};
@@ -43,7 +43,7 @@ pub(super) fn append(
         message.extras.progress = progress;
         newest_ms = message.at_ms;
         let owner = details.is_none().then_some(&message.sender);
-        message.extras.files = holders::attached_by(tx, owner, &message.extras.files)?;
+        message.extras.files = holders::resolve_attachments_for(tx, owner, &message.extras.files)?;
         // If a user ID was reused, its new owner must not inherit the previous owner's messages.
         let since_ms = details.map_or(record.began_ms, |_| record.began_ms.min(message.at_ms));
         for user in message.reacting().chain([&message.sender]) {
@@ -51,7 +51,7 @@ pub(super) fn append(
         }
     }
     users.iter().try_for_each(|(user, since_ms)| check_users(tx, [user], *since_ms))?;
-    let head = tx.live(id)?;
+    let head = tx.require_conversation(id)?;
 
     let slot = tx.conversation_slot(id)?;
     for user in users.keys() {
@@ -125,7 +125,7 @@ fn starts_thread(
         let root = &new[index as usize];
         return Ok(root.thread().is_none() && root.is_shown(tx.ledger.state.shown_ms()));
     }
-    match shown(tx, id, head, seq) {
+    match require_visible_message(tx, id, head, seq) {
         Ok(root) => Ok(root.thread().is_none()),
         Err(Refusal::Rejected(_)) => Ok(false),
         Err(Refusal::Fault(fault)) => Err(fault),

@@ -12,7 +12,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::{View, metadata};
 use crate::{Fault, conversations, version};
 
-const WHAT: &str = "an import";
+const RECORD_LABEL: &str = "an import";
 
 /// An import's stage, which determines the steps that it accepts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -45,19 +45,19 @@ pub struct ImportRecord {
 pub(crate) trait ImportLookup: Lookup + Sized {
     fn import_record(&self, id: &ConversationId) -> Result<Option<ImportRecord>, Fault> {
         // Order matters: the finished record is written before the unfinished one is removed.
-        match self.decoded(WHAT, &keys::unfinished(id.as_str()))? {
-            None => self.decoded(WHAT, &keys::finished(id)),
+        match self.decoded(RECORD_LABEL, &keys::unfinished(id.as_str()))? {
+            None => self.decoded(RECORD_LABEL, &keys::finished(id)),
             record => Ok(record),
         }
     }
 
     fn is_held(&self, id: &ConversationId) -> Result<bool, Fault> {
-        let record = self.decoded::<ImportRecord>(WHAT, &keys::unfinished(id.as_str()))?;
+        let record = self.decoded::<ImportRecord>(RECORD_LABEL, &keys::unfinished(id.as_str()))?;
         Ok(record.is_some_and(|record| record.stage == Stage::Held))
     }
 
     /// The conversation that a source names, unless there is none or it was deleted.
-    fn named_by(&self, source: &Source) -> Result<Option<ConversationId>, Fault> {
+    fn source_conversation(&self, source: &Source) -> Result<Option<ConversationId>, Fault> {
         match source {
             Source::Direct([a, b]) => {
                 let id = self.current_direct(ConversationId::direct(a, b), [a, b])?;
@@ -72,7 +72,11 @@ pub(crate) trait ImportLookup: Lookup + Sized {
     /// When an import last recreated a direct conversation; 0 if never. Message times jump back at
     /// that point.
     fn restarted_ms(&self, id: &ConversationId) -> Result<u64, Fault> {
-        if id.is_direct() { self.decoded_or_default(WHAT, &keys::restart(id)) } else { Ok(0) }
+        if id.is_direct() {
+            self.decoded_or_default(RECORD_LABEL, &keys::restart(id))
+        } else {
+            Ok(0)
+        }
     }
 }
 
@@ -108,7 +112,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn import_target(&self, source: &Source) -> Result<Option<ConversationId>, Fault> {
-        self.named_by(source)
+        self.source_conversation(source)
     }
 
     /// A conversation's import.
@@ -130,7 +134,7 @@ impl View<'_> {
     ) -> Result<Vec<ConversationId>, Fault> {
         let after = keys::unfinished(after.map_or("", ConversationId::as_str));
         let entries = self.metadata_after(keys::unfinished(""), &after, limit)?;
-        entries.into_iter().map(|entry| Ok(metadata::named(entry)?.0)).collect()
+        entries.into_iter().map(|entry| Ok(metadata::with_trailing_id(entry)?.0)).collect()
     }
 }
 

@@ -198,7 +198,7 @@ impl View<'_> {
     ) -> Result<Vec<(DeviceId, u64)>, Fault> {
         let entries = self.metadata_after(users::keys::signed_out_of(user), &[], limit)?;
         let read = |entry| {
-            let (device, value) = metadata::named(entry)?;
+            let (device, value) = metadata::with_trailing_id(entry)?;
             Ok((device, metadata::read::<Option<u64>>("a device's sign-out", &value)?.unwrap_or(0)))
         };
         entries.into_iter().map(read).collect()
@@ -215,13 +215,13 @@ impl View<'_> {
         for prefix in [members::keys::muted_in(id), members::keys::cleared_in(id)] {
             let after = [&prefix, after.map_or("", UserId::as_str).as_bytes()].concat();
             for entry in self.metadata_after(prefix, &after, limit)? {
-                users.insert(metadata::named(entry)?.0);
+                users.insert(metadata::with_trailing_id(entry)?.0);
             }
         }
         let read = |user| {
             Ok(FormerMember {
                 muted_until_ms: self.muted_until_ms(id, &user)?,
-                cleared_to: self.left_cleared_to(id, &user)?,
+                cleared_to: self.former_member_cleared_to(id, &user)?,
                 user,
             })
         };

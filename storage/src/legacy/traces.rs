@@ -77,7 +77,7 @@ pub(crate) fn are_missing(tx: &Tx<'_>) -> Result<bool, Fault> {
         && tx.metadata_at(&keys::unindexed())?.is_some())
 }
 
-/// Records what the search found. A user who was deleted meanwhile, or long ago, is deleted from there too.
+/// Records what the search found. If a trace names a deleted user, that deletion restarts to remove it.
 pub(crate) fn index(
     tx: &mut Tx<'_>,
     found: Vec<(UserId, Trace)>,
@@ -90,7 +90,7 @@ pub(crate) fn index(
     for (user, trace) in found {
         let deletion = tx.deletion(&user)?;
         let is_successor = deletion.as_ref().is_some_and(|deletion| deletion.successor == user);
-        if !is_successor && record(tx, &user, &trace)? && deletion.is_some() {
+        if !is_successor && record_trace(tx, &user, &trace)? && deletion.is_some() {
             users::delete::begin(tx, &user)?;
         }
     }
@@ -101,7 +101,7 @@ pub(crate) fn index(
 }
 
 /// Records a trace if it is still valid, and returns whether it was.
-fn record(tx: &mut Tx<'_>, user: &UserId, trace: &Trace) -> Result<bool, Fault> {
+fn record_trace(tx: &mut Tx<'_>, user: &UserId, trace: &Trace) -> Result<bool, Fault> {
     let exists = match trace {
         Trace::Wrote(id) => {
             let is_missing = tx.head(id)?.is_some_and(|head| !head.deleted)
@@ -111,8 +111,8 @@ fn record(tx: &mut Tx<'_>, user: &UserId, trace: &Trace) -> Result<bool, Fault> 
                 && tx.departure(user, id)?.is_none();
             if is_missing {
                 let (conversation, user) = (tx.conversation_slot(id)?, tx.user_slot(user)?);
-                // What readers assume where no departure is recorded.
-                tx.write(|to| to.depart(conversation, user, None, Change::FIRST));
+                // Use the time that readers assume where no departure is recorded.
+                tx.write(|to| to.record_departure(conversation, user, None, Change::FIRST));
             }
             return Ok(is_missing);
         }
@@ -141,18 +141,19 @@ impl View<'_> {
             search.stage = match std::mem::take(&mut search.stage) {
                 Stage::Begin => Stage::Messages(self.group_numbers(), 0, BTreeSet::new()),
                 Stage::Messages(groups, after, seen) => {
-                    self.writers(search, groups, after, seen)?
+                    self.scan_senders(search, groups, after, seen)?
                 }
-                Stage::Bans(after) => self.bans(search, &after)?,
-                Stage::Remarks(after) => self.remarks(search, &after)?,
+                Stage::Bans(after) => self.scan_bans(search, &after)?,
+                Stage::Remarks(after) => self.scan_remarks(search, &after)?,
                 Stage::End => Stage::End,
             };
         }
         let found = std::mem::take(&mut search.found);
-        let some = |found: &[_]| Command::IndexUsers { found: found.to_vec(), done: false };
+        let index_command =
+            |found: &[_]| Command::IndexUsers { found: found.to_vec(), done: false };
         let last =
             search.has_ended().then(|| Command::IndexUsers { found: Vec::new(), done: true });
-        Ok(found.chunks(MAX_TRACES).map(some).chain(last).collect())
+        Ok(found.chunks(MAX_TRACES).map(index_command).chain(last).collect())
     }
 
     /// Whether every record that names a user can be found from that user.
@@ -182,7 +183,7 @@ impl View<'_> {
     }
 
     /// Scans the next messages for senders who left without a departure record.
-    fn writers(
+    fn scan_senders(
         &self,
         search: &mut TraceSearch,
         groups: Range<u64>,
@@ -216,7 +217,7 @@ impl View<'_> {
     }
 
     /// Scans the next conversation that has bans.
-    fn bans(&self, search: &mut TraceSearch, after: &[u8]) -> Result<Stage, Fault> {
+    fn scan_bans(&self, search: &mut TraceSearch, after: &[u8]) -> Result<Stage, Fault> {
         let Some((key, value)) = self.metadata_after(members::keys::all_banned(), after, 1)?.pop()
         else {
             return Ok(Stage::Remarks(Vec::new()));
@@ -229,7 +230,7 @@ impl View<'_> {
     }
 
     /// Scans the next relations for remarks.
-    fn remarks(&self, search: &mut TraceSearch, after: &[u8]) -> Result<Stage, Fault> {
+    fn scan_remarks(&self, search: &mut TraceSearch, after: &[u8]) -> Result<Stage, Fault> {
         let mut stage = Stage::End;
         for (key, value) in
             self.metadata_after(relations::keys::all_relations(), after, MAX_PAGE)?

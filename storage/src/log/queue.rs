@@ -58,10 +58,10 @@ impl Queue {
 
     /// Whether [`Queue::push`] would wait.
     pub(super) fn is_full(&self) -> bool {
-        self.blocks(&self.waiting.lock())
+        self.must_wait(&self.waiting.lock())
     }
 
-    fn blocks(&self, waiting: &Waiting) -> bool {
+    fn must_wait(&self, waiting: &Waiting) -> bool {
         self.wake.is_none()
             && !waiting.closed
             && (waiting.bytes >= MAX_WAITING_BYTES || waiting.calls.len() >= MAX_WAITING_CALLS)
@@ -70,7 +70,7 @@ impl Queue {
     /// Appends a call once there is space. Returns it if the queue is closed.
     pub(super) fn push(&self, call: Call) -> Result<(), Call> {
         let mut waiting = self.waiting.lock();
-        while self.blocks(&waiting) {
+        while self.must_wait(&waiting) {
             self.not_full.wait(&mut waiting);
         }
         if waiting.closed {
@@ -100,7 +100,7 @@ impl Queue {
         while !waiting.urgent && !waiting.closed {
             self.not_empty.wait(&mut waiting);
         }
-        self.empty(&mut waiting)
+        self.drain(&mut waiting)
     }
 
     /// Whether [`Queue::take`] would return without blocking.
@@ -112,10 +112,10 @@ impl Queue {
     /// Drains the queue if a call needs a sync or the queue is closed.
     pub(super) fn try_take(&self) -> Option<Vec<Call>> {
         let mut waiting = self.waiting.lock();
-        if waiting.urgent || waiting.closed { self.empty(&mut waiting) } else { None }
+        if waiting.urgent || waiting.closed { self.drain(&mut waiting) } else { None }
     }
 
-    fn empty(&self, waiting: &mut Waiting) -> Option<Vec<Call>> {
+    fn drain(&self, waiting: &mut Waiting) -> Option<Vec<Call>> {
         let calls = std::mem::take(&mut waiting.calls);
         waiting.bytes = 0;
         waiting.urgent = false;

@@ -65,20 +65,20 @@ pub(super) fn recover(segments: &Segments, cache_bytes: usize) -> Result<Recover
     let mut numbers = segments.list()?;
     let unfinished = take_unfinished(segments, &mut numbers)?;
     let Some(&newest) = numbers.last() else {
-        return begin(segments, unfinished, cache_bytes);
+        return create_empty_log(segments, unfinished, cache_bytes);
     };
     let run = numbers.len() - consecutive_suffix_len(&numbers);
     let (leftover, live) = numbers.split_at(run);
     let mut replay = Replay::begin(segments, live[0], cache_bytes)?;
     for &number in &live[..live.len() - 1] {
-        replay.segment(number)?;
+        replay.replay_segment(number)?;
     }
-    let (reader, salt, offset) = replay.segment(newest)?;
+    let (reader, salt, offset) = replay.replay_segment(newest)?;
     let active = Active { number: newest, file: reader.file.clone(), salt, offset, len: 0 };
     if let Some(unfinished) = unfinished {
         remove_unfinished(&replay, unfinished)?;
     }
-    let active = settle(&replay, reader, unfinished.is_some(), active)?;
+    let active = repair_tail(&replay, reader, unfinished.is_some(), active)?;
     replay.check_no_hole(live[0])?;
     replay.finish(active, leftover)
 }
@@ -134,8 +134,8 @@ fn consecutive_suffix_len(numbers: &[u32]) -> usize {
     numbers.len() - breaks.map_or(0, |at| at + 1)
 }
 
-/// A log that was never written to.
-fn begin(
+/// Initializes a log that was never written to.
+fn create_empty_log(
     segments: &Segments,
     unfinished: Option<Unfinished>,
     cache_bytes: usize,
@@ -163,7 +163,7 @@ fn begin(
 }
 
 /// Cuts a torn tail off the newest segment, and makes all of it durable.
-fn settle(
+fn repair_tail(
     replay: &Replay<'_>,
     mut reader: Reader<'_>,
     sealed: bool,
@@ -184,12 +184,12 @@ fn settle(
         let what = "no frame, in a segment that was complete when the next was begun";
         return Err(segments.corrupt(number, offset, what));
     }
-    let anything_behind = reader.has_bytes_from(offset)?;
+    let has_trailing_bytes = reader.has_bytes_from(offset)?;
     reader.rewrite(offset)?;
     if torn {
         tracing::warn!(segment = number, offset, "truncating a write that a crash interrupted");
     }
-    if anything_behind {
+    if has_trailing_bytes {
         active.file.set_len(offset).map_err(failed)?;
     }
     active.len = segments.allocate(number, &*active.file, offset)?;
@@ -225,12 +225,12 @@ impl<'a> Replay<'a> {
     }
 
     /// Replays one segment; gives its salt, and where its frames end.
-    fn segment(&mut self, number: u32) -> Result<(Reader<'a>, u64, u64), Fault> {
+    fn replay_segment(&mut self, number: u32) -> Result<(Reader<'a>, u64, u64), Fault> {
         let mut reader = self.segments.reader(number)?;
         let header = read_header(self.segments, &mut reader, number)?;
         self.check_continues(&header)?;
         let mut offset = HEADER_BYTES;
-        while let Some(frame_len) = self.frame(&mut reader, &header, offset)? {
+        while let Some(frame_len) = self.replay_frame(&mut reader, &header, offset)? {
             offset += frame_len as u64;
         }
         let len = reader.file.len().map_err(|source| self.segments.io("read", number, source))?;
@@ -267,7 +267,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Replays the frame at `offset`, if there is a whole one; gives its length.
-    fn frame(
+    fn replay_frame(
         &mut self,
         reader: &mut Reader<'_>,
         segment: &SegmentHeader,
@@ -278,7 +278,7 @@ impl<'a> Replay<'a> {
         let len = FRAME_HEADER_BYTES + header.body_len;
         let bytes = reader.at(offset, len)?;
         let Some(frame) = bytes.get(..len) else { return Ok(None) };
-        let Ok(records) = records_of(frame) else { return Ok(None) };
+        let Ok(records) = decode_records(frame) else { return Ok(None) };
         if header.sequence != self.next_sequence {
             let what =
                 format!("frame {} where frame {} belongs", header.sequence, self.next_sequence);
@@ -293,15 +293,15 @@ impl<'a> Replay<'a> {
                 offset: u32::try_from(offset).expect("segments stay below 4 GiB"),
                 len: u32::try_from(len).expect("records stay below 4 GiB"),
             };
-            self.record(record, location)?;
+            self.replay_record(record, location)?;
         }
         Ok(Some(len))
     }
 
-    fn record(&mut self, record: Record, location: Location) -> Result<(), Fault> {
-        let impossible =
+    fn replay_record(&mut self, record: Record, location: Location) -> Result<(), Fault> {
+        let corrupt =
             |what| self.segments.corrupt(location.segment, u64::from(location.offset), what);
-        self.ledger.apply(&record, location.segment).map_err(impossible)?;
+        self.ledger.apply(&record, location.segment).map_err(corrupt)?;
         match record {
             Record::Entry(entry) => {
                 let index = entry.position.index;
@@ -363,7 +363,7 @@ fn read_header(
 }
 
 /// A complete frame's records, each with its offset and length.
-fn records_of(frame: &[u8]) -> Result<Vec<(usize, usize, Record)>, Invalid> {
+fn decode_records(frame: &[u8]) -> Result<Vec<(usize, usize, Record)>, Invalid> {
     let mut records = Vec::new();
     let mut at = FRAME_HEADER_BYTES;
     while at < frame.len() {

@@ -87,8 +87,8 @@ impl Segments {
     }
 
     /// Wraps an I/O error with the segment's path.
-    pub(super) fn io(&self, doing: &str, number: u32, source: io::Error) -> Fault {
-        Fault::io(format!("{doing} {}", self.path(number).display()), source)
+    pub(super) fn io(&self, operation: &str, number: u32, source: io::Error) -> Fault {
+        Fault::io(format!("{operation} {}", self.path(number).display()), source)
     }
 
     /// Makes the folder if needed, and lists the segments' numbers, ascending.
@@ -115,17 +115,19 @@ impl Segments {
         header: &SegmentHeader,
         record_len: usize,
     ) -> Result<(Arc<dyn DiskFile>, u64), Fault> {
-        let len = self.segment_bytes.max(needed(record_len));
+        let len = self.segment_bytes.max(min_segment_len(record_len));
         let failed = |source| self.io("create", header.number, source);
         let path = self.path(header.number);
-        let file =
-            self.retry_policy.retry_while(is_shortage, || self.make(&path, len)).map_err(failed)?;
-        self.begin(header, &*file)?;
+        let file = self
+            .retry_policy
+            .retry_while(is_shortage, || self.create_allocated(&path, len))
+            .map_err(failed)?;
+        self.write_header(header, &*file)?;
         Ok((file, len))
     }
 
     /// Creates a fully allocated file, or none if disk space is short.
-    fn make(&self, path: &Path, len: u64) -> io::Result<Arc<dyn DiskFile>> {
+    fn create_allocated(&self, path: &Path, len: u64) -> io::Result<Arc<dyn DiskFile>> {
         let file = self.disk.open(path, OpenMode::CreateNew)?;
         match file.allocate(len) {
             Err(error) if is_shortage(&error) => {
@@ -146,13 +148,13 @@ impl Segments {
         let path = self.path(header.number);
         let rename = || self.disk.rename(&blank.path, &path);
         self.retry_policy.retry_while(is_shortage, rename).map_err(failed)?;
-        self.begin(header, &*blank.file)?;
+        self.write_header(header, &*blank.file)?;
         Ok((blank.file, self.segment_bytes))
     }
 
     /// Whether a record of this length fits in a standard segment.
     pub(super) fn fits(&self, record_len: usize) -> bool {
-        needed(record_len) <= self.segment_bytes
+        min_segment_len(record_len) <= self.segment_bytes
     }
 
     /// Durably zero-fills a file for a later segment. Works in small steps, since other writes queue behind it, and
@@ -160,7 +162,7 @@ impl Segments {
     pub(super) fn prepare_spare(&self, pause: impl FnMut() -> io::Result<()>) -> io::Result<Blank> {
         let path = self.spare_path();
         let file = self.disk.open(&path, OpenMode::Truncate)?;
-        self.fill(&*file, 0, pause)?;
+        self.zero_fill(&*file, 0, pause)?;
         Ok(Blank { path, file })
     }
 
@@ -170,7 +172,7 @@ impl Segments {
     }
 
     /// Fills a file with zeros from `offset` on.
-    fn fill(
+    fn zero_fill(
         &self,
         file: &dyn DiskFile,
         mut offset: u64,
@@ -203,9 +205,8 @@ impl Segments {
         self.dir.join("spare.tmp")
     }
 
-    /// Writes a segment's header, and zeros where its first frame will be; the segment is there when
-    /// this returns.
-    fn begin(&self, header: &SegmentHeader, file: &dyn DiskFile) -> Result<(), Fault> {
+    /// Writes a segment's header, and zeros where its first frame will be; the segment is durable on return.
+    fn write_header(&self, header: &SegmentHeader, file: &dyn DiskFile) -> Result<(), Fault> {
         let failed = |source| self.io("create", header.number, source);
         let mut block = header.encode();
         let end = end_of_write(HEADER_BYTES, self.segment_bytes);
@@ -224,7 +225,7 @@ impl Segments {
         Ok(Reader { segments: self, number, file, len, start: 0, window: Vec::new() })
     }
 
-    /// Gives a segment its full length, zeros behind the `used` bytes that are there.
+    /// Extends a segment to its full length, with zeros after the first `used` bytes.
     pub(super) fn allocate(
         &self,
         number: u32,
@@ -234,7 +235,7 @@ impl Segments {
         let failed = |source| self.io("allocate", number, source);
         file.allocate(self.segment_bytes).map_err(failed)?;
         if self.zeros_ahead {
-            self.fill(file, used, || Ok(())).map_err(failed)?;
+            self.zero_fill(file, used, || Ok(())).map_err(failed)?;
         }
         file.len().map_err(failed)
     }
@@ -242,14 +243,14 @@ impl Segments {
     /// Retires segments without live entries: keeps up to `max_kept` files for reuse, and removes the others.
     pub(super) fn retire(
         &self,
-        gone: Vec<(u32, OpenSegment)>,
+        purged: Vec<(u32, OpenSegment)>,
         max_kept: usize,
     ) -> Result<Vec<Blank>, Fault> {
-        if gone.is_empty() {
+        if purged.is_empty() {
             return Ok(Vec::new());
         }
         let mut kept = Vec::new();
-        for (number, (file, len)) in gone {
+        for (number, (file, len)) in purged {
             // Do not recycle a file that a reader still holds.
             if kept.len() < max_kept && len == self.segment_bytes && Arc::strong_count(&file) == 1 {
                 let path = self.retired_path(number);
@@ -323,7 +324,7 @@ impl Segments {
 }
 
 /// The segment length needed for one record.
-fn needed(record_len: usize) -> u64 {
+fn min_segment_len(record_len: usize) -> u64 {
     HEADER_BYTES + (FRAME_HEADER_BYTES + record_len) as u64
 }
 
@@ -358,13 +359,13 @@ impl Reader<'_> {
         Ok(self.window.get(from..).unwrap_or_default())
     }
 
-    /// Whether the frames end in order at `offset`: with zeros where the next header would be.
+    /// Whether the frames end cleanly at `offset`: with zeros where the next header would be.
     pub(super) fn ends_at(&mut self, offset: u64) -> Result<bool, Fault> {
         let bytes = self.at(offset, FRAME_HEADER_BYTES)?;
         Ok(bytes.iter().take(FRAME_HEADER_BYTES).all(|&byte| byte == 0))
     }
 
-    /// Whether a byte that is not zero lies at `offset` or behind it.
+    /// Whether there is a nonzero byte at or after `offset`.
     pub(super) fn has_bytes_from(&mut self, mut offset: u64) -> Result<bool, Fault> {
         loop {
             let bytes = self.at(offset, 1)?;
@@ -378,7 +379,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Where, from `offset` on, the header of a frame later than `sequence` lies.
+    /// The offset of the first frame header at or after `offset` whose sequence exceeds `sequence`.
     pub(super) fn later_frame(
         &mut self,
         mut offset: u64,

@@ -33,7 +33,7 @@ pub(super) struct Spares {
 impl Spares {
     /// Starts the thread; `None` if it cannot be spawned.
     pub(super) fn start(segments: Segments, activity: Activity) -> Option<Self> {
-        let (requested, requests) = sync_channel(1);
+        let (request_sender, requests) = sync_channel(1);
         let (ready_sender, ready) = sync_channel(1);
         let work = move || {
             while let Ok(time) = requests.recv() {
@@ -55,7 +55,7 @@ impl Spares {
             .inspect_err(|error| tracing::warn!(%error, "the log continues without spare segments"))
             .ok()?;
         Some(Self {
-            requests: requested,
+            requests: request_sender,
             ready,
             is_requested: false,
             laps: Laps::begin(),
@@ -75,12 +75,12 @@ impl Spares {
     pub(super) fn next_segment(&mut self, is_needed: bool) {
         let time = self.laps.next() / 2;
         if is_needed {
-            self.ask(time);
+            self.request(time);
         }
     }
 
     /// Requests a spare file, unless one is pending.
-    pub(super) fn ask(&mut self, time: Duration) {
+    pub(super) fn request(&mut self, time: Duration) {
         if !self.is_requested {
             // The send fails if the thread has exited.
             self.is_requested = self.requests.try_send(time.min(MAX_FILL_TIME)).is_ok();
@@ -124,8 +124,8 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_whole_when_its_time_is_over() {
-        let (_asking, requests) = sync_channel(1);
+    fn filling_is_spread_over_the_given_time() {
+        let (_sender, requests) = sync_channel(1);
         let time = Duration::from_millis(20);
         let started = Instant::now();
         let segments = segments();
@@ -135,8 +135,8 @@ mod tests {
     }
 
     /// Waits for the next file's result.
-    fn taken(spares: &mut Spares) -> Option<Blank> {
-        spares.ask(Duration::ZERO);
+    fn await_spare(spares: &mut Spares) -> Option<Blank> {
+        spares.request(Duration::ZERO);
         while spares.is_requested {
             if let Some(blank) = spares.take() {
                 return Some(blank);
@@ -147,19 +147,19 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_that_was_full_for_a_while_gives_files_later() {
+    fn preparation_recovers_after_a_full_disk() {
         let disk = SimDisk::new();
         let mut spares = Spares::start(segments_on(disk.clone()), Activity::default()).unwrap();
         disk.fill_at(disk.operations() + 10);
-        assert!(taken(&mut spares).is_none());
+        assert!(await_spare(&mut spares).is_none());
         disk.make_room();
-        assert!(taken(&mut spares).is_some());
+        assert!(await_spare(&mut spares).is_some());
     }
 
     #[test]
-    fn a_log_that_is_closed_does_not_wait_for_the_rest() {
-        let (asking, requests) = sync_channel(1);
-        drop(asking);
+    fn closing_the_log_aborts_filling() {
+        let (sender, requests) = sync_channel(1);
+        drop(sender);
         let error = prepare(&segments(), Duration::from_secs(3_600), &requests).unwrap_err();
         assert!(error.to_string().contains("closed"), "{error}");
     }

@@ -81,7 +81,7 @@ impl Writer {
         if self.shared.retired_count() == 0
             && let Some(spares) = &mut self.spares
         {
-            spares.ask(Duration::ZERO);
+            spares.request(Duration::ZERO);
         }
     }
 
@@ -247,16 +247,16 @@ impl Writer {
     /// Retires some segments without live entries. Their purge is already durable.
     fn retire_purged(&mut self) -> Result<(), Fault> {
         let needed = self.ledger.oldest_needed().unwrap_or(self.active.number);
-        let gone = self.shared.forget_segments_below(needed, RETIRED_AT_ONCE);
-        self.retiring = gone.len() == RETIRED_AT_ONCE;
+        let purged = self.shared.forget_segments_below(needed, RETIRED_AT_ONCE);
+        self.retiring = purged.len() == RETIRED_AT_ONCE;
         let sealed_below = self.shared.inner.lock().sealed_below;
-        let has_sealed = gone.first().is_some_and(|(number, _)| *number < sealed_below);
+        let has_sealed = purged.first().is_some_and(|(number, _)| *number < sealed_below);
         let max_kept = if has_sealed {
             0
         } else {
             self.segments.recycle_capacity(self.shared.retired_count())
         };
-        self.shared.add_retired(self.segments.retire(gone, max_kept)?);
+        self.shared.add_retired(self.segments.retire(purged, max_kept)?);
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use super::limits::{MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES};
 use super::model::{MemberChange, Role};
 use super::query::MemberLookup as _;
-use super::rights::{Action, moment, permit, permit_removal};
+use super::rights::{Action, decision_context, permit, permit_removal};
 use super::stays;
 use crate::command::{Actor, Effect, Rejection, Reply};
 use crate::conversations::direct::Direct as _;
@@ -55,7 +55,7 @@ pub(crate) fn join_open(
     user: UserId,
     conversation: &ConversationId,
 ) -> Result<Reply, Refusal> {
-    let head = tx.live(conversation)?;
+    let head = tx.require_conversation(conversation)?;
     check_not_deleted(tx, [&user])?;
     if tx.membership(&user, conversation)?.is_some() {
         return Ok(members_reply(tx.member_set(conversation)?.len()));
@@ -67,12 +67,12 @@ pub(crate) fn join_open(
 }
 
 /// Adds non-members, unless one is banned or there are too many. In an empty conversation, the first gets the role
-/// `first`.
+/// `first_role`.
 fn admit(
     tx: &mut Tx<'_>,
     (conversation, head): (&ConversationId, &Head),
     new: &BTreeSet<UserId>,
-    first: Role,
+    first_role: Role,
 ) -> Result<Reply, Refusal> {
     if tx.ledger.state.since(version::METADATA)
         && let Some(user) = tx.banned(conversation)?.intersection(new).next()
@@ -80,9 +80,9 @@ fn admit(
         return Err(forbidden(&format!("{user} is banned from this conversation")));
     }
     let others = ensure_capacity(tx, (conversation, head), new)?;
-    // It refuses only under version 1, which has no streams.
+    // This check can fail only under version 1, which has no streams.
     let audience = check_audience(tx, others, new.len())?;
-    join(tx, conversation, new, audience, first)?;
+    join(tx, conversation, new, audience, first_role)?;
     Ok(members_reply(others + new.len()))
 }
 
@@ -103,28 +103,28 @@ pub(crate) fn ensure_capacity(
     check_size("members", count, max)?;
     check_member_count(head.retention, count)?;
     if count > tx.thresholds().stream_members && tx.ledger.state.since(version::STREAMS) {
-        check_written(tx, conversation, new)?;
+        check_fan_out(tx, conversation, new)?;
         tx.write(|to| to.create_stream(conversation));
     }
     Ok(others)
 }
 
 /// Rejects new members if a send would then exceed the fan-out limit.
-fn check_written(
+fn check_fan_out(
     tx: &Tx<'_>,
     conversation: &ConversationId,
     new: &BTreeSet<UserId>,
 ) -> Result<(), Refusal> {
-    let mut written = tx.fan_out_count(conversation)?;
-    if written + new.len() > MAX_FAN_OUT {
+    let mut fan_out = tx.fan_out_count(conversation)?;
+    if fan_out + new.len() > MAX_FAN_OUT {
         for user in new {
-            written += usize::from(
+            fan_out += usize::from(
                 tx.subscriptions(user)?.as_slice().len() >= tx.thresholds().subscriptions,
             );
         }
     }
     let what = "members who are not converted yet or are in too many large conversations";
-    Ok(check_size(what, written, MAX_FAN_OUT)?)
+    Ok(check_size(what, fan_out, MAX_FAN_OUT)?)
 }
 
 pub(crate) fn join(
@@ -132,17 +132,17 @@ pub(crate) fn join(
     conversation: &ConversationId,
     new: &BTreeSet<UserId>,
     audience: Audience,
-    first: Role,
+    first_role: Role,
 ) -> Result<(), Fault> {
     if new.is_empty() {
         return Ok(());
     }
     let slot = tx.conversation_slot(conversation)?;
-    let ownerless = load(tx, slot, audience)? == 0;
+    let ownerless = load_for_change(tx, slot, audience)? == 0;
     let mut joining = Vec::with_capacity(new.len());
     for (i, user) in new.iter().enumerate() {
         let role = stays::enter(tx, conversation, user)?;
-        let role = if ownerless && i == 0 && first.runs() { first } else { role };
+        let role = if ownerless && i == 0 && first_role.runs() { first_role } else { role };
         joining.push((user, tx.load_membership(user, conversation)?, role));
     }
     tx.write(|to| {
@@ -170,17 +170,17 @@ pub(crate) fn remove(
     {
         return leave(tx, user, conversation);
     }
-    let (_, own) = permit(tx, actor.user(), conversation, Action::Remove)?;
-    let mut gone = BTreeSet::new();
+    let (_, actor_role) = permit(tx, actor.user(), conversation, Action::Remove)?;
+    let mut departing = BTreeSet::new();
     for user in users {
         if let Some(membership) = tx.membership(&user, conversation)? {
-            permit_removal((actor, own), (&user, membership.role), moment(tx))?;
-            gone.insert(user);
+            permit_removal((actor, actor_role), (&user, membership.role), decision_context(tx))?;
+            departing.insert(user);
         }
     }
-    let remaining = tx.member_set(conversation)?.len() - gone.len();
-    let audience = check_audience(tx, remaining, gone.len())?;
-    part(tx, conversation, &gone, MemberChange::Removed, audience)?;
+    let remaining = tx.member_set(conversation)?.len() - departing.len();
+    let audience = check_audience(tx, remaining, departing.len())?;
+    remove_members(tx, conversation, &departing, MemberChange::Removed, audience)?;
     Ok(members_reply(remaining))
 }
 
@@ -189,13 +189,13 @@ pub(crate) fn leave(
     user: &UserId,
     conversation: &ConversationId,
 ) -> Result<Reply, Refusal> {
-    let head = tx.live(conversation)?;
+    let head = tx.require_conversation(conversation)?;
     // A retry after a lost reply succeeds if the user has already left.
     if tx.ledger.state.since(version::SETTLED_TIME)
         && tx.membership(user, conversation)?.is_none()
         && tx.departure(user, conversation)?.is_some()
         && head.kind != ConversationKind::Direct
-        // A deletion leaves the departures of a name's last owner, but not its stays.
+        // After a name is reused, the departure may be its previous owner's. A membership range (`stay`) cannot be.
         && (tx.reuse(user)?.is_none() || tx.stay(conversation, user)?.to.is_some())
     {
         return Ok(members_reply(tx.member_set(conversation)?.len()));
@@ -203,35 +203,40 @@ pub(crate) fn leave(
     permit(tx, Some(user), conversation, Action::Leave)?;
     let remaining = tx.member_set(conversation)?.len().saturating_sub(1);
     let audience = check_audience(tx, remaining, 1)?;
-    let gone = BTreeSet::from([user.clone()]);
-    part(tx, conversation, &gone, MemberChange::Left, audience)?;
+    let departing = BTreeSet::from([user.clone()]);
+    remove_members(tx, conversation, &departing, MemberChange::Left, audience)?;
     Ok(members_reply(remaining))
 }
 
-/// Removes `gone`, who must all be members. Notifies them and the remaining members, and transfers ownership if needed.
-pub(crate) fn part(
+/// Removes `departing`, who must all be members. Notifies them and the remaining members, and transfers ownership
+/// if needed.
+pub(crate) fn remove_members(
     tx: &mut Tx<'_>,
     conversation: &ConversationId,
-    gone: &BTreeSet<UserId>,
+    departing: &BTreeSet<UserId>,
     change: MemberChange,
     audience: Audience,
 ) -> Result<(), Fault> {
-    if gone.is_empty() {
+    if departing.is_empty() {
         return Ok(());
     }
     let slot = tx.conversation_slot(conversation)?;
-    load(tx, slot, audience)?;
-    let mut leaving = Vec::with_capacity(gone.len());
+    load_for_change(tx, slot, audience)?;
+    let mut leaving = Vec::with_capacity(departing.len());
     let mut next_owner = None;
-    let now = tx.change();
-    for user in gone {
-        let left_before = if now.is_some() { tx.departure(user, conversation)? } else { None };
-        if tx.membership(user, conversation)?.is_some_and(|one| one.role == Role::Owner) {
-            next_owner = self::next_owner(tx, conversation, gone)?;
+    let now = tx.logical_time();
+    for user in departing {
+        let previous_departure =
+            if now.is_some() { tx.departure(user, conversation)? } else { None };
+        if tx
+            .membership(user, conversation)?
+            .is_some_and(|membership| membership.role == Role::Owner)
+        {
+            next_owner = self::next_owner(tx, conversation, departing)?;
         }
         stays::leave(tx, conversation, user)?;
         stays::forget_member(tx, conversation, user)?;
-        leaving.push((user, tx.load_membership(user, conversation)?, left_before));
+        leaving.push((user, tx.load_membership(user, conversation)?, previous_departure));
     }
     let next_owner = match next_owner {
         Some(next_owner) => Some((tx.load_membership(&next_owner, conversation)?, next_owner)),
@@ -240,10 +245,10 @@ pub(crate) fn part(
     tx.write(|to| {
         to.exclude_recipients(slot, leaving.iter().map(|(id, user, _)| (*id, *user)));
         notify_others(to, slot, leaving.iter().map(|(_, user, _)| *user), change, audience);
-        for (id, user, left_before) in leaving {
-            to.part(slot, (id, user), change);
+        for (id, user, previous_departure) in leaving {
+            to.remove_member(slot, (id, user), change);
             if let Some(now) = now {
-                to.depart(slot, user, left_before, now);
+                to.record_departure(slot, user, previous_departure, now);
             }
             to.notify_membership(user, slot, user, change);
             to.emit(Effect::Parted { user: id.clone() });
@@ -259,19 +264,19 @@ pub(crate) fn part(
 fn next_owner(
     tx: &Tx<'_>,
     conversation: &ConversationId,
-    gone: &BTreeSet<UserId>,
+    departing: &BTreeSet<UserId>,
 ) -> Result<Option<UserId>, Fault> {
-    let stays = |user: &UserId| !gone.contains(user);
-    let mut next_owner = tx.find_with_role(conversation, Role::Admin, stays)?;
+    let remains = |user: &UserId| !departing.contains(user);
+    let mut next_owner = tx.find_with_role(conversation, Role::Admin, remains)?;
     if next_owner.is_none() && tx.ledger.state.since(version::PERMISSIONS) {
         next_owner = tx.find_member(conversation, |user, member| {
-            Ok(stays(user)
+            Ok(remains(user)
                 && (member.role != Role::Muted
                     || tx.muted_until_ms(conversation, user)? <= tx.now_ms()))
         })?;
     }
     if next_owner.is_none() {
-        next_owner = tx.find_member(conversation, |user, _| Ok(stays(user)))?;
+        next_owner = tx.find_member(conversation, |user, _| Ok(remains(user)))?;
     }
     Ok(next_owner)
 }
@@ -303,7 +308,7 @@ pub(crate) fn notify_members(to: &mut Writer<'_>, slot_index: usize) {
 }
 
 /// Loads what a change of a conversation's members touches; returns how many they are.
-fn load(tx: &mut Tx<'_>, slot: usize, audience: Audience) -> Result<usize, Fault> {
+fn load_for_change(tx: &mut Tx<'_>, slot: usize, audience: Audience) -> Result<usize, Fault> {
     if audience == Audience::Nobody { tx.load_member_set(slot) } else { tx.load_members(slot) }
 }
 

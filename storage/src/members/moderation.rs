@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::apply::{check_audience, forbidden, part};
+use super::apply::{check_audience, forbidden, remove_members};
 use super::keys;
 use super::limits::MAX_BANNED;
 use super::model::{MemberChange, MuteOrBan, Role};
@@ -62,7 +62,7 @@ fn mute(
     tx.write(|to| {
         let (conversation, change) = (slot(slot_index), ConversationChange::Changed);
         to.enqueue(member, HotContent::Conversation { conversation, change });
-        to.report(HotContent::Conversation { conversation, change });
+        to.push_feed(HotContent::Conversation { conversation, change });
         to.set_role(slot_index, (user, member), role);
     });
     Ok(())
@@ -87,13 +87,13 @@ fn ban(
     if is_member {
         let audience = check_audience(tx, tx.member_set(conversation)?.len() - 1, 1)?;
         let leaving = BTreeSet::from([user.clone()]);
-        part(tx, conversation, &leaving, MemberChange::Removed, audience)?;
+        remove_members(tx, conversation, &leaving, MemberChange::Removed, audience)?;
     }
     put_banned(tx, conversation, &banned)?;
     users::traces::set(tx, user, &Trace::Banned(conversation.clone()), on)?;
     let conversation = slot(tx.conversation_slot(conversation)?);
     let change = ConversationChange::Changed;
-    tx.write(|to| to.report(HotContent::Conversation { conversation, change }));
+    tx.write(|to| to.push_feed(HotContent::Conversation { conversation, change }));
     Ok(())
 }
 

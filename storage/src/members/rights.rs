@@ -51,7 +51,7 @@ enum RequiredRole {
     /// Any member.
     Member,
     /// The role set by one of the conversation's permissions.
-    Term(Option<Who>),
+    Permission(Option<Who>),
     /// The owner or an admin; in a direct conversation, either user.
     Admin,
     Owner,
@@ -59,40 +59,42 @@ enum RequiredRole {
 
 /// The requirements of one action.
 struct Rule {
-    needs: RequiredRole,
+    required_role: RequiredRole,
     /// Whether the action exists in direct conversations.
     in_direct: bool,
     /// Whether a mute or block is reported as the reason for a rejection. No permission setting admits a muted member
     /// anyway.
-    unmuted: bool,
+    reports_mute: bool,
     /// The error text after "only", for an insufficient role.
-    only: &'static str,
+    denial_text: &'static str,
 }
 
 impl Action {
     fn rule(self, terms: Terms) -> Rule {
-        use RequiredRole::{Admin, Member, Owner, Term};
-        let (needs, in_direct, unmuted, only) = match self {
-            Self::Write => (Term(terms.write), true, true, "its owner and admins write here"),
+        use RequiredRole::{Admin, Member, Owner, Permission};
+        let (required_role, in_direct, reports_mute, denial_text) = match self {
+            Self::Write => (Permission(terms.write), true, true, "its owner and admins write here"),
             Self::Edit | Self::React => (Member, true, true, ""),
             Self::Recall | Self::Stop => (Member, true, false, ""),
             Self::Leave => (Member, false, false, ""),
             Self::Pin => {
-                (Term(terms.change), true, false, "its owner and admins pin messages here")
+                (Permission(terms.change), true, false, "its owner and admins pin messages here")
             }
             Self::Describe => {
-                (Term(terms.change), false, false, "its owner and admins change this")
+                (Permission(terms.change), false, false, "its owner and admins change this")
             }
             Self::SetTerms => (Admin, false, false, "its owner and admins change this"),
             Self::SetRetention => {
                 (Admin, true, true, "its owner and admins say how long messages are kept here")
             }
-            Self::Add => (Term(terms.add), false, false, "its owner and admins add members here"),
+            Self::Add => {
+                (Permission(terms.add), false, false, "its owner and admins add members here")
+            }
             Self::Remove => (Admin, false, false, "owner and admins remove other members"),
             Self::SetRole => (Owner, false, false, "its owner gives members other rights"),
             Self::MuteOrBan => (Admin, false, false, "its owner and admins mute and ban"),
         };
-        Rule { needs, in_direct, unmuted, only }
+        Rule { required_role, in_direct, reports_mute, denial_text }
     }
 }
 
@@ -112,14 +114,14 @@ pub(crate) trait Rights: Metadata + Direct {
         &self,
         actor: Option<&UserId>,
         (id, head): (&ConversationId, &Head),
-        act: Action,
-        at: DecisionContext,
+        action: Action,
+        context: DecisionContext,
     ) -> Result<Role, Refusal> {
         let Some(user) = actor else {
-            return check_kind(head, act).map(|()| Role::Owner);
+            return check_kind(head, action).map(|()| Role::Owner);
         };
         let role = self.membership(user, id)?.ok_or(Rejection::NotAMember)?.role;
-        self.permit_member((user, role), (id, head), act, at)
+        self.permit_member((user, role), (id, head), action, context)
     }
 
     /// Authorizes a member whose stored role is known. Needs no lookup unless that is [`Role::Muted`].
@@ -127,25 +129,25 @@ pub(crate) trait Rights: Metadata + Direct {
         &self,
         (user, mut role): (&UserId, Role),
         (id, head): (&ConversationId, &Head),
-        act: Action,
-        at: DecisionContext,
+        action: Action,
+        context: DecisionContext,
     ) -> Result<Role, Refusal> {
-        check_kind(head, act)?;
-        let Rule { needs, unmuted, only, .. } = act.rule(head.terms);
-        if role == Role::Muted && (unmuted || at.checks_all_permissions) {
-            match self.mute_reason(id, head.kind, user, at.now_ms)? {
+        check_kind(head, action)?;
+        let Rule { required_role, reports_mute, denial_text, .. } = action.rule(head.terms);
+        if role == Role::Muted && (reports_mute || context.checks_all_permissions) {
+            match self.mute_reason(id, head.kind, user, context.now_ms)? {
                 None => role = Role::Member,
-                Some(why) if unmuted => return Err(why.into()),
+                Some(rejection) if reports_mute => return Err(rejection.into()),
                 Some(_) => {}
             }
         }
-        let is_enough = match needs {
+        let has_required_role = match required_role {
             RequiredRole::Member => true,
-            RequiredRole::Term(who) => head.kind.lets(role, who),
+            RequiredRole::Permission(who) => head.kind.lets(role, who),
             RequiredRole::Admin => role.runs() || head.kind == ConversationKind::Direct,
             RequiredRole::Owner => role == Role::Owner,
         };
-        if is_enough { Ok(role) } else { Err(forbidden(format!("only {only}"))) }
+        if has_required_role { Ok(role) } else { Err(forbidden(format!("only {denial_text}"))) }
     }
 
     /// Why a muted member may not write now; `None` once the mute has expired.
@@ -170,16 +172,21 @@ pub(crate) trait Rights: Metadata + Direct {
 
     /// The newest message that is hidden from a member: it is from before the member joined, or was cleared.
     fn hidden_to(&self, id: &ConversationId, terms: Terms, user: &UserId) -> Result<u64, Fault> {
-        Ok(self.past(id, terms, user)?.max(self.preferences(id, user)?.cleared_to))
+        Ok(self.pre_join_hidden_to(id, terms, user)?.max(self.preferences(id, user)?.cleared_to))
     }
 
     /// The last message before a member joined, if the permissions (`terms`) hide earlier history.
-    fn past(&self, id: &ConversationId, terms: Terms, user: &UserId) -> Result<u64, Fault> {
+    fn pre_join_hidden_to(
+        &self,
+        id: &ConversationId,
+        terms: Terms,
+        user: &UserId,
+    ) -> Result<u64, Fault> {
         if terms.hides_past == Some(true) { Ok(self.stay(id, user)?.after) } else { Ok(0) }
     }
 
     /// Up to which message a former member had cleared the history.
-    fn left_cleared_to(&self, id: &ConversationId, user: &UserId) -> Result<u64, Fault> {
+    fn former_member_cleared_to(&self, id: &ConversationId, user: &UserId) -> Result<u64, Fault> {
         self.decoded_or_default("a former member's cleared history", &keys::cleared(id, user))
     }
 
@@ -193,10 +200,10 @@ pub(crate) trait Rights: Metadata + Direct {
         let Some(record) = self.conversation(id)?.filter(|record| !record.is_deleted()) else {
             return Ok(Some(Rejection::NotFound("conversation".to_owned())));
         };
-        let at = DecisionContext { now_ms, checks_all_permissions: true };
-        match self.permit(Some(user), (id, &Head::from(&record)), Action::Write, at) {
+        let context = DecisionContext { now_ms, checks_all_permissions: true };
+        match self.permit(Some(user), (id, &Head::from(&record)), Action::Write, context) {
             Ok(_) => Ok(None),
-            Err(Refusal::Rejected(why)) => Ok(Some(why)),
+            Err(Refusal::Rejected(rejection)) => Ok(Some(rejection)),
             Err(Refusal::Fault(fault)) => Err(fault),
         }
     }
@@ -223,23 +230,25 @@ fn forbidden(reason: impl Into<String>) -> Refusal {
     Rejection::Forbidden(reason.into()).into()
 }
 
-fn check_kind(head: &Head, act: Action) -> Result<(), Refusal> {
-    if head.kind == ConversationKind::Direct && !act.rule(head.terms).in_direct {
+fn check_kind(head: &Head, action: Action) -> Result<(), Refusal> {
+    if head.kind == ConversationKind::Direct && !action.rule(head.terms).in_direct {
         return Err(forbidden("a direct conversation stays as it is"));
     }
     Ok(())
 }
 
-/// Checks that an actor with the role `own`, who may remove members, may remove this one.
+/// Checks that an actor with the role `actor_role`, who may remove members, may remove this one.
 pub(super) fn permit_removal(
-    (actor, own): (&Actor, Role),
+    (actor, actor_role): (&Actor, Role),
     (user, role): (&UserId, Role),
-    at: DecisionContext,
+    context: DecisionContext,
 ) -> Result<(), Refusal> {
     let Actor::User(actor) = actor else { return Ok(()) };
     match role {
         Role::Owner => Err(forbidden("nobody removes the owner")),
-        Role::Admin if at.checks_all_permissions && own != Role::Owner && actor != user => {
+        Role::Admin
+            if context.checks_all_permissions && actor_role != Role::Owner && actor != user =>
+        {
             Err(forbidden("only the owner removes an admin"))
         }
         Role::Admin | Role::Member | Role::Muted => Ok(()),
@@ -258,15 +267,15 @@ pub(super) fn permit_mute_or_ban(role: Option<Role>) -> Result<(), Refusal> {
 pub(crate) fn permit_revision(
     (user, role): (&UserId, Role),
     sender: &UserId,
-    act: Action,
+    action: Action,
 ) -> Result<(), Refusal> {
-    if sender == user || role.runs() && act == Action::Recall {
+    if sender == user || role.runs() && action == Action::Recall {
         return Ok(());
     }
     Err(forbidden("this message is somebody else's"))
 }
 
-pub(crate) fn moment(tx: &Tx<'_>) -> DecisionContext {
+pub(crate) fn decision_context(tx: &Tx<'_>) -> DecisionContext {
     DecisionContext {
         now_ms: tx.now_ms(),
         checks_all_permissions: tx.ledger.state.since(version::PERMISSIONS),
@@ -278,13 +287,13 @@ pub(crate) fn permit(
     tx: &Tx<'_>,
     actor: Option<&UserId>,
     conversation: &ConversationId,
-    act: Action,
+    action: Action,
 ) -> Result<(Head, Role), Refusal> {
-    let head = tx.live(conversation)?;
+    let head = tx.require_conversation(conversation)?;
     if actor.is_none() {
         check_not_held(tx, conversation)?;
     }
-    let role = tx.permit(actor, (conversation, &head), act, moment(tx))?;
+    let role = tx.permit(actor, (conversation, &head), action, decision_context(tx))?;
     Ok((head, role))
 }
 

@@ -23,7 +23,7 @@ pub(super) fn enter(
     }
     let after = tx.head(conversation)?.map_or(0, |head| head.tail);
     put_stay(tx, conversation, user, Stay { after, to: None })?;
-    let cleared_to = tx.left_cleared_to(conversation, user)?;
+    let cleared_to = tx.former_member_cleared_to(conversation, user)?;
     if cleared_to > 0 {
         let preferences = Preferences { cleared_to, ..Preferences::default() };
         metadata::put(

@@ -9,7 +9,7 @@ use super::extras::Progress;
 use super::keys;
 use super::limits::MAX_BODY_BYTES;
 use super::model::{Amendment, Message};
-use super::revise::shown;
+use super::revise::require_visible_message;
 use super::stops::{StreamingEnd, is_stopped, may_stop, was_stopped};
 use crate::command::{Rejection, Reply};
 use crate::conversations::update::check_data;
@@ -49,9 +49,9 @@ pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal
         Admission::New(ticket) => ticket,
     };
     let user = actor.user();
-    let act = if only_stops { Action::Stop } else { Action::Edit };
-    let (head, role) = permit(tx, user, &conversation, act)?;
-    let old = shown(tx, &conversation, &head, seq)?;
+    let action = if only_stops { Action::Stop } else { Action::Edit };
+    let (head, role) = permit(tx, user, &conversation, action)?;
+    let old = require_visible_message(tx, &conversation, &head, seq)?;
     check_visible(tx, user, (&conversation, &head), seq)?;
     if let Some(user) = user
         && !(only_stops && may_stop(tx, user, &conversation, &old)?)
@@ -83,13 +83,13 @@ pub(super) fn edit(
 ) -> Result<Reply, Refusal> {
     let at_ms = tx.now_ms();
     let is_stopped = is_stopped(tx, conversation, old)?;
-    let continues = body.as_ref().is_none_or(|body| body.starts_with(&old.body));
-    // A backend may be the writer, too. It can still replace the text.
-    if is_stopped && body.is_some() && (user.is_some() || continues && !is_final) {
+    let extends_text = body.as_ref().is_none_or(|body| body.starts_with(&old.body));
+    // A stop also blocks a backend from appending, since it may be the streaming writer. It can still replace the text.
+    if is_stopped && body.is_some() && (user.is_some() || extends_text && !is_final) {
         return Err(was_stopped().into());
     }
     let is_repeated_stop = is_stopped && body.is_none() && data.is_none();
-    let is_replaced = (replaces_shown || !continues) && tx.ledger.state.since(version::STOPS);
+    let is_replaced = (replaces_shown || !extends_text) && tx.ledger.state.since(version::STOPS);
     let progress = match old.progress() {
         Progress::Streaming if interrupts => Progress::Interrupted { at_ms },
         Progress::Streaming if body.is_some() => Progress::Finished { at_ms },
@@ -98,8 +98,8 @@ pub(super) fn edit(
         }
         same => same,
     };
-    let ends = old.progress() == Progress::Streaming && progress != Progress::Streaming;
-    let mut new = Message { changed: tx.change(), ..old.clone() };
+    let ends_streaming = old.progress() == Progress::Streaming && progress != Progress::Streaming;
+    let mut new = Message { changed: tx.logical_time(), ..old.clone() };
     if tx.ledger.state.since(version::METADATA) {
         let more = new.more.get_or_insert_default();
         // The final body of a streamed message is not marked as an edit if it extends the streamed text.
@@ -116,21 +116,21 @@ pub(super) fn edit(
     }
     let slot = tx.conversation_slot(conversation)?;
     tx.load_members(slot)?;
-    let own = user.map(|user| tx.user_slot(user)).transpose()?;
-    if ends {
+    let editor_slot = user.map(|user| tx.user_slot(user)).transpose()?;
+    if ends_streaming {
         metadata::put(tx, signals::keys::streaming(conversation, old.seq), None)?;
     }
     if is_final && new.has_stopped_streaming() {
         metadata::put_value(tx, keys::stopped(conversation, old.seq), Some(&()))?;
     }
     Ok(tx.write(|to| {
-        if ends {
+        if ends_streaming {
             to.finish(slot, old, new);
         } else if !is_repeated_stop {
             to.revise(slot, old, new);
         }
-        let seq = own.map_or(0, |own| to.tail(own));
-        to.remember(ticket, DedupOutcome::Revised { seq });
+        let seq = editor_slot.map_or(0, |editor_slot| to.tail(editor_slot));
+        to.record_request(ticket, DedupOutcome::Revised { seq });
         Reply::Revised { seq, at_ms }
     }))
 }

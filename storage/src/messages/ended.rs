@@ -22,7 +22,7 @@ use crate::store::View;
 use crate::store::metadata::Metadata as _;
 
 /// Blocks read individually before switching to block summaries.
-const FEW_BLOCKS: u64 = 2;
+const MAX_DIRECT_BLOCK_READS: u64 = 2;
 
 /// The direction of a scan through a conversation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +48,7 @@ impl<'a> VisibilityCursor<'a> {
     }
 
     /// Makes the cursor exact, for a reader that must not miss any visible message.
-    pub(crate) fn exactly(self, record: &ConversationRecord) -> Self {
+    pub(crate) fn exact(self, record: &ConversationRecord) -> Self {
         Self { unreliable_to: record.let_go.former.map_or(0, |(to, _)| to), ..self }
     }
 
@@ -60,11 +60,11 @@ impl<'a> VisibilityCursor<'a> {
     /// A message's entry in the index of end times.
     fn entry(&mut self, seq: u64) -> Result<Option<u64>, Fault> {
         let first = block_of(seq);
-        let known = match self.block.take().filter(|(known, _)| *known == first) {
-            Some(known) => known,
+        let cached = match self.block.take().filter(|(cached, _)| *cached == first) {
+            Some(cached) => cached,
             None => (first, endings::block(self.view, self.id, first)?),
         };
-        Ok(self.block.insert(known).1.ends().get(&seq).copied())
+        Ok(self.block.insert(cached).1.ends().get(&seq).copied())
     }
 
     /// The time up to which indexed end times are reliable, for this message and later ones.
@@ -78,7 +78,7 @@ impl<'a> VisibilityCursor<'a> {
         mut range: Range<u64>,
         direction: Direction,
     ) -> Result<Option<u64>, Fault> {
-        let mut passed = 0;
+        let mut blocks_scanned = 0;
         while !range.is_empty() {
             let seq = if direction == Direction::Older { range.end - 1 } else { range.start };
             let first = block_of(seq);
@@ -87,10 +87,10 @@ impl<'a> VisibilityCursor<'a> {
                 Direction::Older => range.start..part.start,
                 Direction::Newer => part.end..range.end,
             };
-            if passed >= FEW_BLOCKS && self.summaries.is_none() {
+            if blocks_scanned >= MAX_DIRECT_BLOCK_READS && self.summaries.is_none() {
                 self.summaries = Some(self.view.block_summaries(self.id)?);
             }
-            passed += 1;
+            blocks_scanned += 1;
             let summary = self.summaries.as_ref().and_then(|all| all.get(&first));
             if summary.is_some_and(|it| {
                 it.entry_count == ENDINGS_BLOCK && it.hidden_ms <= self.trusted_ms(first)
@@ -121,7 +121,7 @@ impl Unread {
     pub(crate) const NONE: Self = Self { count: 0, valid_ms: 0..u64::MAX };
 
     /// Accounts for `messages` that count as unread until `ends_ms`.
-    fn end(&mut self, messages: u64, ends_ms: u64, now_ms: u64) {
+    fn apply_expiry(&mut self, messages: u64, ends_ms: u64, now_ms: u64) {
         if ends_ms <= now_ms {
             self.count = self.count.saturating_sub(messages);
             self.valid_ms.start = self.valid_ms.start.max(ends_ms);
@@ -155,28 +155,28 @@ impl View<'_> {
             }
             from = self.first_after(id, first, tail, now_ms.checked_sub(ttl_ms))?;
             if from > first {
-                unread.end(from - first, now_ms, now_ms);
+                unread.apply_expiry(from - first, now_ms, now_ms);
             }
             if from > tail {
                 return Ok(unread);
             }
             for oldest in self.remaining_messages(id, from, from)? {
-                unread.end(0, oldest.at_ms.saturating_add(ttl_ms), now_ms);
+                unread.apply_expiry(0, oldest.at_ms.saturating_add(ttl_ms), now_ms);
             }
         }
-        let mut ended = VisibilityCursor::new(self, id, now_ms);
+        let mut cursor = VisibilityCursor::new(self, id, now_ms);
         for seq in own.into_iter().filter(|seq| (from..=tail).contains(seq)) {
-            let counts = ended.entry(seq)?.is_none_or(|entry| now_ms < uncounted_from_ms(entry));
+            let counts = cursor.entry(seq)?.is_none_or(|entry| now_ms < uncounted_from_ms(entry));
             unread.count -= u64::from(counts);
         }
         let count_block = |unread: &mut Unread, block| {
             for (_, entry) in endings::block(self, id, block)?.ends().range(from..=tail) {
-                unread.end(1, uncounted_from_ms(*entry), now_ms);
+                unread.apply_expiry(1, uncounted_from_ms(*entry), now_ms);
             }
             Ok::<_, Fault>(())
         };
         let blocks = block_of(from)..=block_of(tail);
-        if blocks.end() - blocks.start() < FEW_BLOCKS * ENDINGS_BLOCK {
+        if blocks.end() - blocks.start() < MAX_DIRECT_BLOCK_READS * ENDINGS_BLOCK {
             blocks
                 .step_by(ENDINGS_BLOCK as usize)
                 .try_for_each(|it| count_block(&mut unread, it))?;
@@ -185,10 +185,10 @@ impl View<'_> {
         for (&block, summary) in self.block_summaries(id)?.range(blocks) {
             let is_inside = from <= block && block + ENDINGS_BLOCK <= tail;
             if is_inside && !(summary.first_ms..summary.last_ms).contains(&now_ms) {
-                unread.end(summary.entry_count - summary.timed, 0, now_ms);
+                unread.apply_expiry(summary.entry_count - summary.timed, 0, now_ms);
                 let ends_ms =
                     if summary.first_ms > now_ms { summary.first_ms } else { summary.last_ms };
-                unread.end(summary.timed, ends_ms, now_ms);
+                unread.apply_expiry(summary.timed, ends_ms, now_ms);
             } else {
                 count_block(&mut unread, block)?;
             }
@@ -205,18 +205,18 @@ impl View<'_> {
         own: &[u64],
         now_ms: u64,
     ) -> Result<u64, Fault> {
-        let mut shown = 0;
+        let mut visible = 0;
         while from <= record.tail {
             let last = record.tail.min(from + MAX_PAGE as u64 - 1);
-            let messages = self.seen(id, record, from, last)?;
-            shown += messages
+            let messages = self.retained_messages(id, record, from, last)?;
+            visible += messages
                 .iter()
                 .filter(|message| message.counts() && message.is_shown(now_ms))
                 .filter(|message| own.binary_search(&message.seq).is_err())
                 .count() as u64;
             from = last + 1;
         }
-        Ok(shown)
+        Ok(visible)
     }
 
     /// The newest message that is still shown.
@@ -226,19 +226,19 @@ impl View<'_> {
         record: &ConversationRecord,
         now_ms: u64,
     ) -> Result<Option<Message>, Fault> {
-        let mut ended = VisibilityCursor::new(self, id, now_ms);
+        let mut cursor = VisibilityCursor::new(self, id, now_ms);
         let mut lowest = record.gone_to() + 1;
         let mut next = Some(record.tail).filter(|tail| *tail >= lowest);
         for missed in 0..=LAST_MESSAGE_LOOKBACK {
             let Some(seq) = next else { break };
-            let message = self.seen(id, record, seq, seq)?.pop();
+            let message = self.retained_messages(id, record, seq, seq)?.pop();
             if let Some(message) = message.filter(|message| message.is_shown(now_ms)) {
                 return Ok(Some(message));
             }
             if missed == 0 {
                 lowest = self.first_visible(id, record, now_ms)?;
             }
-            next = ended.next_visible(lowest..seq, Direction::Older)?;
+            next = cursor.next_visible(lowest..seq, Direction::Older)?;
         }
         Ok(None)
     }

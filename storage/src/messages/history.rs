@@ -57,7 +57,7 @@ impl View<'_> {
             HistoryRange::Before(seq) => (first..end.min(seq), Direction::Older),
             HistoryRange::After(seq) => (first.max(seq.saturating_add(1))..end, Direction::Newer),
         };
-        let mut messages = self.shown((id, &record), seqs, direction, count, now_ms)?;
+        let mut messages = self.visible_messages((id, &record), seqs, direction, count, now_ms)?;
         let more = messages.len() == count;
         if more {
             messages.pop();
@@ -84,7 +84,7 @@ impl View<'_> {
     }
 
     /// Up to `limit` visible messages of this range, in scan order.
-    fn shown(
+    fn visible_messages(
         &self,
         (id, record): (&ConversationId, &ConversationRecord),
         mut seqs: Range<u64>,
@@ -92,34 +92,34 @@ impl View<'_> {
         limit: usize,
         now_ms: u64,
     ) -> Result<Vec<Message>, Fault> {
-        let mut ended = VisibilityCursor::new(self, id, now_ms).exactly(record);
-        let (mut shown, mut is_first) = (Vec::new(), true);
-        while !seqs.is_empty() && shown.len() < limit {
-            let mut count = (limit - shown.len()) as u64;
+        let mut cursor = VisibilityCursor::new(self, id, now_ms).exact(record);
+        let (mut visible, mut is_first) = (Vec::new(), true);
+        while !seqs.is_empty() && visible.len() < limit {
+            let mut count = (limit - visible.len()) as u64;
             // Most pages contain no expired or recalled message. Once one is found, use the index to skip the rest.
             if !std::mem::take(&mut is_first) {
-                let Some(seq) = ended.next_visible(seqs.clone(), direction)? else { break };
+                let Some(seq) = cursor.next_visible(seqs.clone(), direction)? else { break };
                 seqs =
                     if direction == Direction::Older { seqs.start..seq + 1 } else { seq..seqs.end };
                 let nth = |n| if direction == Direction::Older { seq - n } else { seq + n };
                 let max = count.min(seqs.end - seqs.start);
                 count = 1;
-                while count < max && !ended.is_hidden(nth(count))? {
+                while count < max && !cursor.is_hidden(nth(count))? {
                     count += 1;
                 }
             }
             let count = count.min(seqs.end - seqs.start);
             let from = if direction == Direction::Older { seqs.end - count } else { seqs.start };
-            let mut messages = self.seen(id, record, from, from + count - 1)?;
+            let mut messages = self.retained_messages(id, record, from, from + count - 1)?;
             if direction == Direction::Older {
                 messages.reverse();
                 seqs.end -= count;
             } else {
                 seqs.start += count;
             }
-            shown.extend(messages.into_iter().filter(|message| message.is_shown(now_ms)));
+            visible.extend(messages.into_iter().filter(|message| message.is_shown(now_ms)));
         }
-        Ok(shown)
+        Ok(visible)
     }
 
     /// One message, if [`View::history`] shows it to this reader.
@@ -138,6 +138,9 @@ impl View<'_> {
         if !(first.max(record.gone_to() + 1)..=record.tail).contains(&seq) {
             return Ok(None);
         }
-        Ok(self.seen(id, &record, seq, seq)?.pop().filter(|message| message.is_shown(now_ms)))
+        Ok(self
+            .retained_messages(id, &record, seq, seq)?
+            .pop()
+            .filter(|message| message.is_shown(now_ms)))
     }
 }

@@ -34,7 +34,7 @@ impl View<'_> {
         debug_assert!(unread.len() <= MAX_MENTIONS_KEPT);
         let mut shown = 0;
         for seq in unread {
-            let message = self.seen(id, record, seq, seq)?.pop();
+            let message = self.retained_messages(id, record, seq, seq)?.pop();
             shown += u64::from(
                 message.is_some_and(|message| message.counts() && message.is_shown(now_ms)),
             );

@@ -36,7 +36,7 @@ pub(crate) fn revise(
     if by_backend {
         tx.ledger.state.require(version::PERMISSIONS)?;
     }
-    let (act, body) = match &revision {
+    let (action, body) = match &revision {
         Revision::Edit { body } => (Action::Edit, Some(&body[..])),
         Revision::Recall | Revision::TakeDown => (Action::Recall, None),
     };
@@ -48,30 +48,31 @@ pub(crate) fn revise(
         Admission::Duplicate(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
-    let (head, role) = permit(tx, Some(user), &conversation, act)?;
+    let (head, role) = permit(tx, Some(user), &conversation, action)?;
     let member = (!by_backend).then_some((user, role));
-    if act == Action::Recall && holders::recall_delivered(tx, member, (&conversation, &head), seq)?
+    if action == Action::Recall
+        && holders::recall_delivered(tx, member, (&conversation, &head), seq)?
     {
-        let (own, at_ms) = (tx.user_slot(user)?, tx.now_ms());
+        let (user_slot, at_ms) = (tx.user_slot(user)?, tx.now_ms());
         return Ok(tx.write(|to| {
-            let seq = to.tail(own);
-            to.remember(ticket, DedupOutcome::Revised { seq });
+            let seq = to.tail(user_slot);
+            to.record_request(ticket, DedupOutcome::Revised { seq });
             Reply::Revised { seq, at_ms }
         }));
     }
-    let old = shown(tx, &conversation, &head, seq)?;
+    let old = require_visible_message(tx, &conversation, &head, seq)?;
     if !by_backend {
         check_visible(tx, Some(user), (&conversation, &head), seq)?;
-        permit_revision((user, role), &old.sender, act)?;
+        permit_revision((user, role), &old.sender, action)?;
     }
     if let Revision::Edit { body } = revision {
         let edit = Edit { body: Some(body), ..Edit::default() };
         return edit::edit(tx, (Some(user), ticket), (&conversation, &old), edit);
     }
-    let changed = tx.change();
+    let changed = tx.logical_time();
     let slot = tx.conversation_slot(&conversation)?;
     tx.load_members(slot)?;
-    let own = tx.user_slot(user)?;
+    let user_slot = tx.user_slot(user)?;
     let at_ms = tx.now_ms();
     let is_recorded = changed.is_some();
     if is_recorded {
@@ -86,14 +87,14 @@ pub(crate) fn revise(
             to.set_ending(slot, seq, 0);
         }
         to.revise(slot, &old, Message { changed, ..old.recalled() });
-        let seq = to.tail(own);
-        to.remember(ticket, DedupOutcome::Revised { seq });
+        let seq = to.tail(user_slot);
+        to.record_request(ticket, DedupOutcome::Revised { seq });
         Reply::Revised { seq, at_ms }
     }))
 }
 
 /// Loads a message in its stored form, or rejects the command if it is no longer visible.
-pub(crate) fn shown(
+pub(crate) fn require_visible_message(
     tx: &Tx<'_>,
     conversation: &ConversationId,
     head: &Head,
@@ -103,8 +104,8 @@ pub(crate) fn shown(
     let message =
         if live_range.contains(&seq) { tx.messages(conversation, seq, seq)?.pop() } else { None };
     let shown_ms = tx.ledger.state.shown_ms();
-    let shown = message.filter(|message| {
+    let visible = message.filter(|message| {
         head.lifetimes.end_of(message).is_none_or(|(ends_ms, _)| shown_ms < ends_ms)
     });
-    Ok(shown.ok_or_else(|| Rejection::NotFound("message".to_owned()))?)
+    Ok(visible.ok_or_else(|| Rejection::NotFound("message".to_owned()))?)
 }

@@ -22,7 +22,7 @@ use crate::conversations::update::check_data;
 use crate::files::holders;
 use crate::imports::record::check_not_held;
 use crate::members::Role;
-use crate::members::rights::{Action, Rights as _, moment};
+use crate::members::rights::{Action, Rights as _, decision_context};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::relations::with_blocks;
 use crate::retention::Retention;
@@ -133,7 +133,7 @@ pub(crate) fn send(
     content: Content,
 ) -> Result<Reply, Refusal> {
     check_content(&content.body, content.content_type.as_deref(), content.ttl_ms, &content.extras)?;
-    let announces = matches!(target, Target::Announcement(_));
+    let is_announcement = matches!(target, Target::Announcement(_));
     let (conversation, peer) = match target {
         Target::Conversation(conversation) | Target::Announcement(conversation) => {
             (conversation, None)
@@ -152,23 +152,30 @@ pub(crate) fn send(
     if tx.ledger.state.since(version::FULL_DELETION) {
         users::delete::check_sender(tx, sender, &conversation)?;
     }
-    let files = holders::attached(tx, sender, &content.extras.files)?;
-    let answered = ReplyTargets { quoted: content.extras.reply_to, thread: content.extras.thread };
-    let known = tx.known_sender(sender, &conversation);
+    let files = holders::resolve_attachments(tx, sender, &content.extras.files)?;
+    let reply_targets =
+        ReplyTargets { quoted: content.extras.reply_to, thread: content.extras.thread };
+    let cached_sender = tx.known_sender(sender, &conversation);
     // A muted sender's recipient may have been deleted, and the name reused.
-    let known = known.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
-    let (slot, member, retention) = match known {
+    let cached_sender = cached_sender.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
+    let (slot, member, retention) = match cached_sender {
         Some((head, role, slot)) => {
-            tx.permit_member((sender, role), (&conversation, &head), Action::Write, moment(tx))?;
-            check_reply_targets(tx, sender, (&conversation, &head), answered)?;
+            tx.permit_member(
+                (sender, role),
+                (&conversation, &head),
+                Action::Write,
+                decision_context(tx),
+            )?;
+            check_reply_targets(tx, sender, (&conversation, &head), reply_targets)?;
             (slot.conversation, Some(slot), head.retention)
         }
-        None if announces && tx.membership(sender, &conversation)?.is_none() => {
-            let (slot, retention) = load_for_outsider(tx, sender, &conversation, answered)?;
+        None if is_announcement && tx.membership(sender, &conversation)?.is_none() => {
+            let (slot, retention) = load_for_outsider(tx, sender, &conversation, reply_targets)?;
             (slot, None, retention)
         }
         None => {
-            let (slot, retention) = load(tx, sender, &conversation, peer, answered)?;
+            let (slot, retention) =
+                load_for_member(tx, sender, &conversation, peer, reply_targets)?;
             (slot.conversation, Some(slot), retention)
         }
     };
@@ -179,8 +186,8 @@ pub(crate) fn send(
         false => content.expires_at_ms(retention, at_ms),
     };
     let seq = tx.hot.active.conversations[slot].record.tail + 1;
-    // A sender's lifetime that equals the conversation's must not be taken for that one, and end with it.
-    let same_ms = content.ttl_ms.filter(|ttl_ms| {
+    // A sender's lifetime that equals the conversation's must stay in force if the retention changes.
+    let ttl_matching_retention_ms = content.ttl_ms.filter(|ttl_ms| {
         Some(*ttl_ms) == retention.ttl_ms() && tx.ledger.state.since(version::EVICTION)
     });
     holders::hold_all(tx, &conversation, seq, &files)?;
@@ -199,10 +206,12 @@ pub(crate) fn send(
         changed: None,
         more,
     };
-    let kept_ms = retention.ttl_ms().filter(|_| !tx.ledger.state.since(version::RETENTION));
+    let retention_ttl_ms =
+        retention.ttl_ms().filter(|_| !tx.ledger.state.since(version::RETENTION));
     let is_recorded = |ends_ms: &u64| {
         tx.ledger.state.since(version::SETTLED_TIME)
-            && kept_ms.is_none_or(|kept_ms| *ends_ms < at_ms.saturating_add(kept_ms))
+            && retention_ttl_ms
+                .is_none_or(|retention_ttl_ms| *ends_ms < at_ms.saturating_add(retention_ttl_ms))
     };
     let ends_ms = expires_at_ms.filter(is_recorded);
     let ends_ms = match message.counts() {
@@ -213,8 +222,8 @@ pub(crate) fn send(
         tx.load_endings(&conversation, seq)?;
     }
     expiry::index(tx, &conversation, &message)?;
-    mention(tx, &conversation, &message)?;
-    let stays_behind = content.keeps_unread && keep_unread(tx, sender, &conversation, seq)?;
+    record_mentions(tx, &conversation, &message)?;
+    let keeps_read_position = content.keeps_unread && keep_unread(tx, sender, &conversation, seq)?;
     if let Some(index_entries) = threads::IndexEntries::of(&message) {
         index_entries.set(tx, &conversation, true)?;
     }
@@ -222,21 +231,21 @@ pub(crate) fn send(
         if let Some(ends_ms) = ends_ms {
             to.set_ending(slot, seq, ends_ms);
         }
-        if let Some(ttl_ms) = same_ms {
+        if let Some(ttl_ms) = ttl_matching_retention_ms {
             to.change_conversation(slot, |record| {
                 record.let_go.former.get_or_insert((seq - 1, ttl_ms));
             });
         }
         to.send(slot, message);
-        if let Some(member) = member.filter(|_| !stays_behind) {
+        if let Some(member) = member.filter(|_| !keeps_read_position) {
             to.read(member, seq);
         }
-        to.remember(ticket, DedupOutcome::Sent { conversation: conversation.clone(), seq });
+        to.record_request(ticket, DedupOutcome::Sent { conversation: conversation.clone(), seq });
         Reply::Sent { conversation, seq, at_ms, duplicate: false }
     }))
 }
 
-/// Records a message as its sender's own if the sender has not read all before it; returns whether that is so.
+/// If the sender has earlier unread messages, excludes this one from the sender's unread count and returns `true`.
 fn keep_unread(
     tx: &mut Tx<'_>,
     sender: &UserId,
@@ -256,7 +265,11 @@ fn keep_unread(
 }
 
 /// Records a message with each member whom it mentions.
-fn mention(tx: &mut Tx<'_>, conversation: &ConversationId, message: &Message) -> Result<(), Fault> {
+fn record_mentions(
+    tx: &mut Tx<'_>,
+    conversation: &ConversationId,
+    message: &Message,
+) -> Result<(), Fault> {
     let Some(more) = &message.more else { return Ok(()) };
     for user in more.extras.mentions.iter().filter(|user| **user != message.sender) {
         if let Some(membership) = tx.membership(user, conversation)? {
@@ -271,56 +284,56 @@ fn mention(tx: &mut Tx<'_>, conversation: &ConversationId, message: &Message) ->
     Ok(())
 }
 
-/// Checks and loads what a sender's first send in a generation touches; a direct conversation that
-/// is not there is made.
-fn load(
+/// Checks and loads what a sender's first send in a generation touches; creates a missing direct conversation.
+fn load_for_member(
     tx: &mut Tx<'_>,
     sender: &UserId,
     conversation: &ConversationId,
     peer: Option<UserId>,
-    answered: ReplyTargets,
+    reply_targets: ReplyTargets,
 ) -> Result<(SenderSlot, Retention), Refusal> {
     let (slot, retention, found) = match (tx.head(conversation)?, peer) {
         (None, Some(peer)) => {
-            check_no_reply_targets(answered)?;
+            check_no_reply_targets(reply_targets)?;
             let requested = with_blocks(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
             (create::insert_conversation(tx, conversation, requested)?, Retention::Forever, None)
         }
         (Some(head), Some(peer)) if restarts_direct(tx, &head, conversation, sender, &peer)? => {
-            check_no_reply_targets(answered)?;
+            check_no_reply_targets(reply_targets)?;
             let requested = with_blocks(tx, sender, &peer, NewConversation::direct(sender, &peer))?;
-            (create::renew(tx, conversation, requested)?, Retention::Forever, None)
+            (create::recreate(tx, conversation, requested)?, Retention::Forever, None)
         }
         _ => {
-            let head = tx.live(conversation)?;
+            let head = tx.require_conversation(conversation)?;
             let membership = tx.require_membership(sender, conversation)?;
             let member = (sender, membership.role);
-            tx.permit_member(member, (conversation, &head), Action::Write, moment(tx))?;
-            check_reply_targets(tx, sender, (conversation, &head), answered)?;
+            tx.permit_member(member, (conversation, &head), Action::Write, decision_context(tx))?;
+            check_reply_targets(tx, sender, (conversation, &head), reply_targets)?;
             (tx.conversation_slot(conversation)?, head.retention, Some(membership))
         }
     };
     Ok((tx.load_sender(slot, sender, conversation, found)?, retention))
 }
 
-/// Checks and loads what a send touches whose sender is no member; returns the conversation's slot.
+/// Validates a non-member's send and loads the records that it changes. Returns the conversation's slot.
 fn load_for_outsider(
     tx: &mut Tx<'_>,
     sender: &UserId,
     conversation: &ConversationId,
-    answered: ReplyTargets,
+    reply_targets: ReplyTargets,
 ) -> Result<(usize, Retention), Refusal> {
-    let head = tx.live(conversation)?;
+    let head = tx.require_conversation(conversation)?;
     check_not_held(tx, conversation)?;
     users::delete::check_not_deleted(tx, [sender])?;
-    check_reply_targets(tx, sender, (conversation, &head), answered)?;
+    check_reply_targets(tx, sender, (conversation, &head), reply_targets)?;
     let slot = tx.conversation_slot(conversation)?;
     record_outsider(tx, sender, (conversation, slot))?;
     tx.load_members(slot)?;
     Ok((slot, head.retention))
 }
 
-/// A deletion and an export find a user's messages by its departures. This one is what readers assume without any.
+/// Records a departure for a non-member sender, since deletion and export find a user's messages by departures.
+/// Its time is the default that readers assume, so visibility does not change.
 pub(crate) fn record_outsider(
     tx: &mut Tx<'_>,
     user: &UserId,
@@ -328,7 +341,7 @@ pub(crate) fn record_outsider(
 ) -> Result<(), Fault> {
     if tx.departure(user, conversation)?.is_none() {
         let user = tx.user_slot(user)?;
-        tx.write(|to| to.depart(slot, user, None, Change::FIRST));
+        tx.write(|to| to.record_departure(slot, user, None, Change::FIRST));
     }
     Ok(())
 }
@@ -342,12 +355,12 @@ fn restarts_direct(
     peer: &UserId,
 ) -> Result<bool, Fault> {
     let was_deleted = head.deleted && tx.ledger.state.since(version::DIRECT_RESTART);
-    Ok(was_deleted || !head.deleted && create::was_left(tx, conversation, sender, peer)?)
+    Ok(was_deleted || !head.deleted && create::has_deleted_member(tx, conversation, sender, peer)?)
 }
 
 /// A new conversation has no message to reply to.
-fn check_no_reply_targets(answered: ReplyTargets) -> Result<(), Rejection> {
-    match answered {
+fn check_no_reply_targets(reply_targets: ReplyTargets) -> Result<(), Rejection> {
+    match reply_targets {
         ReplyTargets { thread: Some(_), .. } => Err(threads::no_root()),
         ReplyTargets { quoted: Some(_), .. } => Err(reply_target_not_found()),
         _ => Ok(()),
@@ -362,12 +375,12 @@ fn check_reply_targets(
     ReplyTargets { quoted, thread }: ReplyTargets,
 ) -> Result<(), Refusal> {
     thread.map_or(Ok(()), |root| threads::check_root(tx, sender, (conversation, head), root))?;
-    let Some(answered) = quoted else { return Ok(()) };
-    let unseen_to = match tx.ledger.state.since(version::PERMISSIONS) {
+    let Some(quoted_seq) = quoted else { return Ok(()) };
+    let hidden_to = match tx.ledger.state.since(version::PERMISSIONS) {
         true => tx.hidden_to(conversation, head.terms, sender)?.max(head.recreated_after),
         false => head.gone_to,
     };
-    if answered <= unseen_to || answered > head.tail {
+    if quoted_seq <= hidden_to || quoted_seq > head.tail {
         return Err(reply_target_not_found().into());
     }
     Ok(())

@@ -19,7 +19,7 @@ pub(crate) fn update(
     conversation: &ConversationId,
     update: PreferencesUpdate,
 ) -> Result<Reply, Refusal> {
-    let head = tx.live(conversation)?;
+    let head = tx.require_conversation(conversation)?;
     tx.require_membership(user, conversation)?;
     let PreferencesUpdate { notifications, pinned, hidden, unread, cleared_to } = update;
     if let Some(seq) = cleared_to {
@@ -59,7 +59,7 @@ pub(crate) fn notify_of_mentions(
     user: &UserId,
     conversation: &ConversationId,
 ) -> Result<Reply, Refusal> {
-    tx.live(conversation)?;
+    tx.require_conversation(conversation)?;
     tx.require_membership(user, conversation)?;
     let current = tx.preferences(conversation, user)?;
     set(tx, user, conversation, &current, &Preferences { is_quiet: true, ..current.clone() })?;

@@ -132,7 +132,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn device_metadata(&self, user: &UserId) -> Result<Vec<(DeviceId, Bytes)>, Fault> {
         let entries = self.metadata_after(keys::push_tokens_of(user), &[], MAX_DEVICES_PER_USER)?;
-        entries.into_iter().map(metadata::named).collect()
+        entries.into_iter().map(metadata::with_trailing_id).collect()
     }
 
     /// A compatibility alias of [`Self::device_metadata`].

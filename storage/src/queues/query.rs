@@ -45,37 +45,37 @@ struct Visibility {
     gone_to: u64,
     lifetimes: ExpiryPolicy,
     /// The newest message before the owner joined, if those are hidden from new members.
-    past: u64,
+    pre_join_hidden_to: u64,
     /// The newest one that the owner cleared; looked up only for edits and reactions.
     cleared_to: Option<u64>,
     /// When the owner left, if that hides anything. Looked up only for changed messages.
-    left: Option<Change>,
+    departure: Option<Change>,
     is_member: bool,
-    is_settled: bool,
+    is_membership_loaded: bool,
 }
 
 impl Visibility {
     /// Whether a message is gone, or its current content was written while the owner was not a member.
     fn hides(&self, message: &Message, message_event: MessageEvent<'_>) -> bool {
-        let changed = message.changed.zip(self.left_since(message));
-        let changed = changed.is_some_and(|(changed, left)| changed >= left);
+        let changed = message.changed.zip(self.access_lost_at(message));
+        let changed = changed.is_some_and(|(changed, departure)| changed >= departure);
         // A recall still reaches devices that have not dropped a cleared message yet.
         let cleared_to = self.cleared_to.filter(|_| !message.is_recalled()).unwrap_or(0);
-        let is_past =
-            message.seq <= self.past.max(cleared_to) && !matches!(message_event, MessageEvent::New);
-        message.seq <= self.gone_to || changed || is_past
+        let is_hidden_history = message.seq <= self.pre_join_hidden_to.max(cleared_to)
+            && !matches!(message_event, MessageEvent::New);
+        message.seq <= self.gone_to || changed || is_hidden_history
     }
 
     /// When the owner lost access to a message by leaving, unless rejoining restored it.
-    fn left_since(&self, message: &Message) -> Option<Change> {
-        self.left.filter(|_| !self.is_member || message.seq <= self.past)
+    fn access_lost_at(&self, message: &Message) -> Option<Change> {
+        self.departure.filter(|_| !self.is_member || message.seq <= self.pre_join_hidden_to)
     }
 
     /// A message with its conversation's retention applied, and without reactions and replies added since the owner
     /// left.
-    fn shown(&self, message: Message) -> Message {
-        let has_left = self.left_since(&message).is_some();
-        let mut message = self.lifetimes.shown(message);
+    fn redact(&self, message: Message) -> Message {
+        let has_left = self.access_lost_at(&message).is_some();
+        let mut message = self.lifetimes.with_effective_expiry(message);
         if let Some(more) = message.more.as_mut().filter(|_| has_left) {
             more.reactions.clear();
             more.extras.replies = Replies::default();
@@ -92,7 +92,7 @@ fn resolve_in_hot(
     now_ms: u64,
     items: &mut Vec<Item>,
 ) -> usize {
-    let mut found: Vec<(&ConversationId, HotConversation<'_>)> = Vec::new();
+    let mut cache: Vec<(&ConversationId, HotConversation<'_>)> = Vec::new();
     for (index, span) in spans.iter().enumerate() {
         let (conversation, first_seq, count) = match span.content.resolution() {
             Resolution::Messages { conversation, first_seq, count, event: MessageEvent::New } => {
@@ -105,38 +105,38 @@ fn resolve_in_hot(
             }
         };
         // A page refers to few conversations, so a linear search beats hashing.
-        let known = found.iter().find(|(id, _)| *id == conversation).map(|(_, known)| *known);
-        let known = known.unwrap_or_else(|| {
-            let known = hot.conversation(conversation);
-            found.push((conversation, known));
-            known
+        let cached = cache.iter().find(|(id, _)| *id == conversation).map(|(_, cached)| *cached);
+        let cached = cached.unwrap_or_else(|| {
+            let cached = hot.conversation(conversation);
+            cache.push((conversation, cached));
+            cached
         });
-        match known.record() {
+        match cached.record() {
             None => return index,
             Some(record) if first_seq + (count - 1) <= record.gone_to() => {
-                items.extend(expired(span));
+                items.extend(expired_items(span));
             }
-            Some(record) if known.revised || first_seq <= record.gone_to() => return index,
+            Some(record) if cached.revised || first_seq <= record.gone_to() => return index,
             Some(record) => {
                 let lifetimes = record.lifetimes();
                 let before = items.len();
-                let messages = known.messages(first_seq, first_seq + (count - 1));
+                let messages = cached.messages(first_seq, first_seq + (count - 1));
                 let numbered = (span.first..).zip(first_seq..).zip(messages);
                 // Non-members and rejoined members may not see all changes, so they take the slow path.
-                let shows_past = record.terms.hides_past != Some(true);
-                let is_plain = |message: &Message| {
+                let shows_earlier_history = record.terms.hides_past != Some(true);
+                let is_fully_visible = |message: &Message| {
                     !message.has_changed()
                         || user.is_feed()
-                        || shows_past && hot.has_member(user, conversation)
+                        || shows_earlier_history && hot.has_member(user, conversation)
                 };
-                let whole = numbered.take_while(|((_, expected), message)| {
-                    message.seq == *expected && is_plain(message)
+                let resolvable = numbered.take_while(|((_, expected), message)| {
+                    message.seq == *expected && is_fully_visible(message)
                 });
-                items.extend(whole.map(|((seq, _), message)| Item {
+                items.extend(resolvable.map(|((seq, _), message)| Item {
                     seq,
-                    content: content(
+                    content: resolve_message(
                         conversation,
-                        lifetimes.shown(message.clone()),
+                        lifetimes.with_effective_expiry(message.clone()),
                         MessageEvent::New,
                         now_ms,
                     ),
@@ -152,12 +152,12 @@ fn resolve_in_hot(
 }
 
 /// The items of a span whose conversation was deleted.
-fn expired(span: &Span) -> impl Iterator<Item = Item> {
+fn expired_items(span: &Span) -> impl Iterator<Item = Item> {
     (span.first..=span.last()).map(|seq| Item { seq, content: ItemContent::Expired })
 }
 
 /// Resolves a message reference to its current content.
-fn content(
+fn resolve_message(
     conversation: &ConversationId,
     message: Message,
     message_event: MessageEvent<'_>,
@@ -184,7 +184,7 @@ fn content(
     }
 }
 
-/// How many items a page takes.
+/// Clamps a requested page size to the maximum.
 pub(crate) fn page(limit: usize) -> u64 {
     limit.min(MAX_PAGE) as u64
 }
@@ -244,8 +244,8 @@ impl View<'_> {
         let mut visibilities = BTreeMap::new();
         let mut rest = spans;
         while !rest.is_empty() {
-            let known = self.in_hot(|hot| resolve_in_hot(hot, user, rest, now_ms, &mut items));
-            rest = &rest[known..];
+            let resolved = self.in_hot(|hot| resolve_in_hot(hot, user, rest, now_ms, &mut items));
+            rest = &rest[resolved..];
             if let Some((span, after)) = rest.split_first() {
                 self.resolve_stored(user, span, now_ms, &mut visibilities, &mut items)?;
                 rest = after;
@@ -278,30 +278,31 @@ impl View<'_> {
         let last_seq = first_seq + (count - 1);
         if last_seq <= visibility.gone_to {
             visibilities.insert(conversation, visibility);
-            items.extend(expired(span));
+            items.extend(expired_items(span));
             return Ok(());
         }
         let messages = self.remaining_messages(conversation, first_seq, last_seq)?;
-        if !visibility.is_settled && messages.iter().any(Message::has_changed) {
+        if !visibility.is_membership_loaded && messages.iter().any(Message::has_changed) {
             visibility.is_member = user.is_feed() || self.membership(user, conversation)?.is_some();
-            if !visibility.is_member || visibility.past > 0 {
-                visibility.left =
+            if !visibility.is_member || visibility.pre_join_hidden_to > 0 {
+                visibility.departure =
                     Some(self.departure(user, conversation)?.unwrap_or(Change::FIRST));
             }
-            visibility.is_settled = true;
+            visibility.is_membership_loaded = true;
         }
         if visibility.cleared_to.is_none() && !matches!(event, MessageEvent::New) && !user.is_feed()
         {
             let cleared_to = self.preferences(conversation, user)?.cleared_to;
-            visibility.cleared_to = Some(cleared_to.max(self.left_cleared_to(conversation, user)?));
+            visibility.cleared_to =
+                Some(cleared_to.max(self.former_member_cleared_to(conversation, user)?));
         }
         visibilities.insert(conversation, visibility);
         let mut messages = messages.into_iter().peekable();
-        items.extend((span.first..=span.last()).zip(first_seq..).map(|(seq, place)| Item {
+        items.extend((span.first..=span.last()).zip(first_seq..).map(|(seq, message_seq)| Item {
             seq,
-            content: match messages.next_if(|message| message.seq == place) {
+            content: match messages.next_if(|message| message.seq == message_seq) {
                 Some(message) if !visibility.hides(&message, event) => {
-                    content(conversation, visibility.shown(message), event, now_ms)
+                    resolve_message(conversation, visibility.redact(message), event, now_ms)
                 }
                 _ => ItemContent::Expired,
             },
@@ -316,10 +317,10 @@ impl View<'_> {
             Some(record) => (record.gone_to(), record.lifetimes()),
             None => (u64::MAX, ExpiryPolicy::default()),
         };
-        let past = match record.filter(|_| !user.is_feed()) {
-            Some(record) => self.past(id, record.terms, user)?,
+        let pre_join_hidden_to = match record.filter(|_| !user.is_feed()) {
+            Some(record) => self.pre_join_hidden_to(id, record.terms, user)?,
             None => 0,
         };
-        Ok(Visibility { gone_to, past, lifetimes, ..Visibility::default() })
+        Ok(Visibility { gone_to, pre_join_hidden_to, lifetimes, ..Visibility::default() })
     }
 }

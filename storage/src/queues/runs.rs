@@ -61,7 +61,7 @@ impl Span {
     }
 
     /// Merges the following span into this one, if they form one run.
-    fn absorb(&mut self, next: &Self) -> bool {
+    fn try_merge(&mut self, next: &Self) -> bool {
         match (&mut self.content, &next.content) {
             (
                 SpanContent::Messages { conversation, first_seq, count },
@@ -85,7 +85,7 @@ impl SpanRef<'_> {
 /// Appends spans to a run, merging adjacent ones.
 pub(crate) fn extend(run: &mut Vec<Span>, spans: impl IntoIterator<Item = Span>) {
     for span in spans {
-        if !run.last_mut().is_some_and(|last| last.absorb(&span)) {
+        if !run.last_mut().is_some_and(|last| last.try_merge(&span)) {
             run.push(span);
         }
     }
@@ -137,7 +137,7 @@ pub(crate) fn decode(first: u64, bytes: &[u8]) -> Result<Vec<Span>, Fault> {
         codec::decode("a queue segment", bytes, MAX_VALUE_BYTES)?;
     let known = |index: u32| {
         let known = conversations.get(index as usize).cloned();
-        known.ok_or_else(|| impossible("names no conversation"))
+        known.ok_or_else(|| corrupt_segment("names no conversation"))
     };
     let mut next = first;
     let mut run = Vec::with_capacity(spans.len());
@@ -145,7 +145,7 @@ pub(crate) fn decode(first: u64, bytes: &[u8]) -> Result<Vec<Span>, Fault> {
         if let SpanContent::Messages { first_seq, count, .. } = &content
             && (*count == 0 || first_seq.checked_add(*count).is_none())
         {
-            return Err(impossible("has an impossible count"));
+            return Err(corrupt_segment("has an impossible count"));
         }
         if let SpanContent::StreamSpan(runs) = &content
             && (runs.is_empty()
@@ -153,16 +153,16 @@ pub(crate) fn decode(first: u64, bytes: &[u8]) -> Result<Vec<Span>, Fault> {
                     .iter()
                     .any(|run| run.count == 0 || run.first.checked_add(run.count).is_none()))
         {
-            return Err(impossible("has an impossible stretch"));
+            return Err(corrupt_segment("has an impossible stretch"));
         }
         let span = Span { first: next, content: content.try_map(known, Ok)? };
-        next = next.checked_add(span.count()).ok_or_else(|| impossible("has no end"))?;
+        next = next.checked_add(span.count()).ok_or_else(|| corrupt_segment("has no end"))?;
         run.push(span);
     }
-    if run.is_empty() { Err(impossible("is empty")) } else { Ok(run) }
+    if run.is_empty() { Err(corrupt_segment("is empty")) } else { Ok(run) }
 }
 
-fn impossible(what: &str) -> Fault {
+fn corrupt_segment(what: &str) -> Fault {
     Fault::corrupt(format!("a queue segment {what}"))
 }
 
@@ -247,12 +247,12 @@ mod tests {
         let run: Vec<Span> = (0..QUEUE_SEGMENT_SPANS as u64 * 2 + 5)
             .map(|i| messages(1 + 2 * i, if i % 2 == 0 { "g-0-1" } else { "g-0-2" }, 1 + 2 * i, 2))
             .collect();
-        let mut back = Vec::new();
+        let mut decoded = Vec::new();
         for spans in chunks(&run) {
-            let first = back.last().map_or(1, |span: &Span| span.last() + 1);
-            back.extend(decode(first, &encode(spans)).unwrap());
+            let first = decoded.last().map_or(1, |span: &Span| span.last() + 1);
+            decoded.extend(decode(first, &encode(spans)).unwrap());
         }
-        assert_eq!(back, run);
+        assert_eq!(decoded, run);
     }
 
     #[test]

@@ -29,7 +29,7 @@ pub(crate) fn read(
     seq: u64,
     audience: Audience,
 ) -> Result<Reply, Refusal> {
-    let head = tx.live(conversation)?;
+    let head = tx.require_conversation(conversation)?;
     let membership = tx.require_membership(user, conversation)?;
     let tail = head.tail;
     if seq > tail {
@@ -63,7 +63,7 @@ pub(crate) fn read(
                 recipients.into_iter().for_each(|member| to.enqueue(member, content.clone()));
             }
         }
-        to.report(content);
+        to.push_feed(content);
     });
     Ok(Reply::Read { seq })
 }

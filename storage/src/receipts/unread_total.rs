@@ -49,9 +49,9 @@ impl UnreadTotal {
 
     /// The conversations whose cached counts are invalid at this time.
     fn outdated(&self, now_ms: u64) -> impl Iterator<Item = &ConversationId> {
-        let early = self.starts.iter().rev().take_while(move |(at_ms, _)| *at_ms > now_ms);
-        let late = self.ends.iter().take_while(move |(at_ms, _)| *at_ms <= now_ms);
-        early.chain(late).map(|(_, id)| id)
+        let not_yet_valid = self.starts.iter().rev().take_while(move |(at_ms, _)| *at_ms > now_ms);
+        let expired = self.ends.iter().take_while(move |(at_ms, _)| *at_ms <= now_ms);
+        not_yet_valid.chain(expired).map(|(_, id)| id)
     }
 
     fn size(&self, thresholds: Thresholds) -> Option<usize> {
@@ -66,8 +66,9 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn unread_in_all(&self, user: &UserId, now_ms: u64) -> Result<u64, Fault> {
-        let work = |known: Option<UnreadTotal>| {
-            let updated = known.map(|known| self.update_total(user, known, now_ms)).transpose()?;
+        let work = |cached: Option<UnreadTotal>| {
+            let updated =
+                cached.map(|cached| self.update_total(user, cached, now_ms)).transpose()?;
             let summary = updated.flatten().map_or_else(|| self.count_all(user, now_ms), Ok)?;
             let total = summary.total;
             Ok((summary, total))
@@ -129,10 +130,10 @@ impl View<'_> {
             journal.end
         });
         let tail = self.queue_bounds(user)?.tail;
-        let is_whole = self.each_new_span(user, (summary.tail, tail), |span| {
+        let is_complete = self.each_new_span(user, (summary.tail, tail), |span| {
             changed.extend(span.content.needs().map(|(id, _)| id.clone()));
         })?;
-        if !is_whole {
+        if !is_complete {
             return Ok(None);
         }
         summary.tail = tail;

@@ -4,13 +4,13 @@ use bytes::Bytes;
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
-use super::{MAX_REASON_BYTES, copy};
+use super::{MAX_REASON_BYTES, evidence_copy};
 use crate::Fault;
 use crate::command::{Rejection, maybe_copied};
 use crate::conversations::ConversationKind;
 use crate::members::query::MemberLookup;
 use crate::members::rights::Rights as _;
-use crate::messages::revise::shown;
+use crate::messages::revise::require_visible_message;
 use crate::messages::{Change, MAX_BODY_BYTES, Message, Progress};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
@@ -92,7 +92,7 @@ fn is_erased(tx: &Tx<'_>, message: &Message) -> Result<bool, Fault> {
 /// The message as the reporter saw it. It is like a recalled one if only the reporter's devices still have that content.
 fn stored_copy(tx: &Tx<'_>, report: &MessageReport) -> Result<Message, Refusal> {
     let (id, seq) = (&report.conversation, report.seq);
-    let head = tx.live(id)?;
+    let head = tx.require_conversation(id)?;
     let left = check_received(tx, report, &head)?;
     if seq <= head.gone_to {
         let is_delivered = matches!(head.retention, Retention::UntilDelivered { .. });
@@ -100,18 +100,18 @@ fn stored_copy(tx: &Tx<'_>, report: &MessageReport) -> Result<Message, Refusal> 
     }
     let stored = tx.messages(id, seq, seq)?.pop().ok_or_else(not_found)?;
     let is_changed_since = stored.changed.zip(left).is_some_and(|(changed, left)| changed >= left);
-    let message = match shown(tx, id, &head, seq) {
+    let message = match require_visible_message(tx, id, &head, seq) {
         Err(Refusal::Rejected(_)) if stored.is_recalled() || report.text.is_some() => {
             stored.recalled()
         }
         found => found?,
     };
     Ok(match report.so_far.clone() {
-        Some(body) if !is_erased(tx, &message)? => Message { body, ..copy(message) },
+        Some(body) if !is_erased(tx, &message)? => Message { body, ..evidence_copy(message) },
         _ if message.is_recalled() || is_changed_since && is_replaced(&message) => {
-            copy(message).recalled()
+            evidence_copy(message).recalled()
         }
-        _ => copy(message),
+        _ => evidence_copy(message),
     })
 }
 
@@ -130,8 +130,9 @@ fn check_received(
         return Err(Rejection::NotAMember.into());
     }
     let cleared_to =
-        tx.preferences(id, reporter)?.cleared_to.max(tx.left_cleared_to(id, reporter)?);
-    let (is_past, left) = (*seq <= tx.past(id, head.terms, reporter)?, tx.departure(reporter, id)?);
+        tx.preferences(id, reporter)?.cleared_to.max(tx.former_member_cleared_to(id, reporter)?);
+    let (is_past, left) =
+        (*seq <= tx.pre_join_hidden_to(id, head.terms, reporter)?, tx.departure(reporter, id)?);
     // A member who was removed and added again may have it from the earlier stay.
     let is_hidden = is_past && !(is_member && left.is_some());
     if is_hidden || *seq <= cleared_to.max(head.recreated_after) || *seq > head.tail {
@@ -146,7 +147,7 @@ fn delivered(tx: &Tx<'_>, report: &MessageReport, head: &Head) -> Result<Message
     if seq >= head.first
         && let Some(slot) = tx.messages(id, seq, seq)?.pop()
     {
-        return Ok(copy(slot).recalled());
+        return Ok(evidence_copy(slot).recalled());
     }
     let named = match head.kind {
         ConversationKind::Direct => {

@@ -35,7 +35,7 @@ fn marks(store: &impl Lookup, id: &ConversationId) -> Result<Marks, Fault> {
 }
 
 /// When a message was sent at the latest, whether or not it is still stored.
-pub(crate) fn sent_by(
+pub(crate) fn send_time_bound(
     store: &impl Lookup,
     id: &ConversationId,
     seq: u64,

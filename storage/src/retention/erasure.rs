@@ -113,7 +113,7 @@ impl Stage {
             },
             Self::Releases(after) => {
                 let before = after.clone();
-                if !store.view(|view| view.pass_released(after, cutoff_ms))? {
+                if !store.view(|view| view.skip_purged_conversations(after, cutoff_ms))? {
                     return Ok(Some(Obstacle::Deletions));
                 }
                 if *after != before {
@@ -172,7 +172,7 @@ impl View<'_> {
     }
 
     /// Moves `after` past the next conversations that have released all that was due by `cutoff_ms`. False if one has not.
-    fn pass_released(
+    fn skip_purged_conversations(
         &self,
         after: &mut Option<ConversationId>,
         cutoff_ms: u64,

@@ -102,16 +102,16 @@ impl EvictionSurvey {
     /// The smallest plan that frees `bytes`; `None` if the evictable messages are too small.
     pub fn plan(&self, bytes: u64) -> Option<EvictionPlan> {
         let mut plan = EvictionPlan::default();
-        self.buckets.iter().find_map(|(bucket, (messages, held))| {
-            plan.before_ms = self.end_of(*bucket).saturating_add(1);
+        self.buckets.iter().find_map(|(bucket, (messages, bucket_bytes))| {
+            plan.before_ms = self.bucket_end_ms(*bucket).saturating_add(1);
             plan.messages += messages;
-            plan.bytes += held;
+            plan.bytes += bucket_bytes;
             (plan.bytes >= bytes).then_some(plan)
         })
     }
 
     /// The newest time that counts in a bucket.
-    fn end_of(&self, bucket: u64) -> u64 {
+    fn bucket_end_ms(&self, bucket: u64) -> u64 {
         (bucket << self.shift | ((1 << self.shift) - 1)).min(self.newest_ms)
     }
 
@@ -119,21 +119,21 @@ impl EvictionSurvey {
         let bucket = self.buckets.entry(at_ms >> self.shift).or_default();
         *bucket = (bucket.0 + 1, bucket.1 + bytes);
         self.bytes += bytes;
-        while let Some((&last, &(_, held))) = self.buckets.last_key_value()
+        while let Some((&last, &(_, bucket_bytes))) = self.buckets.last_key_value()
             && self.bytes >= self.target_bytes
         {
-            if self.bytes - held < self.target_bytes {
-                self.newest_ms = self.end_of(last);
+            if self.bytes - bucket_bytes < self.target_bytes {
+                self.newest_ms = self.bucket_end_ms(last);
                 break;
             }
             self.buckets.pop_last();
-            self.bytes -= held;
+            self.bytes -= bucket_bytes;
         }
         while self.buckets.len() > MAX_BUCKETS {
             self.shift += 1;
-            for (narrow, (messages, held)) in std::mem::take(&mut self.buckets) {
+            for (narrow, (messages, bucket_bytes)) in std::mem::take(&mut self.buckets) {
                 let wide = self.buckets.entry(narrow >> 1).or_default();
-                *wide = (wide.0 + messages, wide.1 + held);
+                *wide = (wide.0 + messages, wide.1 + bucket_bytes);
             }
         }
     }
@@ -157,12 +157,12 @@ impl View<'_> {
     }
 
     /// A message's share of the space that its files take.
-    fn freed_by(&self, message: &Message) -> Result<u64, Fault> {
-        message.files().iter().map(|file| self.share_of(file.id)).sum()
+    fn attachment_bytes(&self, message: &Message) -> Result<u64, Fault> {
+        message.files().iter().map(|file| self.bytes_per_holder(file.id)).sum()
     }
 
     /// One holder's share of a file's length.
-    fn share_of(&self, id: FileId) -> Result<u64, Fault> {
+    fn bytes_per_holder(&self, id: FileId) -> Result<u64, Fault> {
         Ok(match self.any_file(id)? {
             Some(FileRecord { keeping: Keeping::Held(holders), received, .. })
                 if !self.leaves_disk(id)? =>
@@ -183,7 +183,7 @@ impl View<'_> {
             if at_ms <= survey.newest_ms {
                 survey.add(
                     at_ms,
-                    files.into_iter().map(|id| self.share_of(id)).sum::<Result<_, _>>()?,
+                    files.into_iter().map(|id| self.bytes_per_holder(id)).sum::<Result<_, _>>()?,
                 );
             }
             survey.next = Some(key);
@@ -219,7 +219,8 @@ impl View<'_> {
                 segments.pop().filter(|_| !is_last).map(|(key, _)| store::keys::after(key));
             return Ok(());
         }
-        let in_queues = survey.queue_bytes / self.in_hot(|hot| hot.state.counts.messages).max(1);
+        let queue_bytes_per_message =
+            survey.queue_bytes / self.in_hot(|hot| hot.state.counts.messages).max(1);
         for (key, value) in segments {
             let mut parts = store::keys::Parts::of(&key)?;
             let id: ConversationId = parts.id()?;
@@ -239,12 +240,16 @@ impl View<'_> {
                         break;
                     }
                     // A changed message's content is stored beside its segment.
-                    let beside = match message.has_changed() {
+                    let revision_bytes = match message.has_changed() {
                         true => self.cold().stored_bytes(&crate::codec::encode(message)),
                         false => 0,
                     };
-                    survey
-                        .add(at_ms, (share + beside) as u64 + in_queues + self.freed_by(message)?);
+                    survey.add(
+                        at_ms,
+                        (share + revision_bytes) as u64
+                            + queue_bytes_per_message
+                            + self.attachment_bytes(message)?,
+                    );
                 }
             }
             let is_done = at_ms > survey.newest_ms;

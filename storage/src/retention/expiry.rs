@@ -110,8 +110,8 @@ pub(crate) fn expire(
 ) -> Result<Reply, Refusal> {
     let missing = || Rejection::NotFound("conversation".to_owned());
     let head = tx.head(conversation)?.ok_or_else(missing)?;
-    let known = 1 <= first && first <= last && last <= head.tail;
-    if !known || last - first >= MAX_EXPIRED_PER_COMMAND {
+    let is_valid_range = 1 <= first && first <= last && last <= head.tail;
+    if !is_valid_range || last - first >= MAX_EXPIRED_PER_COMMAND {
         return Err(Rejection::BadRequest("no such range of messages".to_owned()).into());
     }
     let first = first.max(head.first);
@@ -138,18 +138,18 @@ pub(crate) fn expire(
             reactions::forget(tx, conversation, old)?;
             holders::release_all(tx, conversation, old)?;
         }
-        let mut early = Vec::new();
+        let mut own_expiries = Vec::new();
         if tx.ledger.state.since(version::SETTLED_TIME) {
             for old in &expired {
                 if let Some((ends_ms, true)) = lifetimes.end_of(old) {
                     tx.load_endings(conversation, old.seq)?;
-                    early.push((old.seq, ends_ms));
+                    own_expiries.push((old.seq, ends_ms));
                 }
             }
         }
         tx.write(|to| {
             expired.iter().for_each(|old| to.replace(slot, old, old.emptied()));
-            early.into_iter().for_each(|(seq, ends_ms)| to.set_ending(slot, seq, ends_ms));
+            own_expiries.into_iter().for_each(|(seq, ends_ms)| to.set_ending(slot, seq, ends_ms));
         });
         expired.iter().try_for_each(|old| threads::forget(tx, conversation, old))?;
     }
@@ -177,12 +177,12 @@ impl View<'_> {
                 (search.after, count) = (key, count + 1);
             }
         }
-        let mut found = Vec::new();
+        let mut commands = Vec::new();
         for (id, seqs) in due {
-            self.add_commands(&id, seqs, now_ms, &mut found)?;
+            self.add_commands(&id, seqs, now_ms, &mut commands)?;
         }
         search.ended = count < STEP_COMMANDS;
-        Ok(found)
+        Ok(commands)
     }
 
     /// The commands that index the next messages from before an upgrade; none once all are indexed.
@@ -200,21 +200,21 @@ impl View<'_> {
         id: &ConversationId,
         mut seqs: Vec<u64>,
         now_ms: u64,
-        found: &mut Vec<Command>,
+        commands: &mut Vec<Command>,
     ) -> Result<(), Fault> {
         let Some(record) = Lookup::conversation(self, id)? else { return Ok(()) };
         let (gone_to, lifetimes) = (record.gone_to(), record.lifetimes());
         let filter = ExpiryFilter { gone_to, lifetimes, only_own_ttl: true };
-        let changes =
+        let needs_command =
             |it: &Message| filter.matches(it, now_ms) || is_settled(lifetimes, it, now_ms);
         // A send writes its entry before its message.
         seqs.retain(|seq| *seq <= record.tail);
         seqs.sort_unstable();
         for seq in seqs {
-            if !self.remaining_messages(id, seq, seq)?.iter().any(changes) {
+            if !self.remaining_messages(id, seq, seq)?.iter().any(needs_command) {
                 continue;
             }
-            match found.last_mut() {
+            match commands.last_mut() {
                 Some(Command::Expire { conversation, first, last })
                     if conversation == id
                         && seq - *last <= MAX_GAP
@@ -223,7 +223,11 @@ impl View<'_> {
                     *last = seq;
                 }
                 _ => {
-                    found.push(Command::Expire { conversation: id.clone(), first: seq, last: seq });
+                    commands.push(Command::Expire {
+                        conversation: id.clone(),
+                        first: seq,
+                        last: seq,
+                    });
                 }
             }
         }

@@ -87,7 +87,7 @@ impl ExpiryPolicy {
     }
 
     /// Sets a message's effective expiry time, for readers.
-    pub(crate) fn shown(self, message: Message) -> Message {
+    pub(crate) fn with_effective_expiry(self, message: Message) -> Message {
         let expires_at_ms = self.end_of(&message).map(|(ends_ms, _)| ends_ms);
         Message { expires_at_ms, ..message }
     }

@@ -92,10 +92,11 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         let mut to = record.gone_to().min(last);
         let retention = if self.by_settings { record.retention } else { Retention::Forever };
         // A reader whose clock is slightly behind may still read what has just expired.
-        let kept_ms = retention.ttl_ms().map(|ttl_ms| ttl_ms.saturating_add(EXPIRED_KEPT_MS));
-        let expired_ms = kept_ms.and_then(|kept_ms| self.now_ms.checked_sub(kept_ms));
-        if let Some(past_ms) = expired_ms.max(self.evicted_to_ms) {
-            to = self.extend(id, to, last, |message| message.at_ms <= past_ms)?;
+        let purge_age_ms = retention.ttl_ms().map(|ttl_ms| ttl_ms.saturating_add(EXPIRED_KEPT_MS));
+        let expired_ms =
+            purge_age_ms.and_then(|purge_age_ms| self.now_ms.checked_sub(purge_age_ms));
+        if let Some(cutoff_ms) = expired_ms.max(self.evicted_to_ms) {
+            to = self.advance_while(id, to, last, |message| message.at_ms <= cutoff_ms)?;
         }
         if to < last && matches!(retention, Retention::UntilDelivered { .. }) {
             // A streaming message does not count as delivered.
@@ -120,7 +121,7 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
     }
 
     /// The last message of the run after `to` that `is_due` accepts, `last` at most.
-    fn extend(
+    fn advance_while(
         &self,
         id: &ConversationId,
         mut to: u64,
@@ -132,8 +133,8 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         while to < last {
             let end = last.min(to + step);
             let messages = self.store.remaining_messages(id, to + 1, end)?;
-            if let Some(kept) = messages.iter().find(|message| !is_due(message)) {
-                return Ok(kept.seq - 1);
+            if let Some(first_retained) = messages.iter().find(|message| !is_due(message)) {
+                return Ok(first_retained.seq - 1);
             }
             (to, step) = (end, RELEASED_PER_COMMAND);
         }
@@ -150,9 +151,10 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
     ) -> Result<u64, Fault> {
         let members = MemberLookup::members(self.store, id)?;
         // All members together cost no more references than the largest send.
-        let share = ((MAX_FAN_OUT / members.len().max(1)) as u64).clamp(1, TRIM_STEP);
+        let items_per_member = ((MAX_FAN_OUT / members.len().max(1)) as u64).clamp(1, TRIM_STEP);
         let feed = UserId::feed();
-        let queues = members.keys().map(|user| (user, share)).chain([(&feed, TRIM_STEP)]);
+        let queues =
+            members.keys().map(|user| (user, items_per_member)).chain([(&feed, TRIM_STEP)]);
         let mut rest_from_ms: Option<u64> = None;
         for (owner, inspected) in queues {
             let fresh;
@@ -178,17 +180,21 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
             rest_from_ms = rest_from_ms.into_iter().chain(backlog.rest_from_ms).min();
         }
         let Some(from_ms) = rest_from_ms else { return Ok(last) };
-        self.extend(id, gone_to, last, |message| message.at_ms < from_ms && !message.has_changed())
+        self.advance_while(id, gone_to, last, |message| {
+            message.at_ms < from_ms && !message.has_changed()
+        })
     }
 
     /// The lowest cursor of a queue's readers; `None` if there is no reader to wait for.
     fn cursor(&self, owner: &UserId) -> Result<Option<u64>, Fault> {
         let hooks = self.state.feed.webhooks();
         if owner.is_feed() {
-            // Nobody has decided that a webhook which a restore paused may miss messages.
-            let holds = |why: &str| why == PAUSED_BY_RESTORE && self.state.since(version::RESTORES);
+            // A webhook paused by a restore still counts as a reader: no operator chose to let it miss messages.
+            let still_counts =
+                |why: &str| why == PAUSED_BY_RESTORE && self.state.since(version::RESTORES);
             let active = hooks.filter(|hook| {
-                hook.settings.user.is_none() && hook.settings.paused.as_deref().is_none_or(holds)
+                hook.settings.user.is_none()
+                    && hook.settings.paused.as_deref().is_none_or(still_counts)
             });
             return Ok(active.map(|hook| hook.taken).min());
         }
@@ -212,7 +218,7 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
         };
         let from = head.max(cursor + 1);
         let to = tail.min(from + inspected - 1);
-        let spans = self.spans_left(owner, from, to)?;
+        let spans = self.remaining_spans(owner, from, to)?;
         let mut newest = None;
         for span in &spans {
             if let Resolution::Messages { conversation, first_seq, count, .. } =
@@ -239,22 +245,27 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
     }
 
     /// The references in `from..=to`, without those that were trimmed since the caller read the queue's bounds.
-    pub(super) fn spans_left(&self, user: &UserId, from: u64, to: u64) -> Result<Vec<Span>, Fault> {
+    pub(super) fn remaining_spans(
+        &self,
+        user: &UserId,
+        from: u64,
+        to: u64,
+    ) -> Result<Vec<Span>, Fault> {
         if from > to {
             return Ok(Vec::new());
         }
         self.store.spans(user, from, to).or_else(|gap| match self.store.user(user)? {
-            Some(record) if record.head > from => self.spans_left(user, record.head, to),
+            Some(record) if record.head > from => self.remaining_spans(user, record.head, to),
             _ => Err(gap),
         })
     }
 
     /// The head that a queue's item limit requires, and the cutoff time for trimming by age.
-    pub(super) fn queue_limits(&self, record: UserRecord, kept: Kept) -> (u64, Option<u64>) {
-        let Kept { items, ms } = if self.by_settings { kept } else { Kept::default() };
+    pub(super) fn queue_limits(&self, record: UserRecord, limits: Kept) -> (u64, Option<u64>) {
+        let Kept { items, ms } = if self.by_settings { limits } else { Kept::default() };
         let head = items.map_or(0, |items| (record.tail + 1).saturating_sub(items));
-        let past_ms = ms.and_then(|ms| self.now_ms.checked_sub(ms));
-        (head.max(record.head), past_ms.max(self.evicted_to_ms))
+        let cutoff_ms = ms.and_then(|ms| self.now_ms.checked_sub(ms));
+        (head.max(record.head), cutoff_ms.max(self.evicted_to_ms))
     }
 
     /// How far a queue may be trimmed, at most to `target_head`. Items are trimmed by age only if the last of them is an
@@ -265,12 +276,12 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
             return Ok(record.head);
         }
         let target_head = target_head.min(record.tail + 1);
-        let (head, past_ms) = self.queue_limits(record, kept(self.store, user)?);
+        let (head, cutoff_ms) = self.queue_limits(record, configured_limits(self.store, user)?);
         if target_head > head
-            && let Some(past_ms) = past_ms
-            && let Some(span) = self.spans_left(user, target_head - 1, target_head - 1)?.pop()
+            && let Some(cutoff_ms) = cutoff_ms
+            && let Some(span) = self.remaining_spans(user, target_head - 1, target_head - 1)?.pop()
             && let SpanContent::Messages { conversation, first_seq, .. } = &span.content
-            && ages::sent_by(self.store, conversation, *first_seq)?.at_ms <= past_ms
+            && ages::send_time_bound(self.store, conversation, *first_seq)?.at_ms <= cutoff_ms
         {
             return Ok(target_head);
         }
@@ -279,7 +290,7 @@ impl<'a, L: Lookup> DeletionPolicy<'a, L> {
 }
 
 /// The limits of a user's queue.
-pub(super) fn kept(store: &impl Lookup, user: &UserId) -> Result<Kept, Fault> {
+pub(super) fn configured_limits(store: &impl Lookup, user: &UserId) -> Result<Kept, Fault> {
     let own = store.metadata_at(&store::keys::metadata(&MetadataKey::Queue(user.clone())))?;
     let value = if own.is_some() {
         own

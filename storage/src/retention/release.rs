@@ -106,10 +106,10 @@ pub(crate) fn retain(
     // Expired messages stay expired.
     let state = &tx.ledger.state;
     let shown_ms = state.shown_ms();
-    let past_ms =
+    let cutoff_ms =
         record.retention.ttl_ms().filter(|ttl_ms| !state.is_out_of_order(*ttl_ms, shown_ms));
-    let past_ms = past_ms.and_then(|ttl_ms| shown_ms.checked_sub(ttl_ms));
-    let first = tx.first_after(conversation, record.gone_to() + 1, record.tail, past_ms)?;
+    let cutoff_ms = cutoff_ms.and_then(|ttl_ms| shown_ms.checked_sub(ttl_ms));
+    let first = tx.first_after(conversation, record.gone_to() + 1, record.tail, cutoff_ms)?;
     let Released { places, to, former } = record.let_go;
     let former = former.or(record.retention.ttl_ms().map(|ttl_ms| (record.tail, ttl_ms)));
     // If retention was unlimited until now, all stored lifetimes were set by senders, regardless of later settings.
@@ -123,7 +123,7 @@ pub(crate) fn retain(
     record.retention = retention;
     tx.load_members(slot)?;
     tx.write(|to| {
-        to.change_conversation(slot, |known| *known = record);
+        to.change_conversation(slot, |stored| *stored = record);
         notify_changed(to, slot);
     });
     Ok(Reply::Done)
@@ -131,8 +131,8 @@ pub(crate) fn retain(
 
 /// Rejects `UntilDelivered` retention for too many members.
 pub(crate) fn check_member_count(retention: Retention, members: usize) -> Result<(), Rejection> {
-    let waits = matches!(retention, Retention::UntilDelivered { .. });
-    let max = if waits { MAX_MEMBERS_TOLD_OF_CHANGES } else { usize::MAX };
+    let awaits_delivery = matches!(retention, Retention::UntilDelivered { .. });
+    let max = if awaits_delivery { MAX_MEMBERS_TOLD_OF_CHANGES } else { usize::MAX };
     check_size(
         "members of a conversation that keeps messages until they are delivered",
         members,
@@ -157,9 +157,9 @@ pub(crate) fn release_due(
         _ => policy.messages_to(conversation, &record, last, None)?,
     };
     // The newest message keeps its slot, and so its time.
-    let unplaced = to.min(record.tail.saturating_sub(1));
-    if unplaced >= record.head() {
-        let released = tx.messages(conversation, record.head(), unplaced)?;
+    let last_removed = to.min(record.tail.saturating_sub(1));
+    if last_removed >= record.head() {
+        let released = tx.messages(conversation, record.head(), last_removed)?;
         let marks = ages::with_purged(&*tx, conversation, &released)?;
         metadata::put(tx, keys::purged_send_times(conversation), Some(marks))?;
     }
@@ -178,10 +178,10 @@ pub(crate) fn release(
     if to < head.first {
         return Ok(Reply::Done);
     }
-    let mut gone = tx.messages(conversation, head.first, to)?;
+    let mut purged = tx.messages(conversation, head.first, to)?;
     // The newest message keeps its slot.
-    let newest = if to == head.tail { gone.pop() } else { None };
-    for message in gone.iter().chain(&newest) {
+    let newest = if to == head.tail { purged.pop() } else { None };
+    for message in purged.iter().chain(&newest) {
         reactions::forget(tx, conversation, message)?;
         expiry::forget(tx, conversation, message)?;
         holders::release_oldest(tx, (conversation, &head), message)?;
@@ -191,12 +191,12 @@ pub(crate) fn release(
     }
     let slot = tx.conversation_slot(conversation)?;
     tx.write(|writer| {
-        writer.release(slot, &gone, to);
+        writer.release(slot, &purged, to);
         if let Some(newest) = newest.as_ref().filter(|newest| newest.has_content()) {
             writer.replace(slot, newest, newest.emptied());
         }
     });
-    gone.iter().chain(&newest).try_for_each(|old| threads::forget(tx, conversation, old))?;
+    purged.iter().chain(&newest).try_for_each(|old| threads::forget(tx, conversation, old))?;
     Ok(Reply::Done)
 }
 
@@ -233,7 +233,7 @@ impl View<'_> {
         let step = search.step.unwrap_or(RELEASE_STEP);
         let ids = self.stored_conversations(search.after.as_ref(), step)?;
         search.ended = ids.len() < step;
-        let mut found = Vec::new();
+        let mut commands = Vec::new();
         for id in ids {
             if let Some(record) = Lookup::conversation(self, &id)? {
                 let to = purgeable_to(&policy, &mut search.backlogs, &id, &record)?;
@@ -247,7 +247,7 @@ impl View<'_> {
                         true => Command::ReleaseDue { conversation, to },
                         false => Command::Release { conversation, to },
                     };
-                    found.extend((0..steps).map(|_| release.clone()).take(MAX_TRIMS));
+                    commands.extend((0..steps).map(|_| release.clone()).take(MAX_TRIMS));
                     // The next step goes on with it, as long as the commands take effect.
                     let position = (id.clone(), record.head());
                     if steps >= MAX_TRIMS as u64
@@ -259,12 +259,12 @@ impl View<'_> {
                 }
             }
             search.after = Some(id);
-            if self.is_step_over(&found) {
+            if self.is_step_over(&commands) {
                 search.ended = false;
                 break;
             }
         }
-        Ok(found)
+        Ok(commands)
     }
 
     /// Whether the deleted messages up to `to` still use storage: a tombstone, or the newest one's content and files.
@@ -295,8 +295,8 @@ impl View<'_> {
     ) -> Result<Option<u64>, Fault> {
         let Some(record) = self.conversation(id)? else { return Ok(None) };
         let first = self.first_visible(id, &record, now_ms)?;
-        let past_ms = retention.ttl_ms().and_then(|ttl_ms| now_ms.checked_sub(ttl_ms));
-        let to = self.first_after(id, first, record.tail, past_ms)? - 1;
+        let cutoff_ms = retention.ttl_ms().and_then(|ttl_ms| now_ms.checked_sub(ttl_ms));
+        let to = self.first_after(id, first, record.tail, cutoff_ms)? - 1;
         let changed =
             ConversationRecord { retention, let_go: Released { to, ..record.let_go }, ..record };
         let state = self.state();

@@ -12,7 +12,7 @@ use crate::store::lookup::Lookup;
 /// Reads messages with their conversation's retention applied, for handlers and queries.
 pub(crate) trait Retained: Lookup {
     /// The messages in `from..=to` with their effective expiry times, except those purged concurrently.
-    fn seen(
+    fn retained_messages(
         &self,
         id: &ConversationId,
         record: &ConversationRecord,
@@ -21,7 +21,7 @@ pub(crate) trait Retained: Lookup {
     ) -> Result<Vec<Message>, Fault> {
         let lifetimes = record.lifetimes();
         let messages = self.remaining_messages(id, from, to)?;
-        Ok(messages.into_iter().map(|message| lifetimes.shown(message)).collect())
+        Ok(messages.into_iter().map(|message| lifetimes.with_effective_expiry(message)).collect())
     }
 
     /// The messages in `from..=to`, except those removed since the caller read the conversation.
@@ -64,15 +64,15 @@ pub(crate) trait Retained: Lookup {
         id: &ConversationId,
         from: u64,
         to: u64,
-        past_ms: Option<u64>,
+        cutoff_ms: Option<u64>,
     ) -> Result<u64, Fault> {
         let (mut low, mut high) = (from, to + 1);
-        let Some(past_ms) = past_ms else { return Ok(low) };
+        let Some(cutoff_ms) = cutoff_ms else { return Ok(low) };
         // Probe the oldest message first, since it usually qualifies.
         let mut middle = low;
         while low < high {
             let message = self.remaining_messages(id, middle, middle)?.pop();
-            if message.is_none_or(|message| message.at_ms <= past_ms) {
+            if message.is_none_or(|message| message.at_ms <= cutoff_ms) {
                 low = middle + 1;
             } else {
                 high = middle;

@@ -14,7 +14,7 @@ use crate::store::tx::{Refusal, Tx};
 use crate::store::{MetadataKey, View, metadata};
 use crate::{Fault, store, streams, version};
 
-/// Items in a row that are searched for a message.
+/// Consecutive items scanned for a message before the search switches to sampling.
 const SCANNED_ITEMS: u64 = 2 * TRIM_STEP;
 
 /// The progress of a scan of all queues.
@@ -93,7 +93,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn kept(&self, user: &UserId) -> Result<Kept, Fault> {
-        policy::kept(self, user)
+        policy::configured_limits(self, user)
     }
 
     /// Scans the next queues. Returns the commands that trim them to their limits at `now_ms`.
@@ -104,45 +104,45 @@ impl View<'_> {
         let state = self.state();
         let policy = DeletionPolicy::new(self, &state, search.reasons, now_ms)?;
         let after = search.after.as_ref();
-        let all =
+        let scans_all_users =
             search.reasons == Reasons::Eviction || self.metadata(&MetadataKey::Queues)?.is_some();
-        let users = match all {
+        let users = match scans_all_users {
             true => self.users_after(after, TRIM_STEP_USERS)?,
             false => self.users_with_own_limits(after, TRIM_STEP_USERS)?,
         };
         search.ended = users.len() < TRIM_STEP_USERS;
-        let mut found = Vec::new();
+        let mut commands = Vec::new();
         for user in users {
-            let (first, head) = self.surplus(&policy, &user, self.kept(&user)?)?;
+            let (first, head) = self.trim_range(&policy, &user, self.kept(&user)?)?;
             for _ in 0..(head - first).div_ceil(TRIM_STEP) {
-                if found.len() == STEP_COMMANDS {
+                if commands.len() == STEP_COMMANDS {
                     // The next step goes on with this user.
                     search.ended = false;
-                    return Ok(found);
+                    return Ok(commands);
                 }
                 let user = user.clone();
-                found.push(match state.since(version::EVICTION) {
+                commands.push(match state.since(version::EVICTION) {
                     true => Command::TrimDue { user, head },
                     false => Command::Trim { user, head },
                 });
             }
             search.after = Some(user);
-            if self.is_step_over(&found) {
+            if self.is_step_over(&commands) {
                 search.ended = false;
                 break;
             }
         }
-        Ok(found)
+        Ok(commands)
     }
 
     /// How many items a user's queue would lose at `now_ms` under these limits.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn would_trim(&self, user: &UserId, kept: Kept, now_ms: u64) -> Result<u64, Fault> {
+    pub fn would_trim(&self, user: &UserId, limits: Kept, now_ms: u64) -> Result<u64, Fault> {
         let state = self.state();
         let policy = DeletionPolicy::new(self, &state, Reasons::Settings, now_ms)?;
-        self.surplus(&policy, user, kept).map(|(first, head)| head - first)
+        self.trim_range(&policy, user, limits).map(|(first, head)| head - first)
     }
 
     /// Like [`Self::would_trim`], for each of the next queues without limits of their own.
@@ -152,7 +152,7 @@ impl View<'_> {
     pub fn would_trim_next(
         &self,
         search: &mut TrimSearch,
-        kept: Kept,
+        limits: Kept,
         now_ms: u64,
     ) -> Result<Vec<u64>, Fault> {
         let mut users = self.users_after(search.after.as_ref(), TRIM_STEP_USERS)?;
@@ -160,7 +160,7 @@ impl View<'_> {
         let mut counts = Vec::new();
         for user in &users {
             if self.metadata(&MetadataKey::Queue(user.clone()))?.is_none() {
-                counts.push(self.would_trim(user, kept, now_ms)?);
+                counts.push(self.would_trim(user, limits, now_ms)?);
             }
         }
         search.after = users.pop();
@@ -182,24 +182,24 @@ impl View<'_> {
             .map(|user| store::keys::metadata(&MetadataKey::Queue(user.clone())))
             .unwrap_or_default();
         let entries = self.metadata_after(keys::all_queue_limits(), &after, limit)?;
-        entries.into_iter().map(|value| Ok(metadata::named(value)?.0)).collect()
+        entries.into_iter().map(|value| Ok(metadata::with_trailing_id(value)?.0)).collect()
     }
 
     /// A queue's current head, and its head after trimming to these limits.
-    fn surplus(
+    fn trim_range(
         &self,
         policy: &DeletionPolicy<'_, Self>,
         user: &UserId,
-        kept: Kept,
+        limits: Kept,
     ) -> Result<(u64, u64), Fault> {
         let Some(record) = self.user(user)?.filter(|_| !user.is_feed()) else { return Ok((0, 0)) };
-        let (mut low, past_ms) = policy.queue_limits(record, kept);
-        let Some(past_ms) = past_ms else { return Ok((record.head, low)) };
+        let (mut low, cutoff_ms) = policy.queue_limits(record, limits);
+        let Some(cutoff_ms) = cutoff_ms else { return Ok((record.head, low)) };
         // The oldest item is usually new enough.
         let (mut middle, mut high, mut is_first) = (low, record.tail + 1, true);
         while low < high {
             match self.next_message(policy, user, middle, high - 1)? {
-                Some((seq, sent)) if sent.at_ms <= past_ms => low = seq + 1,
+                Some((seq, sent)) if sent.at_ms <= cutoff_ms => low = seq + 1,
                 // Its time is only an upper bound: a later item may prove that it is old enough.
                 Some((_, sent)) if !sent.is_exact && is_first => {}
                 _ => high = middle,
@@ -222,16 +222,19 @@ impl View<'_> {
         let (start, mut page) = (from, 8);
         while from <= to {
             let last = to.min(from + page - 1);
-            for span in policy.spans_left(user, from, last)? {
+            for span in policy.remaining_spans(user, from, last)? {
                 if let SpanContent::Messages { conversation, first_seq, .. } = &span.content {
-                    return Ok(Some((span.first, ages::sent_by(self, conversation, *first_seq)?)));
+                    return Ok(Some((
+                        span.first,
+                        ages::send_time_bound(self, conversation, *first_seq)?,
+                    )));
                 }
             }
             page = (4 * page).min(MAX_PAGE as u64);
-            let passed = last + 1 - start;
-            from = match passed < SCANNED_ITEMS {
+            let scanned = last + 1 - start;
+            from = match scanned < SCANNED_ITEMS {
                 true => last + 1,
-                false => (last + passed).min(to.saturating_sub(page)).max(last) + 1,
+                false => (last + scanned).min(to.saturating_sub(page)).max(last) + 1,
             };
         }
         Ok(None)

@@ -23,7 +23,7 @@ use crate::queues::runs::{Segment, Span, SpanRef};
 use crate::{Fault, codec, planted};
 
 /// Stored segments removed at a time. A checkpoint removes at most this many dedup segments, and always adds fewer.
-const SEGMENTS_REMOVED: usize = 32_768;
+const REMOVAL_BATCH: usize = 32_768;
 
 /// Emits, in key order, the changes that bring the cold tier up to the end of `generation`. Returns the bytes made
 /// obsolete. During a write burst, an engine with cheap keys extends no segments: finding them would cost more than the
@@ -35,11 +35,12 @@ pub(super) fn pack(
     is_burst: bool,
     sink: &mut Sink<'_>,
 ) -> Result<u64, Fault> {
-    let conversations = ordered(&generation.conversations, |id| by_length_first(id.as_str()));
-    let users = ordered(&generation.users, |id| by_length_first(id.as_str()));
+    let conversations =
+        sorted_by_rank(&generation.conversations, |id| by_length_first(id.as_str()));
+    let users = sorted_by_rank(&generation.users, |id| by_length_first(id.as_str()));
     let has_cheap_keys = cold.merge_bytes() < QUEUE_SEGMENT_MERGE_BYTES;
     let merge_bytes = if is_burst && has_cheap_keys { 0 } else { cold.merge_bytes() };
-    let mut pack = Pack {
+    let mut pack = Packer {
         cold,
         merge_bytes,
         sink,
@@ -65,7 +66,7 @@ pub(super) fn pack(
             pack.set(&keys::membership(id, conversation), generation.membership(*slot))?;
         }
     }
-    let by_id = ordered(conversations.iter().copied(), |id| by_text(id.as_str()));
+    let by_id = sorted_by_rank(conversations.iter().copied(), |id| by_text(id.as_str()));
     for (id, entry) in &by_id {
         if let Some(members) = entry.members.as_ref().filter(|_| entry.members_changed) {
             pack.set(&keys::members(id), Some(members).filter(|members| !members.is_empty_list()))?;
@@ -74,7 +75,7 @@ pub(super) fn pack(
     for (id, entry) in &by_id {
         pack.put(&keys::conversation(id), &entry.record)?;
     }
-    for (id, entry) in ordered(users.iter().copied(), |id| by_text(id.as_str())) {
+    for (id, entry) in sorted_by_rank(users.iter().copied(), |id| by_text(id.as_str())) {
         pack.put(&keys::user(id), &entry.stored())?;
     }
     for (id, entry) in &conversations {
@@ -86,7 +87,7 @@ pub(super) fn pack(
             pack.set(&keys::revision(id, *seq), Some(message).filter(|now| now.has_content()))?;
         }
     }
-    for (id, blocks) in ordered(&generation.endings, |id| by_length_first(id.as_str())) {
+    for (id, blocks) in sorted_by_rank(&generation.endings, |id| by_length_first(id.as_str())) {
         for (first, block) in blocks {
             pack.set(
                 &keys::endings(id, *first),
@@ -128,7 +129,7 @@ fn by_text(id: &str) -> Rank<'_> {
 type Rank<'a> = (usize, &'a str);
 
 /// Sorts only the ranks, so that one compiled sort serves all entry types.
-fn ordered<'a, K, V>(
+fn sorted_by_rank<'a, K, V>(
     entries: impl IntoIterator<Item = (&'a K, &'a V)>,
     rank: fn(&K) -> Rank<'_>,
 ) -> Vec<(&'a K, &'a V)> {
@@ -138,7 +139,7 @@ fn ordered<'a, K, V>(
     ranks.into_iter().map(|(_, index)| entries[index]).collect()
 }
 
-struct Pack<'a, 'b> {
+struct Packer<'a, 'b> {
     cold: &'a Cold,
     /// Segments below this size are extended.
     merge_bytes: usize,
@@ -149,7 +150,7 @@ struct Pack<'a, 'b> {
     obsolete_bytes: u64,
 }
 
-impl Pack<'_, '_> {
+impl Packer<'_, '_> {
     fn put<T: Serialize + ?Sized>(&mut self, key: &[u8], value: &T) -> Result<(), Fault> {
         codec::encode_over(value, &mut self.value);
         (self.sink)(ChangeRef::Put(key, &self.value))
@@ -176,18 +177,19 @@ impl Pack<'_, '_> {
         let head = entry.record.head();
         let has_released = head > entry.head;
         if has_released && let Some(mut oldest) = self.remove_messages(id, entry)? {
-            let here = revised.partition_point(|message| message.seq < head + oldest.len() as u64);
-            self.obsolete_bytes += empty(&mut oldest, &revised[..here]);
-            revised = &revised[here..];
+            let in_segment =
+                revised.partition_point(|message| message.seq < head + oldest.len() as u64);
+            self.obsolete_bytes += clear_content(&mut oldest, &revised[..in_segment]);
+            revised = &revised[in_segment..];
             self.put(&keys::messages(id, head), &oldest)?;
         }
         let new = &entry.messages[entry.messages.partition_point(|message| message.seq < head)..];
         let mut run = Cow::Borrowed(new);
-        // The segment that would take them in may just have gone.
+        // Do not merge after a purge, which may have removed the newest stored segment.
         if let Some(next) =
             new.first().filter(|next| !has_released && next.body.len() < self.merge_bytes)
             && let Some((first, bytes)) =
-                self.newest(&keys::messages(id, 0), next.seq, merge_bytes)?
+                self.mergeable_segment(&keys::messages(id, 0), next.seq, merge_bytes)?
         {
             let mut merged = records::messages(first, &bytes)?;
             merged.extend_from_slice(new);
@@ -197,13 +199,13 @@ impl Pack<'_, '_> {
         while let Some(next) = revised.first().filter(|message| message.seq < run_first) {
             let (first, mut stored) = lookup::stored_run(self.cold, id, next.seq)?;
             let end = first + stored.len() as u64;
-            let here = revised.partition_point(|message| message.seq < end);
-            self.obsolete_bytes += empty(&mut stored, &revised[..here]);
-            revised = &revised[here..];
+            let in_segment = revised.partition_point(|message| message.seq < end);
+            self.obsolete_bytes += clear_content(&mut stored, &revised[..in_segment]);
+            revised = &revised[in_segment..];
             self.put(&keys::messages(id, first), &stored)?;
         }
         if !revised.is_empty() {
-            self.obsolete_bytes += empty(run.to_mut(), revised);
+            self.obsolete_bytes += clear_content(run.to_mut(), revised);
         }
         for segment in message_segments(&run, run.len() - new.len()) {
             self.put(&keys::messages(id, segment[0].seq), segment)?;
@@ -219,7 +221,7 @@ impl Pack<'_, '_> {
         entry: &ConversationEntry,
     ) -> Result<Option<Vec<Message>>, Fault> {
         let head = entry.record.head();
-        let (zero, at_head) = (keys::messages(id, 0), keys::messages(id, head));
+        let (first_key, at_head) = (keys::messages(id, 0), keys::messages(id, head));
         let next = self.cold.keys(&at_head, &keys::messages(id, u64::MAX), 1)?.pop();
         let next = next.map(|key| lookup::number(&key)).transpose()?;
         // The last segment before the head has it, unless another one begins there.
@@ -230,7 +232,7 @@ impl Pack<'_, '_> {
             let released = (head - first) as usize;
             rest = (4 * released >= stored.len()).then(|| stored.split_off(released));
         }
-        self.remove(&zero, &at_head, usize::from(has_head && rest.is_none()))?;
+        self.remove(&first_key, &at_head, usize::from(has_head && rest.is_none()))?;
         Ok(rest)
     }
 
@@ -241,14 +243,14 @@ impl Pack<'_, '_> {
         entry: &UserEntry,
     ) -> Result<(), Fault> {
         if entry.record.head > 1 {
-            // The last one before the head may hold that.
+            // Keep the last segment that starts before the head, since it may contain the head.
             self.remove(&keys::queue(id, 0), &keys::queue(id, entry.record.head), 1)?;
         }
         if entry.has_no_spans() {
             return Ok(());
         }
         let merge_bytes = self.merge_bytes.min(QUEUE_SEGMENT_MERGE_BYTES);
-        let stored = self.newest(&keys::queue(id, 0), entry.first, merge_bytes)?;
+        let stored = self.mergeable_segment(&keys::queue(id, 0), entry.first, merge_bytes)?;
         let run: Vec<SpanRef<'_>>;
         let merged: Vec<Span>;
         match stored {
@@ -268,13 +270,13 @@ impl Pack<'_, '_> {
         Ok(())
     }
 
-    /// Removes the stored keys in `start..end`, except the last `stay`.
-    fn remove(&mut self, start: &[u8], end: &[u8], stay: usize) -> Result<(), Fault> {
+    /// Removes the stored keys in `start..end`, except the last `keep_last`.
+    fn remove(&mut self, start: &[u8], end: &[u8], keep_last: usize) -> Result<(), Fault> {
         let mut start = start.to_vec();
         loop {
-            let mut old = self.cold.keys(&start, end, SEGMENTS_REMOVED)?;
-            let full = old.len() == SEGMENTS_REMOVED;
-            old.truncate(old.len().saturating_sub(stay));
+            let mut old = self.cold.keys(&start, end, REMOVAL_BATCH)?;
+            let full = old.len() == REMOVAL_BATCH;
+            old.truncate(old.len().saturating_sub(keep_last));
             old.iter().try_for_each(|key| (self.sink)(ChangeRef::Delete(key)))?;
             match old.pop() {
                 Some(last) if full => start = keys::after(last),
@@ -283,20 +285,20 @@ impl Pack<'_, '_> {
         }
     }
 
-    /// The newest stored segment of the run that starts with the key `zero` and goes on at
-    /// `next`, if it is small enough to take in what follows.
-    fn newest(
+    /// The newest stored segment of the run that starts with the key `first_key` and goes on at
+    /// `next`, if it is small enough to be extended.
+    fn mergeable_segment(
         &self,
-        zero: &[u8],
+        first_key: &[u8],
         next: u64,
         merge_bytes: usize,
     ) -> Result<Option<(u64, Vec<u8>)>, Fault> {
         if next == 1 || merge_bytes == 0 {
             return Ok(None);
         }
-        let mut end = zero[..zero.len() - size_of::<u64>()].to_vec();
+        let mut end = first_key[..first_key.len() - size_of::<u64>()].to_vec();
         end.extend_from_slice(&next.to_be_bytes());
-        let Some((key, bytes)) = self.cold.scan_back(zero, &end, 1)?.pop() else {
+        let Some((key, bytes)) = self.cold.scan_back(first_key, &end, 1)?.pop() else {
             return Err(Fault::invariant("a run goes on whose stored part is missing"));
         };
         if bytes.len() >= merge_bytes {
@@ -310,7 +312,7 @@ impl Pack<'_, '_> {
     /// Removes expired dedup segments, and stores the new ones.
     fn dedup_records(&mut self, generation: &Generation, state: &State) -> Result<(), Fault> {
         let end = keys::dedup_records(state.dedup_head.min(generation.dedup.first));
-        let mut old = self.cold.keys(&keys::dedup_records(0), &end, SEGMENTS_REMOVED)?;
+        let mut old = self.cold.keys(&keys::dedup_records(0), &end, REMOVAL_BATCH)?;
         // The last one before the head may hold it, unless nothing is left.
         if state.dedup_head < state.dedup_next {
             old.pop();
@@ -349,7 +351,7 @@ impl Pack<'_, '_> {
 }
 
 /// Clears the content of a run's revised messages. Returns the bytes removed.
-fn empty(run: &mut [Message], revised: &[&Message]) -> u64 {
+fn clear_content(run: &mut [Message], revised: &[&Message]) -> u64 {
     let mut bytes = 0;
     for message in revised {
         if let Ok(index) = run.binary_search_by_key(&message.seq, |stored| stored.seq) {

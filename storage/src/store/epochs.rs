@@ -30,7 +30,7 @@ pub(crate) struct Rules {
     /// The index after the newest entry that had commands.
     pub(crate) written: u64,
     /// Shared, since the state is copied with each entry.
-    #[serde(serialize_with = "whole", deserialize_with = "shared")]
+    #[serde(serialize_with = "serialize_history", deserialize_with = "deserialize_history")]
     pub(super) history: Arc<History>,
 }
 
@@ -64,11 +64,11 @@ struct Epoch {
     first: u64,
 }
 
-fn whole<S: Serializer>(history: &Arc<History>, to: S) -> Result<S::Ok, S::Error> {
+fn serialize_history<S: Serializer>(history: &Arc<History>, to: S) -> Result<S::Ok, S::Error> {
     history.as_ref().serialize(to)
 }
 
-fn shared<'de, D: Deserializer<'de>>(from: D) -> Result<Arc<History>, D::Error> {
+fn deserialize_history<'de, D: Deserializer<'de>>(from: D) -> Result<Arc<History>, D::Error> {
     History::deserialize(from).map(Arc::new)
 }
 
@@ -161,7 +161,7 @@ mod tests {
 
     use super::*;
 
-    fn written(state: &mut State, entries: u64) {
+    fn append_entries(state: &mut State, entries: u64) {
         state.rules.written += entries;
     }
 
@@ -172,31 +172,31 @@ mod tests {
     }
 
     #[test]
-    fn a_mark_is_known_to_what_came_after_it_and_to_no_restored_state() {
+    fn a_resume_token_is_invalid_after_restoring_an_older_backup() {
         let mut state = new();
         assert_eq!(state.mark(), None);
         state.begin_epoch(7).unwrap();
-        written(&mut state, 10);
+        append_entries(&mut state, 10);
         let early = state.mark().unwrap();
         let backup = state.clone();
-        written(&mut state, 10);
+        append_entries(&mut state, 10);
         let late = state.mark().unwrap();
         // Another process leads: nothing is lost.
         state.begin_epoch(8).unwrap();
         state.begin_epoch(8).unwrap();
-        written(&mut state, 1);
+        append_entries(&mut state, 1);
         assert!(state.gave(early) && state.gave(late) && state.gave(state.mark().unwrap()));
-        // The backup goes on with an epoch of its own, also past where the clients were.
+        // The restored state begins its own epoch, and advances past the clients' positions.
         let mut restored = backup;
         assert!(restored.gave(early) && !restored.gave(late));
         restored.begin_epoch(9).unwrap();
-        written(&mut restored, 50);
+        append_entries(&mut restored, 50);
         assert!(restored.gave(early) && !restored.gave(late));
         assert!(!restored.gave(state.mark().unwrap()));
     }
 
     #[test]
-    fn lives_and_numbers_are_bounded() {
+    fn epochs_and_retired_nodes_are_bounded() {
         let mut state = new();
         for id in 0..MAX_LIVES as u64 + 5 {
             state.begin_epoch(id).unwrap();

@@ -51,7 +51,7 @@ pub(crate) struct Hot {
     pub(super) warm: Option<Arc<Generation>>,
     /// Whether size triggered the last checkpoint. Other triggers, such as startup or an idle timer, may hit all
     /// replicas at once.
-    pub(super) in_step: bool,
+    pub(super) was_size_triggered: bool,
     /// Counts dropped generations. While it is unchanged, the cold tier is current for any record that is not here.
     pub(super) dropped: u64,
     pub(crate) streams: Streams,
@@ -135,7 +135,8 @@ impl Hot {
         from: u64,
         to: u64,
     ) -> Vec<Message> {
-        let revised = self.generations().rev().filter_map(|known| known.revised.get(conversation));
+        let revised =
+            self.generations().rev().filter_map(|existing| existing.revised.get(conversation));
         revised.flat_map(|revised| revised.range(from..=to)).map(|(_, now)| now.clone()).collect()
     }
 }
@@ -145,7 +146,7 @@ impl Hot {
 pub(crate) struct HotMessages {
     /// The newest ones, ascending.
     pub(crate) messages: Vec<Message>,
-    /// From this sequence on, that is all of them.
+    /// The list is complete from this sequence on.
     pub(super) complete_from: u64,
 }
 
@@ -190,7 +191,7 @@ pub(crate) struct Generation {
     pub(crate) metadata_records: BTreeMap<Vec<u8>, Option<Bytes>>,
     /// The keys of the users and conversations that were created in this generation, for lists in their order.
     pub(crate) created: BTreeSet<Vec<u8>>,
-    /// Memberships, `None` for one that ended; users' entries lead to them.
+    /// Memberships, `None` for one that ended; user entries hold indexes into this list.
     memberships: Vec<Option<MembershipRecord>>,
     pub(crate) dedup: Window,
     /// The slot of the feed's owner, once a batch needed it; none without a feed.
@@ -204,14 +205,14 @@ pub(crate) struct Generation {
 /// One conversation in a generation.
 #[derive(Debug)]
 pub(crate) struct ConversationEntry {
-    /// The hash that stands for its id.
+    /// The hash of its ID, for the digest.
     pub(crate) hash: u128,
     pub(crate) record: ConversationRecord,
-    /// Its members, once somebody needed them.
+    /// Its members, loaded on demand.
     pub(crate) members: Option<MemberSet>,
-    /// Whether `members` is other than what older generations and the cold tier say.
+    /// Whether `members` differs from older generations and the cold tier.
     pub(crate) members_changed: bool,
-    /// The written members in the order of their ids; empty until the first fan-out.
+    /// The members who get fan-out on write, in ID order; empty until the first fan-out.
     pub(crate) fan_out: Vec<Recipient>,
     /// The oldest stored message when the record was loaded into this generation.
     pub(crate) head: u64,
@@ -231,7 +232,7 @@ pub(crate) struct Recipient {
 /// One user in a generation.
 #[derive(Debug)]
 pub(crate) struct UserEntry {
-    /// The hash that stands for the user's id.
+    /// The hash of the user's ID, for the digest.
     pub(crate) hash: u128,
     /// Its `tail` is that of the written part of the queue.
     pub(crate) record: UserRecord,
@@ -264,7 +265,7 @@ const MESSAGE_BYTES: usize = 2 * size_of::<Message>() + 64;
 pub(crate) const MEMBER_BYTES: usize = 120;
 
 impl Generation {
-    /// An empty one for what comes after `state`.
+    /// An empty generation that follows `state`.
     pub(crate) fn after(state: &State) -> Self {
         Self { dedup: Window::from(state.dedup_next), ..Self::default() }
     }
@@ -365,9 +366,9 @@ impl Generation {
         record: Option<MembershipRecord>,
     ) -> u32 {
         match self.users[user].memberships.entry(conversation.clone()) {
-            Entry::Occupied(known) => {
-                self.memberships[*known.get() as usize] = record;
-                *known.get()
+            Entry::Occupied(existing) => {
+                self.memberships[*existing.get() as usize] = record;
+                *existing.get()
             }
             Entry::Vacant(new) => {
                 let slot_index = slot(self.memberships.len());
@@ -386,8 +387,8 @@ impl Generation {
         record: Option<DeviceRecord>,
     ) {
         let devices = &mut self.users[user].devices;
-        if let Some(known) = devices.get_mut(device) {
-            *known = record;
+        if let Some(existing) = devices.get_mut(device) {
+            *existing = record;
         } else {
             devices.insert(device.clone(), record);
             self.bytes += TREE_RECORD_BYTES + device.as_str().len();
@@ -423,12 +424,13 @@ impl Generation {
     /// Sets the newest version of an existing message in a loaded conversation.
     pub(super) fn revise_message(&mut self, conversation: usize, message: Message) {
         self.bytes += memory_of(&message);
-        let known = self.conversations.get_index_mut(conversation);
-        let (id, entry) = known.expect("a slot is of the active generation");
-        let replaced = match entry.messages.binary_search_by_key(&message.seq, |known| known.seq) {
-            Ok(index) => Some(std::mem::replace(&mut entry.messages[index], message)),
-            Err(_) => self.revised.entry(id.clone()).or_default().insert(message.seq, message),
-        };
+        let existing = self.conversations.get_index_mut(conversation);
+        let (id, entry) = existing.expect("a slot is of the active generation");
+        let replaced =
+            match entry.messages.binary_search_by_key(&message.seq, |existing| existing.seq) {
+                Ok(index) => Some(std::mem::replace(&mut entry.messages[index], message)),
+                Err(_) => self.revised.entry(id.clone()).or_default().insert(message.seq, message),
+            };
         self.bytes -= replaced.as_ref().map_or(0, memory_of);
     }
 }

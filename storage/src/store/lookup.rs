@@ -53,9 +53,9 @@ pub(crate) trait Lookup {
     /// A conversation, even if deleted.
     fn conversation(&self, id: &ConversationId) -> Result<Option<ConversationRecord>, Fault> {
         self.count_read(1);
-        let known =
+        let hot_record =
             self.in_hot(|hot| hot.find(|tier| Some(tier.conversations.get(id)?.record.clone())));
-        match known.or_else(|| self.recent().conversation(id)) {
+        match hot_record.or_else(|| self.recent().conversation(id)) {
             Some(record) => Ok(Some(record)),
             None => stored(self.cold(), "a conversation", &keys::conversation(id)),
         }
@@ -72,8 +72,9 @@ pub(crate) trait Lookup {
     /// Like [`Self::member_set`], including members that a deletion has not removed yet.
     fn stored_member_set(&self, id: &ConversationId) -> Result<MemberSet, Fault> {
         self.count_read(1);
-        let known = self.in_hot(|hot| hot.find(|tier| tier.conversations.get(id)?.members.clone()));
-        match known.or_else(|| self.recent().members(id)) {
+        let hot_record =
+            self.in_hot(|hot| hot.find(|tier| tier.conversations.get(id)?.members.clone()));
+        match hot_record.or_else(|| self.recent().members(id)) {
             Some(member_set) => Ok(member_set),
             None => {
                 let member_set =
@@ -111,9 +112,9 @@ pub(crate) trait Lookup {
             Some(read(&entry.record, &entry.subscriptions, &hot.streams))
         };
         loop {
-            let dropped = match self.in_hot(|hot| in_hot(hot).ok_or(hot.dropped)) {
+            let dropped_generations = match self.in_hot(|hot| in_hot(hot).ok_or(hot.dropped)) {
                 Ok(found) => return Ok(Some(found)),
-                Err(dropped) => dropped,
+                Err(dropped_generations) => dropped_generations,
             };
             let user = match self.recent().user(id) {
                 Some(user) => Some(user),
@@ -125,7 +126,7 @@ pub(crate) trait Lookup {
             }
             let found = self.in_hot(|hot| {
                 let unchanged = || read(&record, &subscriptions, &hot.streams);
-                in_hot(hot).or_else(|| (hot.dropped == dropped).then(unchanged))
+                in_hot(hot).or_else(|| (hot.dropped == dropped_generations).then(unchanged))
             });
             if found.is_some() {
                 return Ok(found);
@@ -152,24 +153,24 @@ pub(crate) trait Lookup {
         conversation: &ConversationId,
     ) -> Result<Option<MembershipRecord>, Fault> {
         self.count_read(1);
-        let known = self.in_hot(|hot| {
+        let hot_record = self.in_hot(|hot| {
             hot.find(|tier| {
                 let slot = tier.users.get(user)?.memberships.get(conversation)?;
                 Some(tier.membership(*slot).cloned())
             })
         });
-        match known.or_else(|| self.recent().membership(user, conversation).map(Some)) {
+        match hot_record.or_else(|| self.recent().membership(user, conversation).map(Some)) {
             Some(record) => Ok(record),
             None => stored(self.cold(), "a membership", &keys::membership(user, conversation)),
         }
     }
 
-    /// When a user left a conversation last, if that was noted.
+    /// When a user last left a conversation, if recorded.
     fn departure(&self, user: &UserId, id: &ConversationId) -> Result<Option<Change>, Fault> {
         self.count_read(1);
-        let known =
+        let hot_record =
             self.in_hot(|hot| hot.find(|tier| tier.users.get(user)?.departures.get(id).copied()));
-        match known {
+        match hot_record {
             Some(change) => Ok(Some(change)),
             None => stored(self.cold(), "a departure", &keys::departure(user, id)),
         }
@@ -194,10 +195,10 @@ pub(crate) trait Lookup {
         let mut start = keys::after(after.to_vec()).max(prefix.clone());
         let end = keys::after_prefix(prefix);
         let step = limit.max(self.thresholds().scan_step);
-        let mut there = Vec::new();
-        while there.len() < limit && start < end {
+        let mut page = Vec::new();
+        while page.len() < limit && start < end {
             // Read a page from each tier. The merge is complete up to the earliest page end.
-            let mut known_to = end.clone();
+            let mut complete_to = end.clone();
             let mut records: BTreeMap<Vec<u8>, Option<Bytes>> = BTreeMap::new();
             self.in_hot(|hot| {
                 let range = (Bound::Included(&*start), Bound::Excluded(&*end));
@@ -206,28 +207,28 @@ pub(crate) trait Lookup {
                         tier.metadata_records.range::<[u8], _>(range).enumerate()
                     {
                         if index == step {
-                            known_to = known_to.clone().min(key.clone());
+                            complete_to = complete_to.clone().min(key.clone());
                             break;
                         }
                         records.insert(key.clone(), record.clone());
                     }
                 }
             });
-            let stored = self.cold().scan(&start, &known_to, step)?;
+            let stored = self.cold().scan(&start, &complete_to, step)?;
             if let Some((last, _)) = stored.last().filter(|_| stored.len() == step) {
-                known_to = keys::after(last.clone());
+                complete_to = keys::after(last.clone());
             }
             for (key, bytes) in stored {
                 let record = records::record("a note", &bytes)?;
                 records.entry(key).or_insert(Some(record));
             }
-            records.split_off(&known_to);
+            records.split_off(&complete_to);
             self.count_read(records.len().max(1));
-            there.extend(records.into_iter().filter_map(|(key, record)| Some((key, record?))));
-            start = known_to;
+            page.extend(records.into_iter().filter_map(|(key, record)| Some((key, record?))));
+            start = complete_to;
         }
-        there.truncate(limit);
-        Ok(there)
+        page.truncate(limit);
+        Ok(page)
     }
 
     /// A page of the metadata records in `start..end`, in reverse order.
@@ -238,10 +239,10 @@ pub(crate) trait Lookup {
         limit: usize,
     ) -> Result<Vec<(Vec<u8>, Bytes)>, Fault> {
         let step = limit.max(self.thresholds().scan_step);
-        let mut there = Vec::new();
-        while there.len() < limit && start < end.as_slice() {
+        let mut page = Vec::new();
+        while page.len() < limit && start < end.as_slice() {
             // Read a page backwards from each tier. The merge is complete from the latest page start.
-            let mut known_from = start.to_vec();
+            let mut merged_from = start.to_vec();
             let mut records: BTreeMap<Vec<u8>, Option<Bytes>> = BTreeMap::new();
             self.in_hot(|hot| {
                 let range = (Bound::Included(start), Bound::Excluded(&*end));
@@ -249,28 +250,27 @@ pub(crate) trait Lookup {
                     let last = tier.metadata_records.range::<[u8], _>(range).rev().take(step);
                     for (count, (key, record)) in (1..).zip(last) {
                         records.insert(key.clone(), record.clone());
-                        if count == step && *key > known_from {
-                            known_from.clone_from(key);
+                        if count == step && *key > merged_from {
+                            merged_from.clone_from(key);
                         }
                     }
                 }
             });
-            let stored = self.cold().scan_back(&known_from, &end, step)?;
+            let stored = self.cold().scan_back(&merged_from, &end, step)?;
             if let Some((first, _)) = stored.last().filter(|_| stored.len() == step) {
-                known_from.clone_from(first);
+                merged_from.clone_from(first);
             }
             for (key, bytes) in stored {
                 let record = records::record("a note", &bytes)?;
                 records.entry(key).or_insert(Some(record));
             }
-            let records = records.split_off(&known_from);
+            let records = records.split_off(&merged_from);
             self.count_read(records.len().max(1));
-            there
-                .extend(records.into_iter().rev().filter_map(|(key, record)| Some((key, record?))));
-            end = known_from;
+            page.extend(records.into_iter().rev().filter_map(|(key, record)| Some((key, record?))));
+            end = merged_from;
         }
-        there.truncate(limit);
-        Ok(there)
+        page.truncate(limit);
+        Ok(page)
     }
 
     /// All devices of a user, in the order of their ids.
@@ -296,9 +296,9 @@ pub(crate) trait Lookup {
     /// A user's device.
     fn device(&self, user: &UserId, device: &DeviceId) -> Result<Option<DeviceRecord>, Fault> {
         self.count_read(1);
-        let known =
+        let hot_record =
             self.in_hot(|hot| hot.find(|tier| tier.users.get(user)?.devices.get(device).copied()));
-        match known {
+        match hot_record {
             Some(record) => Ok(record),
             None => stored(self.cold(), "a device", &keys::device(user, device)),
         }
@@ -325,7 +325,7 @@ pub(crate) trait Lookup {
         }
         messages.extend(newest);
         self.count_read(messages.len());
-        // Parts read at different moments must still be one run.
+        // Parts read at different moments must still be contiguous.
         if !messages.iter().map(|message| message.seq).eq(from..=to) {
             let gap = format!("conversation {id} has a gap between {from} and {to}");
             return Err(Fault::invariant(gap));
@@ -342,10 +342,11 @@ pub(crate) trait Lookup {
 
     /// The references in `from..=to`, all of which the queue must have.
     fn spans(&self, user: &UserId, from: u64, to: u64) -> Result<Vec<Span>, Fault> {
-        let end = self.computed_end(user)?.filter(|end| end.first <= to);
-        let written_to = end.as_ref().map_or(to, |end| end.first - 1);
+        let computed_span =
+            self.computed_end(user)?.filter(|computed_span| computed_span.first <= to);
+        let written_to = computed_span.as_ref().map_or(to, |computed_span| computed_span.first - 1);
         let mut spans = self.written_spans(user, from, written_to)?;
-        spans.extend(end);
+        spans.extend(computed_span);
         if spans.iter().any(|span| matches!(span.content, SpanContent::StreamSpan(_))) {
             for span in std::mem::take(&mut spans) {
                 match &span.content {
@@ -358,12 +359,12 @@ pub(crate) trait Lookup {
         }
         match spans.last().map_or(from, |span| span.last() + 1) {
             next if next == to + 1 => Ok(spans),
-            next => Err(gap(user, next)),
+            next => Err(queue_gap_fault(user, next)),
         }
     }
 
-    /// The written references in `from..=to`, all of which the queue must have. Stretches are whole, so the first and the
-    /// last span may reach further.
+    /// The written references in `from..=to`, all of which the queue must have. Stream spans are not clipped, so the
+    /// first and the last span may reach further.
     fn written_spans(&self, user: &UserId, from: u64, to: u64) -> Result<Vec<Span>, Fault> {
         if from > to {
             return Ok(Vec::new());
@@ -378,11 +379,11 @@ pub(crate) trait Lookup {
         let mut next = spans.first().map_or(from, |span| span.first.min(from));
         for span in &spans {
             if span.first != next {
-                return Err(gap(user, next));
+                return Err(queue_gap_fault(user, next));
             }
             next = span.last() + 1;
         }
-        if next > to { Ok(spans) } else { Err(gap(user, next)) }
+        if next > to { Ok(spans) } else { Err(queue_gap_fault(user, next)) }
     }
 
     fn stored_spans(
@@ -395,15 +396,18 @@ pub(crate) trait Lookup {
         let mut next = from;
         while next <= to {
             let (start, end) = (keys::queue(user, 0), keys::queue(user, next + 1));
-            let (key, bytes) =
-                self.cold().scan_back(&start, &end, 1)?.pop().ok_or_else(|| gap(user, next))?;
+            let (key, bytes) = self
+                .cold()
+                .scan_back(&start, &end, 1)?
+                .pop()
+                .ok_or_else(|| queue_gap_fault(user, next))?;
             let mut parts = keys::Parts::of(&key)?;
             parts.id::<UserId>()?;
             let segment = runs::decode(parts.last_number()?, &bytes)?;
             out.extend(segment.iter().filter_map(|span| span.clip(next, to)));
             let last = segment.last().map_or(0, Span::last);
             if last < next {
-                return Err(gap(user, next));
+                return Err(queue_gap_fault(user, next));
             }
             next = last + 1;
         }
@@ -411,7 +415,7 @@ pub(crate) trait Lookup {
     }
 }
 
-fn gap(user: &UserId, seq: u64) -> Fault {
+fn queue_gap_fault(user: &UserId, seq: u64) -> Fault {
     Fault::invariant(format!("the queue of {user} has a gap at {seq}"))
 }
 

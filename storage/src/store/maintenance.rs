@@ -64,8 +64,9 @@ impl Store {
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.
     pub fn checkpoint(&self) -> Result<AppliedState, Fault> {
-        let mut working = self.maintenance.lock();
-        self.change(|| self.write_checkpoint(&mut working)).map(|state| state.applied_state())
+        let mut filter_loader = self.maintenance.lock();
+        self.guard_tier_change(|| self.write_checkpoint(&mut filter_loader))
+            .map(|state| state.applied_state())
     }
 
     /// The caller must hold `maintenance`.
@@ -78,7 +79,7 @@ impl Store {
                 return Ok(ledger.state.clone());
             }
             let hot = &mut *self.hot.write();
-            hot.in_step = self.is_due(hot);
+            hot.was_size_triggered = self.is_due(hot);
             let successor = hot.active.successor(&ledger.state);
             let active = std::mem::replace(&mut hot.active, successor);
             hot.frozen = Some(Arc::new(active));
@@ -90,8 +91,8 @@ impl Store {
             applied.index += 1;
         }
         let previous_ms = self.checkpointed.read().now_ms;
-        let is_burst =
-            self.hot.read().in_step && state.now_ms < previous_ms.saturating_add(BURST_MS);
+        let is_burst = self.hot.read().was_size_triggered
+            && state.now_ms < previous_ms.saturating_add(BURST_MS);
         let (mut pace, mut obsolete_bytes) = (Pace::here(), 0);
         self.cold.checkpoint(&meta.encode(), |sink| {
             obsolete_bytes =
@@ -108,9 +109,9 @@ impl Store {
         }
         self.summaries.endings.checkpointed(&frozen);
         // A separate statement, so that the lock is released before the slow part.
-        let leaving = self.hot.read().warm.clone();
-        if let Some(leaving) = leaving {
-            self.recent.absorb(&leaving, || pace.step(|| self.is_checkpoint_urgent()));
+        let evicted = self.hot.read().warm.clone();
+        if let Some(evicted) = evicted {
+            self.recent.absorb(&evicted, || pace.step(|| self.is_checkpoint_urgent()));
         }
         let released = {
             let _between_batches = self.applier.lock();
@@ -123,7 +124,7 @@ impl Store {
         if let Some(generation) = released.and_then(Arc::into_inner) {
             generation.free(|| pace.step(|| self.is_checkpoint_urgent()));
         }
-        self.learn(filter_loader, state.dedup_head)?;
+        self.load_dedup_filter(filter_loader, state.dedup_head)?;
         Ok(state)
     }
 
@@ -134,12 +135,16 @@ impl Store {
     }
 
     /// Continues loading the dedup filter with the records from before the store was opened.
-    fn learn(&self, filter_loader: &mut Option<FilterLoader>, head: u64) -> Result<(), Fault> {
-        if let Some(learning) = filter_loader
-            && learning.step(&self.cold, head)?
-            && let Some(learned) = filter_loader.take()
+    fn load_dedup_filter(
+        &self,
+        filter_loader: &mut Option<FilterLoader>,
+        head: u64,
+    ) -> Result<(), Fault> {
+        if let Some(loader) = filter_loader
+            && loader.step(&self.cold, head)?
+            && let Some(finished) = filter_loader.take()
         {
-            learned.finish(&mut self.applier.lock().seen);
+            finished.finish(&mut self.applier.lock().dedup_filter);
         }
         Ok(())
     }
@@ -170,7 +175,7 @@ impl Store {
         snapshot: &mut OutgoingSnapshot,
         size: usize,
     ) -> Result<Vec<u8>, Fault> {
-        self.unless_refused(|| self.cold.read(&mut snapshot.stream, size))
+        self.guard_recoverable(|| self.cold.read(&mut snapshot.stream, size))
     }
 
     /// Makes [`Store::read_snapshot`] continue at an offset.
@@ -181,7 +186,7 @@ impl Store {
         self.guard(|| self.cold.seek(&mut snapshot.stream, offset))
     }
 
-    /// What has arrived of a peer's snapshot. Only one may be open at a time.
+    /// Opens the partly received snapshot from a peer. Only one may be open at a time.
     ///
     /// # Errors
     /// A [`Fault`] of the disk.
@@ -198,7 +203,7 @@ impl Store {
     #[doc(hidden)]
     pub fn check_spool(&self, spool: &Spool) -> Result<AppliedState, Fault> {
         let state = spool.verify(self.cold.shard())?;
-        self.unless_refused(|| self.cold.look_for_room(self.cold.space_to_install(spool)?))?;
+        self.guard_recoverable(|| self.cold.look_for_room(self.cold.space_to_install(spool)?))?;
         Ok(state)
     }
 
@@ -226,11 +231,11 @@ impl Store {
 
     /// Runs `work` on the latest checkpoint, while blocking newer ones.
     fn with_checkpoint<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
-        let mut working = self.maintenance.lock();
+        let mut filter_loader = self.maintenance.lock();
         if self.cold.meta().is_none() {
-            self.change(|| self.write_checkpoint(&mut working))?;
+            self.guard_tier_change(|| self.write_checkpoint(&mut filter_loader))?;
         }
-        self.unless_refused(work)
+        self.guard_recoverable(work)
     }
 
     /// Path for a snapshot file that is being received; [`Store::check_snapshot`] takes it.
@@ -244,7 +249,7 @@ impl Store {
     /// [`Fault::Corrupt`] or [`Fault::Version`] if it is not a complete snapshot of this shard, and [`Fault::Io`] if
     /// disk space is short. The file is then removed, and the store continues. Any other [`Fault`] stops the store.
     pub fn check_snapshot(&self, path: &Path) -> Result<AppliedState, Fault> {
-        self.unless_refused(|| {
+        self.guard_recoverable(|| {
             let meta = self.cold.check_received(path)?;
             match State::decode(&meta) {
                 Ok(state) => Ok(state.applied_state()),
@@ -269,10 +274,10 @@ impl Store {
     /// # Errors
     /// [`Fault::Io`] if not; the store continues. Any other [`Fault`] stops it.
     pub fn look_for_room(&self, bytes: u64) -> Result<(), Fault> {
-        self.unless_refused(|| self.cold.look_for_room(bytes))
+        self.guard_recoverable(|| self.cold.look_for_room(bytes))
     }
 
-    /// Replaces the state by that of a file that [`Store::check_snapshot`] found to be right. A crash at any
+    /// Replaces the state with a file that [`Store::check_snapshot`] has verified. A crash at any
     /// point leaves either the old state or, after recovery, the new one. Queries wait meanwhile.
     ///
     /// # Errors
@@ -285,15 +290,15 @@ impl Store {
         &self,
         install: impl FnOnce() -> Result<(), Fault>,
     ) -> Result<AppliedState, Fault> {
-        let mut working = self.maintenance.lock();
-        self.change(|| {
+        let mut filter_loader = self.maintenance.lock();
+        self.guard_tier_change(|| {
             let mut ledger = self.applier.lock();
-            let _alone = self.gate.write();
+            let _exclusive = self.gate.write();
             install()?;
             let state = State::decode(&self.cold.meta().unwrap_or_default())?;
             let applied_state = state.applied_state();
             *ledger = Ledger::from_cold(state.clone(), self.options.seen_records);
-            *working = Some(FilterLoader::from_cold(&state, self.options.seen_records));
+            *filter_loader = Some(FilterLoader::from_cold(&state, self.options.seen_records));
             *self.checkpointed.write() = state.clone();
             *self.hot.write() =
                 Hot::from_cold(state, Streams::load(&self.cold)?, self.options.thresholds);
@@ -319,9 +324,9 @@ impl Store {
     /// # Errors
     /// [`Fault::Corrupt`] for a state that contradicts itself; any [`Fault`] of the cold tier.
     pub fn recount(&self) -> Result<(Option<LogPosition>, Digest, Counts), Fault> {
-        let mut working = self.maintenance.lock();
-        self.change(|| {
-            let state = self.write_checkpoint(&mut working)?;
+        let mut filter_loader = self.maintenance.lock();
+        self.guard_tier_change(|| {
+            let state = self.write_checkpoint(&mut filter_loader)?;
             let (sum, counts) = recount::recount(&self.cold, &state)?;
             Ok((state.applied, state.digest_with(sum), state.shown_counts(counts)))
         })
@@ -333,11 +338,11 @@ impl Store {
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.
     pub fn inspect(&self) -> Result<Inspection, Fault> {
-        let mut working = self.maintenance.lock();
-        let state = self.change(|| self.write_checkpoint(&mut working))?;
+        let mut filter_loader = self.maintenance.lock();
+        let state = self.guard_tier_change(|| self.write_checkpoint(&mut filter_loader))?;
         match self.cold.hold() {
             Some(moment) => {
-                drop(working);
+                drop(filter_loader);
                 self.guard(|| inspect::inspect(&moment, &state))
             }
             None => self.guard(|| inspect::inspect(&self.cold, &state)),
@@ -345,22 +350,25 @@ impl Store {
     }
 
     /// [`Store::guard`] for what moves state between the tiers: a panic in its middle stops the store too.
-    pub(super) fn change<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
+    pub(super) fn guard_tier_change<T>(
+        &self,
+        work: impl FnOnce() -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
         let guard = AbortGuard::arm(|| {
             self.health.panicked("while state moved between the tiers");
             self.wake_waiters();
         });
-        let done = self.guard(work);
+        let result = self.guard(work);
         guard.ended();
-        done
+        result
     }
 
     /// [`Store::guard`] for operations that the cold tier may refuse without failing. The store then continues too.
-    fn unless_refused<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
+    fn guard_recoverable<T>(&self, work: impl FnOnce() -> Result<T, Fault>) -> Result<T, Fault> {
         self.health.check()?;
         match work() {
             Err(fault) if self.cold.check_running().is_ok() => Err(fault),
-            done => self.guard(|| done),
+            result => self.guard(|| result),
         }
     }
 }

@@ -88,11 +88,11 @@ pub(crate) trait Metadata: Lookup {
         after: Option<&UserId>,
         limit: usize,
     ) -> Result<Vec<(UserId, T)>, Fault> {
-        let begins = prefix.len();
+        let prefix_len = prefix.len();
         let after = after.map(|after| [&prefix, after.as_str().as_bytes()].concat());
         let entries = self.metadata_after(prefix, &after.unwrap_or_default(), limit)?;
         let decode_entry =
-            |(key, bytes): (Vec<u8>, _)| Ok((keys::id(&key[begins..])?, read(what, &bytes)?));
+            |(key, bytes): (Vec<u8>, _)| Ok((keys::id(&key[prefix_len..])?, read(what, &bytes)?));
         entries.into_iter().map(decode_entry).collect()
     }
 }
@@ -125,18 +125,18 @@ pub(crate) fn set_value(
     tx.ledger.state.require(about.version())?;
     match &about {
         MetadataKey::Setting(_) => {
-            let known = tx.metadata_at(&keys::metadata(&about))?;
-            if known.is_none() && value.is_some() {
+            let existing = tx.metadata_at(&keys::metadata(&about))?;
+            if existing.is_none() && value.is_some() {
                 let all = tx.metadata_after(settings::keys::all_settings(), &[], MAX_SETTINGS)?;
                 check_size("settings", all.len() + 1, MAX_SETTINGS)?;
             }
-            if known != value && tx.ledger.state.since(version::CONDITIONS) {
+            if existing != value && tx.ledger.state.since(version::CONDITIONS) {
                 tx.ledger.state.settings_version += 1;
             }
         }
         MetadataKey::Device(user, device) => {
             tx.device(user, device)?.ok_or(Rejection::NotFound("device".to_owned()))?;
-            // It outlasts the token, which must not fall back to a device that registered it earlier.
+            // The ownership record outlasts the token, which must not fall back to a device that registered it earlier.
             if let Some(bytes) =
                 value.as_ref().filter(|_| tx.ledger.state.since(version::NOTIFICATIONS))
             {
@@ -154,8 +154,8 @@ pub(crate) fn set_value(
         MetadataKey::Webhook(id)
         | MetadataKey::WebhookDrops(id)
         | MetadataKey::WebhookBacklog(id) => {
-            let known = tx.ledger.state.feed.settings_of(id);
-            known.ok_or(Rejection::NotFound("webhook".to_owned()))?;
+            let existing = tx.ledger.state.feed.settings_of(id);
+            existing.ok_or(Rejection::NotFound("webhook".to_owned()))?;
         }
         MetadataKey::Queues | MetadataKey::Oldest => {}
         // Referring to a user creates it.
@@ -197,7 +197,7 @@ pub(crate) fn put(tx: &mut Tx<'_>, key: Vec<u8>, new: Option<Bytes>) -> Result<(
     Ok(())
 }
 
-/// [`put`] for a value of the store's own.
+/// Encodes a value and stores it with [`put`].
 pub(crate) fn put_value(
     tx: &mut Tx<'_>,
     key: Vec<u8>,
@@ -206,13 +206,15 @@ pub(crate) fn put_value(
     put(tx, key, value.map(|value| codec::encode(value).into()))
 }
 
-/// Reads what the store itself recorded.
+/// Decodes a value written by [`put_value`].
 pub(crate) fn read<T: DeserializeOwned>(what: &str, bytes: &Bytes) -> Result<T, Fault> {
     codec::decode(what, bytes, MAX_VALUE_BYTES)
 }
 
 /// A record with the id that ends its key.
-pub(crate) fn named<T: FromStr>((key, bytes): (Vec<u8>, Bytes)) -> Result<(T, Bytes), Fault> {
+pub(crate) fn with_trailing_id<T: FromStr>(
+    (key, bytes): (Vec<u8>, Bytes),
+) -> Result<(T, Bytes), Fault> {
     let mut parts = keys::Parts::of_metadata(&key)?;
     parts.bytes()?;
     Ok((parts.last_id()?, bytes))
@@ -224,8 +226,7 @@ impl View<'_> {
         self.in_hot(|hot| hot.state.since(version::METADATA))
     }
 
-    /// A page of the store's own records whose keys begin so and end with a user, above `after`, and whether there are
-    /// more.
+    /// A page of the store's own records keyed by `prefix` and a user after `after`, and whether there are more.
     pub(crate) fn decoded_page<T: DeserializeOwned>(
         &self,
         what: &str,

@@ -269,7 +269,7 @@ impl Store {
     }
 
     fn is_due(&self, hot: &Hot) -> bool {
-        hot.active.bytes > self.options.due_bytes(hot.in_step)
+        hot.active.bytes > self.options.due_bytes(hot.was_size_triggered)
     }
 
     /// Wakes waiters; later applies fail with [`Fault::Stopped`]. Queries and checkpoints go on.

@@ -74,7 +74,7 @@ impl Recent {
                     Some(record) => {
                         self.memberships.insert((id.clone(), conversation.clone()), record.clone());
                     }
-                    None => drop(self.memberships.remove(&Pair(id, conversation))),
+                    None => drop(self.memberships.remove(&MembershipKeyRef(id, conversation))),
                 }
             }
             step();
@@ -121,12 +121,12 @@ impl Recent {
         user: &UserId,
         conversation: &ConversationId,
     ) -> Option<MembershipRecord> {
-        self.memberships.get(&Pair(user, conversation))
+        self.memberships.get(&MembershipKeyRef(user, conversation))
     }
 }
 
 /// The records of one kind. One that outgrows its shard is dropped, together with its old value.
-type Records<K, V> = Cache<K, V, Weight, ahash::RandomState>;
+type Records<K, V> = Cache<K, V, EntryWeighter, ahash::RandomState>;
 
 fn with_capacity<K, V>(bytes: usize) -> Records<K, V>
 where
@@ -141,14 +141,19 @@ where
         .shards(SHARDS)
         .build()
         .expect("all that it asks for is set");
-    Cache::with_options(options, Weight, ahash::RandomState::new(), DefaultLifecycle::default())
+    Cache::with_options(
+        options,
+        EntryWeighter,
+        ahash::RandomState::new(),
+        DefaultLifecycle::default(),
+    )
 }
 
 /// A membership's key, borrowed.
 #[derive(Hash)]
-struct Pair<'a>(&'a UserId, &'a ConversationId);
+struct MembershipKeyRef<'a>(&'a UserId, &'a ConversationId);
 
-impl Equivalent<(UserId, ConversationId)> for Pair<'_> {
+impl Equivalent<(UserId, ConversationId)> for MembershipKeyRef<'_> {
     fn equivalent(&self, key: &(UserId, ConversationId)) -> bool {
         *self.0 == key.0 && *self.1 == key.1
     }
@@ -156,9 +161,9 @@ impl Equivalent<(UserId, ConversationId)> for Pair<'_> {
 
 /// Estimates a record's size, with upper bounds for what clients can influence.
 #[derive(Debug, Clone, Copy)]
-struct Weight;
+struct EntryWeighter;
 
-impl<K: Weigh, V: Weigh> Weighter<K, V> for Weight {
+impl<K: Weigh, V: Weigh> Weighter<K, V> for EntryWeighter {
     fn weight(&self, key: &K, value: &V) -> u64 {
         (size_of::<K>() + size_of::<V>() + ENTRY_BYTES + key.heap() + value.heap()) as u64
     }
@@ -256,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_generation_that_left_counts() {
+    fn the_latest_absorbed_generation_wins() {
         let recent = Recent::with_capacity(1 << 20);
         recent.absorb(&generation(0..10, 1), || ());
         recent.absorb(&generation(5..6, 2), || ());
@@ -307,15 +312,15 @@ mod tests {
     }
 
     #[test]
-    fn it_keeps_to_its_room() {
+    fn the_cache_stays_within_its_capacity() {
         let capacity = 1 << 20;
         let recent = Recent::with_capacity(capacity);
         let mut steps = 0;
         recent.absorb(&generation(0..50_000, 1), || steps += 1);
         assert_eq!(steps, 50_000);
-        let known = (0..50_000).filter(|n| tail(&recent, *n).is_some()).count();
+        let cached = (0..50_000).filter(|n| tail(&recent, *n).is_some()).count();
         // Users get half of the capacity.
-        assert!((2_000..=capacity / 2 / 48).contains(&known), "{known}");
+        assert!((2_000..=capacity / 2 / 48).contains(&cached), "{cached}");
         // A zero-capacity cache keeps nothing, and still works.
         let none = Recent::with_capacity(0);
         none.absorb(&generation(0..10, 1), || ());

@@ -103,7 +103,7 @@ impl Store {
         let Some(meta) = self.cold.meta().filter(|_| self.cold.is_atomic()) else {
             return Ok(None);
         };
-        self.change(|| {
+        self.guard_tier_change(|| {
             let (start, end) = keys::table(keys::Table::Conversation);
             let start = after.map_or(start, |id| keys::after(keys::conversation(id)));
             let (mut changes, mut bytes, mut last) = (Vec::new(), 0, None);

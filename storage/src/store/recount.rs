@@ -55,18 +55,18 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
     let streams = StreamCheck::new(cold)?;
     let (sum, counts, files, index_keys) = Default::default();
     let mut scan = Scan { cold, sum, counts, streams, files, index_keys };
-    let ends = scan.conversations()?;
+    let bounds = scan.conversations()?;
     scan.members()?;
-    scan.messages(&ends)?;
+    scan.messages(&bounds)?;
     let users = scan.users()?;
-    scan.queues(users, &ends)?;
+    scan.queues(users, &bounds)?;
     scan.devices()?;
     scan.dedup(state)?;
     scan.endings()?;
     scan.departures()?;
     scan.metadata_records()?;
     scan.index_keys()?;
-    scan.streams.finish(cold, state.global_seq, |id| ends.get(id).map(|(_, tail)| *tail))?;
+    scan.streams.finish(cold, state.global_seq, |id| bounds.get(id).map(|(_, tail)| *tail))?;
     scan.files.finish(cold, state.since(crate::version::FILE_LIFECYCLE))?;
     Ok((scan.sum, scan.counts))
 }
@@ -76,20 +76,20 @@ pub(super) fn recount(cold: &dyn Pairs, state: &State) -> Result<(SetDigest, Sto
 /// The digest is a running sum. If the engine returned a stale record, the next change would subtract a hash that is not
 /// in the sum, and the digest would diverge permanently.
 pub(super) fn verify(cold: &dyn Pairs, state: &State) -> Result<(), Fault> {
-    let lost = |what: &str| {
+    let data_loss = |what: &str| {
         Fault::corrupt(format!(
             "the store does not hold what its newest checkpoint says ({what}): its engine lost data \
              that it had reported as durable"
         ))
     };
     let (sum, counts) = recount(cold, state).map_err(|fault| match fault {
-        Fault::Corrupt(what) => lost(&what),
+        Fault::Corrupt(what) => data_loss(&what),
         fault => fault,
     })?;
     match (sum == state.digest, counts == state.counts) {
         (true, true) => Ok(()),
-        (_, false) => Err(lost("the counts differ")),
-        (false, true) => Err(lost("the content differs")),
+        (_, false) => Err(data_loss("the counts differ")),
+        (false, true) => Err(data_loss("the content differs")),
     }
 }
 
@@ -104,10 +104,10 @@ struct Scan<'a> {
 }
 
 /// The first and the last message of each conversation.
-type Ends = BTreeMap<ConversationId, (u64, u64)>;
+type MessageBounds = BTreeMap<ConversationId, (u64, u64)>;
 
 /// A queue's bounds from its user record, and the scan's progress through it.
-struct Queue {
+struct QueueProgress {
     head: u64,
     tail: u64,
     next: u64,
@@ -117,17 +117,15 @@ struct Queue {
 type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), Fault> + 'a;
 
 impl Scan<'_> {
-    fn each(
+    fn scan_table(
         &mut self,
         table: Table,
         mut visit: impl FnMut(&mut Self, Parts<'_>, &[u8]) -> Result<(), Fault>,
     ) -> Result<(), Fault> {
-        self.each_between(keys::table(table), |scan, key, value| {
-            visit(scan, Parts::of(key)?, value)
-        })
+        self.scan_range(keys::table(table), |scan, key, value| visit(scan, Parts::of(key)?, value))
     }
 
-    fn each_between(
+    fn scan_range(
         &mut self,
         range: (Vec<u8>, Vec<u8>),
         mut visit: impl FnMut(&mut Self, &[u8], &[u8]) -> Result<(), Fault>,
@@ -135,28 +133,28 @@ impl Scan<'_> {
         each_pair(self.cold, range, &mut |key, value| visit(self, key, value))
     }
 
-    fn conversations(&mut self) -> Result<Ends, Fault> {
-        let mut ends = Ends::new();
-        self.each(Table::Conversation, |scan, key, value| {
+    fn conversations(&mut self) -> Result<MessageBounds, Fault> {
+        let mut bounds = MessageBounds::new();
+        self.scan_table(Table::Conversation, |scan, key, value| {
             let id: ConversationId = key.last_id()?;
             let record: ConversationRecord = records::record("a conversation", value)?;
             scan.counts.conversations += u64::from(!record.is_deleted());
             scan.sum.add(digest::conversation(digest::id(id.as_str()), &record));
-            ends.insert(id, (record.head(), record.tail));
+            bounds.insert(id, (record.head(), record.tail));
             Ok(())
         })?;
-        Ok(ends)
+        Ok(bounds)
     }
 
     /// Both sides of each membership, which must agree.
     fn members(&mut self) -> Result<(), Fault> {
-        let (mut roles, mut many) = (BTreeMap::new(), BTreeMap::new());
-        self.each(Table::Members, |scan, key, value| {
+        let (mut roles, mut expected_counts) = (BTreeMap::new(), BTreeMap::new());
+        self.scan_table(Table::Members, |scan, key, value| {
             let conversation: ConversationId = key.last_id()?;
             let members = match records::record("a conversation's members", value)? {
                 MemberSet::Inline(members) => members,
                 MemberSet::Counted(count) => {
-                    many.insert(conversation, count);
+                    expected_counts.insert(conversation, count);
                     return Ok(());
                 }
             };
@@ -168,20 +166,20 @@ impl Scan<'_> {
             Ok(())
         })?;
         // These are digested with the other metadata records.
-        self.each_between(members::keys::members_of_all(), |_, key, value| {
+        self.scan_range(members::keys::members_of_all(), |_, key, value| {
             let mut key = Parts::of_metadata(key)?;
             let (conversation, user): (ConversationId, UserId) = (key.id()?, key.last_id()?);
             let unknown = || Fault::corrupt("a member of a conversation that does not count it");
-            *many.get_mut(&conversation).ok_or_else(unknown)? -= 1;
+            *expected_counts.get_mut(&conversation).ok_or_else(unknown)? -= 1;
             let metadata: Bytes = records::record("a note", value)?;
             let member: Member = records::record("a member", &metadata)?;
             roles.insert((user, conversation), member.role);
             Ok(())
         })?;
-        if many.into_values().any(|left| left != 0) {
+        if expected_counts.into_values().any(|left| left != 0) {
             return Err(Fault::corrupt("a conversation that counts other members than it has"));
         }
-        self.each(Table::Membership, |scan, mut key, value| {
+        self.scan_table(Table::Membership, |scan, mut key, value| {
             let user: UserId = key.id()?;
             let conversation: ConversationId = key.last_id()?;
             let record: MembershipRecord = records::record("a membership", value)?;
@@ -199,10 +197,10 @@ impl Scan<'_> {
         }
     }
 
-    fn messages(&mut self, ends: &Ends) -> Result<(), Fault> {
+    fn messages(&mut self, bounds: &MessageBounds) -> Result<(), Fault> {
         let mut next: Option<(ConversationId, u64)> = None;
         let finish = |run: Option<(ConversationId, u64)>, found: &mut usize| match run {
-            Some((id, next)) if ends.get(&id).is_some_and(|(_, tail)| *tail == next - 1) => {
+            Some((id, next)) if bounds.get(&id).is_some_and(|(_, tail)| *tail == next - 1) => {
                 *found += 1;
                 Ok(())
             }
@@ -211,10 +209,10 @@ impl Scan<'_> {
         };
         let mut found = 0;
         let mut revised = self.revised()?;
-        self.each(Table::Messages, |scan, mut key, value| {
+        self.scan_table(Table::Messages, |scan, mut key, value| {
             let id: ConversationId = key.id()?;
             let first = key.last_number()?;
-            let head = ends.get(&id).map_or(1, |(head, _)| *head);
+            let head = bounds.get(&id).map_or(1, |(head, _)| *head);
             if next.as_ref().is_none_or(|(last, _)| *last != id) {
                 finish(next.take(), &mut found)?;
                 next = Some((id.clone(), head));
@@ -225,15 +223,16 @@ impl Scan<'_> {
                 return Err(Fault::corrupt(format!("conversation {id} has a gap at {expected}")));
             }
             let hash = digest::id(id.as_str());
-            let kept = records::messages(first, value)?.into_iter();
-            for message in kept.filter(|message| message.seq >= head) {
-                let now = revised.remove(&(id.clone(), message.seq)).unwrap_or(message);
-                scan.sum.add(digest::message(hash, &now));
-                scan.files.message(&now);
-                scan.index_keys
-                    .extend(now.thread().map(|root| threads::keys::reply(&id, root, now.seq)));
-                if now.progress() == Progress::Streaming {
-                    scan.index_keys.insert(signals::keys::streaming(&id, now.seq));
+            let stored = records::messages(first, value)?.into_iter();
+            for message in stored.filter(|message| message.seq >= head) {
+                let current = revised.remove(&(id.clone(), message.seq)).unwrap_or(message);
+                scan.sum.add(digest::message(hash, &current));
+                scan.files.message(&current);
+                scan.index_keys.extend(
+                    current.thread().map(|root| threads::keys::reply(&id, root, current.seq)),
+                );
+                if current.progress() == Progress::Streaming {
+                    scan.index_keys.insert(signals::keys::streaming(&id, current.seq));
                 }
                 scan.counts.messages += 1;
                 *expected += 1;
@@ -246,7 +245,7 @@ impl Scan<'_> {
                 "conversation {id} has no message {seq} to change"
             )));
         }
-        let with_messages = ends.values().filter(|(_, tail)| *tail > 0).count();
+        let with_messages = bounds.values().filter(|(_, tail)| *tail > 0).count();
         if found == with_messages {
             return Ok(());
         }
@@ -256,7 +255,7 @@ impl Scan<'_> {
     /// The current versions of edited or recalled messages.
     fn revised(&mut self) -> Result<BTreeMap<(ConversationId, u64), Message>, Fault> {
         let mut revised = BTreeMap::new();
-        self.each(Table::Revision, |_, mut key, value| {
+        self.scan_table(Table::Revision, |_, mut key, value| {
             let id: ConversationId = key.id()?;
             revised.insert((id, key.last_number()?), records::record("a changed message", value)?);
             Ok(())
@@ -264,33 +263,40 @@ impl Scan<'_> {
         Ok(revised)
     }
 
-    fn users(&mut self) -> Result<BTreeMap<UserId, Queue>, Fault> {
+    fn users(&mut self) -> Result<BTreeMap<UserId, QueueProgress>, Fault> {
         let mut users = BTreeMap::new();
-        self.each(Table::User, |scan, key, value| {
+        self.scan_table(Table::User, |scan, key, value| {
             let id: UserId = key.last_id()?;
             let StoredUser { record, subscriptions } = records::record("a user", value)?;
             scan.counts.references += scan.streams.subscriber(&id, &subscriptions)?;
             scan.counts.users += 1;
             scan.sum.add(digest::subscriber(digest::id(id.as_str()), &record, &subscriptions));
-            users.insert(id, Queue { head: record.head, tail: record.tail, next: record.head });
+            users.insert(
+                id,
+                QueueProgress { head: record.head, tail: record.tail, next: record.head },
+            );
             Ok(())
         })?;
         Ok(users)
     }
 
-    fn queues(&mut self, mut users: BTreeMap<UserId, Queue>, ends: &Ends) -> Result<(), Fault> {
-        self.each(Table::Queue, |scan, mut key, value| {
+    fn queues(
+        &mut self,
+        mut users: BTreeMap<UserId, QueueProgress>,
+        bounds: &MessageBounds,
+    ) -> Result<(), Fault> {
+        self.scan_table(Table::Queue, |scan, mut key, value| {
             let user: UserId = key.id()?;
             let first = key.last_number()?;
             let gap = || Fault::corrupt(format!("the queue of {user} has a gap before {first}"));
-            let Queue { head, next, .. } = users.get_mut(&user).ok_or_else(gap)?;
+            let QueueProgress { head, next, .. } = users.get_mut(&user).ok_or_else(gap)?;
             // The oldest segment may begin with trimmed items.
             if first != *next && !(next == head && first < *head) {
                 return Err(gap());
             }
-            let kept = runs::decode(first, value)?;
-            for span in kept.iter().filter_map(|span| span.clip(*head, u64::MAX)) {
-                check_reference(&user, &span, ends)?;
+            let stored = runs::decode(first, value)?;
+            for span in stored.iter().filter_map(|span| span.clip(*head, u64::MAX)) {
+                check_reference(&user, &span, bounds)?;
                 if let SpanContent::StreamSpan(runs) = &span.content {
                     scan.streams.stream_span(runs)?;
                 }
@@ -300,15 +306,15 @@ impl Scan<'_> {
             }
             Ok(())
         })?;
-        let short = users.iter().find(|(_, queue)| queue.next != queue.tail + 1);
-        match short {
+        let incomplete = users.iter().find(|(_, queue)| queue.next != queue.tail + 1);
+        match incomplete {
             None => Ok(()),
             Some((user, _)) => Err(Fault::corrupt(format!("the queue of {user} ends elsewhere"))),
         }
     }
 
     fn endings(&mut self) -> Result<(), Fault> {
-        self.each(Table::Ending, |scan, mut key, value| {
+        self.scan_table(Table::Ending, |scan, mut key, value| {
             let id: ConversationId = key.id()?;
             let (hash, block) = (digest::id(id.as_str()), key.last_number()?);
             for (seq, ends_ms) in records::record::<Endings>("ends of messages", value)? {
@@ -322,17 +328,17 @@ impl Scan<'_> {
     }
 
     fn index_keys(&mut self) -> Result<(), Fault> {
-        let wrong = || Fault::corrupt("replies or streaming messages are others than are noted");
+        let mismatch = || Fault::corrupt("replies or streaming messages are others than are noted");
         for prefix in [threads::keys::all_replies(), signals::keys::all_streaming()] {
-            self.each_between((prefix.clone(), keys::after_prefix(prefix)), |scan, key, _| {
-                if scan.index_keys.remove(key) { Ok(()) } else { Err(wrong()) }
+            self.scan_range((prefix.clone(), keys::after_prefix(prefix)), |scan, key, _| {
+                if scan.index_keys.remove(key) { Ok(()) } else { Err(mismatch()) }
             })?;
         }
-        if self.index_keys.is_empty() { Ok(()) } else { Err(wrong()) }
+        if self.index_keys.is_empty() { Ok(()) } else { Err(mismatch()) }
     }
 
     fn departures(&mut self) -> Result<(), Fault> {
-        self.each(Table::Departure, |scan, mut key, value| {
+        self.scan_table(Table::Departure, |scan, mut key, value| {
             let user: UserId = key.id()?;
             let conversation: ConversationId = key.last_id()?;
             let (user, conversation) =
@@ -344,7 +350,7 @@ impl Scan<'_> {
     }
 
     fn metadata_records(&mut self) -> Result<(), Fault> {
-        self.each_between(keys::table(Table::Metadata), |scan, key, value| {
+        self.scan_range(keys::table(Table::Metadata), |scan, key, value| {
             let record: Bytes = records::record("a note", value)?;
             scan.sum.add(digest::metadata(key, &record));
             Ok(())
@@ -352,7 +358,7 @@ impl Scan<'_> {
     }
 
     fn devices(&mut self) -> Result<(), Fault> {
-        self.each(Table::Device, |scan, mut key, value| {
+        self.scan_table(Table::Device, |scan, mut key, value| {
             let user: UserId = key.id()?;
             let device: DeviceId = key.last_id()?;
             let record: DeviceRecord = records::record("a device", value)?;
@@ -367,7 +373,7 @@ impl Scan<'_> {
     fn dedup(&mut self, state: &State) -> Result<(), Fault> {
         let mut reached = state.dedup_head;
         let mut newest = BTreeMap::new();
-        self.each(Table::DedupRecords, |scan, key, value| {
+        self.scan_table(Table::DedupRecords, |scan, key, value| {
             let first = key.last_number()?;
             for (number, record) in (first..).zip(records::dedup(value)?) {
                 if number >= state.dedup_head {
@@ -382,7 +388,7 @@ impl Scan<'_> {
         if reached != state.dedup_next {
             return Err(Fault::corrupt("the dedup window ends elsewhere"));
         }
-        self.each(Table::Dedup, |_, key, value| {
+        self.scan_table(Table::Dedup, |_, key, value| {
             let number: u64 = records::record("a place in the dedup index", value)?;
             match newest.remove(&key.last_hash()?) {
                 Some(known) if known == number => Ok(()),
@@ -397,9 +403,9 @@ impl Scan<'_> {
 }
 
 /// Rejects a dangling reference.
-fn check_reference(user: &UserId, span: &Span, ends: &Ends) -> Result<(), Fault> {
+fn check_reference(user: &UserId, span: &Span, bounds: &MessageBounds) -> Result<(), Fault> {
     let Some((conversation, newest)) = span.content.needs() else { return Ok(()) };
-    if ends.get(conversation).is_some_and(|(_, tail)| newest <= *tail) {
+    if bounds.get(conversation).is_some_and(|(_, tail)| newest <= *tail) {
         return Ok(());
     }
     Err(Fault::corrupt(format!("the queue of {user} refers to nothing at {}", span.first)))

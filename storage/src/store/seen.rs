@@ -107,7 +107,7 @@ impl DedupFilter {
     }
 
     /// Adds the parts that cover all records before this filter's first.
-    fn complete(&mut self, older: Vec<Part>, until: u64) {
+    fn prepend_loaded(&mut self, older: Vec<Part>, until: u64) {
         if self.from != until {
             // The records added since have exceeded the capacity.
             return;
@@ -139,7 +139,7 @@ pub(crate) struct FilterLoader {
     parts: Vec<Part>,
     /// The number of the first record that was added since.
     until: u64,
-    /// With more records in the window, nothing is learned.
+    /// With more records in the window, nothing is loaded.
     max_records: usize,
 }
 
@@ -182,9 +182,9 @@ impl FilterLoader {
         Ok(false)
     }
 
-    /// Merges the loaded parts into `seen`.
-    pub(crate) fn finish(self, seen: &mut DedupFilter) {
-        seen.complete(self.parts, self.until);
+    /// Merges the loaded parts into `filter`.
+    pub(crate) fn finish(self, filter: &mut DedupFilter) {
+        filter.prepend_loaded(self.parts, self.until);
     }
 }
 
@@ -203,60 +203,61 @@ mod tests {
     }
 
     #[test]
-    fn what_was_added_is_never_new_and_most_of_the_rest_is() {
-        let mut seen = DedupFilter::from(0, MAX_SEEN_RECORDS);
+    fn has_no_false_negatives_and_few_false_positives() {
+        let mut filter = DedupFilter::from(0, MAX_SEEN_RECORDS);
         let records = FIRST_PART_RECORDS as u64 + 1_000;
         for n in 0..records {
-            seen.add(&hash(n), n, 0);
+            filter.add(&hash(n), n, 0);
         }
-        assert_eq!(seen.parts.len(), 2);
-        assert!((0..records).all(|n| !seen.is_new(&hash(n), 0)));
-        let looked_up = (records..records + 100_000).filter(|n| !seen.is_new(&hash(*n), 0)).count();
+        assert_eq!(filter.parts.len(), 2);
+        assert!((0..records).all(|n| !filter.is_new(&hash(n), 0)));
+        let looked_up =
+            (records..records + 100_000).filter(|n| !filter.is_new(&hash(*n), 0)).count();
         assert!(looked_up < 1_000, "{looked_up} of 100,000 new ones are looked up");
     }
 
     #[test]
     fn nothing_is_new_while_older_records_are_unknown() {
-        let mut seen = DedupFilter::from(10, MAX_SEEN_RECORDS);
-        seen.add(&hash(10), 10, 3);
-        assert!(!seen.is_new(&hash(99), 3));
-        assert!(seen.is_new(&hash(99), 10), "the older ones left the window");
+        let mut filter = DedupFilter::from(10, MAX_SEEN_RECORDS);
+        filter.add(&hash(10), 10, 3);
+        assert!(!filter.is_new(&hash(99), 3));
+        assert!(filter.is_new(&hash(99), 10), "the older ones left the window");
         let mut older = Part::new(FIRST_PART_RECORDS, 9);
         older.add(&hash(4));
-        seen.complete(vec![older], 10);
-        assert!(seen.is_new(&hash(99), 3));
-        assert!(!seen.is_new(&hash(4), 3));
+        filter.prepend_loaded(vec![older], 10);
+        assert!(filter.is_new(&hash(99), 3));
+        assert!(!filter.is_new(&hash(4), 3));
     }
 
-    /// A full part, as far as its length goes.
-    fn full(capacity: usize, last: u64) -> Part {
+    /// A part that reports being full, without allocating its capacity.
+    fn full_part(capacity: usize, last: u64) -> Part {
         Part { records: capacity, capacity, ..Part::new(64, last) }
     }
 
     #[test]
-    fn parts_grow_and_go_with_their_records() {
-        let first = full(FIRST_PART_RECORDS, 99);
-        let second = full(LARGEST_PART_RECORDS / 2, 199);
-        let mut seen =
+    fn parts_grow_and_are_dropped_when_their_records_expire() {
+        let first = full_part(FIRST_PART_RECORDS, 99);
+        let second = full_part(LARGEST_PART_RECORDS / 2, 199);
+        let mut filter =
             DedupFilter { parts: [first, second].into(), ..DedupFilter::from(0, MAX_SEEN_RECORDS) };
-        seen.add(&hash(200), 200, 100);
-        let left = seen.parts.iter().map(|part| (part.capacity, part.last));
+        filter.add(&hash(200), 200, 100);
+        let remaining = filter.parts.iter().map(|part| (part.capacity, part.last));
         let expected = [(LARGEST_PART_RECORDS / 2, 199), (LARGEST_PART_RECORDS, 200)];
-        assert_eq!(left.collect::<Vec<_>>(), expected);
-        assert_eq!(seen.from, 0, "all that are in the window are known");
+        assert_eq!(remaining.collect::<Vec<_>>(), expected);
+        assert_eq!(filter.from, 0, "all that are in the window are known");
     }
 
     #[test]
     fn the_oldest_are_forgotten_and_looked_up_again_when_there_are_too_many() {
-        let mut seen = DedupFilter {
-            parts: [full(LARGEST_PART_RECORDS, 99)].into(),
+        let mut filter = DedupFilter {
+            parts: [full_part(LARGEST_PART_RECORDS, 99)].into(),
             ..DedupFilter::from(0, LARGEST_PART_RECORDS)
         };
-        assert!(seen.is_new(&hash(7), 0));
-        seen.add(&hash(100), 100, 0);
-        assert!(!seen.is_new(&hash(7), 99), "the oldest records are forgotten");
-        assert!(seen.is_new(&hash(7), 100));
-        seen.complete(vec![Part::new(64, 9)], 10);
-        assert!(!seen.is_new(&hash(7), 99), "what is known is not all, whatever is learned");
+        assert!(filter.is_new(&hash(7), 0));
+        filter.add(&hash(100), 100, 0);
+        assert!(!filter.is_new(&hash(7), 99), "the oldest records are forgotten");
+        assert!(filter.is_new(&hash(7), 100));
+        filter.prepend_loaded(vec![Part::new(64, 9)], 10);
+        assert!(!filter.is_new(&hash(7), 99), "loading older parts does not close the gap");
     }
 }

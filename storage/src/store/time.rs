@@ -73,15 +73,16 @@ impl State {
     /// reorder anything.
     fn roll_back(&mut self, clock_ms: u64) {
         let jumps = self.rules.history.jumped_from_ms.iter().copied();
-        let known_ms = jumps.filter(|from_ms| *from_ms <= clock_ms.saturating_add(CLOCK_SKEW_MS));
-        let at_ms = known_ms.max().unwrap_or(0).max(clock_ms);
+        let jump_origins =
+            jumps.filter(|from_ms| *from_ms <= clock_ms.saturating_add(CLOCK_SKEW_MS));
+        let at_ms = jump_origins.max().unwrap_or(0).max(clock_ms);
         let peak_ms = std::mem::replace(&mut self.now_ms, at_ms);
         self.rules.time.waited_ms = 0;
         let (head, next) = (self.dedup_head, self.dedup_next);
         let history = Arc::make_mut(&mut self.rules.history);
         history.peak_ms = history.peak_ms.max(peak_ms);
         let rollbacks = &mut history.rollbacks;
-        rollbacks.retain(|each| each.dedup_next > head);
+        rollbacks.retain(|rollback| rollback.dedup_next > head);
         if rollbacks.len() == MAX_CAME_BACK {
             rollbacks.remove(0);
         }
@@ -95,8 +96,9 @@ impl State {
 
     /// An upper bound on the time of the dedup record with this number, regardless of its timestamp.
     pub(super) fn latest_request_ms(&self, number: u64) -> u64 {
-        let later = self.rules.history.rollbacks.iter().filter(|each| number < each.dedup_next);
-        later.map(|each| each.to_ms).min().unwrap_or(u64::MAX)
+        let later =
+            self.rules.history.rollbacks.iter().filter(|rollback| number < rollback.dedup_next);
+        later.map(|rollback| rollback.to_ms).min().unwrap_or(u64::MAX)
     }
 
     /// Applies the leader's clock report at `at_ms`: whether a majority confirms it, and the time elapsed since the last
@@ -104,17 +106,17 @@ impl State {
     pub(crate) fn apply_clock_report(
         &mut self,
         at_ms: u64,
-        shared: bool,
-        ran_ms: u64,
+        is_confirmed: bool,
+        elapsed_ms: u64,
     ) -> Result<Reply, Rejection> {
         self.require(version::SETTLED_TIME)?;
         let time = &mut self.rules.time;
-        let passed_ms = time.settled_ms.saturating_add(ran_ms).min(self.now_ms);
+        let passed_ms = time.settled_ms.saturating_add(elapsed_ms).min(self.now_ms);
         time.settled_ms = time.settled_ms.max(passed_ms);
-        let away_ms = at_ms.abs_diff(time.settled_ms);
-        if !shared && away_ms > CLOCK_SKEW_MS {
-            time.waited_ms = time.waited_ms.saturating_add(ran_ms);
-            if time.waited_ms < (away_ms / 4).min(CLOCK_STAY_MS) {
+        let offset_ms = at_ms.abs_diff(time.settled_ms);
+        if !is_confirmed && offset_ms > CLOCK_SKEW_MS {
+            time.waited_ms = time.waited_ms.saturating_add(elapsed_ms);
+            if time.waited_ms < (offset_ms / 4).min(CLOCK_STAY_MS) {
                 return Ok(Reply::Done);
             }
         }
@@ -146,62 +148,62 @@ mod tests {
 
     const HOUR: u64 = 60 * 60 * 1_000;
     const DAY: u64 = 24 * HOUR;
-    const BEGAN: u64 = 1_000 * DAY;
+    const START_MS: u64 = 1_000 * DAY;
 
     fn new() -> State {
-        let mut state = State { now_ms: BEGAN, ..State::default() };
-        state.raise_version(version::SETTLED_TIME, BEGAN);
+        let mut state = State { now_ms: START_MS, ..State::default() };
+        state.raise_version(version::SETTLED_TIME, START_MS);
         state
     }
 
     /// A leader's clock report, timestamped like any entry.
-    fn report_clock(state: &mut State, at_ms: u64, shared: bool, ran_ms: u64) {
+    fn report_clock(state: &mut State, at_ms: u64, is_confirmed: bool, elapsed_ms: u64) {
         state.stamp(at_ms);
-        state.apply_clock_report(at_ms, shared, ran_ms).unwrap();
+        state.apply_clock_report(at_ms, is_confirmed, elapsed_ms).unwrap();
     }
 
     #[test]
-    fn a_jump_lets_nothing_go_and_comes_back() {
+    fn a_clock_jump_expires_nothing_and_can_be_rolled_back() {
         let mut state = new();
-        state.stamp(BEGAN + 40 * DAY);
-        assert_eq!((state.now_ms, state.settled_ms()), (BEGAN + 40 * DAY, BEGAN));
-        assert_eq!(state.shown_ms(), BEGAN, "and hides nothing");
-        state.stamp(BEGAN + HOUR);
-        assert_eq!(state.now_ms, BEGAN + HOUR);
-        state.stamp(BEGAN + 40 * DAY);
-        state.stamp(BEGAN + HOUR - 5);
-        assert_eq!(state.now_ms, BEGAN + HOUR, "where they jumped from");
+        state.stamp(START_MS + 40 * DAY);
+        assert_eq!((state.now_ms, state.settled_ms()), (START_MS + 40 * DAY, START_MS));
+        assert_eq!(state.shown_ms(), START_MS, "and hides nothing");
+        state.stamp(START_MS + HOUR);
+        assert_eq!(state.now_ms, START_MS + HOUR);
+        state.stamp(START_MS + 40 * DAY);
+        state.stamp(START_MS + HOUR - 5);
+        assert_eq!(state.now_ms, START_MS + HOUR, "where they jumped from");
         // Small skew between leaders does not move the time back and forth.
-        state.stamp(BEGAN + HOUR - CLOCK_SKEW_MS);
-        assert_eq!(state.now_ms, BEGAN + HOUR);
+        state.stamp(START_MS + HOUR - CLOCK_SKEW_MS);
+        assert_eq!(state.now_ms, START_MS + HOUR);
         // A clock that is behind all that is known changes nothing.
         state.stamp(5);
-        assert_eq!(state.now_ms, BEGAN + HOUR);
+        assert_eq!(state.now_ms, START_MS + HOUR);
     }
 
     #[test]
     fn a_majority_settles_the_time_at_once_forward_and_back() {
         let mut state = new();
-        report_clock(&mut state, BEGAN + 40 * DAY, true, 0);
-        assert_eq!(state.settled_ms(), BEGAN + 40 * DAY);
-        report_clock(&mut state, BEGAN + DAY, false, 0);
-        assert_eq!(state.now_ms, BEGAN + 40 * DAY, "one clock alone");
-        report_clock(&mut state, BEGAN + DAY, true, 0);
-        assert_eq!((state.now_ms, state.settled_ms()), (BEGAN + DAY, BEGAN + DAY));
+        report_clock(&mut state, START_MS + 40 * DAY, true, 0);
+        assert_eq!(state.settled_ms(), START_MS + 40 * DAY);
+        report_clock(&mut state, START_MS + DAY, false, 0);
+        assert_eq!(state.now_ms, START_MS + 40 * DAY, "not confirmed by a majority");
+        report_clock(&mut state, START_MS + DAY, true, 0);
+        assert_eq!((state.now_ms, state.settled_ms()), (START_MS + DAY, START_MS + DAY));
     }
 
     #[test]
-    fn alone_a_clock_is_believed_once_it_stayed() {
+    fn an_unconfirmed_jump_is_accepted_once_it_has_persisted() {
         let mut state = new();
-        let (mut at_ms, mut hours) = (BEGAN + 40 * DAY, 0);
-        while state.settled_ms() < BEGAN + 30 * DAY {
+        let (mut at_ms, mut hours) = (START_MS + 40 * DAY, 0);
+        while state.settled_ms() < START_MS + 30 * DAY {
             at_ms += HOUR;
             hours += 1;
             report_clock(&mut state, at_ms, false, HOUR);
             assert!(hours <= 24, "{hours}");
         }
         assert_eq!((hours, state.settled_ms()), (24, at_ms));
-        // A box that is off at night has its time again in the morning.
+        // A server that was off overnight catches up within a few hours.
         at_ms += 14 * HOUR;
         for _ in 0..4 {
             at_ms += HOUR;
@@ -211,42 +213,42 @@ mod tests {
     }
 
     #[test]
-    fn what_really_passed_has_passed_whatever_the_clock_says() {
+    fn settled_time_advances_by_monotonic_time_during_a_jump() {
         let mut state = new();
-        state.stamp(BEGAN + 40 * DAY);
-        report_clock(&mut state, BEGAN + 40 * DAY + HOUR, false, HOUR);
-        assert_eq!(state.settled_ms(), BEGAN + HOUR);
+        state.stamp(START_MS + 40 * DAY);
+        report_clock(&mut state, START_MS + 40 * DAY + HOUR, false, HOUR);
+        assert_eq!(state.settled_ms(), START_MS + HOUR);
     }
 
     #[test]
-    fn requests_from_a_jump_are_as_old_as_its_end() {
+    fn dedup_records_from_a_jump_age_from_the_rollback() {
         let mut state = new();
         state.dedup_next = 5;
-        state.stamp(BEGAN + 40 * DAY);
-        state.stamp(BEGAN + HOUR);
+        state.stamp(START_MS + 40 * DAY);
+        state.stamp(START_MS + HOUR);
         assert_eq!(
             (state.latest_request_ms(4), state.latest_request_ms(5)),
-            (BEGAN + HOUR, u64::MAX)
+            (START_MS + HOUR, u64::MAX)
         );
         for _ in 0..2 * MAX_CAME_BACK {
             state.dedup_next += 1;
-            state.stamp(BEGAN + 40 * DAY);
-            state.stamp(BEGAN + 2 * HOUR);
+            state.stamp(START_MS + 40 * DAY);
+            state.stamp(START_MS + 2 * HOUR);
         }
         assert_eq!(state.rules.history.rollbacks.len(), MAX_CAME_BACK);
-        assert_eq!(state.latest_request_ms(4), BEGAN + 2 * HOUR);
+        assert_eq!(state.latest_request_ms(4), START_MS + 2 * HOUR);
         state.dedup_head = state.dedup_next;
-        state.stamp(BEGAN + 40 * DAY);
-        state.stamp(BEGAN + 3 * HOUR);
-        assert_eq!(state.rules.history.rollbacks.len(), 1, "what left the window needs no more");
+        state.stamp(START_MS + 40 * DAY);
+        state.stamp(START_MS + 3 * HOUR);
+        assert_eq!(state.rules.history.rollbacks.len(), 1, "expired rollbacks are dropped");
     }
 
     #[test]
-    fn under_version_1_the_newest_stamp_is_all_there_is() {
-        let mut state = State { now_ms: BEGAN, ..State::default() };
-        state.stamp(BEGAN + 40 * DAY);
-        state.stamp(BEGAN);
-        assert_eq!((state.now_ms, state.settled_ms()), (BEGAN + 40 * DAY, BEGAN + 40 * DAY));
-        assert!(state.apply_clock_report(BEGAN, true, 0).is_err());
+    fn version_1_uses_only_the_newest_timestamp() {
+        let mut state = State { now_ms: START_MS, ..State::default() };
+        state.stamp(START_MS + 40 * DAY);
+        state.stamp(START_MS);
+        assert_eq!((state.now_ms, state.settled_ms()), (START_MS + 40 * DAY, START_MS + 40 * DAY));
+        assert!(state.apply_clock_report(START_MS, true, 0).is_err());
     }
 }

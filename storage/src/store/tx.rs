@@ -60,11 +60,11 @@ pub(crate) struct Ledger {
     /// The state, including the current batch's changes so far.
     pub(crate) state: State,
     /// The times of the running batch.
-    pub(crate) stamped: BatchTimes,
+    pub(crate) batch_times: BatchTimes,
     /// Slots of the users whose records the running batch changed.
-    pub(super) touched: Vec<u32>,
-    /// The running batch's effects on cursors.
-    pub(crate) moved: Vec<Effect>,
+    pub(super) changed_users: Vec<u32>,
+    /// The effects that the running batch has emitted so far.
+    pub(crate) effects: Vec<Effect>,
     /// Whether the running batch reports which messages it changes.
     pub(super) reports_messages: bool,
     /// The streams that the running batch changed, and whether each grew.
@@ -75,7 +75,7 @@ pub(crate) struct Ledger {
     /// every command checks for expiry.
     dedup_segments: [Option<DedupSegment>; 2],
     /// The Bloom filter over the dedup window.
-    pub(crate) seen: DedupFilter,
+    pub(crate) dedup_filter: DedupFilter,
     pub(crate) direct_ids: DirectIds,
     /// Whether some user is being deleted, once that was looked up.
     pub(crate) is_deleting: Option<bool>,
@@ -85,8 +85,12 @@ pub(crate) struct Ledger {
 
 impl Ledger {
     /// The initial value for a store opened at a checkpoint with this state.
-    pub(crate) fn from_cold(state: State, seen_records: usize) -> Self {
-        Self { seen: DedupFilter::from(state.dedup_next, seen_records), state, ..Self::default() }
+    pub(crate) fn from_cold(state: State, filter_capacity: usize) -> Self {
+        Self {
+            dedup_filter: DedupFilter::from(state.dedup_next, filter_capacity),
+            state,
+            ..Self::default()
+        }
     }
 }
 
@@ -158,7 +162,7 @@ pub(crate) struct Ticket {
     pub(crate) attempt: Attempt,
 }
 
-/// A member who sends, in slots of the active generation, which has all that a send touches.
+/// The active generation's slots for the records that a member's send changes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SenderSlot {
     pub(crate) conversation: usize,
@@ -225,7 +229,7 @@ impl Tx<'_> {
         })
     }
 
-    /// A conversation, also a deleted one.
+    /// A conversation's header, even if it is deleted.
     pub(crate) fn head(&self, id: &ConversationId) -> Result<Option<Head>, Fault> {
         let known = self.hot.find(|tier| Some(Head::from(&tier.conversations.get(id)?.record)));
         if known.is_some() {
@@ -234,8 +238,8 @@ impl Tx<'_> {
         Ok(self.conversation(id)?.as_ref().map(Head::from))
     }
 
-    /// A conversation that is there and not deleted.
-    pub(crate) fn live(&self, id: &ConversationId) -> Result<Head, Refusal> {
+    /// A conversation's header. Rejects a missing or deleted conversation.
+    pub(crate) fn require_conversation(&self, id: &ConversationId) -> Result<Head, Refusal> {
         match self.head(id)? {
             Some(head) if !head.deleted => Ok(head),
             _ => Err(Rejection::NotFound("conversation".to_owned()).into()),
@@ -252,12 +256,12 @@ impl Tx<'_> {
     }
 
     /// The current logical time for changes and departures; `None` under versions that record none.
-    pub(crate) fn change(&self) -> Option<Change> {
+    pub(crate) fn logical_time(&self) -> Option<Change> {
         let state = &self.ledger.state;
         state.since(version::EPOCHS).then(|| Change::after(state.dedup_next))
     }
 
-    /// The slot of a conversation that is there.
+    /// Loads an existing conversation into the active generation, and returns its slot.
     pub(crate) fn conversation_slot(&mut self, id: &ConversationId) -> Result<usize, Fault> {
         if let Some(slot) = self.hot.active.conversations.get_index_of(id) {
             return Ok(slot);
@@ -267,7 +271,7 @@ impl Tx<'_> {
         Ok(self.write(|to| to.active.insert_conversation(id.clone(), record)))
     }
 
-    /// The slot of a user, who exists from now on. Only for commands that are accepted.
+    /// Loads or creates a user, and returns its slot. Only for commands that are accepted.
     pub(crate) fn user_slot(&mut self, id: &UserId) -> Result<usize, Fault> {
         if let Some(slot) = self.hot.active.users.get_index_of(id) {
             return Ok(slot);
@@ -367,7 +371,7 @@ impl Tx<'_> {
         let hash = key.hash();
         let known = self.dedup(&hash, key)?.filter(|_| !planted::is(Bug::NoDedup));
         if let Some((number, record)) = known
-            && !self.has_left(number)(&record)
+            && !self.expiry_check(number)(&record)
         {
             let fingerprint =
                 if record.fingerprint == fingerprint { fingerprint } else { alternative() };
@@ -381,20 +385,20 @@ impl Tx<'_> {
         Ok(Admission::New(Ticket { key: key.to_key(), hash, fingerprint, attempt }))
     }
 
-    /// Tells whether the dedup record with this number has left the window.
-    fn has_left(&self, number: u64) -> impl Fn(&DedupRecord) -> bool + use<> {
+    /// Returns a predicate for whether the dedup record with this number has expired.
+    fn expiry_check(&self, number: u64) -> impl Fn(&DedupRecord) -> bool + use<> {
         let state = &self.ledger.state;
         let (latest_request_ms, settled_ms) = (state.latest_request_ms(number), state.settled_ms());
         move |record| dedup::expired(record.at_ms.min(latest_request_ms), settled_ms)
     }
 
-    /// The newest record of a request with its number, also one that has left the window.
+    /// The newest record of a request with its number, even if it has expired.
     fn dedup(
         &mut self,
         hash: &DedupHash,
         key: DedupKeyRef<'_>,
     ) -> Result<Option<(u64, DedupRecord)>, Fault> {
-        if self.ledger.seen.is_new(hash, self.ledger.state.dedup_head) {
+        if self.ledger.dedup_filter.is_new(hash, self.ledger.state.dedup_head) {
             return Ok(None);
         }
         if let Some(found) = self.hot.find(|tier| tier.dedup.find(hash, key)) {
@@ -402,10 +406,10 @@ impl Tx<'_> {
         }
         match lookup::stored(self.cold, "a place in the dedup index", &keys::dedup(hash))? {
             Some(number) if number >= self.ledger.state.dedup_head => {
-                let named = |record: &DedupRecord| {
+                let if_same_key = |record: &DedupRecord| {
                     key.matches(&record.key).then(|| (number, record.clone()))
                 };
-                self.dedup_at(number, DedupRead::Admission, named)
+                self.dedup_at(number, DedupRead::Admission, if_same_key)
             }
             _ => Ok(None),
         }
@@ -418,9 +422,9 @@ impl Tx<'_> {
             if head == dedup_next {
                 break;
             }
-            let has_left = self.has_left(head);
-            let left = |record: &DedupRecord| has_left(record).then(|| record.clone());
-            let Some(record) = self.dedup_at(head, DedupRead::Expiry, left)? else { break };
+            let is_expired = self.expiry_check(head);
+            let if_expired = |record: &DedupRecord| is_expired(record).then(|| record.clone());
+            let Some(record) = self.dedup_at(head, DedupRead::Expiry, if_expired)? else { break };
             self.write(|to| to.expire_dedup(head, &record));
         }
         Ok(())
@@ -440,8 +444,9 @@ impl Tx<'_> {
             let slot = usize::try_from(number.checked_sub(first)?).ok()?;
             segment.get(slot).map(&read)
         };
-        let at_hand = self.ledger.dedup_segments[purpose as usize].as_ref();
-        if let Some(found) = at_hand.and_then(|(first, segment)| in_segment(*first, segment)) {
+        let cached_segment = self.ledger.dedup_segments[purpose as usize].as_ref();
+        if let Some(found) = cached_segment.and_then(|(first, segment)| in_segment(*first, segment))
+        {
             return Ok(found);
         }
         let missing = || Fault::invariant(format!("the dedup window has no number {number}"));

@@ -48,8 +48,8 @@ impl StoreOptions {
     }
 
     /// The active generation's size at which a checkpoint is due: half the dirty limit, or less to stagger the replicas.
-    pub(super) fn due_bytes(&self, in_step: bool) -> usize {
-        let early = if in_step { 0 } else { self.checkpoint_early.min(7) };
+    pub(super) fn due_bytes(&self, was_size_triggered: bool) -> usize {
+        let early = if was_size_triggered { 0 } else { self.checkpoint_early.min(7) };
         self.dirty_bytes / 16 * usize::from(8 - early)
     }
 }

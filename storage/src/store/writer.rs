@@ -46,14 +46,13 @@ impl<'a> Writer<'a> {
         Self { active, streams, journals, thresholds, ledger }
     }
 
-    /// Creates a user.
     pub(super) fn create_user(&mut self, id: &UserId) -> usize {
         let record = UserRecord { head: 1, tail: 0, devices: 0 };
         let user = self.active.insert_user(id.clone(), record.into());
-        self.list(&keys::user(id));
+        self.index_new_key(&keys::user(id));
         self.ledger.state.counts.users += 1;
         self.ledger.state.digest.add(digest::user(self.active.users[user].hash, &record));
-        self.report(HotContent::User { user: slot(user), change: UserChange::Appeared });
+        self.push_feed(HotContent::User { user: slot(user), change: UserChange::Appeared });
         user
     }
 
@@ -63,7 +62,7 @@ impl<'a> Writer<'a> {
         id: &ConversationId,
         record: ConversationRecord,
     ) -> usize {
-        self.list(&keys::conversation(id));
+        self.index_new_key(&keys::conversation(id));
         let conversation = self.active.insert_conversation(id.clone(), record);
         let entry = &mut self.active.conversations[conversation];
         entry.members = Some(MemberSet::default());
@@ -76,18 +75,18 @@ impl<'a> Writer<'a> {
     }
 
     /// Makes a new record visible to lists before the cold tier has it.
-    fn list(&mut self, key: &[u8]) {
+    fn index_new_key(&mut self, key: &[u8]) {
         self.active.bytes += TREE_RECORD_BYTES + key.len();
         self.active.created.insert(key.to_vec());
     }
 
     /// Appends a conversation change to the feed.
     pub(crate) fn report_conversation(&mut self, conversation: usize, change: ConversationChange) {
-        self.report(HotContent::Conversation { conversation: slot(conversation), change });
+        self.push_feed(HotContent::Conversation { conversation: slot(conversation), change });
     }
 
     /// Appends to the feed, if there is one.
-    pub(crate) fn report(&mut self, content: HotContent) {
+    pub(crate) fn push_feed(&mut self, content: HotContent) {
         if let Some(feed) = self.active.feed {
             self.enqueue(feed, content);
         }
@@ -123,7 +122,7 @@ impl<'a> Writer<'a> {
         self.report_conversation(conversation, ConversationChange::Created);
     }
 
-    /// Records when a message ends, whose block of endings is loaded.
+    /// Records when a message expires or was recalled. Its block of end times must be loaded.
     pub(crate) fn set_ending(&mut self, conversation: usize, seq: u64, ends_ms: u64) {
         let (id, hash) = self.conversation(conversation);
         let old = self.active.set_ending(&id, seq, ends_ms);
@@ -138,7 +137,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Records that a user left. `old` is the previous departure.
-    pub(crate) fn depart(
+    pub(crate) fn record_departure(
         &mut self,
         conversation: usize,
         user: usize,
@@ -181,8 +180,8 @@ impl<'a> Writer<'a> {
         state.counts.messages += 1;
         state.counts.references += fan_out.len() as u64 + u64::from(self.active.feed.is_some());
         self.active.push_message(conversation, message);
-        let left_out = planted::is(Bug::PartialFanOut) && seq.is_multiple_of(5);
-        for recipient in fan_out.iter().skip(usize::from(left_out)) {
+        let skips_first = planted::is(Bug::PartialFanOut) && seq.is_multiple_of(5);
+        for recipient in fan_out.iter().skip(usize::from(skips_first)) {
             self.enqueue_message(recipient.user as usize, conversation, (hash, seq));
         }
         if let Some(feed) = self.active.feed {
@@ -194,7 +193,7 @@ impl<'a> Writer<'a> {
         self.broadcast_to_subscribers(conversation, &content);
     }
 
-    /// Appends a reference to a new message to a user's queue: what apply does most. The message is named by its
+    /// Appends a reference to a new message to a user's queue: apply's hottest path. The message is identified by its
     /// conversation's hash, and its sequence.
     #[inline]
     fn enqueue_message(&mut self, user: usize, conversation: usize, (hash, seq): (u128, u64)) {
@@ -213,11 +212,11 @@ impl<'a> Writer<'a> {
         &mut self,
         user: usize,
         conversation: usize,
-        named: usize,
+        member: usize,
         change: MemberChange,
     ) {
-        let (conversation, named) = (slot(conversation), slot(named));
-        self.enqueue(user, HotContent::Member { conversation, user: named, change });
+        let (conversation, member) = (slot(conversation), slot(member));
+        self.enqueue(user, HotContent::Member { conversation, user: member, change });
     }
 
     /// Replaces a message with a new version, and notifies every member.
@@ -226,7 +225,7 @@ impl<'a> Writer<'a> {
         self.replace(conversation, old, new);
         let content = HotContent::Revision { conversation: slot(conversation), seq };
         self.broadcast(conversation, &content);
-        self.report(content);
+        self.push_feed(content);
     }
 
     /// Like [`Self::revise`], for the version that ends streaming. The feed distinguishes this from an edit.
@@ -234,7 +233,7 @@ impl<'a> Writer<'a> {
         let (slot_index, seq) = (slot(conversation), new.seq);
         self.replace(conversation, old, new);
         self.broadcast(conversation, &HotContent::Revision { conversation: slot_index, seq });
-        self.report(HotContent::Finished { conversation: slot_index, seq });
+        self.push_feed(HotContent::Finished { conversation: slot_index, seq });
     }
 
     /// Replaces a message with a new version.
@@ -280,7 +279,7 @@ impl<'a> Writer<'a> {
         for span in spans {
             if span.last() < head {
                 let hashes = span.content.hashes();
-                hashes.each_reference(entry.hash, span.first, |one| state.digest.remove(one));
+                hashes.each_reference(entry.hash, span.first, |hash| state.digest.remove(hash));
             }
             if !matches!(span.content, SpanContent::Revision { .. })
                 || !planted::is(Bug::EditStaysCounted)
@@ -303,20 +302,24 @@ impl<'a> Writer<'a> {
         self.ledger.state.counts.references += 1;
     }
 
-    /// Ends a membership.
-    pub(crate) fn part(&mut self, conversation: usize, named: UserSlot<'_>, change: MemberChange) {
+    pub(crate) fn remove_member(
+        &mut self,
+        conversation: usize,
+        user: UserSlot<'_>,
+        change: MemberChange,
+    ) {
         if planted::is(Bug::RemovedStays) {
             return;
         }
-        self.set_member(conversation, named, None);
-        self.set_membership(conversation, named.1, None);
-        self.index_position(conversation, named.1, PositionChange::Left);
-        self.report_member(conversation, named.1, change);
+        self.set_member(conversation, user, None);
+        self.set_membership(conversation, user.1, None);
+        self.index_position(conversation, user.1, PositionChange::Left);
+        self.report_member(conversation, user.1, change);
     }
 
     pub(crate) fn report_member(&mut self, conversation: usize, user: usize, change: MemberChange) {
         let (conversation, user) = (slot(conversation), slot(user));
-        self.report(HotContent::Member { conversation, user, change });
+        self.push_feed(HotContent::Member { conversation, user, change });
     }
 
     /// Changes a member's role.
@@ -347,13 +350,13 @@ impl<'a> Writer<'a> {
     ) {
         if old.is_some() != new.is_some() {
             self.touch(user);
-            let of_user = &mut self.active.users[user].record.devices;
-            let of_all = &mut self.ledger.state.counts.devices;
-            (*of_user, *of_all) = match new {
-                Some(_) => (*of_user + 1, *of_all + 1),
-                None => (*of_user - 1, *of_all - 1),
+            let user_count = &mut self.active.users[user].record.devices;
+            let total_count = &mut self.ledger.state.counts.devices;
+            (*user_count, *total_count) = match new {
+                Some(_) => (*user_count + 1, *total_count + 1),
+                None => (*user_count - 1, *total_count - 1),
             };
-            self.report(HotContent::User { user: slot(user), change: UserChange::Devices });
+            self.push_feed(HotContent::User { user: slot(user), change: UserChange::Devices });
         }
         let (hash, digest) = (self.active.users[user].hash, &mut self.ledger.state.digest);
         if let Some(old) = &old {
@@ -367,7 +370,7 @@ impl<'a> Writer<'a> {
 
     /// Emits an effect for this node.
     pub(crate) fn emit(&mut self, effect: Effect) {
-        self.ledger.moved.push(effect);
+        self.ledger.effects.push(effect);
     }
 
     /// Reports that the messages in `first..=last` changed, if that was requested.
@@ -385,7 +388,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Puts an accepted request into the dedup window.
-    pub(crate) fn remember(&mut self, ticket: Ticket, outcome: DedupOutcome) {
+    pub(crate) fn record_request(&mut self, ticket: Ticket, outcome: DedupOutcome) {
         let Ticket { key, hash, fingerprint, attempt } = ticket;
         let state = &mut self.ledger.state;
         let (number, at_ms) = (state.dedup_next, state.now_ms);
@@ -393,7 +396,7 @@ impl<'a> Writer<'a> {
         state.dedup_next += 1;
         state.counts.dedup += 1;
         state.digest.add(digest::dedup(number, &record));
-        self.ledger.seen.add(&hash, number, self.ledger.state.dedup_head);
+        self.ledger.dedup_filter.add(&hash, number, self.ledger.state.dedup_head);
         self.active.bytes += self.active.dedup.push(hash, record);
     }
 
@@ -408,9 +411,9 @@ impl<'a> Writer<'a> {
 
     /// Ends a batch: brings the changed users' records into the digest, and returns its effects.
     pub(super) fn settle(&mut self) -> Vec<Effect> {
-        let mut effects = std::mem::take(&mut self.ledger.moved);
+        let mut effects = std::mem::take(&mut self.ledger.effects);
         self.settle_streams(&mut effects);
-        for user in self.ledger.touched.drain(..) {
+        for user in self.ledger.changed_users.drain(..) {
             let (id, entry) = self
                 .active
                 .users
@@ -441,7 +444,7 @@ impl<'a> Writer<'a> {
                 &entry.record,
                 &entry.subscriptions,
             ));
-            self.ledger.touched.push(slot(user));
+            self.ledger.changed_users.push(slot(user));
         }
     }
 

@@ -23,7 +23,7 @@ use crate::store::lookup::Lookup;
 use crate::{Fault, planted, store};
 
 /// A cursor over a run's remaining events.
-struct Reader<'a> {
+struct RunCursor<'a> {
     stream: &'a ConversationId,
     next: u64,
     end: u64,
@@ -31,20 +31,20 @@ struct Reader<'a> {
     block: Option<(u64, Block)>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> RunCursor<'a> {
     fn of(Run { stream, first, count }: &'a Run) -> Self {
         Self { stream, next: *first, end: first + count, block: None }
     }
 
     fn event(&mut self, store: &(impl Lookup + ?Sized), number: u64) -> Result<&Event, Fault> {
-        let has =
+        let contains_event =
             |(first, block): &(u64, Block)| (*first..first + block.len() as u64).contains(&number);
-        let known = match self.block.take().filter(has) {
+        let known = match self.block.take().filter(contains_event) {
             Some(known) => known,
-            None => block(store, self.stream, number)?,
+            None => load_block(store, self.stream, number)?,
         };
         let (first, block) = self.block.insert(known);
-        block.get((number - *first) as usize).ok_or_else(|| missing(self.stream, number))
+        block.get((number - *first) as usize).ok_or_else(|| missing_event(self.stream, number))
     }
 
     /// The global sequence number of the last of its next `count` events; `None` at its end.
@@ -60,12 +60,12 @@ impl<'a> Reader<'a> {
     }
 }
 
-fn missing(stream: &ConversationId, number: u64) -> Fault {
+fn missing_event(stream: &ConversationId, number: u64) -> Fault {
     Fault::invariant(format!("the stream of {stream} has no event {number}"))
 }
 
 /// The block that has an event, with the number of its first one.
-fn block(
+fn load_block(
     store: &(impl Lookup + ?Sized),
     id: &ConversationId,
     number: u64,
@@ -77,25 +77,25 @@ fn block(
         let open = (index == stream.record.open_block()).then(|| Arc::clone(&stream.open));
         (index >= stream.record.floor).then_some((index, stream.record.block_events, open))
     });
-    let (index, size, open) = known.ok_or_else(|| missing(id, number))?;
+    let (index, size, open) = known.ok_or_else(|| missing_event(id, number))?;
     if let Some(block) = open.or_else(|| store.recent().block(id, index)) {
         return Ok((index * size, block));
     }
     let value = store.metadata_at(&keys::stream_block(id, index))?;
-    let block = decode_block(&value.ok_or_else(|| missing(id, number))?)?;
+    let block = decode_block(&value.ok_or_else(|| missing_event(id, number))?)?;
     store.recent().cache_block(id, index, &block);
     Ok((index * size, block))
 }
 
-/// The readers that have events left, the one with the lowest [`Reader::global_seq`] first.
+/// The cursors that have events left, the one with the lowest [`RunCursor::global_seq`] first.
 fn merge_heap(
     store: &(impl Lookup + ?Sized),
-    readers: &mut [Reader<'_>],
+    cursors: &mut [RunCursor<'_>],
     step: u64,
 ) -> Result<BinaryHeap<Reverse<(u64, usize)>>, Fault> {
-    let mut heap = BinaryHeap::with_capacity(readers.len());
-    for (index, reader) in readers.iter_mut().enumerate() {
-        heap.extend(reader.global_seq(store, step)?.map(|global_seq| Reverse((global_seq, index))));
+    let mut heap = BinaryHeap::with_capacity(cursors.len());
+    for (index, cursor) in cursors.iter_mut().enumerate() {
+        heap.extend(cursor.global_seq(store, step)?.map(|global_seq| Reverse((global_seq, index))));
     }
     Ok(heap)
 }
@@ -106,24 +106,24 @@ fn merge_heap(
 /// of these events are among the next `runs * (step - 1) + 1`.
 fn skip(
     store: &(impl Lookup + ?Sized),
-    readers: &mut [Reader<'_>],
+    cursors: &mut [RunCursor<'_>],
     mut count: u64,
 ) -> Result<(), Fault> {
-    if let [only] = readers {
+    if let [only] = cursors {
         only.next += count;
         return Ok(());
     }
-    let runs = readers.len() as u64;
+    let runs = cursors.len() as u64;
     while count > 0 {
         let step = (count / (2 * runs)).max(1);
-        let mut heap = merge_heap(store, readers, step)?;
+        let mut heap = merge_heap(store, cursors, step)?;
         while count > runs * (step - 1) {
             let Some(Reverse((_, index))) = heap.pop() else { return Ok(()) };
-            let reader = &mut readers[index];
-            let passed = step.min(reader.end - reader.next);
-            (reader.next, count) = (reader.next + passed, count - passed);
+            let cursor = &mut cursors[index];
+            let skipped = step.min(cursor.end - cursor.next);
+            (cursor.next, count) = (cursor.next + skipped, count - skipped);
             heap.extend(
-                reader.global_seq(store, step)?.map(|global_seq| Reverse((global_seq, index))),
+                cursor.global_seq(store, step)?.map(|global_seq| Reverse((global_seq, index))),
             );
         }
     }
@@ -163,18 +163,18 @@ pub(crate) trait StreamLookup: Lookup {
         (from, to): (u64, u64),
         out: &mut Vec<Span>,
     ) -> Result<(), Fault> {
-        let mut readers: Vec<Reader<'_>> = stream_span.iter().map(Reader::of).collect();
+        let mut cursors: Vec<RunCursor<'_>> = stream_span.iter().map(RunCursor::of).collect();
         let from = from.max(first);
-        skip(self, &mut readers, from - first)?;
-        let mut heap = merge_heap(self, &mut readers, 1)?;
+        skip(self, &mut cursors, from - first)?;
+        let mut heap = merge_heap(self, &mut cursors, 1)?;
         for seq in from..=to {
             let Some(Reverse((_, index))) = heap.pop() else { break };
-            let reader = &mut readers[index];
-            let stream = reader.stream;
-            let content = reader.event(self, reader.next)?.reference(stream, user);
+            let cursor = &mut cursors[index];
+            let stream = cursor.stream;
+            let content = cursor.event(self, cursor.next)?.reference(stream, user);
             runs::extend(out, [Span { first: seq, content }]);
-            reader.next += 1;
-            heap.extend(reader.global_seq(self, 1)?.map(|global_seq| Reverse((global_seq, index))));
+            cursor.next += 1;
+            heap.extend(cursor.global_seq(self, 1)?.map(|global_seq| Reverse((global_seq, index))));
         }
         Ok(())
     }
@@ -202,7 +202,7 @@ pub(crate) trait StreamLookup: Lookup {
         let Some(stage) = self.stage(id) else {
             return Ok(MemberLookup::members(self, id)?.keys().cloned().collect());
         };
-        let mut written = listed(self, keys::written_members(id), None, usize::MAX)?;
+        let mut written = indexed_users(self, keys::written_members(id), None, usize::MAX)?;
         if let Stage::Converting(after) = stage {
             let is_planted = planted::is(Bug::WrittenAndSubscribed)
                 && self.in_hot(|hot| hot.streams.subscribers(id)) == 0;
@@ -215,7 +215,7 @@ pub(crate) trait StreamLookup: Lookup {
         Ok(written)
     }
 
-    /// The first member, in the order of their ids, that `accepts` takes.
+    /// The first member, in the order of their ids, that satisfies `accepts`.
     fn find_member(
         &self,
         id: &ConversationId,
@@ -238,7 +238,7 @@ pub(crate) trait StreamLookup: Lookup {
         }
     }
 
-    /// The owner or the first admin that `accepts` takes. Of a converted conversation it reads no other members.
+    /// The owner or the first admin that satisfies `accepts`. Of a converted conversation it reads no other members.
     fn find_with_role(
         &self,
         id: &ConversationId,
@@ -250,7 +250,7 @@ pub(crate) trait StreamLookup: Lookup {
         }
         let mut after = None;
         loop {
-            match listed(self, keys::members_with_role(id, role), after.as_ref(), 1)?.pop() {
+            match indexed_users(self, keys::members_with_role(id, role), after.as_ref(), 1)?.pop() {
                 Some(user) if !accepts(&user) => after = Some(user),
                 found => return Ok(found),
             }
@@ -261,16 +261,16 @@ pub(crate) trait StreamLookup: Lookup {
 impl<L: Lookup + ?Sized> StreamLookup for L {}
 
 /// A page of users of an index, above `after`.
-fn listed(
+fn indexed_users(
     store: &(impl Lookup + ?Sized),
     prefix: Vec<u8>,
     after: Option<&UserId>,
     limit: usize,
 ) -> Result<Vec<UserId>, Fault> {
-    let begins = prefix.len();
+    let prefix_len = prefix.len();
     let after = after.map(|after| [&prefix, after.as_str().as_bytes()].concat());
     let entries = store.metadata_after(prefix, &after.unwrap_or_default(), limit)?;
-    entries.into_iter().map(|(key, _)| store::keys::id(&key[begins..])).collect()
+    entries.into_iter().map(|(key, _)| store::keys::id(&key[prefix_len..])).collect()
 }
 
 impl View<'_> {

@@ -19,7 +19,7 @@ use crate::queues::item::SpanContent;
 use crate::store::writer::{UserSlot, Writer};
 
 /// The empty value of an index entry.
-const LISTED: Bytes = Bytes::from_static(&[]);
+const INDEX_VALUE: Bytes = Bytes::from_static(&[]);
 
 impl Writer<'_> {
     /// Gives a conversation a stream, unless it has one. Its members stay written until they are converted.
@@ -167,14 +167,14 @@ impl Writer<'_> {
     /// Takes a member into the index of written members, or out of it, once conversion has reached the member.
     pub(crate) fn index_written(&mut self, id: &ConversationId, user: &UserId, on: bool) {
         if self.is_indexed(id, user) {
-            self.set_listed(keys::written_member(id, user), on);
+            self.set_index_entry(keys::written_member(id, user), on);
         }
     }
 
     /// Like [`Self::index_written`], for the index of the owner and admins.
     pub(crate) fn index_role(&mut self, id: &ConversationId, user: &UserId, role: Role, on: bool) {
         if role.runs() && self.is_indexed(id, user) {
-            self.set_listed(keys::member_with_role(id, role, user), on);
+            self.set_index_entry(keys::member_with_role(id, role, user), on);
         }
     }
 
@@ -182,8 +182,8 @@ impl Writer<'_> {
         self.streams.record(id).is_some_and(|record| record.stage.indexes(user))
     }
 
-    fn set_listed(&mut self, key: Vec<u8>, on: bool) {
-        self.set_metadata(key, (!on).then_some(&LISTED), on.then_some(LISTED));
+    fn set_index_entry(&mut self, key: Vec<u8>, on: bool) {
+        self.set_metadata(key, (!on).then_some(&INDEX_VALUE), on.then_some(INDEX_VALUE));
     }
 
     /// Ends a batch: stores the streams that it changed, and says which of them grew.

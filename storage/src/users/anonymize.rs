@@ -91,7 +91,7 @@ fn anonymized(
         mentions.filter(|mentioned| *mentioned == user).for_each(|one| *one = successor.clone());
         if !more.reactions.is_empty() {
             let key = reactions::keys::reaction(conversation, old.seq, user);
-            let reacted = tx.reacted(&key)?;
+            let reacted = tx.reaction_mask(&key)?;
             for (index, reaction) in more.reactions.iter_mut().enumerate() {
                 reaction.count -= reacted >> index & 1;
             }

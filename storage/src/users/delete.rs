@@ -13,7 +13,7 @@ use crate::command::{Effect, Rejection, Reply};
 use crate::conversations::ConversationKind;
 use crate::conversations::update::notify_changed;
 use crate::files::holders;
-use crate::members::apply::{Audience, check_audience, part};
+use crate::members::apply::{Audience, check_audience, remove_members};
 use crate::members::query::MemberLookup;
 use crate::members::set::MemberSet;
 use crate::members::{MemberChange, Role};
@@ -63,14 +63,14 @@ pub(crate) fn check_sender(
         None => !tx.metadata_after(keys::all_erasing(), &[], 1)?.is_empty(),
     };
     tx.ledger.is_deleting = Some(is_deleting);
-    let is_suspect = |user: &&UserId| is_deleting || user.may_be_successor();
+    let may_be_deleted = |user: &&UserId| is_deleting || user.may_be_successor();
     if conversation.is_direct() {
         if let MemberSet::Inline(members) = tx.member_set(conversation)?
             && members.contains_key(sender)
         {
-            check_not_deleted(tx, members.keys().filter(is_suspect))?;
+            check_not_deleted(tx, members.keys().filter(may_be_deleted))?;
         }
-    } else if is_suspect(&sender) && tx.membership(sender, conversation)?.is_some() {
+    } else if may_be_deleted(&sender) && tx.membership(sender, conversation)?.is_some() {
         check_not_deleted(tx, [sender])?;
     }
     Ok(())
@@ -86,6 +86,7 @@ pub(crate) fn delete(
         return Ok(Reply::Done);
     }
     tx.user(user)?.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
+    // The successor is the anonymous ID that replaces the user in the remaining records.
     let successor = loop {
         let successor = UserId::successor(next_number(tx)?);
         tx.ledger.state.assigned += 1;
@@ -100,7 +101,7 @@ pub(crate) fn delete(
             wechat::put(tx, &device, Some(&Link::default()))?;
         }
     }
-    for id in feed::forget_reader(tx, user) {
+    for id in feed::remove_user_webhooks(tx, user) {
         feed::forget_webhook(tx, id)?;
     }
     if tx.ledger.state.since(version::SIGN_OUT) {
@@ -110,8 +111,8 @@ pub(crate) fn delete(
     holders::set_picture(tx, files::keys::profile_picture(user), None)?;
     let deletion = Deletion { at_ms: tx.now_ms(), keeps_messages, successor };
     let value = codec::encode(&deletion).into();
-    for gone in [user, &deletion.successor] {
-        metadata::put(tx, keys::deletion(gone), Some(bytes::Bytes::clone(&value)))?;
+    for name in [user, &deletion.successor] {
+        metadata::put(tx, keys::deletion(name), Some(bytes::Bytes::clone(&value)))?;
     }
     begin(tx, user)?;
     Ok(Reply::Done)
@@ -148,17 +149,19 @@ pub(crate) fn steps(tx: &mut Tx<'_>, user: &UserId, work: u32) -> Result<Reply, 
     let missing = || Rejection::NotFound("deletion".to_owned());
     let deletion = tx.deletion(user)?.ok_or_else(missing)?;
     let mut next = tx.erasing(user)?;
-    let mut done = 0;
+    let mut work_done = 0;
     while let Some(step) = next.take() {
         let (after, cost) = match step {
-            Erasing::Conversations => leave(tx, user, &deletion, None)?,
-            Erasing::Leaving(after) => leave(tx, user, &deletion, Some(&after))?,
-            Erasing::Messages(conversation, seq) => disown(tx, user, &deletion, conversation, seq)?,
+            Erasing::Conversations => leave_next_conversation(tx, user, &deletion, None)?,
+            Erasing::Leaving(after) => leave_next_conversation(tx, user, &deletion, Some(&after))?,
+            Erasing::Messages(conversation, seq) => {
+                anonymize_messages(tx, user, &deletion, conversation, seq)?
+            }
             Erasing::Relations => end_relations(tx, user)?,
-            Erasing::Queue => forget(tx, user, &deletion)?,
+            Erasing::Queue => remove_remaining_data(tx, user, &deletion)?,
         };
-        (next, done) = (after, done + ERASE_STEP_WORK + cost);
-        if done >= work.min(ERASE_WORK) as usize {
+        (next, work_done) = (after, work_done + ERASE_STEP_WORK + cost);
+        if work_done >= work.min(ERASE_WORK) as usize {
             break;
         }
     }
@@ -172,30 +175,30 @@ fn put_step(tx: &mut Tx<'_>, user: &UserId, step: Option<&Erasing>) -> Result<()
 }
 
 /// Leaves the next conversation; once there is none, the messages are next. Nobody adds a deleted user to one.
-fn leave(
+fn leave_next_conversation(
     tx: &mut Tx<'_>,
     user: &UserId,
     deletion: &Deletion,
     after: Option<&ConversationId>,
 ) -> Result<StepResult, Refusal> {
     let Some((conversation, _)) = tx.memberships(user, after, 1)?.pop() else {
-        return Ok((Some(messages_after(tx, user, None)?), 0));
+        return Ok((Some(next_messages_step(tx, user, None)?), 0));
     };
     let next = match tx.ledger.state.since(version::FULL_DELETION) {
         true => Erasing::Leaving(conversation.clone()),
         false => Erasing::Conversations,
     };
-    let gone = BTreeSet::from([user.clone()]);
+    let departing = BTreeSet::from([user.clone()]);
     let others = tx.member_set(&conversation)?.len() - 1;
-    if tx.live(&conversation)?.kind != ConversationKind::Direct {
+    if tx.require_conversation(&conversation)?.kind != ConversationKind::Direct {
         let audience = check_audience(tx, others, 1)?;
-        part(tx, &conversation, &gone, MemberChange::Left, audience)?;
+        remove_members(tx, &conversation, &departing, MemberChange::Left, audience)?;
         return Ok((Some(next), others));
     }
-    part(tx, &conversation, &gone, MemberChange::Left, Audience::Nobody)?;
+    remove_members(tx, &conversation, &departing, MemberChange::Left, Audience::Nobody)?;
     if others > 0 {
         // The remaining member still sees whom the conversation was with, but cannot write.
-        let stays: Vec<UserId> =
+        let remaining_members: Vec<UserId> =
             MemberLookup::members(tx, &conversation)?.keys().cloned().collect();
         members::apply::join(
             tx,
@@ -206,7 +209,7 @@ fn leave(
         )?;
         let slot_index = tx.conversation_slot(&conversation)?;
         tx.load_members(slot_index)?;
-        for other in &stays {
+        for other in &remaining_members {
             let slot = tx.load_membership(other, &conversation)?;
             tx.write(|to| to.set_role(slot_index, (other, slot), Role::Muted));
         }
@@ -216,16 +219,16 @@ fn leave(
 }
 
 /// The step for the next conversation that the user has left.
-fn messages_after(
+fn next_messages_step(
     tx: &Tx<'_>,
     user: &UserId,
     after: Option<&ConversationId>,
 ) -> Result<Erasing, Fault> {
-    Ok(tx.left_after(user, after)?.map_or(Erasing::Relations, |id| Erasing::Messages(id, 1)))
+    Ok(tx.next_departure(user, after)?.map_or(Erasing::Relations, |id| Erasing::Messages(id, 1)))
 }
 
 /// Anonymizes or recalls the next messages of a conversation.
-fn disown(
+fn anonymize_messages(
     tx: &mut Tx<'_>,
     user: &UserId,
     deletion: &Deletion,
@@ -237,17 +240,18 @@ fn disown(
     {
         let (next, work) =
             anonymize::next_messages(tx, (user, deletion), (&conversation, &head), seq)?;
-        // What others write from now on is not the user's: a busy conversation must not keep the deletion in it.
+        // Stop at the current tail: later messages are not the user's, and a busy conversation must not stall
+        // the deletion.
         if next <= head.tail || !tx.ledger.state.since(version::FULL_DELETION) {
             return Ok((Some(Erasing::Messages(conversation, next)), work));
         }
-        return Ok((Some(after_messages(tx, user, &conversation)?), work));
+        return Ok((Some(finish_conversation(tx, user, &conversation)?), work));
     }
-    Ok((Some(after_messages(tx, user, &conversation)?), 0))
+    Ok((Some(finish_conversation(tx, user, &conversation)?), 0))
 }
 
 /// Removes what a conversation still has of the user; returns the step that follows.
-fn after_messages(
+fn finish_conversation(
     tx: &mut Tx<'_>,
     user: &UserId,
     conversation: &ConversationId,
@@ -255,7 +259,7 @@ fn after_messages(
     for key in [members::keys::stay, members::keys::muted, members::keys::cleared] {
         metadata::put(tx, key(conversation, user), None)?;
     }
-    messages_after(tx, user, Some(conversation))
+    next_messages_step(tx, user, Some(conversation))
 }
 
 /// Ends some relations, on both sides; then the bans and remarks that name the user.
@@ -266,9 +270,9 @@ fn end_relations(tx: &mut Tx<'_>, user: &UserId) -> Result<StepResult, Refusal> 
         None,
         ERASED_RELATIONS,
     )?;
-    let barred: Vec<(UserId, bool)> = tx.decoded_by_user(
+    let blockers: Vec<(UserId, bool)> = tx.decoded_by_user(
         "who is blocked",
-        relations::keys::barred_by(user),
+        relations::keys::blockers_of(user),
         None,
         ERASED_RELATIONS,
     )?;
@@ -276,10 +280,10 @@ fn end_relations(tx: &mut Tx<'_>, user: &UserId) -> Result<StepResult, Refusal> 
         relate(tx, user, other, NO_RELATION)?;
         relate(tx, other, user, NO_RELATION)?;
     }
-    for (by, _) in &barred {
+    for (by, _) in &blockers {
         relate(tx, by, user, NO_RELATION)?;
     }
-    let ended = match own.len() + barred.len() {
+    let ended = match own.len() + blockers.len() {
         0 => traces::remove_some(tx, user)?,
         ended => ended,
     };
@@ -290,7 +294,11 @@ fn end_relations(tx: &mut Tx<'_>, user: &UserId) -> Result<StepResult, Refusal> 
 }
 
 /// Removes the next batch of the user's files, reports or queue items, and finally its metadata.
-fn forget(tx: &mut Tx<'_>, user: &UserId, deletion: &Deletion) -> Result<StepResult, Fault> {
+fn remove_remaining_data(
+    tx: &mut Tx<'_>,
+    user: &UserId,
+    deletion: &Deletion,
+) -> Result<StepResult, Fault> {
     for cleanup in USER_CLEANUPS {
         if let removed @ 1.. = cleanup(tx, user, deletion)? {
             return Ok((Some(Erasing::Queue), removed * ERASE_STEP_WORK));

@@ -71,7 +71,7 @@ impl View<'_> {
             reading.after = from - 1;
             while reading.after < last && bytes < PART_BYTES {
                 let to = last.min(reading.after + READ_MESSAGES);
-                for message in self.seen(id, &record, reading.after + 1, to)? {
+                for message in self.retained_messages(id, &record, reading.after + 1, to)? {
                     let reactions = self.reacts(user, id, &message)?;
                     if !reactions.is_empty() {
                         found.reactions.push((message.seq, reactions));
@@ -118,6 +118,6 @@ impl View<'_> {
         after: Option<&ConversationId>,
     ) -> Result<Option<ConversationId>, Fault> {
         let is_in = self.memberships(user, after, 1)?.pop().map(|(id, _)| id);
-        Ok([is_in, self.left_after(user, after)?].into_iter().flatten().min())
+        Ok([is_in, self.next_departure(user, after)?].into_iter().flatten().min())
     }
 }

@@ -46,7 +46,7 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn being_deleted(&self, limit: usize) -> Result<Vec<UserId>, Fault> {
         let entries = self.metadata_after(keys::all_erasing(), &[], limit)?;
-        entries.into_iter().map(|value| Ok(metadata::named(value)?.0)).collect()
+        entries.into_iter().map(|value| Ok(metadata::with_trailing_id(value)?.0)).collect()
     }
 
     /// The next commands for user deletions in progress. Empty if none can advance.

@@ -46,21 +46,22 @@ struct TailSample {
 impl Feed {
     /// The oldest event that retention keeps, given the queue's bounds.
     fn first_kept(&self, record: UserRecord, now_ms: u64) -> u64 {
-        let Some(kept) = self.kept else { return record.tail + 1 };
-        let is_old = |mark: &&TailSample| mark.at_ms.saturating_add(kept.ms) <= now_ms;
-        let by_time = self.samples.iter().take_while(is_old).last().map_or(1, |mark| mark.next);
-        by_time.max((record.tail + 1).saturating_sub(kept.events)).max(record.head)
+        let Some(retention) = self.kept else { return record.tail + 1 };
+        let is_old = |sample: &&TailSample| sample.at_ms.saturating_add(retention.ms) <= now_ms;
+        let by_time = self.samples.iter().take_while(is_old).last().map_or(1, |sample| sample.next);
+        by_time.max((record.tail + 1).saturating_sub(retention.events)).max(record.head)
     }
 
     /// Whether the next sample of the queue's tail is due.
     fn is_sample_due(&self, now_ms: u64) -> bool {
-        let Some(kept) = self.kept else { return false };
-        let due =
-            |mark: &TailSample| mark.at_ms.saturating_add(kept.ms / FEED_MARKS as u64) <= now_ms;
+        let Some(retention) = self.kept else { return false };
+        let due = |sample: &TailSample| {
+            sample.at_ms.saturating_add(retention.ms / FEED_MARKS as u64) <= now_ms
+        };
         self.samples.last().is_none_or(due)
     }
 
-    pub(crate) fn mark(&mut self, next: u64, at_ms: u64) {
+    pub(crate) fn record_sample(&mut self, next: u64, at_ms: u64) {
         // Keep one more sample than the retention period has steps, so that the oldest lies outside the period.
         if self.samples.len() > FEED_MARKS {
             self.samples.remove(0);
@@ -105,7 +106,7 @@ impl State {
 }
 
 /// Enables or disables the feed, or changes its retention.
-pub(crate) fn keep(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<Reply, Refusal> {
+pub(crate) fn set_retention(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<Reply, Refusal> {
     if kept.is_some_and(|kept| kept.ms == 0 || kept.events == 0) {
         return Err(Rejection::BadRequest("a feed keeps something".to_owned()).into());
     }
@@ -113,22 +114,23 @@ pub(crate) fn keep(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<Reply, Ref
     if kept.is_none() && webhooks.any(|hook| hook.settings.user.is_none()) {
         return Err(Rejection::BadRequest("webhooks need the feed".to_owned()).into());
     }
-    begin(tx, kept)?;
+    apply_retention(tx, kept)?;
     Ok(Reply::Done)
 }
 
-fn begin(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<(), Fault> {
-    let begins = kept.is_some() && tx.ledger.state.feed.kept.is_none();
+fn apply_retention(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<(), Fault> {
+    let enables_feed = kept.is_some() && tx.ledger.state.feed.kept.is_none();
     // A sample shows that a disabled feed once had a queue, even if it was enabled and disabled in one entry.
-    if begins
+    if enables_feed
         && tx.ledger.state.since(version::CONDITIONS)
         && tx.ledger.state.feed.samples.is_empty()
     {
-        let (next, now_ms) = (queue(tx, &UserId::feed())?.tail + 1, tx.ledger.state.settled_ms());
-        tx.ledger.state.feed_mut().mark(next, now_ms);
+        let (next, now_ms) =
+            (queue_record(tx, &UserId::feed())?.tail + 1, tx.ledger.state.settled_ms());
+        tx.ledger.state.feed_mut().record_sample(next, now_ms);
     }
     tx.ledger.state.feed_mut().kept = kept;
-    if begins {
+    if enables_feed {
         record_epoch(tx)?;
     }
     load_feed_queue(tx)
@@ -137,7 +139,7 @@ fn begin(tx: &mut Tx<'_>, kept: Option<FeedKept>) -> Result<(), Fault> {
 /// Records which epoch writes from now on, if there is a feed.
 pub(crate) fn record_epoch(tx: &mut Tx<'_>) -> Result<(), Fault> {
     if let (Some(_), Some(mark)) = (tx.ledger.state.feed.kept, tx.ledger.state.mark()) {
-        let next = queue(tx, &UserId::feed())?.tail + 1;
+        let next = queue_record(tx, &UserId::feed())?.tail + 1;
         tx.ledger.state.feed_mut().begin_epoch(next, mark.life);
     }
     Ok(())
@@ -151,36 +153,36 @@ pub(crate) fn set_webhook(
     settings: WebhookSettings,
     after: Option<u64>,
 ) -> Result<Reply, Refusal> {
-    check(&settings)?;
+    check_settings(&settings)?;
     if tx.ledger.state.since(version::CONDITIONS) {
         users::delete::check_not_deleted(tx, &settings.user)?;
     }
-    let UserRecord { tail, .. } = queue(tx, &settings.queue())?;
+    let UserRecord { tail, .. } = queue_record(tx, &settings.queue())?;
     let feed = &tx.ledger.state.feed;
-    let known = feed.webhooks.get(&id);
-    if known.is_none() && feed.webhooks.len() >= MAX_WEBHOOKS {
+    let existing = feed.webhooks.get(&id);
+    if existing.is_none() && feed.webhooks.len() >= MAX_WEBHOOKS {
         return Err(Rejection::TooLarge(format!("{MAX_WEBHOOKS} webhooks are there")).into());
     }
     if after.is_some_and(|after| after > tail) {
         return Err(Rejection::BadRequest("there is no such event yet".to_owned()).into());
     }
-    let stays = known.filter(|known| known.settings.user == settings.user);
-    let (taken, next, life) = match (after, stays) {
+    let on_same_queue = existing.filter(|existing| existing.settings.user == settings.user);
+    let (taken, next, life) = match (after, on_same_queue) {
         (Some(after), _) => (after, after, 0),
-        (None, Some(known)) => (known.taken, known.next, known.life),
+        (None, Some(existing)) => (existing.taken, existing.next, existing.life),
         (None, None) => (tail, tail, 0),
     };
-    let created_at_ms = known.map_or(tx.now_ms(), |known| known.created_at_ms);
-    let begins = feed.kept.is_none() && settings.user.is_none();
+    let created_at_ms = existing.map_or(tx.now_ms(), |existing| existing.created_at_ms);
+    let enables_feed = feed.kept.is_none() && settings.user.is_none();
     let feed = tx.ledger.state.feed_mut();
     feed.webhooks.insert(id, Webhook { settings, created_at_ms, taken, next, life });
-    if begins {
-        begin(tx, Some(FeedKept::default()))?;
+    if enables_feed {
+        apply_retention(tx, Some(FeedKept::default()))?;
     }
     Ok(Reply::Done)
 }
 
-fn check(settings: &WebhookSettings) -> Result<(), Rejection> {
+fn check_settings(settings: &WebhookSettings) -> Result<(), Rejection> {
     let WebhookSettings { user: _, url, secrets, kinds, paused } = settings;
     let texts = secrets.iter().chain(kinds).chain(paused);
     let sizes = [
@@ -200,14 +202,14 @@ pub(crate) fn remove_webhook(tx: &mut Tx<'_>, id: WebhookId) -> Result<Reply, Re
 }
 
 /// Removes the webhooks that read a user's queue; returns their names.
-pub(crate) fn forget_reader(tx: &mut Tx<'_>, user: &UserId) -> Vec<WebhookId> {
+pub(crate) fn remove_user_webhooks(tx: &mut Tx<'_>, user: &UserId) -> Vec<WebhookId> {
     let all = tx.ledger.state.feed.webhooks.iter();
     let readers = all.filter(|(_, hook)| hook.settings.user.as_ref() == Some(user));
-    let gone: Vec<WebhookId> = readers.map(|(id, _)| id.clone()).collect();
-    for id in &gone {
+    let removed: Vec<WebhookId> = readers.map(|(id, _)| id.clone()).collect();
+    for id in &removed {
         tx.ledger.state.feed_mut().webhooks.remove(id);
     }
-    gone
+    removed
 }
 
 /// Records that a receiver acknowledged the events up to `taken`, and that its next call ends at `next`. If its replies
@@ -220,22 +222,22 @@ pub(crate) fn deliver(
 ) -> Result<Option<(UserId, u64)>, Refusal> {
     let not_found = || Rejection::NotFound("webhook".to_owned());
     let hook = tx.ledger.state.feed.webhooks.get(id).ok_or_else(not_found)?;
-    let UserRecord { tail, .. } = queue(tx, &hook.settings.queue())?;
+    let UserRecord { tail, .. } = queue_record(tx, &hook.settings.queue())?;
     // Two nodes may both believe that they deliver. The stale one finds out here.
     let is_repeated = (taken, next) == (hook.taken, hook.next);
     if !(is_repeated || taken == hook.next) || next < taken || next > tail {
         return Err(Rejection::BadRequest("the webhook is elsewhere".to_owned()).into());
     }
-    let answering = hook.settings.user.clone().zip((taken > hook.taken).then_some(hook.taken));
+    let replying_bot = hook.settings.user.clone().zip((taken > hook.taken).then_some(hook.taken));
     let epoch = tx.ledger.state.mark().map_or(0, |mark| mark.life);
     if let Some(hook) = tx.ledger.state.feed_mut().webhooks.get_mut(id).filter(|_| !is_repeated) {
         (hook.taken, hook.next, hook.life) = (taken, next, epoch);
     }
-    Ok(answering)
+    Ok(replying_bot)
 }
 
 /// Makes the call under way, which ends at `next`, end at an earlier event.
-pub(crate) fn shorten(
+pub(crate) fn shorten_call(
     tx: &mut Tx<'_>,
     id: &WebhookId,
     next: u64,
@@ -250,27 +252,27 @@ pub(crate) fn shorten(
     Ok(Reply::Done)
 }
 
-fn queue(tx: &Tx<'_>, owner: &UserId) -> Result<UserRecord, Fault> {
+fn queue_record(tx: &Tx<'_>, owner: &UserId) -> Result<UserRecord, Fault> {
     Ok(tx.user(owner)?.unwrap_or(UserRecord { head: 1, tail: 0, devices: 0 }))
 }
 
 /// Loads the feed's queue into the active generation, if there is a feed, so that events can be appended.
 pub(crate) fn load_feed_queue(tx: &mut Tx<'_>) -> Result<(), Fault> {
-    let requested = tx.ledger.state.feed.kept.is_some();
-    if requested != tx.hot.active.feed.is_some() {
-        let slot = if requested { Some(tx.user_slot(&UserId::feed())?) } else { None };
+    let is_enabled = tx.ledger.state.feed.kept.is_some();
+    if is_enabled != tx.hot.active.feed.is_some() {
+        let slot = if is_enabled { Some(tx.user_slot(&UserId::feed())?) } else { None };
         tx.write(|to| to.active.feed = slot);
     }
     Ok(())
 }
 
-/// Removes a piece of what is past the feed's bounds, once there is enough of it.
+/// Trims one batch of events past the feed's retention, once a full batch is due.
 pub(crate) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
     if tx.ledger.state.feed.kept.is_none() && tx.ledger.state.feed.samples.is_empty() {
         return Ok(());
     }
     let (owner, now_ms) = (UserId::feed(), tx.ledger.state.settled_ms());
-    let record = queue(tx, &owner)?;
+    let record = queue_record(tx, &owner)?;
     let feed = &tx.ledger.state.feed;
     let first = feed.first_kept(record, now_ms).min(record.head + TRIM_STEP);
     if first == record.head + TRIM_STEP || feed.kept.is_none() && first > record.head {
@@ -279,7 +281,7 @@ pub(crate) fn trim(tx: &mut Tx<'_>) -> Result<(), Fault> {
         tx.ledger.state.feed_mut().samples.clear();
     }
     if tx.ledger.state.feed.is_sample_due(now_ms) {
-        tx.ledger.state.feed_mut().mark(record.tail + 1, now_ms);
+        tx.ledger.state.feed_mut().record_sample(record.tail + 1, now_ms);
     }
     Ok(())
 }

@@ -1,8 +1,7 @@
 //! Simulates years of chat with retention, expiry, recalls and deletions, on a node's maintenance schedule. Checks
 //! bounds on peak disk use, and that deleted text leaves the files.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `note()`
-//! encodes a setting as a metadata record.
+//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
@@ -189,8 +188,9 @@ impl SimulatedNode {
         }
     }
 
-    /// Plays a day in a new group. Every 25th message is marked; of those, a third is recalled and a third expires.
-    fn chat(&mut self, day: &Day, retention_ms: u64) -> String {
+    /// Plays a day in a new group. Every 25th message has a marker to search the files for. Of those,
+    /// a third is recalled and a third expires.
+    fn simulate_day(&mut self, day: &Day, retention_ms: u64) -> String {
         let lines: Vec<_> =
             day.iter().filter(|(_, who, _)| !self.deleted_users.contains(who)).collect();
         let members: BTreeSet<&str> = lines.iter().map(|(_, who, _)| who.as_str()).collect();
@@ -270,85 +270,85 @@ impl SimulatedNode {
 }
 
 /// Simulates these days, and returns the bounds that were exceeded.
-fn age(
+fn simulate(
     days: impl Iterator<Item = Day>,
     retention_days: u64,
     is_old_release: bool,
 ) -> Vec<&'static str> {
     let folder = tempfile::tempdir().unwrap();
-    let (mut site, setting) =
+    let (mut node, setting) =
         (SimulatedNode::new(folder.path(), is_old_release), Setting::default());
-    site.run(Command::Rules { version: NEWEST_VERSION });
+    node.run(activate_version(NEWEST_VERSION));
     let queues = Kept { items: None, ms: Some(retention_days * DAY) };
-    site.run(Command::Note { about: MetadataKey::Queues, value: Some(queues.note()) });
-    let (mut groups, mut erased_ms) = (Vec::new(), site.now_ms);
+    node.run(Command::Note { about: MetadataKey::Queues, value: Some(queues.note()) });
+    let (mut groups, mut erased_ms) = (Vec::new(), node.now_ms);
     for (number, day) in (1..).zip(days) {
-        let end_ms = site.now_ms + DAY;
-        groups.push(site.chat(&day, retention_days * DAY));
+        let end_ms = node.now_ms + DAY;
+        groups.push(node.simulate_day(&day, retention_days * DAY));
         if number % 5 == 0 {
             let id = groups.remove(groups.len() - 4);
-            site.delete(&id, delete(&id));
+            node.delete(&id, delete(&id));
         }
         let (_, who, _) = &day[day.len() / 2];
-        if number % 7 == 0 && site.deleted_users.insert(who.clone()) {
-            site.delete(who, Command::DeleteUser { user: user(who), keeps_messages: false });
+        if number % 7 == 0 && node.deleted_users.insert(who.clone()) {
+            node.delete(who, Command::DeleteUser { user: user(who), keeps_messages: false });
         }
-        site.pass_time(end_ms);
-        site.run_jobs();
+        node.pass_time(end_ms);
+        node.run_jobs();
         // A pass reads every user's queue, so a long run makes one a week. That only raises the peak.
         if number % (retention_days / 50).max(1) == 0 {
-            for command in due_trims(&site.store, site.now_ms) {
-                site.run(command);
+            for command in due_trims(&node.store, node.now_ms) {
+                node.run(command);
             }
         }
-        if site.now_ms >= setting.next_pass_ms(erased_ms) {
-            site.erase();
+        if node.now_ms >= setting.next_pass_ms(erased_ms) {
+            node.erase();
             println!(
                 "day {number}: {} messages, peak of {} bytes",
-                site.store.counts().messages,
-                site.watch.peak_bytes()
+                node.store.counts().messages,
+                node.watch.peak_bytes()
             );
             // What ends from now on waits for the next pass, which is within the deadline too.
-            site.check_files(folder.path(), 2 * MINUTE);
+            node.check_files(folder.path(), 2 * MINUTE);
             assert!(
-                site.now_ms - std::mem::replace(&mut erased_ms, site.now_ms) < setting.deadline_ms
+                node.now_ms - std::mem::replace(&mut erased_ms, node.now_ms) < setting.deadline_ms
             );
         }
     }
-    let (position, digest) = site.store.digest();
-    assert_eq!(site.store.recount().unwrap(), (position, digest, site.store.counts()));
+    let (position, digest) = node.store.digest();
+    assert_eq!(node.store.recount().unwrap(), (position, digest, node.store.counts()));
 
-    let Samples { peak_bytes, peak_files, sizes, .. } = &*site.watch.0.lock().unwrap();
-    let written = sizes.values().sum::<u64>() / site.sent;
+    let Samples { peak_bytes, peak_files, sizes, .. } = &*node.watch.0.lock().unwrap();
+    let written = sizes.values().sum::<u64>() / node.sent;
     let bounds = [
-        ("disk space", *peak_bytes, (1 << 20) + 350 * site.peak_messages),
-        ("files", *peak_files as u64, 50 + site.peak_messages / 400),
+        ("disk space", *peak_bytes, (1 << 20) + 350 * node.peak_messages),
+        ("files", *peak_files as u64, 50 + node.peak_messages / 400),
         ("writes", written, 2_500),
     ];
     println!(
         "{} messages, {} at once; peaks and their bounds: {bounds:?}",
-        site.sent, site.peak_messages
+        node.sent, node.peak_messages
     );
     bounds.into_iter().filter(|(_, found, max)| found > max).map(|(what, ..)| what).collect()
 }
 
-fn generated(days: usize) -> impl Iterator<Item = Day> {
+fn generated_days(days: usize) -> impl Iterator<Item = Day> {
     let mut rng = Rng::new(1);
     (0..days).map(move |_| generated_day(&mut rng))
 }
 
 #[test]
 fn six_weeks_stay_within_the_bounds() {
-    assert_eq!(age(generated(45), 21, false), [""; 0]);
+    assert_eq!(simulate(generated_days(45), 21, false), [""; 0]);
 }
 
 #[test]
 fn blob_files_and_a_checkpoint_every_minute_exceed_them_within_days() {
-    assert_eq!(age(generated(5), 30, true), ["disk space", "files", "writes"]);
+    assert_eq!(simulate(generated_days(5), 30, true), ["disk space", "files", "writes"]);
 }
 
 #[test]
 #[ignore = "it takes minutes, and needs the real traces"]
 fn three_years_of_real_chat_stay_within_the_bounds() {
-    assert_eq!(age(real_days().into_iter().cycle().take(3 * 365), 365, false), [""; 0]);
+    assert_eq!(simulate(real_days().into_iter().cycle().take(3 * 365), 365, false), [""; 0]);
 }

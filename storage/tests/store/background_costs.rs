@@ -19,7 +19,7 @@ use roost_storage::store::{
     View,
 };
 
-use crate::due::{head, node_at_version};
+use crate::due::{node_at_version, queue_head};
 use crate::support::*;
 
 const LATER_MS: u64 = 3_600_000;
@@ -28,14 +28,14 @@ const GROUP: &str = "g-0-1";
 const MANY: usize = 2 * GARBAGE_PER_ENTRY + 100;
 
 /// A store, with the peak record reads of its log entries and scan steps.
-struct Measured {
+struct MeasuredNode {
     node: Node,
     entries: usize,
     max_entry_reads: u64,
     max_step_reads: u64,
 }
 
-impl Measured {
+impl MeasuredNode {
     fn apply(&mut self, commands: Vec<Command>) {
         let before = self.node.store.records_read();
         assert!(self.node.apply_at(LATER_MS, commands).outcomes.iter().all(Result::is_ok));
@@ -44,15 +44,15 @@ impl Measured {
     }
 
     /// Runs one full scan. Each step returns its findings and whether the scan has ended.
-    fn pass<S>(
+    fn run_scan<S>(
         &mut self,
         mut search: S,
         step: impl Fn(&View<'_>, &mut S) -> Result<(Vec<Command>, bool), Fault>,
     ) {
         loop {
             let (store, before) = (&self.node.store, self.node.store.records_read());
-            let (found, has_ended) = store.view(|view| step(view, &mut search)).unwrap();
-            let entries = store.view(|view| view.pack_entries(found)).unwrap();
+            let (commands, has_ended) = store.view(|view| step(view, &mut search)).unwrap();
+            let entries = store.view(|view| view.pack_entries(commands)).unwrap();
             self.max_step_reads = self.max_step_reads.max(store.records_read() - before);
             entries.into_iter().for_each(|entry| self.apply(entry));
             if has_ended {
@@ -63,25 +63,26 @@ impl Measured {
 
     fn run_jobs(&mut self) {
         for search in [ReleaseSearch::for_eviction(), ReleaseSearch::default()] {
-            self.pass(search, |view, it| Ok((view.needless(it, LATER_MS)?, it.has_ended())));
+            self.run_scan(search, |view, it| Ok((view.needless(it, LATER_MS)?, it.has_ended())));
         }
         for search in [TrimSearch::for_eviction(), TrimSearch::default()] {
-            self.pass(search, |view, it| Ok((view.overfull(it, LATER_MS)?, it.has_ended())));
+            self.run_scan(search, |view, it| Ok((view.overfull(it, LATER_MS)?, it.has_ended())));
         }
-        self.pass(ExpirySearch::default(), |view, it| {
+        self.run_scan(ExpirySearch::default(), |view, it| {
             Ok((view.expired(it, LATER_MS)?, it.has_ended()))
         });
-        self.pass(FileSearch::default(), |view, it| {
+        self.run_scan(FileSearch::default(), |view, it| {
             Ok((view.unheld_files(it, LATER_MS)?, it.has_ended()))
         });
-        self.pass(StreamSearch::default(), |view, it| {
+        self.run_scan(StreamSearch::default(), |view, it| {
             Ok((view.stream_upkeep(it)?, it.has_ended()))
         });
-        self.pass((), |view, ()| {
-            let mut found = [view.erasures()?, view.stream_steps()].concat();
-            found.extend(view.garbage_step()?.into_iter().chain(view.expired_reports(LATER_MS)?));
-            let has_ended = found.is_empty();
-            Ok((found, has_ended))
+        self.run_scan((), |view, ()| {
+            let mut commands = [view.erasures()?, view.stream_steps()].concat();
+            commands
+                .extend(view.garbage_step()?.into_iter().chain(view.expired_reports(LATER_MS)?));
+            let has_ended = commands.is_empty();
+            Ok((commands, has_ended))
         });
     }
 
@@ -96,31 +97,34 @@ fn assert_bounded_cost(
     size: usize,
     fill: impl Fn(&mut Node, usize),
     cause: &[Command],
-) -> Measured {
-    let [few, many] = [size, 4 * size].map(|size| {
+) -> MeasuredNode {
+    let [small, large] = [size, 4 * size].map(|size| {
         let mut node = node_at_version(NEWEST_VERSION);
         node.group("ann", &[]);
         fill(&mut node, size);
         node.run_at(LATER_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
         node.store.checkpoint().unwrap();
-        let mut measured = Measured { node, entries: 0, max_entry_reads: 0, max_step_reads: 0 };
+        let mut measured = MeasuredNode { node, entries: 0, max_entry_reads: 0, max_step_reads: 0 };
         measured.apply(cause.to_vec());
         measured.run_jobs();
         assert_integrity(&measured.node);
         measured
     });
-    for (what, few, many) in [
-        ("an entry", few.max_entry_reads, many.max_entry_reads),
-        ("a step", few.max_step_reads, many.max_step_reads),
+    for (what, small, large) in [
+        ("an entry", small.max_entry_reads, large.max_entry_reads),
+        ("a step", small.max_step_reads, large.max_step_reads),
     ] {
-        assert!(many <= few + few / 4, "{what} reads {few} records, then {many}, after {cause:?}");
+        assert!(
+            large <= small + small / 4,
+            "{what} reads {small} records, then {large}, after {cause:?}"
+        );
     }
-    many
+    large
 }
 
 fn apply_all(node: &mut Node, commands: impl Iterator<Item = Command>) {
-    for some in commands.collect::<Vec<_>>().chunks(1_000) {
-        assert!(node.apply_at(1, some.to_vec()).outcomes.iter().all(Result::is_ok));
+    for batch in commands.collect::<Vec<_>>().chunks(1_000) {
+        assert!(node.apply_at(1, batch.to_vec()).outcomes.iter().all(Result::is_ok));
     }
 }
 
@@ -139,7 +143,7 @@ fn add_members_with_stream(node: &mut Node, count: usize) {
     }
 }
 
-fn eviction() -> Vec<Command> {
+fn start_eviction() -> Vec<Command> {
     let step = EvictStep::Begin { before_ms: LATER_MS, node: 1, held: 1 };
     vec![
         Command::SetEviction { enabled: Some(true), min_age_ms: None },
@@ -148,7 +152,7 @@ fn eviction() -> Vec<Command> {
 }
 
 #[test]
-fn reactions_go_in_steps_whatever_ends_their_message() {
+fn reactions_are_removed_in_steps_however_their_message_is_removed() {
     let retain = Command::Retain {
         actor: Actor::Admin,
         conversation: conversation(GROUP),
@@ -159,7 +163,7 @@ fn reactions_go_in_steps_whatever_ends_their_message() {
         (None, vec![delete(GROUP)]),
         (None, vec![retain]),
         (None, vec![Command::DeleteUser { user: user("ann"), keeps_messages: false }]),
-        (None, eviction()),
+        (None, start_eviction()),
         (Some(5), Vec::new()),
     ] {
         let fill = |node: &mut Node, size: usize| {
@@ -194,16 +198,17 @@ fn reactions_go_in_steps_whatever_ends_their_message() {
 }
 
 #[test]
-fn so_do_the_former_members_of_a_small_group() {
+fn former_members_of_a_small_group_are_removed_in_steps() {
     let fill = |node: &mut Node, size: usize| {
-        let visit = |n| [add(Actor::Admin, GROUP, &[&member(n)]), leave(&member(n), GROUP)];
-        apply_all(node, (0..size).flat_map(visit));
+        let join_and_leave =
+            |n| [add(Actor::Admin, GROUP, &[&member(n)]), leave(&member(n), GROUP)];
+        apply_all(node, (0..size).flat_map(join_and_leave));
     };
     assert_eq!(assert_bounded_cost(MANY, fill, &[delete(GROUP)]).records_of_kind(10), 0);
 }
 
 #[test]
-fn so_do_the_sign_outs_of_single_devices_but_for_a_later_one() {
+fn superseded_device_sign_outs_are_removed_in_steps() {
     let sign_out = |name: Option<&str>, at_ms| Command::SignOut {
         user: user("ann"),
         device: name.map(device),
@@ -221,19 +226,19 @@ fn an_entry_of_an_eviction_has_many_queues_or_conversations() {
         let chat = |n| ["1", "2"].map(|id| send_to(&member(n), &format!("peer of {n}"), id, "hi"));
         apply_all(node, (0..size).flat_map(chat));
     };
-    let after = assert_bounded_cost(RELEASE_STEP, fill, &eviction());
+    let after = assert_bounded_cost(RELEASE_STEP, fill, &start_eviction());
     let counts = after.node.store.counts();
     assert_eq!((counts.references, counts.messages), (1, 4 * RELEASE_STEP as u64));
     assert!(after.entries < counts.users as usize / 100, "{} entries", after.entries);
 }
 
 #[test]
-fn a_queue_is_not_read_to_its_end_for_the_age_of_its_head() {
+fn trimming_by_age_does_not_scan_the_whole_queue() {
     let fill = |node: &mut Node, size: usize| {
-        let visit = [add(Actor::Admin, GROUP, &["bob"]), leave("bob", GROUP)];
+        let join_and_leave = [add(Actor::Admin, GROUP, &["bob"]), leave("bob", GROUP)];
         apply_all(
             node,
-            visit.into_iter().cycle().take(size).chain([send("ann", GROUP, "1", "hi")]),
+            join_and_leave.into_iter().cycle().take(size).chain([send("ann", GROUP, "1", "hi")]),
         );
     };
     let limit = Command::Note {
@@ -241,5 +246,8 @@ fn a_queue_is_not_read_to_its_end_for_the_age_of_its_head() {
         value: Some(Kept { items: None, ms: Some(5) }.note()),
     };
     let after = assert_bounded_cost(4 * TRIM_STEP as usize, fill, &[limit]);
-    assert_eq!([head(&after.node, "ann"), head(&after.node, "bob")], [16 * TRIM_STEP + 3, 1]);
+    assert_eq!(
+        [queue_head(&after.node, "ann"), queue_head(&after.node, "bob")],
+        [16 * TRIM_STEP + 3, 1]
+    );
 }

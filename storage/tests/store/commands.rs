@@ -180,7 +180,7 @@ fn a_message_lives_for_the_shorter_of_the_two_lifetimes() {
     }
     let shown = |now_ms| {
         let items = queue(&node.store, "bob", now_ms);
-        let expired = items.iter().filter(|item| short(item).ends_with("expired")).count();
+        let expired = items.iter().filter(|item| describe_item(item).ends_with("expired")).count();
         let page =
             node.store.history(&conversation("g-0-1"), HistoryRange::Newest, 9, now_ms).unwrap();
         assert_eq!(page.messages.len() + expired, 3);

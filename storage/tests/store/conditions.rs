@@ -1,6 +1,6 @@
 //! Conditional commands: compare-and-set on metadata, webhooks, the feed and the settings version.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record.
+//! Terminology: `Command::Note` sets a metadata record.
 
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
@@ -14,7 +14,7 @@ use crate::support::*;
 
 fn node() -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::CONDITIONS }).unwrap();
+    node.run(activate_version(version::CONDITIONS)).unwrap();
     node
 }
 
@@ -93,11 +93,11 @@ fn a_webhook_and_the_feed_change_only_from_what_was_read() {
 #[test]
 fn older_versions_have_neither_conditions_nor_a_settings_version() {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::RETENTION }).unwrap();
+    node.run(activate_version(version::RETENTION)).unwrap();
     node.run(set(keys(), Some("a"))).unwrap();
     assert_eq!(node.store.settings_version(), None);
     assert_eq!(node.run(swap(Some("a"), None)), Err(Rejection::NotYet(version::CONDITIONS)));
-    node.run(Command::Rules { version: version::CONDITIONS }).unwrap();
+    node.run(activate_version(version::CONDITIONS)).unwrap();
     assert_eq!(node.store.settings_version(), Some(0));
 }
 

@@ -1,7 +1,7 @@
 //! Records read by common queries, at one size and at ten times that: in memory, after a checkpoint, and after a
 //! restart. The first request after a start builds its summary (decision 9); those that follow are measured.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
+//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::Fault;
 use roost_storage::command::{Attempt, Command, Target};
@@ -13,22 +13,22 @@ use roost_storage::store::{Activity, HistoryRange, NEWEST_VERSION, Prefix, Readi
 use crate::support::*;
 use crate::threads::post;
 
-fn reads<T>(node: &Node, query: impl FnOnce(&View<'_>) -> Result<T, Fault>) -> (u64, T) {
+fn count_reads<T>(node: &Node, query: impl FnOnce(&View<'_>) -> Result<T, Fault>) -> (u64, T) {
     let before = node.store.records_read();
     let answer = node.store.view(query).unwrap();
     (node.store.records_read() - before, answer)
 }
 
 /// Measures both sizes in each tier, and limits the ratio of their costs.
-fn compare(
+fn assert_cost_ratio(
     size: usize,
-    times: u64,
+    max_ratio: u64,
     fill: impl Fn(&mut Node, usize),
     measure: impl Fn(&mut Node, usize) -> u64,
 ) {
     let costs = [size, 10 * size].map(|size| {
         let mut node = Node::new();
-        node.run_at(1_000, Command::Rules { version: NEWEST_VERSION }).unwrap();
+        node.run_at(1_000, activate_version(NEWEST_VERSION)).unwrap();
         fill(&mut node, size);
         let in_memory = measure(&mut node, size);
         node.store.checkpoint().unwrap();
@@ -36,12 +36,12 @@ fn compare(
         node.reopen();
         [in_memory, checkpointed, measure(&mut node, size)]
     });
-    let [few, many] = costs;
-    assert!(few.iter().zip(many).all(|(few, many)| many <= few * times), "{costs:?}");
+    let [small, large] = costs;
+    assert!(small.iter().zip(large).all(|(small, large)| large <= small * max_ratio), "{costs:?}");
 }
 
 /// A shop with `size` conversations, each with an unread message.
-fn shop(node: &mut Node, size: usize) {
+fn fill_shop(node: &mut Node, size: usize) {
     for n in 0..size {
         node.run_at(1_000 + n as u64, send_to(&format!("u{n}"), "shop", "0", "x")).unwrap();
     }
@@ -49,8 +49,8 @@ fn shop(node: &mut Node, size: usize) {
 
 #[test]
 fn the_unread_total_reads_only_what_changed() {
-    compare(200, 1, shop, |node, _| {
-        let total = |node: &Node| reads(node, |view| view.unread_in_all(&user("shop"), 0));
+    assert_cost_ratio(200, 1, fill_shop, |node, _| {
+        let total = |node: &Node| count_reads(node, |view| view.unread_in_all(&user("shop"), 0));
         let (_, before) = total(node);
         node.run(send_to("u7", "shop", &node.log.len().to_string(), "x")).unwrap();
         let (read, after) = total(node);
@@ -64,7 +64,7 @@ fn the_first_page_by_activity_is_cheap_at_once_and_the_whole_list_is_linear() {
     let list = |node: &Node, pages: usize| {
         let mut listed: Vec<Activity> = Vec::new();
         let read = (0..pages).map(|_| {
-            let (read, (page, _)) = reads(node, |view| {
+            let (read, (page, _)) = count_reads(node, |view| {
                 view.conversations_by_activity(&user("shop"), listed.last(), 20, 0)
             });
             listed.extend(page.into_iter().map(|(position, _)| position));
@@ -74,20 +74,20 @@ fn the_first_page_by_activity_is_cheap_at_once_and_the_whole_list_is_linear() {
         assert!(listed.len() == 20 * pages && listed.is_sorted());
         read
     };
-    compare(300, 1, shop, |node, _| list(node, 1));
-    compare(300, 12, shop, |node, size| list(node, size / 20));
+    assert_cost_ratio(300, 1, fill_shop, |node, _| list(node, 1));
+    assert_cost_ratio(300, 12, fill_shop, |node, size| list(node, size / 20));
 }
 
 #[test]
 fn pages_by_activity_skip_nothing_after_the_oldest_conversation_was_left() {
     let mut node = Node::new();
-    node.run_at(1, Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run_at(1, activate_version(NEWEST_VERSION)).unwrap();
     let oldest = node.group("shop", &[]);
-    shop(&mut node, 10);
+    fill_shop(&mut node, 10);
     let list = |node: &Node, size: usize| {
         let mut listed: Vec<Activity> = Vec::new();
         loop {
-            let (_, (page, more)) = reads(node, |view| {
+            let (_, (page, more)) = count_reads(node, |view| {
                 view.conversations_by_activity(&user("shop"), listed.last(), size, 0)
             });
             listed.extend(page.into_iter().map(|(position, _)| position));
@@ -103,23 +103,23 @@ fn pages_by_activity_skip_nothing_after_the_oldest_conversation_was_left() {
     }
     assert_eq!(list(&node, 50).len(), 21);
     node.run(leave("shop", &oldest)).unwrap();
-    let kept = list(&node, 1);
-    assert_eq!(kept.len(), 20);
+    let cached = list(&node, 1);
+    assert_eq!(cached.len(), 20);
     node.reopen();
-    assert_eq!(kept, list(&node, 1));
+    assert_eq!(cached, list(&node, 1));
 }
 
 #[test]
 fn a_cached_order_by_activity_equals_a_new_one_after_the_clock_was_ahead() {
     let mut node = Node::new();
-    node.run_at(1, Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run_at(1, activate_version(NEWEST_VERSION)).unwrap();
     for n in 0..=10 {
         let at_ms = if n < 10 { 4_000_000_000 + n } else { 2_000 };
         node.run_at(at_ms, create("shop", ConversationKind::Group, &[], &n.to_string())).unwrap();
     }
     let list = |node: &Node| {
         let (_, (page, _)) =
-            reads(node, |view| view.conversations_by_activity(&user("shop"), None, 50, 0));
+            count_reads(node, |view| view.conversations_by_activity(&user("shop"), None, 50, 0));
         page.into_iter().map(|(position, _)| position).collect::<Vec<_>>()
     };
     let newest = list(&node).pop().unwrap();
@@ -157,13 +157,13 @@ fn history_and_the_list_pass_over_ended_messages() {
                 recall("ann", &id, 61 + n as u64, &format!("r{n}")),
             ],
         });
-        for some in ending.collect::<Vec<_>>().chunks(1_000) {
-            assert!(node.apply_at(0, some.to_vec()).outcomes.iter().all(Result::is_ok));
+        for batch in ending.collect::<Vec<_>>().chunks(1_000) {
+            assert!(node.apply_at(0, batch.to_vec()).outcomes.iter().all(Result::is_ok));
         }
         node.run(send("ann", &id, "last", "stays")).unwrap();
         node.run(recall("ann", &id, 61 + size as u64, "not the last")).unwrap();
     };
-    compare(4 * ENDINGS_BLOCK as usize, 1, fill, |node, _| {
+    assert_cost_ratio(4 * ENDINGS_BLOCK as usize, 1, fill, |node, _| {
         let (id, now_ms) = (conversation("g-0-1"), 2_000);
         let screen = |view: &View<'_>| {
             let newest = view.history(&id, None, HistoryRange::Newest, 50, now_ms)?;
@@ -176,8 +176,8 @@ fn history_and_the_list_pass_over_ended_messages() {
                 listed.last.map(|it| it.seq),
             ))
         };
-        reads(node, screen);
-        let (read, shown) = reads(node, screen);
+        count_reads(node, screen);
+        let (read, shown) = count_reads(node, screen);
         assert_eq!(shown, (50, 5, 60, Some(60)));
         read
     });
@@ -186,8 +186,8 @@ fn history_and_the_list_pass_over_ended_messages() {
 #[test]
 fn long_runs_of_messages_are_counted_exactly_while_they_end() {
     let mut node = Node::new();
-    node.run_at(1_000, Command::Rules { version: NEWEST_VERSION }).unwrap();
-    shop(&mut node, 20);
+    node.run_at(1_000, activate_version(NEWEST_VERSION)).unwrap();
+    fill_shop(&mut node, 20);
     let (id, count) = (node.group("ann", &["shop"]), 6 * ENDINGS_BLOCK);
     let began_ms = node.store.now_ms();
     // Two blocks expire at once, two gradually, and two never.
@@ -205,7 +205,7 @@ fn long_runs_of_messages_are_counted_exactly_while_they_end() {
         let is_shown =
             |seq: &u64| ttl_of(*seq).is_none_or(|ms| ms > later_ms) && !recalled.contains(seq);
         let (id, now_ms) = (conversation(&id), began_ms + later_ms);
-        let (_, total) = reads(&node, |view| view.unread_in_all(&user("shop"), now_ms));
+        let (_, total) = count_reads(&node, |view| view.unread_in_all(&user("shop"), now_ms));
         assert_eq!(total, 20 + (read_to + 1..=count).filter(is_shown).count() as u64, "{later_ms}");
         let page = node.store.history(&id, HistoryRange::After(0), 3, now_ms).unwrap();
         assert!(page.messages.iter().map(|it| it.seq).eq((1..).filter(is_shown).take(3)));
@@ -228,9 +228,9 @@ fn pages_of_a_thread_and_of_the_lists_read_only_their_own_entries() {
             node.group(&format!("u{n}"), &[]);
         }
     };
-    compare(100, 1, fill, |node, _| {
+    assert_cost_ratio(100, 1, fill, |node, _| {
         let id = conversation("g-0-1");
-        let (read, ()) = reads(node, |view| {
+        let (read, ()) = count_reads(node, |view| {
             for range in [HistoryRange::Newest, HistoryRange::After(0)] {
                 assert_eq!(view.thread((&id, 1), None, range, 10, 0)?.messages.len(), 10);
             }
@@ -250,7 +250,8 @@ fn an_export_holds_few_long_messages_at_a_time() {
         node.run(send_to("ann", "bob", &n.to_string(), &body)).unwrap();
     }
     let (mut reading, mut parts) = (Reading::default(), Vec::new());
-    while let Some(part) = reads(&node, |view| view.writings(&user("ann"), &mut reading, 0)).1 {
+    while let Some(part) = count_reads(&node, |view| view.writings(&user("ann"), &mut reading, 0)).1
+    {
         parts.push(part.messages.len());
     }
     assert!(parts.iter().sum::<usize>() == 50 && parts.iter().all(|len| *len <= 16), "{parts:?}");

@@ -132,13 +132,13 @@ impl Reference {
         let store = other.open().unwrap();
         replay(&store, &log[..SNAPSHOT_AT]);
         let exported = store.export_snapshot().unwrap();
-        let snapshot = bytes_of(&other.disk, &exported.path);
+        let snapshot = read_file(&other.disk, &exported.path);
         replay(&store, &log);
         Self { log, snapshot, end: final_state(&store) }
     }
 
     /// Runs the script until it ends or fails. Returns the newest acknowledged checkpoint.
-    fn play(&self, machine: &Machine) -> Option<LogPosition> {
+    fn run_script(&self, machine: &Machine) -> Option<LogPosition> {
         let store = machine.open().ok()?;
         let mut acknowledged = None;
         for step in SCRIPT {
@@ -182,8 +182,9 @@ impl Reference {
             CrashPolicy::Torn { seed: torn },
         ];
         for policy in policies {
-            let found = machine.crash(policy, seed);
-            let store = found.open().unwrap_or_else(|fault| panic!("{policy:?} {seed}: {fault}"));
+            let restarted = machine.crash(policy, seed);
+            let store =
+                restarted.open().unwrap_or_else(|fault| panic!("{policy:?} {seed}: {fault}"));
             let recovered = store.applied_state();
             assert!(recovered.applied >= acknowledged, "{policy:?} {seed}: a checkpoint is lost");
             assert_eq!(recovered, store.checkpoint_state());
@@ -195,7 +196,7 @@ impl Reference {
     }
 }
 
-fn bytes_of(disk: &SimDisk, path: &Path) -> Vec<u8> {
+fn read_file(disk: &SimDisk, path: &Path) -> Vec<u8> {
     let file = disk.open(path, OpenMode::Existing).unwrap();
     let mut bytes = vec![0; usize::try_from(file.len().unwrap()).unwrap()];
     file.read_at(0, &mut bytes).unwrap();
@@ -221,21 +222,22 @@ fn every_crash_point_recovers_with_atomic_checkpoints() {
 
 fn crash_at_every_operation(engine: fn() -> MemoryEngine) {
     let reference = Reference::new();
-    let whole = Machine::on(engine());
-    let acknowledged = reference.play(&whole);
+    let uninterrupted = Machine::on(engine());
+    let acknowledged = reference.run_script(&uninterrupted);
     assert_eq!(acknowledged.map(|position| position.index), Some(10));
-    let (disk_operations, engine_operations) = (whole.disk.operations(), whole.engine.operations());
+    let (disk_operations, engine_operations) =
+        (uninterrupted.disk.operations(), uninterrupted.engine.operations());
     assert!(disk_operations > 15 && engine_operations > 5);
     for n in 1..=disk_operations {
         let machine = Machine::on(engine());
         machine.disk.stop_at(n);
-        let acknowledged = reference.play(&machine);
+        let acknowledged = reference.run_script(&machine);
         reference.check_recovery(&machine, acknowledged, n);
     }
     for n in 0..engine_operations {
         let machine = Machine::on(engine());
         machine.engine.fail_after(n);
-        let acknowledged = reference.play(&machine);
+        let acknowledged = reference.run_script(&machine);
         reference.check_recovery(&machine, acknowledged, 1_000 + n);
     }
 }
@@ -243,14 +245,14 @@ fn crash_at_every_operation(engine: fn() -> MemoryEngine) {
 #[test]
 fn one_failed_operation_stops_the_store_until_it_is_opened_again() {
     let reference = Reference::new();
-    let whole = Machine::new();
-    reference.play(&whole);
-    for n in 1..=whole.disk.operations() {
+    let uninterrupted = Machine::new();
+    reference.run_script(&uninterrupted);
+    for n in 1..=uninterrupted.disk.operations() {
         let machine = Machine::new();
         machine.disk.fail_at(n);
         let Ok(store) = machine.open() else { continue };
         let failed = SCRIPT.iter().any(|step| reference.step(&machine, &store, step).is_err());
-        assert!(failed, "operation {n} failed and nobody said so");
+        assert!(failed, "operation {n} failed without an error");
         // An I/O error stops the store only if it hit the store, rather than the snapshot receiver.
         let stopped = store.queue_bounds(&user("bob")).is_err();
         assert_eq!(stopped, store.checkpoint().is_err());

@@ -39,9 +39,9 @@ impl StoreFiles {
             digests.push(digest(&node.store));
         }
         drop(node);
-        let mut written = Self { kind, folders: Vec::new(), files: BTreeMap::new(), digests };
-        written.gather(folder.path(), Path::new(""));
-        written
+        let mut store_files = Self { kind, folders: Vec::new(), files: BTreeMap::new(), digests };
+        store_files.gather(folder.path(), Path::new(""));
+        store_files
     }
 
     fn gather(&mut self, root: &Path, folder: &Path) {
@@ -98,10 +98,10 @@ impl StoreFiles {
 
 /// Flips up to `bits` evenly spread bits in each file.
 fn flip_in_each_file(kind: EngineKind, bits: usize) {
-    let written = StoreFiles::on(kind);
-    let unhandled_outcome = written.files.iter().flat_map(|(file, bytes)| {
+    let store_files = StoreFiles::on(kind);
+    let unhandled_outcome = store_files.files.iter().flat_map(|(file, bytes)| {
         let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-        written.flip(file, (0..used).step_by(used / bits + 1))
+        store_files.flip(file, (0..used).step_by(used / bits + 1))
     });
     let unhandled_outcome: Vec<_> = unhandled_outcome.collect();
     assert!(unhandled_outcome.is_empty(), "{}", unhandled_outcome.join("\n"));
@@ -109,18 +109,18 @@ fn flip_in_each_file(kind: EngineKind, bits: usize) {
 
 /// Regression test: seed 3253339376 of `roost prove` deleted a file, and the node never recovered.
 #[test]
-fn any_file_that_is_gone_is_known_for_damage() {
+fn any_missing_file_is_detected_as_damage() {
     for kind in [EngineKind::Fjall, EngineKind::Sled] {
-        let written = StoreFiles::on(kind);
-        assert!(written.files.len() >= 3);
-        for file in written.files.keys() {
-            assert_eq!(written.unhandled_outcome(file, None), None, "{}", file.display());
+        let store_files = StoreFiles::on(kind);
+        assert!(store_files.files.len() >= 3);
+        for file in store_files.files.keys() {
+            assert_eq!(store_files.unhandled_outcome(file, None), None, "{}", file.display());
         }
     }
 }
 
 #[test]
-fn a_flipped_bit_in_any_file_is_known_for_damage() {
+fn a_flipped_bit_in_any_file_is_detected_as_damage() {
     flip_in_each_file(EngineKind::Fjall, 12);
     flip_in_each_file(EngineKind::Sled, 12);
 }
@@ -132,14 +132,14 @@ fn a_flipped_bit_in_any_byte_is_known_for_damage() {
 }
 
 #[test]
-fn a_table_that_counts_billions_of_sections_ends_no_process() {
-    let written = StoreFiles::on(EngineKind::Fjall);
+fn a_corrupt_section_count_does_not_abort_the_process() {
+    let store_files = StoreFiles::on(EngineKind::Fjall);
     let is_table = |path: &Path| path.parent().is_some_and(|folder| folder.ends_with("tables"));
-    let (file, bytes) = written.files.iter().rfind(|(path, _)| is_table(path)).unwrap();
+    let (file, bytes) = store_files.files.iter().rfind(|(path, _)| is_table(path)).unwrap();
     let mut bytes = bytes.clone();
     let contents = bytes.windows(4).rposition(|mark| mark == b"TOC!").unwrap();
     bytes[contents + 7] ^= 0x80;
-    assert_eq!(written.unhandled_outcome(file, Some(&bytes)), None);
+    assert_eq!(store_files.unhandled_outcome(file, Some(&bytes)), None);
 }
 
 #[test]

@@ -1,6 +1,4 @@
 //! Devices: registration, acknowledgements and the per-user limit.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use crate::commands::refused;
 use crate::support::*;
@@ -53,7 +51,7 @@ fn the_least_recently_used_device_is_evicted() {
     const DAY: u64 = 24 * 60 * 60 * 1_000;
     let mut node = Node::new();
     node.run(send_to("alice", "bob", "1", "hi")).unwrap();
-    node.run(Command::Rules { version: version::DEVICE_REPLACEMENT }).unwrap();
+    node.run(activate_version(version::DEVICE_REPLACEMENT)).unwrap();
     let logins = MAX_DEVICES_PER_USER as u64 + 10;
     for n in 0..logins {
         let day = vec![register("bob", &n.to_string()), register("bob", "phone")];

@@ -1,7 +1,6 @@
 //! The lists of all users and conversations: after an upgrade, across tiers, and past many that were deleted.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `wanted` is
-//! a command's payload.
+//! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command};
 use roost_storage::conversations::ConversationUpdate;
@@ -47,7 +46,7 @@ fn conversations_by(node: &Node, prefix: Prefix<'_>) -> (Vec<String>, Vec<usize>
 #[test]
 fn older_names_are_indexed_while_renames_and_deletions_continue() {
     let mut node = Node::with_thresholds(SMALL);
-    node.run(Command::Rules { version: version::FILES }).unwrap();
+    node.run(activate_version(version::FILES)).unwrap();
     let count = 4 * SMALL.names_per_step;
     let (mut people, mut groups) = (Vec::new(), Vec::new());
     for n in 0..count {
@@ -59,7 +58,7 @@ fn older_names_are_indexed_while_renames_and_deletions_continue() {
     node.store.checkpoint().unwrap();
     let is_indexed = |node: &Node| node.store.view(|view| view.has_all_names()).unwrap();
     assert!(!is_indexed(&node));
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
 
     // The first ones change behind the job, and the last ones ahead of it.
     let (renamed, deleted) = ([0, count - 1], [1, count - 2]);
@@ -98,7 +97,7 @@ fn a_new_cluster_has_no_names_to_index() {
 fn a_list_merges_all_tiers_on_every_engine() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+        node.run(activate_version(NEWEST_VERSION)).unwrap();
         // Adjacent entries are in different tiers.
         for tier in 0..3 {
             node.store.checkpoint().unwrap();

@@ -1,8 +1,7 @@
 //! Tests that retention (deleting old messages, trimming queues and expiry) stays correct when writes arrive between its
 //! steps, or between a scan and the commands that it proposes.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `note()`
-//! encodes a setting as a metadata record.
+//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use roost_storage::command::{Actor, Command, Reply};
 use roost_storage::feed::WebhookSettings;
@@ -17,27 +16,27 @@ use roost_storage::version;
 use crate::support::*;
 
 pub(crate) const DAY: u64 = 24 * 60 * 60 * 1_000;
-const DELIVERED: Retention = Retention::UntilDelivered { ttl_ms: 30 * DAY };
+const UNTIL_DELIVERED: Retention = Retention::UntilDelivered { ttl_ms: 30 * DAY };
 /// The version of a half-upgraded cluster, and the newest.
 const BOTH_VERSIONS: [u32; 2] = [version::RETENTION, NEWEST_VERSION];
 
 pub(crate) fn node_at_version(version: u32) -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version }).unwrap();
+    node.run(activate_version(version)).unwrap();
     node
 }
 
-fn retain(id: &str, retention: Retention) -> Command {
+fn set_retention(id: &str, retention: Retention) -> Command {
     Command::Retain { actor: Actor::Admin, conversation: conversation(id), retention }
 }
 
-fn limit(about: MetadataKey, items: Option<u64>, ms: Option<u64>) -> Command {
+fn set_queue_limits(about: MetadataKey, items: Option<u64>, ms: Option<u64>) -> Command {
     Command::Note { about, value: Some(Kept { items, ms }.note()) }
 }
 
-fn hook(name: &str, of: Option<&str>, paused: bool, after: Option<u64>) -> Command {
+fn set_webhook(name: &str, bot_user: Option<&str>, paused: bool, after: Option<u64>) -> Command {
     let settings = WebhookSettings {
-        user: of.map(user),
+        user: bot_user.map(user),
         url: "http://127.0.0.1/".to_owned(),
         secrets: Vec::new(),
         kinds: Vec::new(),
@@ -47,9 +46,9 @@ fn hook(name: &str, of: Option<&str>, paused: bool, after: Option<u64>) -> Comma
 }
 
 /// Proposes commands as the leader does: it reports its clock, and checks again what `apply` will not check.
-pub(crate) fn propose(node: &mut Node, now_ms: u64, found: Vec<Command>) {
+pub(crate) fn propose(node: &mut Node, now_ms: u64, commands: Vec<Command>) {
     node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
-    for command in found {
+    for command in commands {
         let command = node.store.view(|view| view.rechecked(command, now_ms)).unwrap();
         assert_eq!(node.run_at(now_ms, command), Ok(Reply::Done));
     }
@@ -63,9 +62,9 @@ fn scan_queues(node: &Node, now_ms: u64) -> Vec<Command> {
     node.store.view(|view| view.overfull(&mut TrimSearch::default(), now_ms)).unwrap()
 }
 
-fn release(node: &mut Node, now_ms: u64) {
-    let found = scan_messages(node, now_ms);
-    propose(node, now_ms, found);
+fn purge_due_messages(node: &mut Node, now_ms: u64) {
+    let commands = scan_messages(node, now_ms);
+    propose(node, now_ms, commands);
 }
 
 /// The sequences of the messages that are still shown.
@@ -75,7 +74,7 @@ pub(crate) fn visible_seqs(node: &Node, id: &str) -> Vec<u64> {
     page.messages.iter().map(|message| message.seq).collect()
 }
 
-pub(crate) fn head(node: &Node, who: &str) -> u64 {
+pub(crate) fn queue_head(node: &Node, who: &str) -> u64 {
     node.store.queue_bounds(&user(who)).unwrap().head
 }
 
@@ -88,9 +87,9 @@ fn acknowledge_all(node: &mut Node, users: &[&str]) {
 }
 
 /// A group of alice and bob, with one message that both have acknowledged. Carol has left it unread.
-fn delivered(node: &mut Node) -> String {
+fn group_with_delivered_message(node: &mut Node) -> String {
     let id = node.group("alice", &["bob", "carol"]);
-    node.run(retain(&id, DELIVERED)).unwrap();
+    node.run(set_retention(&id, UNTIL_DELIVERED)).unwrap();
     node.run(send("alice", &id, &id, "hi")).unwrap();
     node.run(leave("carol", &id)).unwrap();
     acknowledge_all(node, &["alice", "bob"]);
@@ -101,17 +100,18 @@ fn delivered(node: &mut Node) -> String {
 fn a_message_sent_between_two_steps_of_a_search_stays() {
     for version in BOTH_VERSIONS {
         let mut node = node_at_version(version);
-        let ids: Vec<_> = (0..2 * MAX_TRIMS).map(|_| delivered(&mut node)).collect();
+        let ids: Vec<_> =
+            (0..2 * MAX_TRIMS).map(|_| group_with_delivered_message(&mut node)).collect();
         let mut search = ReleaseSearch::in_steps_of(MAX_TRIMS);
-        let mut found = node.store.view(|view| view.needless(&mut search, 0)).unwrap();
+        let mut commands = node.store.view(|view| view.needless(&mut search, 0)).unwrap();
         for id in &ids {
             node.run(send("alice", id, &format!("new {id}"), "hi")).unwrap();
         }
         assert!(!search.has_ended());
         while !search.has_ended() {
-            found.extend(node.store.view(|view| view.needless(&mut search, 0)).unwrap());
+            commands.extend(node.store.view(|view| view.needless(&mut search, 0)).unwrap());
         }
-        for command in found {
+        for command in commands {
             node.run(command).unwrap();
         }
         assert!(ids.iter().all(|id| visible_seqs(&node, id) == [2]), "rules {version}");
@@ -119,15 +119,15 @@ fn a_message_sent_between_two_steps_of_a_search_stays() {
 }
 
 #[test]
-fn what_is_written_after_the_search_keeps_a_delivered_message() {
+fn a_write_after_the_scan_can_prevent_a_purge() {
     let changes: [fn(&str) -> Command; 8] = [
         |_| register("bob", "tablet"),
         |id| edit("alice", id, 1, "edit", "ho"),
         |id| add(by("alice"), id, &["carol"]),
-        |id| retain(id, Retention::Forever),
-        |id| retain(id, Retention::Ttl { ttl_ms: DAY }),
-        |_| hook("archive", None, false, Some(0)),
-        |_| hook("bot", Some("bob"), false, Some(0)),
+        |id| set_retention(id, Retention::Forever),
+        |id| set_retention(id, Retention::Ttl { ttl_ms: DAY }),
+        |_| set_webhook("archive", None, false, Some(0)),
+        |_| set_webhook("bot", Some("bob"), false, Some(0)),
         |id| {
             let (user, conversation) = (user("bob"), conversation(id));
             Command::React { user, conversation, seq: 1, reaction: "+1".into(), on: true }
@@ -136,15 +136,15 @@ fn what_is_written_after_the_search_keeps_a_delivered_message() {
     for version in BOTH_VERSIONS {
         for change in changes.map(Some).into_iter().chain([None]) {
             let mut node = node_at_version(version);
-            node.run(hook("archive", None, true, None)).unwrap();
-            let id = delivered(&mut node);
-            let found = scan_messages(&node, 0);
-            assert_eq!(found.len(), 1);
+            node.run(set_webhook("archive", None, true, None)).unwrap();
+            let id = group_with_delivered_message(&mut node);
+            let commands = scan_messages(&node, 0);
+            assert_eq!(commands.len(), 1);
             let change = change.map(|change| change(&id));
             if let Some(change) = &change {
                 node.run(change.clone()).unwrap();
             }
-            propose(&mut node, 0, found);
+            propose(&mut node, 0, commands);
             assert_eq!(visible_seqs(&node, &id).len(), usize::from(change.is_some()), "{change:?}");
             assert_integrity(&node);
         }
@@ -158,7 +158,7 @@ fn a_recreated_direct_conversation_keeps_its_new_messages() {
     else {
         panic!("not sent")
     };
-    node.run(retain(id.as_str(), DELIVERED)).unwrap();
+    node.run(set_retention(id.as_str(), UNTIL_DELIVERED)).unwrap();
     node.run(delete(id.as_str())).unwrap();
     node.run(send_to("alice", "bob", "2", "again")).unwrap();
     acknowledge_all(&mut node, &["alice", "bob"]);
@@ -167,21 +167,21 @@ fn a_recreated_direct_conversation_keeps_its_new_messages() {
 }
 
 #[test]
-fn a_lifetime_that_is_lengthened_after_the_search_holds() {
+fn retention_extended_after_the_scan_is_honoured() {
     for version in BOTH_VERSIONS {
         let mut node = node_at_version(version);
         let id = node.group("alice", &["bob"]);
-        node.run(retain(&id, Retention::Ttl { ttl_ms: DAY })).unwrap();
+        node.run(set_retention(&id, Retention::Ttl { ttl_ms: DAY })).unwrap();
         node.run_at(1, send("alice", &id, "1", "hi")).unwrap();
         node.store.checkpoint().unwrap();
         // A leader whose clock is ahead.
         let ahead_ms = 2 * DAY + EXPIRED_KEPT_MS;
-        let found = scan_messages(&node, ahead_ms);
-        assert_eq!(found.len(), 1);
+        let commands = scan_messages(&node, ahead_ms);
+        assert_eq!(commands.len(), 1);
         let mut search = ExpirySearch::default();
         assert_eq!(node.store.view(|view| view.expired(&mut search, ahead_ms)).unwrap(), []);
-        node.run_at(2, retain(&id, Retention::Ttl { ttl_ms: 9 * DAY })).unwrap();
-        propose(&mut node, ahead_ms, found);
+        node.run_at(2, set_retention(&id, Retention::Ttl { ttl_ms: 9 * DAY })).unwrap();
+        propose(&mut node, ahead_ms, commands);
         let expire = Command::Expire { conversation: conversation(&id), first: 1, last: 1 };
         node.run_at(ahead_ms, expire).unwrap();
         assert!(node.queue("bob").iter().any(|item| item.ends_with("alice: hi")));
@@ -192,36 +192,37 @@ fn a_lifetime_that_is_lengthened_after_the_search_holds() {
 fn a_delivered_message_waits_for_active_webhooks() {
     for version in BOTH_VERSIONS {
         let mut node = node_at_version(version);
-        node.run(hook("archive", None, false, None)).unwrap();
-        node.run(hook("paused", None, true, None)).unwrap();
-        let id = delivered(&mut node);
-        release(&mut node, 0);
+        node.run(set_webhook("archive", None, false, None)).unwrap();
+        node.run(set_webhook("paused", None, true, None)).unwrap();
+        let id = group_with_delivered_message(&mut node);
+        purge_due_messages(&mut node, 0);
         assert_eq!(visible_seqs(&node, &id), [1]);
         let tail = node.store.queue_bounds(&UserId::feed()).unwrap().tail;
         for taken in [0, tail] {
             let id = "archive".parse().unwrap();
             node.run(Command::Deliver { id, taken, next: tail, answers: Vec::new() }).unwrap();
         }
-        release(&mut node, 0);
+        purge_due_messages(&mut node, 0);
         assert_eq!(visible_seqs(&node, &id), [0; 0]);
     }
 }
 
 #[test]
 fn it_waits_for_a_webhook_that_a_restore_paused_since_version_12() {
-    for (rules, left) in [(version::RESTORES - 1, &[][..]), (version::RESTORES, &[1])] {
-        let mut node = node_at_version(rules);
-        let mut paused = hook("archive", None, true, None);
+    for (active_version, remaining) in [(version::RESTORES - 1, &[][..]), (version::RESTORES, &[1])]
+    {
+        let mut node = node_at_version(active_version);
+        let mut paused = set_webhook("archive", None, true, None);
         if let Command::SetWebhook { settings, .. } = &mut paused {
             settings.paused = Some("the cluster was restored from a backup".to_owned());
         }
         node.run(paused).unwrap();
-        let id = delivered(&mut node);
+        let id = group_with_delivered_message(&mut node);
         node.run(Command::ReleaseDue { conversation: conversation(&id), to: 1 }).unwrap();
-        assert_eq!(visible_seqs(&node, &id), left);
-        node.run(hook("archive", None, true, None)).unwrap();
-        release(&mut node, 0);
-        assert_eq!(visible_seqs(&node, &id), [0; 0], "an administrator's pause holds nothing");
+        assert_eq!(visible_seqs(&node, &id), remaining);
+        node.run(set_webhook("archive", None, true, None)).unwrap();
+        purge_due_messages(&mut node, 0);
+        assert_eq!(visible_seqs(&node, &id), [0; 0], "a manually paused webhook is not awaited");
     }
 }
 
@@ -231,12 +232,12 @@ fn the_command_lines_devices_are_not_waited_for_unless_they_acknowledge() {
         let mut node = node_at_version(version);
         node.run(register("alice", DeviceId::CALLER)).unwrap();
         node.run(register("bob", DeviceId::VIEWER)).unwrap();
-        let id = delivered(&mut node);
-        release(&mut node, 0);
+        let id = group_with_delivered_message(&mut node);
+        purge_due_messages(&mut node, 0);
         assert_eq!(visible_seqs(&node, &id), [0; 0]);
         node.run(acknowledge("alice", DeviceId::CALLER, 1)).unwrap();
-        let id = delivered(&mut node);
-        release(&mut node, 0);
+        let id = group_with_delivered_message(&mut node);
+        purge_due_messages(&mut node, 0);
         assert_eq!(visible_seqs(&node, &id), [1]);
     }
 }
@@ -244,7 +245,8 @@ fn the_command_lines_devices_are_not_waited_for_unless_they_acknowledge() {
 #[test]
 fn behind_a_long_backlog_new_messages_and_edits_are_awaited() {
     let mut node = node_at_version(NEWEST_VERSION);
-    let (id, other) = (delivered(&mut node), delivered(&mut node));
+    let (id, other) =
+        (group_with_delivered_message(&mut node), group_with_delivered_message(&mut node));
     let busy = node.group("alice", &["bob"]);
     for n in 0..=TRIM_STEP / 512 {
         let sends = (0..512).map(|m| send("alice", &busy, &format!("{n}-{m}"), "hi")).collect();
@@ -253,7 +255,7 @@ fn behind_a_long_backlog_new_messages_and_edits_are_awaited() {
     node.run(send("alice", &id, "new", "hi")).unwrap();
     node.run(edit("alice", &other, 1, "edit", "ho")).unwrap();
     acknowledge_all(&mut node, &["alice"]);
-    release(&mut node, 100);
+    purge_due_messages(&mut node, 100);
     assert_eq!((visible_seqs(&node, &id), visible_seqs(&node, &other)), (vec![2], vec![1]));
 }
 
@@ -261,8 +263,8 @@ fn behind_a_long_backlog_new_messages_and_edits_are_awaited() {
 fn a_queue_limit_that_is_lifted_after_the_search_trims_nothing() {
     let lifted = [
         Command::Note { about: MetadataKey::Queues, value: None },
-        limit(MetadataKey::Queues, Some(100), Some(100 * DAY)),
-        limit(MetadataKey::Queue(user("bob")), None, None),
+        set_queue_limits(MetadataKey::Queues, Some(100), Some(100 * DAY)),
+        set_queue_limits(MetadataKey::Queue(user("bob")), None, None),
     ];
     for version in BOTH_VERSIONS {
         for (items, ms) in [(Some(2), None), (None, Some(DAY))] {
@@ -271,37 +273,37 @@ fn a_queue_limit_that_is_lifted_after_the_search_trims_nothing() {
                 for n in 1..=5 {
                     node.run_at(n, send_to("alice", "bob", &n.to_string(), "hi")).unwrap();
                 }
-                node.run(limit(MetadataKey::Queues, items, ms)).unwrap();
-                let found = scan_queues(&node, 2 * DAY);
+                node.run(set_queue_limits(MetadataKey::Queues, items, ms)).unwrap();
+                let commands = scan_queues(&node, 2 * DAY);
                 if let Some(change) = change {
                     node.run(change.clone()).unwrap();
                 }
-                propose(&mut node, 2 * DAY, found);
-                assert_eq!(head(&node, "bob") == 1, change.is_some(), "{change:?}");
+                propose(&mut node, 2 * DAY, commands);
+                assert_eq!(queue_head(&node, "bob") == 1, change.is_some(), "{change:?}");
             }
         }
     }
 }
 
 #[test]
-fn items_of_released_messages_go_at_their_own_age() {
+fn queue_items_of_purged_messages_are_trimmed_by_their_own_age() {
     let mut node = node_at_version(NEWEST_VERSION);
     let id = node.group("alice", &["bob"]);
-    node.run(retain(&id, DELIVERED)).unwrap();
-    node.run(limit(MetadataKey::Queues, None, Some(16 * DAY))).unwrap();
+    node.run(set_retention(&id, UNTIL_DELIVERED)).unwrap();
+    node.run(set_queue_limits(MetadataKey::Queues, None, Some(16 * DAY))).unwrap();
     let before = node.store.queue_bounds(&user("bob")).unwrap().tail;
     for day in 1..=60 {
         node.run_at(day * DAY, send("alice", &id, &day.to_string(), "hi")).unwrap();
         acknowledge_all(&mut node, &["alice", "bob"]);
-        release(&mut node, day * DAY);
+        purge_due_messages(&mut node, day * DAY);
         assert_eq!(visible_seqs(&node, &id), [0; 0]);
         if day % 7 == 0 {
             node.store.checkpoint().unwrap();
             node.reopen();
         }
-        let found = scan_queues(&node, day * DAY);
-        propose(&mut node, day * DAY, found);
-        let kept = day.min(before + day + 1 - head(&node, "bob"));
+        let commands = scan_queues(&node, day * DAY);
+        propose(&mut node, day * DAY, commands);
+        let kept = day.min(before + day + 1 - queue_head(&node, "bob"));
         assert!((day.min(16)..=18).contains(&kept), "{kept} messages on day {day}");
     }
     assert_integrity(&node);
@@ -323,18 +325,18 @@ fn a_dry_run_counts_what_the_setting_then_deletes() {
         node.store.view(|view| view.would_release(&conversation(&id), retention, now_ms)).unwrap()
     };
     assert_eq!(
-        [Retention::Forever, week, DELIVERED].map(|it| count(&node, it)),
+        [Retention::Forever, week, UNTIL_DELIVERED].map(|it| count(&node, it)),
         [0, 3, 4].map(Some)
     );
-    node.run(retain(&id, week)).unwrap();
-    assert_eq!((visible_seqs(&node, &id).len(), count(&node, DELIVERED)), (7, Some(1)));
+    node.run(set_retention(&id, week)).unwrap();
+    assert_eq!((visible_seqs(&node, &id).len(), count(&node, UNTIL_DELIVERED)), (7, Some(1)));
 
     let kept = Kept { items: None, ms: Some(2 * DAY) };
-    node.run(limit(MetadataKey::Queue(user("alice")), None, None)).unwrap();
+    node.run(set_queue_limits(MetadataKey::Queue(user("alice")), None, None)).unwrap();
     let mut search = TrimSearch::default();
     let counts = node.store.view(|view| view.would_trim_next(&mut search, kept, now_ms)).unwrap();
-    node.run(limit(MetadataKey::Queues, kept.items, kept.ms)).unwrap();
-    let found = scan_queues(&node, now_ms);
-    propose(&mut node, now_ms, found);
-    assert_eq!((counts, head(&node, "bob"), head(&node, "alice")), (vec![9], 10, 1));
+    node.run(set_queue_limits(MetadataKey::Queues, kept.items, kept.ms)).unwrap();
+    let commands = scan_queues(&node, now_ms);
+    propose(&mut node, now_ms, commands);
+    assert_eq!((counts, queue_head(&node, "bob"), queue_head(&node, "alice")), (vec![9], 10, 1));
 }

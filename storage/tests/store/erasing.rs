@@ -1,6 +1,6 @@
 //! User deletion: the records and messages that remain.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
+//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Rejection, Reply};
 use roost_storage::limits::{ERASE_WORK, ERASED_PER_COMMAND};
@@ -12,7 +12,7 @@ use crate::support::*;
 
 pub(crate) fn new_node() -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     node
 }
 
@@ -23,10 +23,10 @@ pub(crate) fn delete_user(node: &mut Node, who: &str, keeps_messages: bool) {
             return;
         }
     }
-    panic!("it has no end");
+    panic!("the deletion did not finish");
 }
 
-fn contact(who: &str, other: &str) -> Command {
+fn request_contact(who: &str, other: &str) -> Command {
     let wanted = RelationUpdate { contact: Some(true), ..RelationUpdate::default() };
     Command::Relate { user: user(who), other: user(other), wanted }
 }
@@ -35,27 +35,27 @@ fn contact(who: &str, other: &str) -> Command {
 pub(crate) fn visible_messages(node: &Node, id: &str) -> Vec<(String, String)> {
     let page = node.store.history(&conversation(id), HistoryRange::Newest, 500, 0).unwrap();
     let text = |body: &[u8]| String::from_utf8(body.to_vec()).unwrap();
-    page.messages.iter().map(|one| (one.sender.to_string(), text(&one.body))).collect()
+    page.messages.iter().map(|message| (message.sender.to_string(), text(&message.body))).collect()
 }
 
 /// The number of messages in a user's data export.
 pub(crate) fn exported_count(node: &Node, who: &str) -> usize {
-    let (mut reading, mut all) = (Reading::default(), 0);
+    let (mut cursor, mut count) = (Reading::default(), 0);
     let owner = user(who);
-    while let Some(part) = node.store.view(|view| view.writings(&owner, &mut reading, 0)).unwrap() {
-        all += part.messages.len();
+    while let Some(part) = node.store.view(|view| view.writings(&owner, &mut cursor, 0)).unwrap() {
+        count += part.messages.len();
     }
-    all
+    count
 }
 
 #[test]
-fn nothing_leads_to_who_was_deleted() {
-    for keeps in [true, false] {
+fn no_record_identifies_a_deleted_user() {
+    for keeps_messages in [true, false] {
         let mut node = new_node();
         node.run(register("alice", "phone")).unwrap();
         let id = node.group("alice", &["bob"]);
-        node.run(contact("alice", "bob")).unwrap();
-        node.run(contact("bob", "alice")).unwrap();
+        node.run(request_contact("alice", "bob")).unwrap();
+        node.run(request_contact("bob", "alice")).unwrap();
         for n in 0..700 {
             node.run(send("alice", &id, &n.to_string(), "mine")).unwrap();
         }
@@ -64,21 +64,21 @@ fn nothing_leads_to_who_was_deleted() {
         node.store.checkpoint().unwrap();
         assert_eq!(exported_count(&node, "alice"), 701);
 
-        delete_user(&mut node, "alice", keeps);
+        delete_user(&mut node, "alice", keeps_messages);
         assert_eq!(exported_count(&node, "alice"), 0);
         let successor = "deleted-2";
         let all = visible_messages(&node, &id);
-        let (last, hers) = all.split_last().unwrap();
+        let (last, alice_messages) = all.split_last().unwrap();
         assert_eq!(last, &("bob".to_owned(), "his".to_owned()));
-        if keeps {
-            assert_eq!(hers.len(), 499, "a page");
-            assert!(hers.iter().all(|(who, text)| who == successor && text == "mine"));
+        if keeps_messages {
+            assert_eq!(alice_messages.len(), 499, "a page");
+            assert!(alice_messages.iter().all(|(who, text)| who == successor && text == "mine"));
         } else {
-            assert!(hers.is_empty());
+            assert!(alice_messages.is_empty());
         }
         let alice = user("alice");
-        let view = |ask: fn(&roost_storage::store::View<'_>, &UserId) -> usize| {
-            node.store.view(|view| Ok(ask(view, &alice))).unwrap()
+        let view = |query: fn(&roost_storage::store::View<'_>, &UserId) -> usize| {
+            node.store.view(|view| Ok(query(view, &alice))).unwrap()
         };
         assert_eq!(view(|view, who| view.devices(who).unwrap().len()), 0);
         assert_eq!(view(|view, who| view.relations(who, None, 9).unwrap().0.len()), 0);
@@ -88,7 +88,7 @@ fn nothing_leads_to_who_was_deleted() {
                 .unwrap()
                 .0
                 .iter()
-                .filter(|(one, _)| one == who)
+                .filter(|(other, _)| other == who)
                 .count()),
             0
         );
@@ -96,11 +96,12 @@ fn nothing_leads_to_who_was_deleted() {
         let QueueBounds { head, tail } = node.store.queue_bounds(&alice).unwrap();
         assert_eq!(head, tail + 1);
         // Bob keeps what they wrote to each other, and sees that she is gone.
-        let (his, _) = node.store.conversations(&user("bob"), None, 9, 0).unwrap();
-        let with: Vec<_> = his.iter().filter_map(|one| one.with.as_ref()).collect();
+        let (bob_conversations, _) = node.store.conversations(&user("bob"), None, 9, 0).unwrap();
+        let with: Vec<_> =
+            bob_conversations.iter().filter_map(|summary| summary.with.as_ref()).collect();
         assert_eq!(with, [&user(successor)]);
         node.store.checkpoint().unwrap();
-        assert_eq!(node.contains_text("mine"), keeps);
+        assert_eq!(node.contains_text("mine"), keeps_messages);
         assert_integrity(&node);
     }
 }
@@ -111,21 +112,22 @@ fn a_deleted_user_is_refused_everywhere_until_it_is_recreated() {
     let id = node.group("bob", &["carol"]);
     node.run(send_to("alice", "bob", "1", "hi")).unwrap();
     delete_user(&mut node, "alice", true);
-    let gone = Err(Rejection::NotFound("user".to_owned()));
+    let user_not_found = Err(Rejection::NotFound("user".to_owned()));
     let device = register("alice", "phone");
     for command in [
         device.clone(),
         send_to("alice", "bob", "2", "again"),
         send_to("bob", "alice", "3", "hello?"),
         add(by("bob"), &id, &["alice"]),
-        contact("alice", "bob"),
-        contact("bob", "alice"),
+        request_contact("alice", "bob"),
+        request_contact("bob", "alice"),
     ] {
-        assert_eq!(node.run(command.clone()), gone, "{command:?}");
+        assert_eq!(node.run(command.clone()), user_not_found, "{command:?}");
     }
-    let (his, _) = node.store.conversations(&user("bob"), None, 9, 0).unwrap();
-    let direct = his.iter().find(|one| one.with.is_some()).unwrap().id.clone();
-    assert_eq!(node.run(send("bob", direct.as_str(), "4", "anybody?")), gone);
+    let (bob_conversations, _) = node.store.conversations(&user("bob"), None, 9, 0).unwrap();
+    let direct =
+        bob_conversations.iter().find(|summary| summary.with.is_some()).unwrap().id.clone();
+    assert_eq!(node.run(send("bob", direct.as_str(), "4", "anybody?")), user_not_found);
 
     node.run(Command::RestoreUser { user: user("alice") }).unwrap();
     node.run(device).unwrap();
@@ -147,13 +149,16 @@ fn a_deletion_resumes_where_it_stopped() {
     }
     node.run(Command::DeleteUser { user: user("alice"), keeps_messages: false }).unwrap();
     let restore = Command::RestoreUser { user: user("alice") };
-    assert!(matches!(node.run(restore), Err(Rejection::BadRequest(_))), "not before the end");
+    assert!(
+        matches!(node.run(restore), Err(Rejection::BadRequest(_))),
+        "the deletion is still running"
+    );
     let mut steps = 0;
     while node.run(Command::Erase { user: user("alice") }) == Ok(Reply::Done) {
         steps += 1;
         node.reopen();
-        let left = node.store.view(|view| view.being_deleted(9)).unwrap();
-        assert_eq!(left, [user("alice")]);
+        let pending = node.store.view(|view| view.being_deleted(9)).unwrap();
+        assert_eq!(pending, [user("alice")]);
     }
     assert!(steps > 10, "{steps}");
     assert!(node.store.view(|view| view.being_deleted(9)).unwrap().is_empty());
@@ -197,20 +202,20 @@ fn sends_by_and_to_a_user_are_refused_as_soon_as_its_deletion_begins() {
 
 #[test]
 fn members_are_notified_of_each_message_that_a_deletion_removes() {
-    for keeps in [true, false] {
+    for keeps_messages in [true, false] {
         let mut node = new_node();
         let id = node.group("bob", &["alice"]);
         for n in 1..=3 {
             node.run(send("alice", &id, &n.to_string(), "private")).unwrap();
         }
         node.run(recall("alice", &id, 2, "r")).unwrap();
-        let held = node.queue("bob").len();
-        delete_user(&mut node, "alice", keeps);
-        let items = node.queue("bob").split_off(held);
+        let queue_len_before = node.queue("bob").len();
+        delete_user(&mut node, "alice", keeps_messages);
+        let items = node.queue("bob").split_off(queue_len_before);
         let recalls =
             [format!("7 {id}#1 of deleted-2 recalled"), format!("8 {id}#3 of deleted-2 recalled")];
         assert_eq!(items[0], format!("6 alice left {id}"));
-        assert_eq!(items[1..], recalls[..if keeps { 0 } else { 2 }]);
+        assert_eq!(items[1..], recalls[..if keeps_messages { 0 } else { 2 }]);
         assert_integrity(&node);
     }
 }
@@ -262,8 +267,9 @@ fn one_command_takes_a_user_out_of_many_small_conversations() {
 fn a_deletion_ends_though_others_write_between_all_its_steps() {
     let mut node = new_node();
     let id = node.group("bob", &["alice"]);
-    let hers = (0..ERASED_PER_COMMAND + 9).map(|n| send("alice", &id, &n.to_string(), "hers"));
-    node.apply_at(0, hers.collect());
+    let alice_messages =
+        (0..ERASED_PER_COMMAND + 9).map(|n| send("alice", &id, &n.to_string(), "hers"));
+    node.apply_at(0, alice_messages.collect());
     node.run(Command::DeleteUser { user: user("alice"), keeps_messages: false }).unwrap();
     let mut steps = 0;
     while node.run(Command::Erase { user: user("alice") }) == Ok(Reply::Done) {

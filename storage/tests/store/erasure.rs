@@ -1,6 +1,4 @@
 //! Tests the expiry index and physical erasure, by searching the store's decompressed files for marker texts.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -91,7 +89,7 @@ fn run_jobs(node: &mut Node, now_ms: u64) {
     panic!("the jobs keep finding {:?}", due_commands(&node.store, now_ms));
 }
 
-fn marked(sender: &str, id: &str, number: u64) -> Command {
+fn send_marker(sender: &str, id: &str, number: u64) -> Command {
     send(sender, id, &number.to_string(), &mark(number))
 }
 
@@ -114,13 +112,13 @@ fn advance(stage: &mut Stage, node: &Node, cutoff_ms: u64) -> Option<Obstacle> {
 fn expiry_reads_only_what_is_due_and_needs_no_checkpoint() {
     let reads = [10, 1_000].map(|groups| {
         let mut node = Node::new();
-        node.run(Command::Rules { version: version::NEWEST }).unwrap();
+        node.run(activate_version(version::NEWEST)).unwrap();
         for number in 1..=groups {
             let id = node.group("ann", &[]);
-            node.run(marked("ann", &id, number)).unwrap();
+            node.run(send_marker("ann", &id, number)).unwrap();
         }
         node.store.checkpoint().unwrap();
-        node.run(with_lifetime(marked("ann", "g-0-9", 9_999), 5_000)).unwrap();
+        node.run(with_lifetime(send_marker("ann", "g-0-9", 9_999), 5_000)).unwrap();
         let before = node.store.records_read();
         for (now_ms, expected) in [(4_999, 0), (5_000, 1)] {
             let mut search = ExpirySearch::default();
@@ -136,14 +134,17 @@ fn expiry_reads_only_what_is_due_and_needs_no_checkpoint() {
 fn the_index_gets_older_messages_across_restarts_and_loses_each_entry_with_its_content() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: version::EXPIRY_INDEX - 1 }).unwrap();
+        node.run(activate_version(version::EXPIRY_INDEX - 1)).unwrap();
         let ids: Vec<_> = (0..4).map(|_| node.group("ann", &["bob"])).collect();
         for number in 1..=1_200 {
             let sender = if number % 8 == 0 { "bob" } else { "ann" };
-            node.run(with_lifetime(marked(sender, &ids[number as usize % 4], number), 900_000))
-                .unwrap();
+            node.run(with_lifetime(
+                send_marker(sender, &ids[number as usize % 4], number),
+                900_000,
+            ))
+            .unwrap();
         }
-        node.run(Command::Rules { version: version::EXPIRY_INDEX }).unwrap();
+        node.run(activate_version(version::EXPIRY_INDEX)).unwrap();
         assert_eq!(advance(&mut Stage::default(), &node, 0), Some(Obstacle::Upgrade));
         node.run(with_lifetime(send("ann", &ids[0], "empty", ""), 900_000)).unwrap();
         node.run(Command::IndexExpiry).unwrap();
@@ -170,7 +171,7 @@ fn the_index_gets_older_messages_across_restarts_and_loses_each_entry_with_its_c
 fn a_deleted_conversation_loses_its_name_also_if_that_was_before_the_upgrade() {
     let mut node = Node::new();
     for (version, is_kept) in [(version::ERASURE - 1, true), (version::ERASURE, false)] {
-        node.run(Command::Rules { version }).unwrap();
+        node.run(activate_version(version)).unwrap();
         run_jobs(&mut node, 0);
         let id = node.group("ann", &[]);
         node.run(delete(&id)).unwrap();
@@ -183,20 +184,23 @@ fn a_deleted_conversation_loses_its_name_also_if_that_was_before_the_upgrade() {
 fn a_pass_waits_for_pending_deletions_and_then_leaves_only_what_is_kept() {
     let folder = tempfile::tempdir().unwrap();
     let mut node = Node::with(Arc::new(FjallEngine::open(folder.path()).unwrap()), options());
-    node.run(Command::Rules { version: version::NEWEST }).unwrap();
+    node.run(activate_version(version::NEWEST)).unwrap();
     let [kept, deleted, retained] = [(); 3].map(|()| node.group("ann", &["bob"]));
     let sends = vec![
-        marked("ann", &kept, 1),
-        marked("ann", &kept, 2),
-        marked("bob", &kept, 3),
-        with_lifetime(marked("ann", &kept, 4), 1_000),
-        marked("ann", &deleted, 5),
-        marked("ann", &deleted, 6),
-        marked("ann", &retained, 7),
+        send_marker("ann", &kept, 1),
+        send_marker("ann", &kept, 2),
+        send_marker("bob", &kept, 3),
+        with_lifetime(send_marker("ann", &kept, 4), 1_000),
+        send_marker("ann", &deleted, 5),
+        send_marker("ann", &deleted, 6),
+        send_marker("ann", &retained, 7),
     ];
     node.apply_at(1, sends);
     // Too many for a checkpoint to rewrite their segment when the one before them goes.
-    node.apply_at(500_000, (100..120).map(|number| marked("ann", &retained, number)).collect());
+    node.apply_at(
+        500_000,
+        (100..120).map(|number| send_marker("ann", &retained, number)).collect(),
+    );
     node.store.checkpoint().unwrap();
     assert_eq!(marks_in(folder.path()).len(), 27);
 

@@ -1,6 +1,4 @@
 //! Messages past their lifetime, and those of deleted conversations: first hidden, then gone.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 
@@ -12,7 +10,7 @@ use roost_storage::version;
 
 use crate::support::*;
 
-fn send_for(ttl: u64, to: &str, name: &str, text: &str) -> Command {
+fn send_with_ttl(ttl: u64, to: &str, name: &str, text: &str) -> Command {
     let mut command = send("alice", to, name, text);
     if let Command::Send { ttl_ms, .. } = &mut command {
         *ttl_ms = Some(ttl);
@@ -26,12 +24,12 @@ fn expire(id: &str, first: u64, last: u64) -> Command {
 
 /// Runs a full scan. Returns its step count and commands.
 fn search(node: &Node, now_ms: u64) -> (usize, Vec<Command>) {
-    let (mut search, mut steps, mut found) = (ExpirySearch::default(), 0, Vec::new());
+    let (mut search, mut steps, mut commands) = (ExpirySearch::default(), 0, Vec::new());
     while !search.has_ended() {
-        found.extend(node.store.view(|view| view.expired(&mut search, now_ms)).unwrap());
+        commands.extend(node.store.view(|view| view.expired(&mut search, now_ms)).unwrap());
         steps += 1;
     }
-    (steps, found)
+    (steps, commands)
 }
 
 #[test]
@@ -39,50 +37,53 @@ fn what_expired_leaves_the_engine_and_no_reader_sees_a_difference() {
     let mut node = Node::new();
     let id = node.group("alice", &["bob"]);
     node.run(send("alice", &id, "1", "it stays")).unwrap();
-    node.run(send_for(1_000, &id, "2", "a short life")).unwrap();
-    node.run(send_for(1_000, &id, "3", "another one")).unwrap();
-    node.run(send_for(9_000_000, &id, "4", "a long life")).unwrap();
+    node.run(send_with_ttl(1_000, &id, "2", "a short life")).unwrap();
+    node.run(send_with_ttl(1_000, &id, "3", "another one")).unwrap();
+    node.run(send_with_ttl(9_000_000, &id, "4", "a long life")).unwrap();
     node.run(edit("alice", &id, 3, "5", "an edited one")).unwrap();
     node.store.checkpoint().unwrap();
-    let over_ms = 1_000 + EXPIRED_KEPT_MS;
-    assert_eq!(search(&node, over_ms - 1), (1, vec![]));
-    let (_, found) = search(&node, over_ms);
-    assert_eq!(found, [expire(&id, 2, 3)]);
+    let purge_ms = 1_000 + EXPIRED_KEPT_MS;
+    assert_eq!(search(&node, purge_ms - 1), (1, vec![]));
+    let (_, commands) = search(&node, purge_ms);
+    assert_eq!(commands, [expire(&id, 2, 3)]);
 
-    let mut seen = node.queue("bob");
-    for command in found {
-        assert_eq!(node.run_at(over_ms, command), Ok(Reply::Deleted));
+    let mut expected_queue = node.queue("bob");
+    for command in commands {
+        assert_eq!(node.run_at(purge_ms, command), Ok(Reply::Deleted));
     }
-    seen.iter_mut().filter(|item| item.contains("life") || item.contains("one")).for_each(|item| {
-        if !item.contains("long") {
-            *item = format!("{} expired", item.split(' ').next().unwrap());
-        }
-    });
-    assert_eq!(node.queue("bob"), seen);
+    expected_queue
+        .iter_mut()
+        .filter(|item| item.contains("life") || item.contains("one"))
+        .for_each(|item| {
+            if !item.contains("long") {
+                *item = format!("{} expired", item.split(' ').next().unwrap());
+            }
+        });
+    assert_eq!(node.queue("bob"), expected_queue);
     node.store.checkpoint().unwrap();
     let texts = ["it stays", "a short life", "another one", "a long life", "an edited one"];
     assert_eq!(texts.map(|text| node.contains_text(text)), [true, false, false, true, false]);
-    assert_eq!(search(&node, over_ms), (1, vec![]));
+    assert_eq!(search(&node, purge_ms), (1, vec![]));
     let (applied, digest, _) = node.store.recount().unwrap();
     assert_eq!((applied, digest), node.store.digest());
 }
 
 #[test]
-fn a_clock_that_is_weeks_ahead_takes_nothing_away() {
+fn a_clock_that_is_weeks_ahead_deletes_nothing() {
     const DAY: u64 = 24 * 60 * 60 * 1_000;
     let mut node = Node::new();
-    node.run_at(DAY, Command::Rules { version: version::SETTLED_TIME }).unwrap();
+    node.run_at(DAY, activate_version(version::SETTLED_TIME)).unwrap();
     let id = node.group("alice", &["bob"]);
-    node.run_at(DAY, send_for(30 * DAY, &id, "1", "thirty days")).unwrap();
-    let seen = node.queue("bob");
+    node.run_at(DAY, send_with_ttl(30 * DAY, &id, "1", "thirty days")).unwrap();
+    let expected_queue = node.queue("bob");
     // A leader with a wrong clock timestamps one message, and considers the other expired.
     node.run_at(41 * DAY, send("alice", &id, "2", "from afar")).unwrap();
     node.run_at(41 * DAY, expire(&id, 1, 1)).unwrap();
     node.run_at(DAY + 5, send("alice", &id, "3", "as before")).unwrap();
     assert_eq!(node.store.now_ms(), DAY + 5);
-    assert_eq!(node.queue("bob")[..2], seen);
+    assert_eq!(node.queue("bob")[..2], expected_queue);
     node.reopen();
-    assert_eq!(node.queue("bob")[..2], seen);
+    assert_eq!(node.queue("bob")[..2], expected_queue);
     // It is deleted once a majority confirms the time.
     node.run_at(41 * DAY, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     node.run_at(41 * DAY, expire(&id, 1, 1)).unwrap();
@@ -107,10 +108,10 @@ fn a_deleted_conversations_messages_go_once_a_checkpoint_knows_of_it() {
 }
 
 #[test]
-fn what_is_still_shown_stays_whoever_asks() {
+fn an_expire_command_spares_unexpired_messages() {
     let mut node = Node::new();
     let id = node.group("alice", &["bob"]);
-    node.run(send_for(1_000, &id, "1", "hi")).unwrap();
+    node.run(send_with_ttl(1_000, &id, "1", "hi")).unwrap();
     node.run(expire(&id, 1, 1)).unwrap();
     let page = node.store.history(&conversation(&id), HistoryRange::Newest, 9, 0).unwrap();
     assert_eq!(page.messages[0].body, "hi");
@@ -130,12 +131,12 @@ fn a_scan_visits_every_segment_in_steps() {
     let mut ids = Vec::new();
     for n in 0..count {
         ids.push(node.group("alice", &["bob"]));
-        node.run(send_for(1, &ids[n], &n.to_string(), "hi")).unwrap();
+        node.run(send_with_ttl(1, &ids[n], &n.to_string(), "hi")).unwrap();
     }
     node.store.checkpoint().unwrap();
-    let (steps, found) = search(&node, 1 + EXPIRED_KEPT_MS);
-    assert_eq!((steps, found.len()), (2, count));
-    assert!(ids.iter().all(|id| found.contains(&expire(id, 1, 1))));
+    let (steps, commands) = search(&node, 1 + EXPIRED_KEPT_MS);
+    assert_eq!((steps, commands.len()), (2, count));
+    assert!(ids.iter().all(|id| commands.contains(&expire(id, 1, 1))));
 }
 
 #[test]
@@ -163,8 +164,8 @@ fn released_data_frees_disk_space_without_any_traffic() {
     node.store.checkpoint().unwrap();
     let full = disk_usage(folder.path());
     assert!(!node.store.is_reclaim_due());
-    let (_, found) = search(&node, 0);
-    found.into_iter().for_each(|command| drop(node.run(command)));
+    let (_, commands) = search(&node, 0);
+    commands.into_iter().for_each(|command| drop(node.run(command)));
     node.store.checkpoint().unwrap();
     assert!(node.store.is_reclaim_due());
     node.store.reclaim().unwrap();

@@ -1,6 +1,6 @@
 //! The event feed: creation, trimming and webhook cursors.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Life` begins an epoch.
+//! Terminology: `Command::Life` begins an epoch.
 
 use bytes::Bytes;
 use roost_storage::command::{Command, Outcome, Rejection, Reply, Target};
@@ -16,11 +16,11 @@ use crate::support::*;
 
 const HOUR: u64 = 60 * 60 * 1_000;
 
-fn activate_version(node: &mut Node) {
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+fn upgrade(node: &mut Node) {
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
 }
 
-fn keep(ms: u64, events: u64) -> Command {
+fn enable_feed(ms: u64, events: u64) -> Command {
     Command::Feed { kept: Some(FeedKept { ms, events }) }
 }
 
@@ -29,16 +29,16 @@ fn bounds(node: &Node) -> QueueBounds {
 }
 
 #[test]
-fn nothing_is_kept_before_somebody_asks() {
+fn the_feed_records_nothing_until_enabled() {
     let mut node = Node::new();
     assert!(
-        matches!(node.run(keep(HOUR, 10)), Err(Rejection::NotYet(version::WEBHOOKS))),
-        "older rules"
+        matches!(node.run(enable_feed(HOUR, 10)), Err(Rejection::NotYet(version::WEBHOOKS))),
+        "an older version"
     );
-    activate_version(&mut node);
+    upgrade(&mut node);
     node.run(group("alice", &["bob"], "g")).unwrap();
     assert_eq!(bounds(&node).tail, 0);
-    node.run(keep(HOUR, 1_000)).unwrap();
+    node.run(enable_feed(HOUR, 1_000)).unwrap();
     node.run(send("alice", "g-0-1", "1", "hi")).unwrap();
     assert_eq!(bounds(&node), QueueBounds { head: 1, tail: 1 });
     let item = &node.store.queue_page(&UserId::feed(), 0, 10, 0).unwrap().items[0];
@@ -48,12 +48,12 @@ fn nothing_is_kept_before_somebody_asks() {
 }
 
 /// Fills the feed far past its bound, with checkpoints, restarts and a snapshot in between.
-fn trims_on(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
+fn check_feed_trimming(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
     const KEPT: u64 = 3_000;
     let mut node = Node::with(engine(), StoreOptions { dirty_bytes: 100_000, ..options() });
-    activate_version(&mut node);
+    upgrade(&mut node);
     node.run(group("alice", &["bob"], "g")).unwrap();
-    node.run(keep(1_000 * HOUR, KEPT)).unwrap();
+    node.run(enable_feed(1_000 * HOUR, KEPT)).unwrap();
     for n in 0..60_u32 {
         let sends = (0..400).map(|m| send("alice", "g-0-1", &format!("{n}-{m}"), "hi")).collect();
         node.apply_at(u64::from(n), sends);
@@ -74,29 +74,29 @@ fn trims_on(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
 }
 
 #[test]
-fn what_is_too_far_back_goes_and_no_user_loses_anything() {
-    on_each_engine(trims_on);
+fn the_feed_is_trimmed_to_its_event_limit() {
+    on_each_engine(check_feed_trimming);
 }
 
 #[test]
-fn what_is_too_old_goes_and_so_does_all_of_a_feed_that_ended() {
+fn the_feed_is_trimmed_by_age_and_emptied_when_disabled() {
     let mut node = Node::new();
-    activate_version(&mut node);
+    upgrade(&mut node);
     node.run(group("alice", &["bob"], "g")).unwrap();
-    node.run(keep(HOUR, u64::MAX)).unwrap();
+    node.run(enable_feed(HOUR, u64::MAX)).unwrap();
     let mut now_ms = node.store.now_ms();
-    let mut pass = |node: &mut Node, ms: u64| {
+    let mut advance = |node: &mut Node, ms: u64| {
         now_ms += ms;
-        let received = Command::Clock { shared: true, ran_ms: ms };
+        let clock_report = Command::Clock { shared: true, ran_ms: ms };
         let sends = (0..500).map(|n| send("alice", "g-0-1", &format!("{now_ms}-{n}"), "hi"));
-        node.apply_at(now_ms, std::iter::once(received).chain(sends).collect());
+        node.apply_at(now_ms, std::iter::once(clock_report).chain(sends).collect());
     };
     for _ in 0..30 {
-        pass(&mut node, HOUR / 60);
+        advance(&mut node, HOUR / 60);
     }
     assert_eq!(bounds(&node), QueueBounds { head: 1, tail: 15_000 });
     for _ in 0..90 {
-        pass(&mut node, HOUR / 60);
+        advance(&mut node, HOUR / 60);
     }
     let QueueBounds { head, tail } = bounds(&node);
     assert!(head > 20_000 && tail - head > 29_000, "{head} to {tail}");
@@ -104,13 +104,13 @@ fn what_is_too_old_goes_and_so_does_all_of_a_feed_that_ended() {
 
     node.run(Command::Feed { kept: None }).unwrap();
     for _ in 0..20 {
-        pass(&mut node, 1);
+        advance(&mut node, 1);
     }
     assert_eq!(bounds(&node), QueueBounds { head: tail + 1, tail }, "it ended");
     assert_integrity(&node);
-    node.run(keep(HOUR, 10)).unwrap();
+    node.run(enable_feed(HOUR, 10)).unwrap();
     node.run(send("alice", "g-0-1", "again", "hi")).unwrap();
-    assert_eq!(bounds(&node).tail, tail + 1, "its numbers go on");
+    assert_eq!(bounds(&node).tail, tail + 1, "sequence numbers continue");
     node.reopen();
     assert_integrity(&node);
 }
@@ -118,9 +118,9 @@ fn what_is_too_old_goes_and_so_does_all_of_a_feed_that_ended() {
 #[test]
 fn a_feed_that_ended_is_emptied_and_counts_as_no_user() {
     let mut node = Node::new();
-    activate_version(&mut node);
+    upgrade(&mut node);
     let ends = Command::Feed { kept: None };
-    node.apply_at(1, vec![keep(HOUR, 10), group("alice", &["bob"], "g"), ends]);
+    node.apply_at(1, vec![enable_feed(HOUR, 10), group("alice", &["bob"], "g"), ends]);
     node.apply_at(2, Vec::new());
     let QueueBounds { head, tail } = bounds(&node);
     assert!(tail > 0 && head > tail, "{head} to {tail}");
@@ -128,7 +128,7 @@ fn a_feed_that_ended_is_emptied_and_counts_as_no_user() {
     assert_eq!(node.store.recount().unwrap().2, node.store.counts());
 }
 
-fn hook(url: &str) -> WebhookSettings {
+fn webhook_settings(url: &str) -> WebhookSettings {
     WebhookSettings {
         user: None,
         url: url.to_owned(),
@@ -138,8 +138,8 @@ fn hook(url: &str) -> WebhookSettings {
     }
 }
 
-fn set(name: &str, after: Option<u64>) -> Command {
-    Command::SetWebhook { id: id(name), settings: hook("http://a"), after }
+fn set_webhook(name: &str, after: Option<u64>) -> Command {
+    Command::SetWebhook { id: id(name), settings: webhook_settings("http://a"), after }
 }
 
 fn id(name: &str) -> WebhookId {
@@ -160,31 +160,31 @@ fn deliver(name: &str, taken: u64, next: u64, answers: &[&str]) -> Command {
 #[test]
 fn a_webhook_resumes_at_its_cursor_under_any_leader() {
     let mut node = Node::new();
-    activate_version(&mut node);
+    upgrade(&mut node);
     node.run(group("alice", &["bob"], "g")).unwrap();
-    node.run(set("shop", None)).unwrap();
+    node.run(set_webhook("shop", None)).unwrap();
     for n in 0..9 {
         node.run(send("alice", "g-0-1", &format!("{n}"), "hi")).unwrap();
     }
     let deliver = |taken, next| deliver("shop", taken, next, &[]);
-    let mut say = |command| -> Outcome { node.run(command) };
-    assert_eq!(say(deliver(0, 4)), Ok(Reply::Done));
-    assert_eq!(say(deliver(0, 4)), Ok(Reply::Done), "a repetition");
-    assert!(say(deliver(0, 5)).is_err(), "a call that is under way keeps its end");
-    assert!(say(deliver(3, 5)).is_err(), "nobody takes half of a call");
-    assert_eq!(say(deliver(4, 9)), Ok(Reply::Done));
-    assert!(say(deliver(9, 10)).is_err(), "there is no such event yet");
-    assert_eq!(say(deliver(9, 9)), Ok(Reply::Done));
-    assert_eq!(say(set("shop", None)), Ok(Reply::Done));
-    let shown = node.store.feed().webhooks;
+    let mut run = |command| -> Outcome { node.run(command) };
+    assert_eq!(run(deliver(0, 4)), Ok(Reply::Done));
+    assert_eq!(run(deliver(0, 4)), Ok(Reply::Done), "a repetition");
+    assert!(run(deliver(0, 5)).is_err(), "a call that is under way keeps its end");
+    assert!(run(deliver(3, 5)).is_err(), "a call cannot be partly acknowledged");
+    assert_eq!(run(deliver(4, 9)), Ok(Reply::Done));
+    assert!(run(deliver(9, 10)).is_err(), "there is no such event yet");
+    assert_eq!(run(deliver(9, 9)), Ok(Reply::Done));
+    assert_eq!(run(set_webhook("shop", None)), Ok(Reply::Done));
+    let webhooks = node.store.feed().webhooks;
     assert_eq!(
-        (shown[0].1.taken, shown[0].1.next),
+        (webhooks[0].1.taken, webhooks[0].1.next),
         (9, 9),
-        "a change of its address moves nothing"
+        "updating the settings keeps the cursor"
     );
-    node.run(set("shop", Some(2))).unwrap();
+    node.run(set_webhook("shop", Some(2))).unwrap();
     assert_eq!(node.store.feed().webhooks[0].1.taken, 2);
-    assert!(node.run(set("shop", Some(99))).is_err());
+    assert!(node.run(set_webhook("shop", Some(99))).is_err());
     assert!(node.run(Command::Feed { kept: None }).is_err(), "webhooks need the feed");
     node.reopen();
     assert_eq!(node.store.feed().webhooks.len(), 1);
@@ -196,31 +196,31 @@ fn a_webhook_resumes_at_its_cursor_under_any_leader() {
 #[test]
 fn a_bots_reply_is_sent_once_despite_retries() {
     let mut node = Node::new();
-    activate_version(&mut node);
+    upgrade(&mut node);
     node.run(Command::Life { id: 7 }).unwrap();
     node.run(group("alice", &["bot"], "g")).unwrap();
-    let settings = WebhookSettings { user: Some(user("bot")), ..hook("http://a") };
+    let settings = WebhookSettings { user: Some(user("bot")), ..webhook_settings("http://a") };
     node.run(Command::SetWebhook { id: id("bot"), settings, after: None }).unwrap();
     assert_eq!(node.store.feed().kept, None, "a bot needs no feed");
-    let begun = node.store.queue_bounds(&user("bot")).unwrap().tail;
+    let start = node.store.queue_bounds(&user("bot")).unwrap().tail;
     node.run(send("alice", "g-0-1", "1", "hi")).unwrap();
     node.run(send("alice", "g-0-1", "2", "hi")).unwrap();
-    node.run(deliver("bot", begun, begun + 1, &[])).unwrap();
-    assert_eq!(node.store.feed().webhooks[0].1.life, 7, "it names the call's events");
+    node.run(deliver("bot", start, start + 1, &[])).unwrap();
+    assert_eq!(node.store.feed().webhooks[0].1.life, 7, "the call records its epoch");
     let messages = |node: &Node| node.store.counts().messages;
     assert_eq!(messages(&node), 2);
 
-    let answered = deliver("bot", begun + 1, begun + 2, &["alice", "carol"]);
+    let answered = deliver("bot", start + 1, start + 2, &["alice", "carol"]);
     assert_eq!(node.run(answered.clone()), Ok(Reply::Done));
     assert_eq!(node.run(answered), Ok(Reply::Done), "a repetition");
     assert_eq!(messages(&node), 4);
     // The previous caller reports late, with a different reply.
-    assert!(node.run(deliver("bot", begun + 1, begun + 3, &["dave"])).is_err());
-    assert_eq!(node.run(deliver("bot", begun + 2, begun + 2, &["dave"])), Ok(Reply::Done));
-    assert_eq!(node.run(deliver("bot", begun + 2, begun + 3, &["erin"])), Ok(Reply::Done));
-    assert_eq!(messages(&node), 5, "who says it after that call was taken answers nothing");
+    assert!(node.run(deliver("bot", start + 1, start + 3, &["dave"])).is_err());
+    assert_eq!(node.run(deliver("bot", start + 2, start + 2, &["dave"])), Ok(Reply::Done));
+    assert_eq!(node.run(deliver("bot", start + 2, start + 3, &["erin"])), Ok(Reply::Done));
+    assert_eq!(messages(&node), 5, "replies to an acknowledged call are dropped");
 
-    let mut one_is_wrong = deliver("bot", begun + 3, begun + 3, &["bot", "alice"]);
+    let mut one_is_wrong = deliver("bot", start + 3, start + 3, &["bot", "alice"]);
     if let Command::Deliver { answers, .. } = &mut one_is_wrong {
         answers[0].target = Target::Conversation(conversation("g-0-9"));
     }
@@ -228,10 +228,10 @@ fn a_bots_reply_is_sent_once_despite_retries() {
         node.run(one_is_wrong),
         Ok(Reply::Refused(vec![Rejection::NotFound("conversation".to_owned())]))
     );
-    assert_eq!(messages(&node), 6, "the others go out");
+    assert_eq!(messages(&node), 6, "the valid replies are sent");
     let many = ["alice"; MAX_ANSWERS + 1];
     assert!(matches!(
-        node.run(deliver("bot", begun + 3, begun + 4, &many)),
+        node.run(deliver("bot", start + 3, start + 4, &many)),
         Err(Rejection::TooLarge(_))
     ));
     assert_integrity(&node);

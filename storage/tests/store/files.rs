@@ -1,6 +1,6 @@
 //! File garbage collection: timing and scan costs.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
+//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Attempt, Command, Rejection, Target};
 use roost_storage::files::bucket::{BucketCommand, Destination, MoveStep, Stage};
@@ -30,7 +30,7 @@ fn upload(number: u32) -> Box<Upload> {
     Box::new(Upload { file, part_bytes: 1, is_resumable: false, client_id: None })
 }
 
-fn complete(node: &mut Node, numbers: std::ops::Range<u32>) {
+fn upload_files(node: &mut Node, numbers: std::ops::Range<u32>) {
     let commands = numbers.flat_map(|n| {
         [
             Command::BeginFile { owner: user("ann"), upload: upload(n), quota: u64::MAX },
@@ -41,12 +41,12 @@ fn complete(node: &mut Node, numbers: std::ops::Range<u32>) {
 }
 
 /// Runs garbage collection to completion. Returns the counts of live files and of deleted files retained for backups.
-fn collect(node: &mut Node, now_ms: u64) -> (u64, usize) {
+fn collect_garbage(node: &mut Node, now_ms: u64) -> (u64, usize) {
     node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
     for _ in 0..20 {
-        let found =
+        let commands =
             node.store.view(|view| view.unheld_files(&mut FileSearch::default(), now_ms)).unwrap();
-        if found.is_empty() {
+        if commands.is_empty() {
             assert_integrity(node);
             return node
                 .store
@@ -55,7 +55,7 @@ fn collect(node: &mut Node, now_ms: u64) -> (u64, usize) {
                 })
                 .unwrap();
         }
-        assert!(node.apply_at(now_ms, found).outcomes.iter().all(Result::is_ok));
+        assert!(node.apply_at(now_ms, commands).outcomes.iter().all(Result::is_ok));
     }
     panic!("the search does not end");
 }
@@ -69,14 +69,14 @@ fn a_search_reads_neither_waiting_nor_kept_files() {
             Command::File(FileCommand::Hold { id: LOG_HOLD, entries: 0..=u64::MAX, ttl_ms: 9 }),
         )
         .unwrap();
-        complete(&mut node, 0..2 * count);
+        upload_files(&mut node, 0..2 * count);
         node.apply_at(
             1,
             (1..=count)
                 .map(|n| Command::File(FileCommand::Remove { actor: Actor::Admin, id: id(n) }))
                 .collect(),
         );
-        assert_eq!(collect(&mut node, 1), (count.into(), count as usize));
+        assert_eq!(collect_garbage(&mut node, 1), (count.into(), count as usize));
         let mut search = FileSearch::default();
         assert_eq!(node.store.view(|view| view.unheld_files(&mut search, 1)).unwrap(), []);
         node.run_at(1, Command::CancelFile { owner: user("ann"), id: id(0) }).unwrap();
@@ -86,7 +86,7 @@ fn a_search_reads_neither_waiting_nor_kept_files() {
             [Command::DropFiles { files: vec![id(0)] }]
         );
         let read = node.store.records_read() - before;
-        assert_eq!(collect(&mut node, 10).1, 0, "the hold has expired");
+        assert_eq!(collect_garbage(&mut node, 10).1, 0, "the hold has expired");
         read
     });
     assert_eq!(few, many);
@@ -104,23 +104,26 @@ fn a_plain_upload_ends_soon_after_its_last_renewal() {
     };
     node.run_at(1, Command::File(begin)).unwrap();
     node.run_at(9, Command::File(FileCommand::Renew { id: id(0), attempt: 7 })).unwrap();
-    assert_eq!([8, 9].map(|ms| collect(&mut node, UPLOAD_LEASE_MS + ms).0), [1, 0]);
+    assert_eq!([8, 9].map(|ms| collect_garbage(&mut node, UPLOAD_LEASE_MS + ms).0), [1, 0]);
 }
 
 #[test]
 fn unsent_files_from_before_the_index_expire() {
     let (mut node, count) = (node_at_version(version::FILES), FILES_PER_STEP as u32 + 9);
-    complete(&mut node, 0..9);
-    complete(&mut node, 9..count);
-    node.run_at(1, Command::Rules { version: version::NEWEST }).unwrap();
+    upload_files(&mut node, 0..9);
+    upload_files(&mut node, 9..count);
+    node.run_at(1, activate_version(version::NEWEST)).unwrap();
     assert_integrity(&node);
-    assert_eq!([0, 1].map(|ms| collect(&mut node, UNSENT_FILE_MS + ms).0), [count.into(), 0]);
+    assert_eq!(
+        [0, 1].map(|ms| collect_garbage(&mut node, UNSENT_FILE_MS + ms).0),
+        [count.into(), 0]
+    );
 }
 
 #[test]
 fn eviction_takes_an_unsent_file_only_after_its_uploader_had_time_to_send_it() {
     let mut node = node_at_version(version::NEWEST);
-    complete(&mut node, 0..1);
+    upload_files(&mut node, 0..1);
     for (enabled, ms, left) in [(true, 0, 1), (false, 1, 1), (true, 1, 0)] {
         let (now_ms, evict) =
             (UNSENT_GRACE_MS + ms, Command::File(FileCommand::EvictUnsent { files: vec![id(0)] }));
@@ -130,7 +133,7 @@ fn eviction_takes_an_unsent_file_only_after_its_uploader_had_time_to_send_it() {
             now_ms,
             vec![Command::SetEviction { enabled: Some(enabled), min_age_ms: None }, evict],
         );
-        assert_eq!(collect(&mut node, now_ms).0, left);
+        assert_eq!(collect_garbage(&mut node, now_ms).0, left);
     }
 }
 
@@ -164,11 +167,11 @@ fn an_attempt_that_newer_ones_replaced_neither_commits_nor_ends_the_upload() {
     assert_eq!(node.run_at(1, add(0)), Err(Rejection::Changed));
     node.run_at(1, Command::File(FileCommand::Abandon { id, attempt: 0 })).unwrap();
     node.run_at(1, add(1)).unwrap();
-    assert_eq!(collect(&mut node, 1), (1, 0));
+    assert_eq!(collect_garbage(&mut node, 1), (1, 0));
 }
 
-fn attach(node: &mut Node, numbers: std::ops::Range<u32>) {
-    complete(node, numbers.clone());
+fn send_files(node: &mut Node, numbers: std::ops::Range<u32>) {
+    upload_files(node, numbers.clone());
     for number in numbers {
         let extras = Extras {
             files: Files::Asked(vec![FileRef { id: id(number), from: None }]),
@@ -218,15 +221,15 @@ fn take_steps(node: &mut Node, number: u32, steps: &[MoveStep]) -> Stage {
 #[test]
 fn older_files_move_except_pictures_and_never_cause_eviction() {
     let (mut node, count) = (node_at_version(version::FILES), FILES_PER_STEP as u32 + 9);
-    attach(&mut node, 0..9);
-    attach(&mut node, 9..count);
-    complete(&mut node, count..count + 2);
+    send_files(&mut node, 0..9);
+    send_files(&mut node, 9..count);
+    upload_files(&mut node, count..count + 2);
     node.run_at(
         1,
         Command::SetProfile { user: user("ann"), profile: "{}".into(), picture: id(count) },
     )
     .unwrap();
-    node.run_at(1, Command::Rules { version: version::NEWEST }).unwrap();
+    node.run_at(1, activate_version(version::NEWEST)).unwrap();
     set_bucket(&mut node, true);
     node.apply_at(1, vec![Command::Bucket(BucketCommand::Index); 5]);
     let (state, space) = node.store.view(|view| Ok((view.bucket()?, view.file_space(1)?))).unwrap();
@@ -241,7 +244,7 @@ fn older_files_move_except_pictures_and_never_cause_eviction() {
 fn late_steps_of_an_earlier_move_change_nothing_and_a_backup_keeps_the_objects() {
     use MoveStep::{Begin, BeginReturn, Cancel, Finish, FinishReturn};
     let mut node = node_at_version(version::NEWEST);
-    attach(&mut node, 0..1);
+    send_files(&mut node, 0..1);
     set_bucket(&mut node, true);
     assert_eq!(take_steps(&mut node, 1, &[Begin, Finish, BeginReturn]), Stage::Moved);
     set_bucket(&mut node, false);
@@ -258,7 +261,7 @@ fn late_steps_of_an_earlier_move_change_nothing_and_a_backup_keeps_the_objects()
         [hold, FileCommand::Remove { actor: Actor::Admin, id: id(0) }].map(Command::File).into(),
     );
     for (now_ms, ended) in [(1, vec![1]), (10, vec![1, 2])] {
-        collect(&mut node, now_ms);
+        collect_garbage(&mut node, now_ms);
         let deletions = node.store.view(|view| view.object_deletions(None, 9)).unwrap();
         assert_eq!(Vec::from_iter(deletions.iter().map(|it| it.of.1)), ended);
     }

@@ -1,6 +1,4 @@
 //! A batch that is in the log twice is applied once.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::ops::Range;
 
@@ -30,7 +28,7 @@ fn has_eve(node: &Node, id: &str) -> bool {
 fn a_duplicate_gets_the_first_replies_and_undoes_nothing_after_a_restart_or_a_snapshot() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+        node.run(activate_version(NEWEST_VERSION)).unwrap();
         let id = node.group("ann", &[]);
         let batch = [add(by("ann"), &id, &["eve"]), send("bob", &id, "1", "no member yet")];
         let first = forward(&mut node, (7, 1), &batch, 0..2);
@@ -61,7 +59,7 @@ fn a_duplicate_gets_the_first_replies_and_undoes_nothing_after_a_restart_or_a_sn
 fn the_replies_of_a_full_batch_outlast_a_restart_and_a_snapshot_and_end_with_a_restore() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+        node.run(activate_version(NEWEST_VERSION)).unwrap();
         let id = node.group("ann", &[]);
         // The header counts towards the entry's command limit.
         let sends = (2..MAX_BATCH_COMMANDS).map(|n| send_to("ann", "bob", &n.to_string(), "hi"));
@@ -144,7 +142,7 @@ fn the_replies_of_a_full_window_outlast_a_restart_and_a_snapshot_until_they_are_
     }
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+        node.run(activate_version(NEWEST_VERSION)).unwrap();
         send(&mut node, 1..50);
         let first = send(&mut node, 50..50 + WINDOW);
         assert!(first.iter().flatten().all(Result::is_ok));

@@ -53,7 +53,7 @@ fn only_an_unused_import_is_discarded() {
     on_each_engine(|engine| {
         for case in 0..4 {
             let mut node = Node::with(engine(), options());
-            node.run(Command::Rules { version: IMPORT_CORRECTIONS }).unwrap();
+            node.run(activate_version(IMPORT_CORRECTIONS)).unwrap();
             let id = import(&mut node, 0);
             node.store.checkpoint().unwrap();
             assert_eq!(import(&mut node, 2), id, "an empty one keeps its ID");
@@ -89,7 +89,7 @@ fn a_restriction_needs_its_version_is_imported_once_and_deletes_nobody() {
         run(&mut node, restrict("ann", Restriction::Suspension)),
         Err(Rejection::NotYet(IMPORT_CORRECTIONS))
     );
-    node.run(Command::Rules { version: IMPORT_CORRECTIONS }).unwrap();
+    node.run(activate_version(IMPORT_CORRECTIONS)).unwrap();
     node.group("ann", &[]);
     for is_suspended in [true, false] {
         run(&mut node, restrict("ann", Restriction::Suspension)).unwrap();
@@ -134,12 +134,12 @@ fn an_empty_conversation_is_adopted_only_with_the_restrictions_that_were_seen() 
 fn an_import_is_not_discarded_if_a_user_was_deleted_since_the_check() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: CHECKED_DISCARDS - 1 }).unwrap();
+        node.run(activate_version(CHECKED_DISCARDS - 1)).unwrap();
         let id = import(&mut node, 2);
         let discard = |id_counter| Import::DiscardIf { id: conversation(&id), id_counter };
         let checked = node.store.id_counter();
         assert_eq!(run(&mut node, discard(checked)), Err(Rejection::NotYet(CHECKED_DISCARDS)));
-        node.run(Command::Rules { version: CHECKED_DISCARDS }).unwrap();
+        node.run(activate_version(CHECKED_DISCARDS)).unwrap();
         node.run(Command::DeleteUser { user: user("ann"), keeps_messages: true }).unwrap();
         node.store.checkpoint().unwrap();
         node.reopen();

@@ -1,6 +1,4 @@
 //! Conversations with thousands of members: joins, departures, roles and notifications.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 
@@ -35,7 +33,7 @@ fn grow(node: &mut Node, from: usize, to: usize) {
 /// A group of Alice, Bob and `members` others.
 fn large_group(members: usize) -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::METADATA }).unwrap();
+    node.run(activate_version(version::METADATA)).unwrap();
     node.run(group("alice", &["bob"], "g")).unwrap();
     grow(&mut node, 2, members);
     node
@@ -131,13 +129,13 @@ fn a_group_is_full_at_some_time() {
 #[test]
 fn before_version_4_groups_end_at_five_thousand() {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::WEBHOOKS }).unwrap();
+    node.run(activate_version(version::WEBHOOKS)).unwrap();
     node.run(group("alice", &["bob"], "g")).unwrap();
     grow(&mut node, 2, MAX_MEMBERS_TOLD_OF_CHANGES);
     let more = || add(Actor::Admin, GROUP, &["late"]);
     assert!(matches!(node.run(more()), Err(Rejection::TooLarge(_))));
     // The old single-record member list stays readable, and the next join splits it.
-    node.run(Command::Rules { version: version::METADATA }).unwrap();
+    node.run(activate_version(version::METADATA)).unwrap();
     node.store.checkpoint().unwrap();
     node.reopen();
     assert_eq!(node.run(more()), Ok(Reply::Members { count: 5_001 }));

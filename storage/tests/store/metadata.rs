@@ -1,6 +1,6 @@
 //! Tests metadata records (`Command::Note`), and retries of requests that the message filter rewrote.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
+//! Terminology: `wanted` is a command's payload.
 
 use bytes::Bytes;
 use roost_storage::command::{Attempt, Command, Effect, Rejection, Reply};
@@ -32,7 +32,7 @@ fn a_metadata_record_is_deleted_with_its_subject() {
         node.run(set_metadata(&setting("filter"), "on")).is_err(),
         "the rules don't know any yet"
     );
-    node.run(Command::Rules { version: version::METADATA }).unwrap();
+    node.run(activate_version(version::METADATA)).unwrap();
     node.run(register("bob", "phone")).unwrap();
     let phone = MetadataKey::Device(user("bob"), device("phone"));
     for key in [&setting("filter"), &phone] {
@@ -56,7 +56,7 @@ fn a_metadata_record_is_deleted_with_its_subject() {
 #[test]
 fn notes_are_bounded() {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::METADATA }).unwrap();
+    node.run(activate_version(version::METADATA)).unwrap();
     let long = "x".repeat(MAX_NOTE_BYTES + 1);
     assert!(matches!(node.run(set_metadata(&setting("a"), &long)), Err(Rejection::TooLarge(_))));
     for n in 0..MAX_SETTINGS {
@@ -70,9 +70,9 @@ fn notes_are_bounded() {
 #[test]
 fn a_retry_is_recognized_across_the_change_of_fingerprints() {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::BLAKE3_FINGERPRINTS - 1 }).unwrap();
+    node.run(activate_version(version::BLAKE3_FINGERPRINTS - 1)).unwrap();
     let before = node.run(send_to("alice", "bob", "1", "hi")).unwrap();
-    node.run(Command::Rules { version: version::BLAKE3_FINGERPRINTS }).unwrap();
+    node.run(activate_version(version::BLAKE3_FINGERPRINTS)).unwrap();
     let after = node.run(send_to("alice", "bob", "2", "hi")).unwrap();
     node.store.checkpoint().unwrap();
     node.reopen();
@@ -95,7 +95,7 @@ fn what_was_changed_on_its_way_is_repeated_by_what_was_asked_for() {
 
 fn retry_a_rewritten_send(version: u32) {
     let mut node = Node::new();
-    node.run(Command::Rules { version }).unwrap();
+    node.run(activate_version(version)).unwrap();
     let asked = send_to("alice", "bob", "1", "damn");
     let amended = |attempt: u64, body: &'static str| {
         let Command::Send { sender, target, client_id, .. } = asked.clone() else { panic!() };

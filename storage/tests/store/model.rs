@@ -170,7 +170,7 @@ pub(crate) struct Model {
 
 /// One conversation in a list, as the model knows it.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Listed {
+pub(crate) struct ListEntry {
     pub(crate) id: ConversationId,
     pub(crate) role: Role,
     pub(crate) read: u64,
@@ -190,9 +190,9 @@ impl Model {
         while let Some(command) = commands.next() {
             match command {
                 Command::Forwarded(run) if self.batches.is_supported => {
-                    let covered = commands.by_ref().take(run.count as usize).collect();
+                    let forwarded = commands.by_ref().take(run.count as usize).collect();
                     outcomes.push(Ok(Reply::Done));
-                    outcomes.extend(self.forwarded(run, u64::MAX, covered));
+                    outcomes.extend(self.forwarded(run, u64::MAX, forwarded));
                 }
                 Command::Pipelined(header) if self.batches.supports_pipelining => {
                     outcomes.extend(self.pipelined(header, &mut commands));
@@ -215,7 +215,7 @@ impl Model {
         self.recount_file_references();
         self.reconcile_bucket();
         self.recount_replies();
-        self.clocks.begun(self.now_ms);
+        self.clocks.command_applied(self.now_ms);
         outcome
     }
 
@@ -259,7 +259,7 @@ impl Model {
             }
             Command::Restrain { actor, conversation, user, wanted } => {
                 self.metadata.require_supported()?;
-                self.restrain(&actor, &conversation, &user, wanted)
+                self.mute_or_ban(&actor, &conversation, &user, wanted)
             }
             Command::Pin { actor, conversation, seq, on } => {
                 self.metadata.require_supported()?;
@@ -346,7 +346,7 @@ impl Model {
                 self.cleanup.is_supported |= version >= version::EVICTION;
                 self.large.is_supported |= version >= version::STREAMS;
                 self.uploads.is_supported |= version >= version::FILES;
-                self.threads.raise(version);
+                self.threads.raise_version(version);
                 self.links.is_supported |= version >= version::LINKS;
                 self.links.supports_media |= version >= version::LATE_MEDIA;
                 self.batches.is_supported |= version >= version::FORWARDED_BATCHES;
@@ -382,10 +382,10 @@ impl Model {
             }
             Command::Trim { user, head } => {
                 self.metadata.require_supported()?;
-                let known = self.users.get_mut(&user);
-                let known = known.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
-                let max = known.queue.len().min(known.trimmed + TRIM_STEP as usize);
-                known.trimmed = (head as usize).saturating_sub(1).min(max).max(known.trimmed);
+                let record = self.users.get_mut(&user);
+                let record = record.ok_or_else(|| Rejection::NotFound("user".to_owned()))?;
+                let max = record.queue.len().min(record.trimmed + TRIM_STEP as usize);
+                record.trimmed = (head as usize).saturating_sub(1).min(max).max(record.trimmed);
                 Ok(Reply::Done)
             }
             Command::If { condition, then } => self.only_if(condition, then.into_command()),
@@ -423,8 +423,8 @@ impl Model {
     }
 
     fn live(&mut self, id: &ConversationId) -> Result<&mut Conversation, Rejection> {
-        let known = self.conversations.get_mut(id);
-        known.filter(|conversation| !conversation.deleted).ok_or_else(no_conversation)
+        let conversation = self.conversations.get_mut(id);
+        conversation.filter(|conversation| !conversation.deleted).ok_or_else(no_conversation)
     }
 
     fn insert_conversation(
@@ -455,17 +455,17 @@ impl Model {
                 let conversation = Conversation::new(kind, retention, members);
                 self.conversations.insert(id.clone(), conversation);
             }
-            Some(known) => {
-                let tail = known.messages.len() as u64;
+            Some(existing) => {
+                let tail = existing.messages.len() as u64;
                 let members = members.into_iter().map(|(user, (role, _))| (user, (role, tail)));
-                (known.members, known.retention) = (members.collect(), retention);
-                (known.deleted, known.name) = (false, None);
+                (existing.members, existing.retention) = (members.collect(), retention);
+                (existing.deleted, existing.name) = (false, None);
             }
         }
     }
 
     /// The next event's global position, if positions are recorded.
-    fn event(&mut self) -> Option<u64> {
+    fn next_event_position(&mut self) -> Option<u64> {
         self.events += 1;
         self.clocks.ok_if_supported().is_ok().then_some(self.events)
     }

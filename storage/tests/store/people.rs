@@ -1,6 +1,6 @@
 //! Tests contacts and blocks, member permissions (`Terms`), and per-conversation preferences (`Command::Wish`).
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
+//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Effect, Rejection, Reply};
 use roost_storage::conversations::ConversationUpdate;
@@ -14,9 +14,9 @@ use roost_storage::version;
 
 use crate::support::*;
 
-fn new() -> Node {
+fn new_node() -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::METADATA }).unwrap();
+    node.run(activate_version(version::METADATA)).unwrap();
     node
 }
 
@@ -33,9 +33,9 @@ fn contact(who: &str, other: &str, on: bool, text: &str) -> Command {
     relate(who, other, RelationUpdate { contact: Some(on), text, ..RelationUpdate::default() })
 }
 
-fn restrain(by: &str, whom: &str, wanted: MuteOrBan) -> Command {
+fn mute_or_ban(by: &str, target: &str, wanted: MuteOrBan) -> Command {
     let (actor, conversation) = (Actor::User(user(by)), conversation("g-0-1"));
-    Command::Restrain { actor, conversation, user: user(whom), wanted }
+    Command::Restrain { actor, conversation, user: user(target), wanted }
 }
 
 fn set_permissions(terms: Terms) -> Command {
@@ -52,16 +52,16 @@ fn blocked(by: &str) -> Result<Reply, Rejection> {
 }
 
 #[test]
-fn contacts_are_asked_and_say_yes_or_no() {
-    let mut node = new();
+fn a_contact_can_be_requested_accepted_and_removed() {
+    let mut node = new_node();
     let state = |node: &Node, a: &str, b: &str| {
         let relation = node.store.view(|view| view.relation(&user(a), &user(b))).unwrap();
         (relation.contact, relation.text.map(|text| text.to_string()))
     };
     node.run(contact("alice", "bob", true, "It's me")).unwrap();
-    let notice = Some("It's me".to_owned());
-    assert_eq!(state(&node, "alice", "bob"), (Contact::Asked, notice.clone()));
-    assert_eq!(state(&node, "bob", "alice"), (Contact::Wanted, notice));
+    let greeting = Some("It's me".to_owned());
+    assert_eq!(state(&node, "alice", "bob"), (Contact::Asked, greeting.clone()));
+    assert_eq!(state(&node, "bob", "alice"), (Contact::Wanted, greeting));
     let items = queue(&node.store, "bob", 0);
     let expected = ItemContent::Relation { user: user("bob"), other: user("alice") };
     assert_eq!(items.last().map(|item| &item.content), Some(&expected));
@@ -69,10 +69,10 @@ fn contacts_are_asked_and_say_yes_or_no() {
     assert_eq!(state(&node, "alice", "bob"), (Contact::Yes, None));
     node.run(contact("alice", "bob", false, "")).unwrap();
     assert_eq!(state(&node, "bob", "alice"), (Contact::No, None));
-    let named = RelationUpdate { remark: Some("Bobby".into()), ..RelationUpdate::default() };
+    let set_remark = RelationUpdate { remark: Some("Bobby".into()), ..RelationUpdate::default() };
     let before = queue(&node.store, "bob", 0).len();
-    node.run(relate("alice", "bob", named)).unwrap();
-    assert_eq!(queue(&node.store, "bob", 0).len(), before, "that is nobody else's business");
+    node.run(relate("alice", "bob", set_remark)).unwrap();
+    assert_eq!(queue(&node.store, "bob", 0).len(), before, "a remark is private");
     let (page, more) = node.store.view(|view| view.relations(&user("alice"), None, 9)).unwrap();
     assert_eq!((page.len(), more, page[0].1.remark.as_deref()), (1, false, Some("Bobby")));
     assert_integrity(&node);
@@ -80,14 +80,14 @@ fn contacts_are_asked_and_say_yes_or_no() {
 
 #[test]
 fn a_block_holds_in_direct_conversations_old_and_new_and_for_groups() {
-    let mut node = new();
+    let mut node = new_node();
     node.run(send_to("bob", "alice", "1", "hi")).unwrap();
     let effects = node.apply_at(0, vec![block("alice", "bob", true)]).effects;
     assert!(effects.contains(&Effect::Barred { user: user("bob"), by: user("alice") }));
     assert_eq!(node.run(send_to("bob", "alice", "2", "hello?")), blocked("alice"));
     let direct = ConversationId::direct(&user("alice"), &user("bob"));
     assert_eq!(node.run(edit("bob", direct.as_str(), 1, "e", "HI")), blocked("alice"));
-    node.run(send_to("alice", "bob", "3", "no")).expect("who blocks may write");
+    node.run(send_to("alice", "bob", "3", "no")).expect("the blocker may still write");
     assert_eq!(node.run(group("bob", &["alice"], "g")), blocked("alice"));
     node.run(group("bob", &["carol"], "g")).unwrap();
     assert_eq!(node.run(add(by("bob"), "g-0-1", &["alice"])), blocked("alice"));
@@ -106,11 +106,11 @@ fn a_block_holds_in_direct_conversations_old_and_new_and_for_groups() {
 
 #[test]
 fn a_muted_member_writes_again_once_the_mute_expires() {
-    let mut node = new();
+    let mut node = new_node();
     node.apply_at(1_000, vec![group("alice", &["bob", "carol"], "g")]);
-    let mute = |until_ms| restrain("alice", "bob", MuteOrBan::Muted { until_ms });
-    assert!(node.run(restrain("bob", "carol", MuteOrBan::Muted { until_ms: 9_000 })).is_err());
-    assert!(node.run(restrain("alice", "alice", MuteOrBan::Muted { until_ms: 9_000 })).is_err());
+    let mute = |until_ms| mute_or_ban("alice", "bob", MuteOrBan::Muted { until_ms });
+    assert!(node.run(mute_or_ban("bob", "carol", MuteOrBan::Muted { until_ms: 9_000 })).is_err());
+    assert!(node.run(mute_or_ban("alice", "alice", MuteOrBan::Muted { until_ms: 9_000 })).is_err());
     node.run(mute(9_000)).unwrap();
     let muted = |outcome| matches!(outcome, Err(Rejection::Forbidden(_)));
     assert!(muted(node.run(send("bob", "g-0-1", "1", "hi"))));
@@ -132,9 +132,9 @@ fn a_muted_member_writes_again_once_the_mute_expires() {
 
 #[test]
 fn a_banned_user_is_removed_and_not_added_again() {
-    let mut node = new();
+    let mut node = new_node();
     node.run(group("alice", &["bob", "carol"], "g")).unwrap();
-    let ban = |whom: &str, on| restrain("alice", whom, MuteOrBan::Banned { on });
+    let ban = |target: &str, on| mute_or_ban("alice", target, MuteOrBan::Banned { on });
     node.run(ban("bob", true)).unwrap();
     assert_eq!(node.run(send("bob", "g-0-1", "1", "hi")), Err(Rejection::NotAMember));
     assert!(matches!(node.run(add(by("carol"), "g-0-1", &["bob"])), Err(Rejection::Forbidden(_))));
@@ -148,8 +148,8 @@ fn a_banned_user_is_removed_and_not_added_again() {
 }
 
 #[test]
-fn a_conversation_says_who_writes_adds_and_changes_and_what_newcomers_see() {
-    let mut node = new();
+fn permissions_control_writing_adding_updating_and_history_visibility() {
+    let mut node = new_node();
     node.run(group("alice", &["bob"], "g")).unwrap();
     node.run(send("bob", "g-0-1", "1", "old")).unwrap();
     let admins = Some(Who::Admins);
@@ -169,26 +169,29 @@ fn a_conversation_says_who_writes_adds_and_changes_and_what_newcomers_see() {
     node.run(send("alice", "g-0-1", "3", "new")).unwrap();
     node.run(edit("bob", "g-0-1", 1, "e", "older")).unwrap();
     node.reopen();
-    let seen = |node: &Node, who: &str| {
+    let visible_seqs = |node: &Node, who: &str| {
         let (id, who) = (conversation("g-0-1"), user(who));
         let page =
             node.store.view(|view| view.history(&id, Some(&who), HistoryRange::Newest, 9, 0));
         page.unwrap().messages.iter().map(|message| message.seq).collect::<Vec<_>>()
     };
-    assert_eq!((seen(&node, "bob"), seen(&node, "carol")), (vec![1, 2], vec![2]));
+    assert_eq!((visible_seqs(&node, "bob"), visible_seqs(&node, "carol")), (vec![1, 2], vec![2]));
     let items = queue(&node.store, "carol", 0);
     assert_eq!(items.last().map(|item| &item.content), Some(&ItemContent::Expired));
     let all = Terms { write: Some(Who::Members), hides_past: Some(false), ..Terms::default() };
     node.run(set_permissions(all)).unwrap();
     node.run(send("bob", "g-0-1", "4", "hi")).unwrap();
-    assert!(refused(node.run(add(by("bob"), "g-0-1", &["dave"]))), "what is not named stays");
-    assert_eq!(seen(&node, "carol"), [1, 2, 3]);
+    assert!(
+        refused(node.run(add(by("bob"), "g-0-1", &["dave"]))),
+        "omitted permissions are unchanged"
+    );
+    assert_eq!(visible_seqs(&node, "carol"), [1, 2, 3]);
     assert_integrity(&node);
 }
 
 #[test]
 fn pins_are_bounded_and_removed_messages_do_not_count() {
-    let mut node = new();
+    let mut node = new_node();
     node.run(group("alice", &["bob"], "g")).unwrap();
     for n in 0..=MAX_PINNED {
         node.run(send("alice", "g-0-1", &n.to_string(), "hi")).unwrap();
@@ -207,19 +210,19 @@ fn pins_are_bounded_and_removed_messages_do_not_count() {
     assert!(matches!(node.run(pin(last)), Err(Rejection::TooLarge(_))));
     node.run(recall("alice", "g-0-1", 1, "r")).unwrap();
     node.run(pin(last)).unwrap();
-    let found =
+    let summary =
         node.store.view(|view| view.conversation_of(&user("bob"), &conversation("g-0-1"), 0));
-    assert_eq!(found.unwrap().unwrap().card.pinned, (2..=last).collect::<Vec<_>>());
+    assert_eq!(summary.unwrap().unwrap().card.pinned, (2..=last).collect::<Vec<_>>());
     assert_integrity(&node);
 }
 
 #[test]
-fn of_hundreds_who_join_a_large_group_the_others_get_one_notice() {
-    let mut node = new();
+fn a_bulk_join_notifies_existing_members_once() {
+    let mut node = new_node();
     let names: Vec<String> = (0..MAX_MEMBERS_PER_COMMAND).map(|n| format!("m{n}")).collect();
     let members: Vec<&str> = names.iter().map(String::as_str).collect();
     node.run(group("alice", &members, "g")).unwrap();
-    let before = tail(&node, "alice");
+    let before = queue_tail(&node, "alice");
     let names: Vec<String> = (0..200).map(|n| format!("n{n}")).collect();
     let new: Vec<&str> = names.iter().map(String::as_str).collect();
     let joins = add(by("alice"), "g-0-1", &new);
@@ -227,15 +230,15 @@ fn of_hundreds_who_join_a_large_group_the_others_get_one_notice() {
     let references = node.store.counts().references;
     node.run(joins).unwrap();
     assert!((1..=expected).contains(&(node.store.counts().references - references)));
-    assert_eq!((tail(&node, "alice"), tail(&node, "n7")), (before + 1, 1));
+    assert_eq!((queue_tail(&node, "alice"), queue_tail(&node, "n7")), (before + 1, 1));
     node.run(remove(by("alice"), "g-0-1", &new)).unwrap();
-    assert_eq!(tail(&node, "alice"), before + 2);
+    assert_eq!(queue_tail(&node, "alice"), before + 2);
     assert_integrity(&node);
 }
 
 #[test]
-fn a_change_that_is_asked_for_again_was_done() {
-    let mut node = new();
+fn a_retried_conditional_update_reports_success() {
+    let mut node = new_node();
     node.run(group("alice", &["bob"], "g")).unwrap();
     let name = |name: &str, version| Command::Describe {
         actor: by("bob"),
@@ -245,22 +248,22 @@ fn a_change_that_is_asked_for_again_was_done() {
     };
     let done = |version, done| Ok(Reply::Described { version, done });
     assert_eq!(node.run(name("Lunch", 0)), done(1, true));
-    assert_eq!(node.run(name("Lunch", 0)), done(1, true), "its answer was lost");
+    assert_eq!(node.run(name("Lunch", 0)), done(1, true), "a retry after a lost reply");
     assert_eq!(node.run(name("Dinner", 0)), done(1, false));
     assert_eq!(node.run(name("Dinner", 1)), done(2, true));
-    assert_eq!(node.run(name("Dinner", 0)), done(2, false), "another one came between");
+    assert_eq!(node.run(name("Dinner", 0)), done(2, false), "another update intervened");
     assert_eq!(node.run(name("Dinner", u64::MAX)), done(2, false));
     assert_integrity(&node);
 }
 
 #[test]
 fn preference_changes_reach_only_the_members_own_devices() {
-    let mut node = new();
+    let mut node = new_node();
     node.run(group("alice", &["bob"], "g")).unwrap();
     node.run(send("alice", "g-0-1", "1", "hi")).unwrap();
     let request =
         |wanted| Command::Wish { user: user("bob"), conversation: conversation("g-0-1"), wanted };
-    let tails = |node: &Node| [tail(node, "alice"), tail(node, "bob")];
+    let tails = |node: &Node| [queue_tail(node, "alice"), queue_tail(node, "bob")];
     let before = tails(&node);
     let pinned = PreferencesUpdate {
         pinned: Some(true),
@@ -270,24 +273,24 @@ fn preference_changes_reach_only_the_members_own_devices() {
     node.run(request(pinned)).unwrap();
     node.run(request(pinned)).unwrap();
     assert_eq!(tails(&node), [before[0], before[1] + 1]);
-    let found = |node: &Node| {
-        let found =
+    let summary = |node: &Node| {
+        let summary =
             node.store.view(|view| view.conversation_of(&user("bob"), &conversation("g-0-1"), 0));
-        found.unwrap().unwrap()
+        summary.unwrap().unwrap()
     };
-    assert_eq!(found(&node).wishes.unread_at, Some(0));
+    assert_eq!(summary(&node).wishes.unread_at, Some(0));
     node.run(request(PreferencesUpdate { cleared_to: Some(1), ..PreferencesUpdate::default() }))
         .unwrap();
-    let cleared = found(&node);
+    let cleared = summary(&node);
     assert_eq!((cleared.read, cleared.unread, cleared.last), (1, 0, None));
     assert!(cleared.wishes.is_pinned);
     assert_eq!(cleared.role, Role::Member);
     node.run(leave("bob", "g-0-1")).unwrap();
     node.run(add(by("alice"), "g-0-1", &["bob"])).unwrap();
-    assert!(!found(&node).wishes.is_pinned, "who comes back begins anew");
+    assert!(!summary(&node).wishes.is_pinned, "rejoining resets preferences");
     assert_integrity(&node);
 }
 
-fn tail(node: &Node, who: &str) -> u64 {
+fn queue_tail(node: &Node, who: &str) -> u64 {
     node.store.queue_bounds(&UserId::new(who).unwrap()).unwrap().tail
 }

@@ -1,6 +1,4 @@
 //! Read receipts in conversations larger than the model test's: results and costs.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,7 +34,7 @@ fn page(store: &Store, id: &str, seq: u64, query: ReadersQuery<'_>) -> ReadersPa
 
 impl Fixture {
     fn new(mut node: Node, kind: ConversationKind, members: impl Iterator<Item = usize>) -> Self {
-        node.run_at(1_000, Command::Rules { version: NEWEST_VERSION }).unwrap();
+        node.run_at(1_000, activate_version(NEWEST_VERSION)).unwrap();
         node.run(create("owner", kind, &[], "room")).unwrap();
         let id = node.store.conversations(&user("owner"), None, 1, 0).unwrap().0[0].id.to_string();
         let mut fixture = Self { node, id, tail: 0, members: BTreeMap::new() };

@@ -1,6 +1,4 @@
 //! Tests the deletion (*release*) of a conversation's oldest messages, once they have expired or reached all members.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 
@@ -19,27 +17,27 @@ const DAY: u64 = 24 * 60 * 60 * 1_000;
 
 fn new_node() -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     node
 }
 
-fn retain(id: &str, retention: Retention) -> Command {
+fn set_retention(id: &str, retention: Retention) -> Command {
     Command::Retain { actor: by("alice"), conversation: conversation(id), retention }
 }
 
 fn until_delivered(id: &str) -> Command {
-    retain(id, Retention::UntilDelivered { ttl_ms: 30 * DAY })
+    set_retention(id, Retention::UntilDelivered { ttl_ms: 30 * DAY })
 }
 
 /// Scans all conversations and applies the resulting commands, like the leader.
 fn release(node: &mut Node, now_ms: u64) -> usize {
-    let (mut search, mut all) = (ReleaseSearch::default(), 0);
+    let (mut search, mut count) = (ReleaseSearch::default(), 0);
     while !search.has_ended() {
-        let found = node.store.view(|view| view.needless(&mut search, now_ms)).unwrap();
-        all += found.len();
-        propose(node, now_ms, found);
+        let commands = node.store.view(|view| view.needless(&mut search, now_ms)).unwrap();
+        count += commands.len();
+        propose(node, now_ms, commands);
     }
-    all
+    count
 }
 
 /// The messages that are still shown, by their sequences.
@@ -49,7 +47,7 @@ fn visible_seqs(node: &Node, id: &str, now_ms: u64) -> Vec<u64> {
 }
 
 #[test]
-fn what_all_devices_of_all_members_have_is_gone() {
+fn a_message_is_purged_once_every_device_has_acknowledged_it() {
     let mut node = new_node();
     let id = node.group("alice", &["bob", "carol"]);
     node.run(until_delivered(&id)).unwrap();
@@ -68,7 +66,7 @@ fn what_all_devices_of_all_members_have_is_gone() {
         );
         node.run(acknowledge(who, name, tail)).unwrap();
     }
-    assert_eq!(release(&mut node, 0), 0, "who has no device has acknowledged nothing");
+    assert_eq!(release(&mut node, 0), 0, "a user without a device has acknowledged nothing");
     node.run(register("carol", "phone")).unwrap();
     node.run(acknowledge("carol", "phone", tail - 1)).unwrap();
     assert_eq!((release(&mut node, 0), visible_seqs(&node, &id, 0)), (1, vec![3]));
@@ -80,22 +78,22 @@ fn what_all_devices_of_all_members_have_is_gone() {
         node.run(acknowledge(who, name, tail + 1)).unwrap();
     }
     assert_eq!((release(&mut node, 0), visible_seqs(&node, &id, 0)), (1, vec![]));
-    assert_eq!(release(&mut node, 0), 0, "once");
-    assert_eq!(node.store.counts().messages, 1, "the newest keeps its place");
+    assert_eq!(release(&mut node, 0), 0, "nothing is purged twice");
+    assert_eq!(node.store.counts().messages, 1, "the newest message leaves a tombstone");
     node.store.checkpoint().unwrap();
     assert!(!node.contains_text("ho"));
     assert_integrity(&node);
 
     // The wait for an absent member is bounded.
     node.run_at(DAY, send("alice", &id, "late", "late")).unwrap();
-    assert_eq!(release(&mut node, DAY), 1, "the place of before");
+    assert_eq!(release(&mut node, DAY), 1, "the earlier tombstone is purged");
     assert_eq!(release(&mut node, 31 * DAY), 0);
     assert_eq!(release(&mut node, 31 * DAY + EXPIRED_KEPT_MS), 1);
     assert_eq!(visible_seqs(&node, &id, 0), [0; 0]);
 }
 
 #[test]
-fn a_large_conversation_waits_for_nobody() {
+fn a_large_conversation_cannot_retain_until_delivered() {
     let mut node = new_node();
     let id = node.group("alice", &[]);
     let join = |from: usize| {
@@ -107,13 +105,13 @@ fn a_large_conversation_waits_for_nobody() {
     }
     node.run(until_delivered(&id)).unwrap();
     assert!(matches!(node.run(join(4_000)), Err(Rejection::TooLarge(_))), "1 more than 5,000");
-    node.run(retain(&id, Retention::Forever)).unwrap();
+    node.run(set_retention(&id, Retention::Forever)).unwrap();
     node.run(join(4_000)).unwrap();
     assert!(matches!(node.run(until_delivered(&id)), Err(Rejection::TooLarge(_))));
 }
 
 #[test]
-fn another_lifetime_holds_for_what_is_there() {
+fn a_retention_change_applies_to_existing_messages() {
     let mut node = new_node();
     let id = node.group("alice", &["bob"]);
     for n in 1..=10 {
@@ -121,10 +119,10 @@ fn another_lifetime_holds_for_what_is_there() {
     }
     let now_ms = 10 * DAY;
     node.run_at(now_ms, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
-    node.run_at(now_ms, retain(&id, Retention::Ttl { ttl_ms: 3 * DAY })).unwrap();
+    node.run_at(now_ms, set_retention(&id, Retention::Ttl { ttl_ms: 3 * DAY })).unwrap();
     assert_eq!(visible_seqs(&node, &id, now_ms), [8, 9, 10]);
     assert_eq!(queue(&node.store, "bob", now_ms)[1].content, ItemContent::Expired);
-    node.run_at(now_ms, retain(&id, Retention::Ttl { ttl_ms: 20 * DAY })).unwrap();
+    node.run_at(now_ms, set_retention(&id, Retention::Ttl { ttl_ms: 20 * DAY })).unwrap();
     assert_eq!(visible_seqs(&node, &id, now_ms), [8, 9, 10], "what is gone stays gone");
     assert_eq!(visible_seqs(&node, &id, 29 * DAY), [10], "the others live longer");
     assert_eq!(release(&mut node, now_ms), 1);
@@ -138,41 +136,41 @@ fn another_lifetime_holds_for_what_is_there() {
     assert_integrity(&node);
 }
 
-fn check_resumes(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
+fn check_purges_persist(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
     let mut node = Node::with(engine(), StoreOptions { dirty_bytes: 100_000, ..options() });
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     let id = node.group("alice", &["bob"]);
     for n in 0..30_u64 {
         let sends = (0..200).map(|m| send("alice", &id, &format!("{n}-{m}"), "hi")).collect();
         node.apply_at(0, sends);
         node.run(edit("alice", &id, n * 200 + 7, &format!("e{n}"), "ho")).unwrap();
         if n % 7 == 6 {
-            let gone = n * 200 - 30;
+            let purged_to = n * 200 - 30;
             for _ in 0..3 {
-                let release = Command::Release { conversation: conversation(&id), to: gone };
+                let release = Command::Release { conversation: conversation(&id), to: purged_to };
                 assert_eq!(node.run(release), Ok(Reply::Done));
             }
             assert_eq!(visible_seqs(&node, &id, 0).len(), 230);
             node.store.checkpoint().unwrap();
-            assert_eq!(visible_seqs(&node, &id, 0)[0], gone + 1);
+            assert_eq!(visible_seqs(&node, &id, 0)[0], purged_to + 1);
             assert_eq!(node.store.counts().messages, 230);
             assert_integrity(&node);
         }
     }
     node.reopen();
     assert_integrity(&node);
-    let whole = node.clone_by_snapshot(engine());
-    assert_eq!(visible_seqs(&whole, &id, 0), visible_seqs(&node, &id, 0));
-    assert_integrity(&whole);
+    let replica = node.clone_by_snapshot(engine());
+    assert_eq!(visible_seqs(&replica, &id, 0), visible_seqs(&node, &id, 0));
+    assert_integrity(&replica);
 }
 
 #[test]
-fn what_went_stays_gone_through_checkpoints_restarts_and_snapshots() {
-    on_each_engine(check_resumes);
+fn purges_survive_checkpoints_restarts_and_snapshots() {
+    on_each_engine(check_purges_persist);
 }
 
 #[test]
-fn a_command_goes_only_so_far_and_never_back() {
+fn a_purge_command_is_bounded_and_monotonic() {
     let mut node = new_node();
     let id = node.group("alice", &["bob"]);
     for n in 0..3 {
@@ -195,12 +193,12 @@ fn a_command_goes_only_so_far_and_never_back() {
 }
 
 #[test]
-fn after_nine_tenths_went_the_disk_holds_at_most_twice_what_is_left() {
+fn after_purging_nine_tenths_disk_use_is_at_most_twice_the_live_data() {
     const MESSAGES: u64 = 100_000;
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let engine = |n: usize| Arc::new(FjallEngine::open(folders[n].path()).unwrap());
     let mut node = Node::with(engine(0), options());
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     let id = node.group("alice", &["bob"]);
     let mut noise = 1_u64;
     for batch in 0..MESSAGES / 1_000 {
@@ -223,31 +221,39 @@ fn after_nine_tenths_went_the_disk_holds_at_most_twice_what_is_left() {
     node.store.checkpoint().unwrap();
     node.store.reclaim().unwrap();
     node.store.tidy().unwrap();
-    let whole = node.clone_by_snapshot(engine(1));
-    assert_eq!(whole.store.counts().messages, MESSAGES / 10);
-    let [stored, left] = [0, 1].map(|n| disk_usage(folders[n].path()));
-    println!("{stored} bytes, of which {left} are left");
-    assert!(stored <= 2 * left, "{stored} bytes for {left}");
+    let replica = node.clone_by_snapshot(engine(1));
+    assert_eq!(replica.store.counts().messages, MESSAGES / 10);
+    let [stored, live_bytes] = [0, 1].map(|n| disk_usage(folders[n].path()));
+    println!("{stored} bytes, of which {live_bytes} are left");
+    assert!(stored <= 2 * live_bytes, "{stored} bytes for {live_bytes}");
 }
 
 #[test]
 fn a_senders_lifetime_outlasts_an_equal_one_of_its_conversation() {
     let a_day = Retention::Ttl { ttl_ms: DAY };
-    for at_first in [a_day, Retention::Forever] {
-        let mut made = group("alice", &["bob"], "g");
-        let Command::CreateConversation { retention, .. } = &mut made else { unreachable!() };
-        *retention = at_first;
+    for initial_retention in [a_day, Retention::Forever] {
+        let mut creation = group("alice", &["bob"], "g");
+        let Command::CreateConversation { retention, .. } = &mut creation else { unreachable!() };
+        *retention = initial_retention;
         let mut sent = send("alice", "g-0-1", "c", "for a day");
         let Command::Send { ttl_ms, .. } = &mut sent else { unreachable!() };
         *ttl_ms = Some(DAY);
         let mut node = new_node();
-        let commands =
-            vec![made, sent, retain("g-0-1", a_day), retain("g-0-1", Retention::Forever)];
+        let commands = vec![
+            creation,
+            sent,
+            set_retention("g-0-1", a_day),
+            set_retention("g-0-1", Retention::Forever),
+        ];
         assert!(node.apply_at(1_000, commands).outcomes.iter().all(Result::is_ok));
-        let shown = |now_ms| {
+        let visible_count = |now_ms| {
             let page = node.store.history(&conversation("g-0-1"), HistoryRange::Newest, 9, now_ms);
             page.unwrap().messages.len()
         };
-        assert_eq!((shown(DAY), shown(DAY + 1_000)), (1, 0), "{at_first:?}");
+        assert_eq!(
+            (visible_count(DAY), visible_count(DAY + 1_000)),
+            (1, 0),
+            "{initial_retention:?}"
+        );
     }
 }

@@ -1,7 +1,6 @@
 //! Reports: the per-user limit, and expiry.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `wanted` is
-//! a command's payload.
+//! Terminology: `Command::Note` sets a metadata record; `wanted` is a command's payload.
 
 use std::collections::BTreeMap;
 
@@ -26,7 +25,7 @@ fn report_user(node: &mut Node, reporter: &str, other: &str, reason: usize) -> O
     report(node, reporter, Reported::User(user(other)), &reason.to_string())
 }
 
-fn open(node: &Node) -> Vec<u64> {
+fn open_report_ids(node: &Node) -> Vec<u64> {
     let all = node.store.view(|view| view.reports(0, usize::MAX)).unwrap();
     all.iter().map(|report| report.id).collect()
 }
@@ -49,11 +48,11 @@ fn a_user_has_a_limited_number_of_open_reports() {
     let one_more = |node: &mut Node| report_user(node, "bob", "carol", 0);
     assert!(matches!(one_more(&mut node), Err(Rejection::TooLarge(_))));
     assert_eq!(report_user(&mut node, "bob", "alice", MAX_OPEN_REPORTS - 1), Ok(Reply::Done));
-    assert_eq!(open(&node).len(), MAX_OPEN_REPORTS, "a repetition opens none");
+    assert_eq!(open_report_ids(&node).len(), MAX_OPEN_REPORTS, "a repetition opens none");
     report_user(&mut node, "carol", "alice", 0).unwrap();
     node.run(Command::CloseReport(7)).unwrap();
     assert_eq!(one_more(&mut node), Ok(Reply::Done));
-    assert_eq!(open(&node).last(), Some(&(MAX_OPEN_REPORTS as u64 + 2)));
+    assert_eq!(open_report_ids(&node).last(), Some(&(MAX_OPEN_REPORTS as u64 + 2)));
 }
 
 #[test]
@@ -69,11 +68,11 @@ fn reports_expire_in_steps_and_none_early() {
 
     node.run_at(REPORT_KEPT_MS - 1, clock.clone()).unwrap();
     node.run(Command::ExpireReports).unwrap();
-    assert_eq!((due(&node), open(&node).len()), (None, old + 1));
+    assert_eq!((due(&node), open_report_ids(&node).len()), (None, old + 1));
     node.run_at(REPORT_KEPT_MS, clock).unwrap();
     for left in [4, 1] {
         node.run(due(&node).unwrap()).unwrap();
-        assert_eq!(open(&node).len(), left);
+        assert_eq!(open_report_ids(&node).len(), left);
     }
     assert_eq!(due(&node), None);
     assert_eq!(node.store.view(|view| view.reports_by(&user("bob"))).unwrap(), [old as u64 + 1]);
@@ -84,14 +83,14 @@ fn a_clock_that_is_ahead_alone_expires_no_report() {
     let (mut node, _) = new_node();
     report_user(&mut node, "bob", "alice", 0).unwrap();
     node.run_at(2 * REPORT_KEPT_MS, Command::ExpireReports).unwrap();
-    assert_eq!(open(&node), [1]);
+    assert_eq!(open_report_ids(&node), [1]);
 }
 
 #[test]
 fn the_copy_of_the_largest_message_outlasts_its_recall_on_every_engine() {
     on_each_engine(|engine| {
         let mut node = Node::with(engine(), options());
-        node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+        node.run(activate_version(NEWEST_VERSION)).unwrap();
         let id = node.group("alice", &["bob"]);
         let data = BTreeMap::from([("d".into(), "x".repeat(MAX_DATA_BYTES - 1).into())]);
         let wanted = PostRequest::Message {
@@ -118,7 +117,7 @@ fn the_copy_of_the_largest_message_outlasts_its_recall_on_every_engine() {
 #[test]
 fn no_metadata_record_of_version_10_names_a_deleted_user() {
     /// Counts this version's metadata records whose key or value contains the text, ignoring case.
-    fn naming(node: &Node, text: &str) -> usize {
+    fn count_records_with(node: &Node, text: &str) -> usize {
         node.store.checkpoint().unwrap();
         let has = |bytes: &[u8]| {
             bytes.windows(text.len()).any(|part| part.eq_ignore_ascii_case(text.as_bytes()))
@@ -151,12 +150,19 @@ fn no_metadata_record_of_version_10_names_a_deleted_user() {
             report_user(&mut node, "bob", "alice", n).unwrap();
         }
         let texts = ["alice", "liddell", "her words"];
-        assert!(texts.iter().all(|text| naming(&node, text) > 0));
+        assert!(texts.iter().all(|text| count_records_with(&node, text) > 0));
 
         delete_user(&mut node, "alice", keeps_messages);
         node.run(Command::Seen(users(&["alice"]))).unwrap();
-        assert_eq!(texts.map(|text| naming(&node, text)), [0, 0, usize::from(keeps_messages)]);
-        assert_eq!(open(&node).len(), 2 * REPORTS_PER_STEP + 3, "only her own reports go");
+        assert_eq!(
+            texts.map(|text| count_records_with(&node, text)),
+            [0, 0, usize::from(keeps_messages)]
+        );
+        assert_eq!(
+            open_report_ids(&node).len(),
+            2 * REPORTS_PER_STEP + 3,
+            "only her own reports go"
+        );
         assert_integrity(&node);
     }
 }

@@ -1,6 +1,4 @@
 //! The initial state after a restore.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use roost_storage::command::Command;
 use roost_storage::eviction::EvictStep;
@@ -29,7 +27,7 @@ fn an_eviction_round_of_the_old_cluster_deletes_nothing_more() {
 fn an_old_backup_is_indexed_and_exported_without_going_through_the_skipped_ids() {
     let mut node = node_at_version(version::RETENTION);
     let old = node.group("ann", &[]);
-    node.apply_at(0, vec![Command::Rules { version: NEWEST_VERSION }, RESTORED]);
+    node.apply_at(0, vec![activate_version(NEWEST_VERSION), RESTORED]);
     let new = node.group("ann", &[]);
     assert_eq!([&old, &new], ["g-0-1", "g-0-10000000002"]);
     for id in [&old, &new] {

@@ -57,7 +57,7 @@ fn after_the_window_a_client_id_is_free() {
 }
 
 #[test]
-fn dedup_records_go_in_the_order_of_the_log() {
+fn dedup_records_expire_in_log_order() {
     let mut node = Node::new();
     for n in 0..20 {
         node.run_at(1_000 + n, send_to("alice", "bob", &n.to_string(), "hi")).unwrap();
@@ -68,13 +68,13 @@ fn dedup_records_go_in_the_order_of_the_log() {
         node.run_at(2_000 + DEDUP_WINDOW_MS, send_to("alice", "bob", &n.to_string(), "hi"))
             .unwrap();
     }
-    assert_eq!(node.store.counts().dedup, 6, "four go for each that comes");
+    assert_eq!(node.store.counts().dedup, 6, "each command expires four records");
     let (_, digest, counts) = node.store.recount().unwrap();
     assert_eq!((digest, counts), (node.store.digest().1, node.store.counts()));
 }
 
 #[test]
-fn a_retry_is_answered_wherever_its_record_lies() {
+fn a_retry_is_answered_from_any_tier() {
     let mut node = Node::new();
     let send = |n: u64| send_to("alice", "bob", &n.to_string(), "hi");
     for n in 1..=300 {
@@ -95,7 +95,7 @@ fn a_retry_is_answered_wherever_its_record_lies() {
 
 /// Requests that the in-memory filter reports as new need no lookup.
 #[test]
-fn new_requests_are_looked_up_only_until_the_store_learned_what_it_holds() {
+fn new_requests_are_looked_up_only_until_the_filter_is_loaded() {
     let engine = Arc::new(MemoryEngine::new());
     let mut node = Node::with(Arc::clone(&engine) as _, options());
     let send = |n: u64| send_to("alice", "bob", &n.to_string(), "hi");
@@ -110,12 +110,12 @@ fn new_requests_are_looked_up_only_until_the_store_learned_what_it_holds() {
         node.run_at(2_000, send(n)).unwrap();
         engine.gets() > before
     };
-    assert!(looks_up(&mut node, 201), "nothing is learned yet");
+    assert!(looks_up(&mut node, 201), "the filter is not loaded yet");
     for n in [1, 100, 200] {
         assert_eq!(sent(node.run_at(2_000, send(n))).1, n);
     }
     node.store.checkpoint().unwrap();
-    assert!(!looks_up(&mut node, 202), "it is new, and the store knows that");
+    assert!(!looks_up(&mut node, 202), "the filter reports it as new");
     for n in [1, 100, 200, 201, 202] {
         assert!(sent(node.run_at(2_000, send(n))).2 <= 2_000);
     }
@@ -123,7 +123,7 @@ fn new_requests_are_looked_up_only_until_the_store_learned_what_it_holds() {
 }
 
 #[test]
-fn a_snapshot_brings_requests_that_are_known_before_and_after_they_are_learned() {
+fn requests_in_a_snapshot_are_deduplicated_before_and_after_the_filter_loads() {
     let mut node = Node::new();
     let send = |n: u64| send_to("alice", "bob", &n.to_string(), "hi");
     for n in 1..=200 {

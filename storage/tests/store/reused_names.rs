@@ -1,6 +1,6 @@
 //! A reused user name inherits nothing, and other users lose nothing, even with data from before version 6.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
+//! Terminology: `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Command, Rejection, Reply};
 use roost_storage::feed::WebhookSettings;
@@ -18,7 +18,7 @@ fn restore(who: &str) -> Command {
     Command::RestoreUser { user: user(who) }
 }
 
-fn reuse(node: &mut Node, who: &str) {
+fn delete_and_free_name(node: &mut Node, who: &str) {
     delete_user(node, who, true);
     node.run(restore(who)).unwrap();
 }
@@ -52,7 +52,7 @@ fn no_user() -> Result<Reply, Rejection> {
 /// The bodies of all of a user's conversations, sorted.
 fn bodies(node: &Node, who: &str) -> Vec<String> {
     let (list, _) = node.store.conversations(&user(who), None, 99, 0).unwrap();
-    let all = list.iter().flat_map(|one| visible_messages(node, one.id.as_str()));
+    let all = list.iter().flat_map(|summary| visible_messages(node, summary.id.as_str()));
     let mut all: Vec<String> = all.map(|(_, body)| body).collect();
     all.sort();
     all
@@ -63,7 +63,7 @@ fn relation(node: &Node, who: &str, other: &str) -> Relation {
 }
 
 /// Applies what the leader proposes after an upgrade, with a checkpoint between its steps.
-fn index(node: &mut Node) {
+fn run_index_migration(node: &mut Node) {
     let mut search = TraceSearch::default();
     while !search.has_ended() {
         for command in node.store.view(|view| view.unindexed(&mut search)).unwrap() {
@@ -78,9 +78,9 @@ fn the_partner_keeps_a_conversation_with_each_owner_of_a_name() {
     let mut node = new_node();
     let mut ids = Vec::new();
     for owner in ["a", "b", "c"] {
-        let talks =
+        let direct_id =
             |node: &Node| node.store.view(|view| view.direct(&user("ann"), &user("bob"))).unwrap();
-        assert_eq!(talks(&node), None, "they are strangers");
+        assert_eq!(direct_id(&node), None, "they are strangers");
         // Each round reuses the client IDs.
         let (id, ..) = sent(node.run(send_to("ann", "bob", "1", owner)));
         node.run(send_to("ann", "ann", "2", &format!("self {owner}"))).unwrap();
@@ -91,10 +91,10 @@ fn the_partner_keeps_a_conversation_with_each_owner_of_a_name() {
             created,
             Ok(Reply::Created { conversation: conversation(&id), duplicate: true })
         );
-        assert_eq!(talks(&node), Some(conversation(&id)));
+        assert_eq!(direct_id(&node), Some(conversation(&id)));
         assert_eq!(bodies(&node, "ann"), [owner, owner, &format!("self {owner}")]);
         ids.push(id);
-        reuse(&mut node, "ann");
+        delete_and_free_name(&mut node, "ann");
         node.store.checkpoint().unwrap();
         node.reopen();
     }
@@ -115,7 +115,7 @@ fn the_same_request_of_a_new_owner_is_no_duplicate() {
         send_as("ann", roost_storage::command::Target::User(user("bob")), "1", attempt, "hi")
     };
     let first = sent(node.run(hello(1)));
-    reuse(&mut node, "ann");
+    delete_and_free_name(&mut node, "ann");
     assert!(!node.store.view(|view| view.remembers(&user("ann"), &client_id("1"), 0)).unwrap());
     assert_eq!(sent(node.run(hello(1))), first, "a node's late retry of the old owner's");
     let second = sent(node.run(hello(2)));
@@ -175,7 +175,7 @@ fn bans_remarks_webhooks_and_departures_are_not_inherited() {
 }
 
 #[test]
-fn a_name_says_up_to_when_it_was_a_deleted_users() {
+fn a_reused_name_keeps_its_deletion_time() {
     let mut node = new_node();
     let deleted_to_ms =
         |node: &Node| node.store.view(|view| view.deleted_to_ms(&user("ann"))).unwrap();
@@ -198,7 +198,7 @@ fn export_and_deletion_cover_what_version_1_left_no_record_of() {
         node.run(leave(who, id)).unwrap();
     }
     node.run(send_to("ann", "bob", "d", "secret")).unwrap();
-    node.run(Command::Rules { version: version::USER_DELETION }).unwrap();
+    node.run(activate_version(version::USER_DELETION)).unwrap();
     for command in [ban(&groups[0], "ann"), remark("bob", "ann"), remark("bob", "cat")] {
         node.run(command).unwrap();
     }
@@ -206,16 +206,16 @@ fn export_and_deletion_cover_what_version_1_left_no_record_of() {
     node.run(Command::Trim { user: user("ann"), head: 4_000 }).unwrap();
     assert_eq!(exported_count(&node, "ann"), 601);
     delete_user(&mut node, "cat", false);
-    assert_eq!(exported_count(&node, "cat"), 600, "the fifth rules miss them");
+    assert_eq!(exported_count(&node, "cat"), 600, "deletion under version 5 misses them");
 
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     assert_eq!(exported_count(&node, "ann"), 601);
     node.run(Command::DeleteUser { user: user("ann"), keeps_messages: false }).unwrap();
     finish_deletions(&mut node);
     assert_eq!(node.store.view(|view| view.being_deleted(9)).unwrap(), [user("ann")]);
     assert!(matches!(node.run(restore("cat")), Err(Rejection::BadRequest(_))));
 
-    index(&mut node);
+    run_index_migration(&mut node);
     finish_deletions(&mut node);
     node.store.checkpoint().unwrap();
     assert!(!node.contains_text("secret") && !node.contains_text("Annie"));
@@ -229,13 +229,13 @@ fn export_and_deletion_cover_what_version_1_left_no_record_of() {
 #[test]
 fn a_name_that_was_reused_before_the_upgrade_takes_nothing_from_the_partner() {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::USER_DELETION }).unwrap();
+    node.run(activate_version(version::USER_DELETION)).unwrap();
     let (old, ..) = sent(node.run(send_to("bob", "ann", "1", "old")));
     node.run(block("ann", "bob", true)).unwrap();
-    reuse(&mut node, "ann");
+    delete_and_free_name(&mut node, "ann");
     // Version 5 accepted this, although it has no recipient.
     node.run(send_to("bob", "ann", "2", "lost")).unwrap();
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     assert_eq!(node.run(send("bob", &old, "3", "hello?")), no_user());
     node.run(send_to("bob", "ann", "4", "new")).unwrap();
     assert_eq!(bodies(&node, "ann"), ["new"]);

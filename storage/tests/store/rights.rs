@@ -1,7 +1,6 @@
 //! The permissions of version 7, compared with version 6.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Wish` sets a member's preferences;
-//! `wanted` is a command's payload.
+//! Terminology: `Command::Wish` sets a member's preferences; `wanted` is a command's payload.
 
 use roost_storage::command::{Actor, Attempt, Command, Condition, Ground, Rejection, Target};
 use roost_storage::conversations::ConversationUpdate;
@@ -22,7 +21,7 @@ const GROUP: &str = "g-0-1";
 fn with_both_versions(scenario: fn(&mut Node, bool)) {
     for version in [version::PERMISSIONS - 1, version::PERMISSIONS] {
         let mut node = Node::new();
-        node.run(Command::Rules { version }).unwrap();
+        node.run(activate_version(version)).unwrap();
         node.group("alice", &["bob", "carol"]);
         node.run(send("alice", GROUP, "1", "first")).unwrap();
         scenario(&mut node, version == version::PERMISSIONS);
@@ -30,7 +29,7 @@ fn with_both_versions(scenario: fn(&mut Node, bool)) {
     }
 }
 
-fn clear(who: &str) -> Command {
+fn clear_history(who: &str) -> Command {
     let wanted = PreferencesUpdate { cleared_to: Some(1), ..PreferencesUpdate::default() };
     Command::Wish { user: user(who), conversation: conversation(GROUP), wanted }
 }
@@ -70,7 +69,7 @@ fn a_reply_may_name_what_retention_removed_but_not_a_deleted_conversations_messa
 }
 
 #[test]
-fn a_muted_member_inherits_only_from_the_last_one_who_is_not() {
+fn a_muted_member_becomes_owner_only_as_a_last_resort() {
     with_both_versions(|node, is_v7| {
         let (id, wanted) = (conversation(GROUP), MuteOrBan::Muted { until_ms: u64::MAX });
         let (actor, conversation) = (Actor::Admin, id.clone());
@@ -87,12 +86,12 @@ fn a_muted_member_inherits_only_from_the_last_one_who_is_not() {
 #[test]
 fn one_member_cannot_use_up_the_reactions_even_by_taking_them_back() {
     with_both_versions(|node, is_v7| {
-        let mut taken = 0;
-        while node.run(react("bob", &taken.to_string(), true)).is_ok() {
-            node.run(react("bob", &taken.to_string(), false)).unwrap();
-            taken += 1;
+        let mut introduced = 0;
+        while node.run(react("bob", &introduced.to_string(), true)).is_ok() {
+            node.run(react("bob", &introduced.to_string(), false)).unwrap();
+            introduced += 1;
         }
-        assert_eq!(taken == MAX_REACTIONS_INTRODUCED, is_v7);
+        assert_eq!(introduced == MAX_REACTIONS_INTRODUCED, is_v7);
         node.reopen();
         assert!(matches!(node.run(react("bob", "new", true)), Err(Rejection::TooLarge(_))));
         assert_eq!(node.run(react("carol", "new", true)).is_ok(), is_v7);
@@ -103,7 +102,7 @@ fn one_member_cannot_use_up_the_reactions_even_by_taking_them_back() {
 #[test]
 fn cleared_history_returns_neither_by_joining_again_nor_by_an_edit() {
     with_both_versions(|node, is_v7| {
-        node.run(clear("bob")).unwrap();
+        node.run(clear_history("bob")).unwrap();
         node.run(leave("bob", GROUP)).unwrap();
         node.reopen();
         node.run(add(by("alice"), GROUP, &["bob"])).unwrap();
@@ -135,7 +134,7 @@ fn joining_again_does_not_show_what_a_hidden_message_was_edited_to() {
 }
 
 #[test]
-fn a_command_is_applied_only_while_its_grounds_hold() {
+fn a_command_is_applied_only_while_its_preconditions_hold() {
     with_both_versions(|node, is_v7| {
         let contact = |who: &str, other: &str, on| {
             let wanted = RelationUpdate { contact: Some(on), ..RelationUpdate::default() };
@@ -143,7 +142,7 @@ fn a_command_is_applied_only_while_its_grounds_hold() {
         };
         node.run(contact("bob", "carol", true)).unwrap();
         node.run(contact("carol", "bob", true)).unwrap();
-        for (ground, end) in [
+        for (ground, invalidation) in [
             (Ground::Contact(user("carol")), contact("carol", "bob", false)),
             (Ground::Shared(user("carol"), conversation(GROUP)), leave("carol", GROUP)),
             (Ground::Writer(conversation(GROUP)), leave("bob", GROUP)),
@@ -152,7 +151,7 @@ fn a_command_is_applied_only_while_its_grounds_hold() {
             let guarded = register("bob", "phone").only_if(condition);
             assert_eq!(guarded.rules(), version::PERMISSIONS);
             assert_eq!(node.run(guarded.clone()).is_ok(), is_v7);
-            node.run(end).unwrap();
+            node.run(invalidation).unwrap();
             let refusal =
                 if is_v7 { Rejection::Changed } else { Rejection::NotYet(version::PERMISSIONS) };
             assert_eq!(node.run(guarded), Err(refusal));
@@ -168,11 +167,11 @@ fn the_rejection_tells_which_of_two_conditions_failed() {
         register("bob", "phone").only_if_both(Condition::Settings(version), second)
     };
     let (needed, contact) = (version::SECOND_CONDITIONS, || vec![Ground::Contact(user("carol"))]);
-    node.run(Command::Rules { version: needed - 1 }).unwrap();
+    node.run(activate_version(needed - 1)).unwrap();
     let current = node.store.settings_version().unwrap();
     assert_eq!(both(current, Vec::new()).rules(), needed);
     assert_eq!(node.run(both(current, Vec::new())), Err(Rejection::NotYet(needed)));
-    node.run(Command::Rules { version: needed }).unwrap();
+    node.run(activate_version(needed)).unwrap();
     assert_eq!(node.run(both(current + 1, contact())), Err(Rejection::Changed));
     assert!(matches!(node.run(both(current, contact())), Err(Rejection::Forbidden(_))));
     node.run(both(current, Vec::new())).unwrap();
@@ -181,7 +180,7 @@ fn the_rejection_tells_which_of_two_conditions_failed() {
 #[test]
 fn a_deleted_users_command_that_is_still_under_way_does_not_act_as_the_names_next_user() {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::PERMISSIONS }).unwrap();
+    node.run(activate_version(version::PERMISSIONS)).unwrap();
     node.run(register("bob", "phone")).unwrap();
     let settings = Condition::Settings(node.store.settings_version().unwrap());
     node.run_at(50, Command::DeleteUser { user: user("bob"), keeps_messages: true }).unwrap();

@@ -1,6 +1,4 @@
 //! Visibility and counts of recalled, expired and edited messages, for current and former members.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use crate::support::*;
 use roost_storage::command::{Actor, Attempt, Command, Rejection, Reply};
@@ -8,10 +6,10 @@ use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::{ConversationKind, Retention};
 use roost_storage::version;
 
-/// A node under the newest version.
-fn new() -> Node {
+/// A node at the first version that indexes expired and recalled messages.
+fn new_node() -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: version::SETTLED_TIME }).unwrap();
+    node.run(activate_version(version::SETTLED_TIME)).unwrap();
     node
 }
 
@@ -26,7 +24,7 @@ fn with_ttl(command: Command, lifetime_ms: u64) -> Command {
 }
 
 /// Unread messages and the newest body of a user's only conversation.
-fn listed(node: &Node, who: &str, now_ms: u64) -> (u64, Option<String>) {
+fn unread_and_last(node: &Node, who: &str, now_ms: u64) -> (u64, Option<String>) {
     let (mut page, more) = node.store.conversations(&user(who), None, 9, now_ms).unwrap();
     assert!(page.len() == 1 && !more);
     let only = page.remove(0);
@@ -35,8 +33,8 @@ fn listed(node: &Node, who: &str, now_ms: u64) -> (u64, Option<String>) {
 }
 
 #[test]
-fn what_nobody_is_shown_does_not_count_as_unread() {
-    let mut node = new();
+fn hidden_messages_do_not_count_as_unread() {
+    let mut node = new_node();
     let id = node.group("alice", &["bob"]);
     // More than two blocks of expiry records. All but a few messages expire or are recalled.
     for n in 1..=2_500_u64 {
@@ -52,20 +50,20 @@ fn what_nobody_is_shown_does_not_count_as_unread() {
         }
     }
     node.run(read("bob", &id, 4)).unwrap();
-    let still = (9 + 1_248, Some("hi 2500".to_owned()));
-    let later = (9, Some("hi 21".to_owned()));
+    let before_expiry = (9 + 1_248, Some("hi 2500".to_owned()));
+    let after_expiry = (9, Some("hi 21".to_owned()));
     for _ in 0..2 {
-        assert_eq!(listed(&node, "bob", 0), still);
-        assert_eq!(listed(&node, "bob", 1_000), later);
+        assert_eq!(unread_and_last(&node, "bob", 0), before_expiry);
+        assert_eq!(unread_and_last(&node, "bob", 1_000), after_expiry);
         node.store.checkpoint().unwrap();
         node.reopen();
     }
-    assert_eq!(listed(&node, "alice", 0).0, 0);
+    assert_eq!(unread_and_last(&node, "alice", 0).0, 0);
 }
 
 #[test]
 fn messages_past_their_conversations_retention_do_not_count() {
-    let mut node = new();
+    let mut node = new_node();
     let retention = Retention::Ttl { ttl_ms: 1_000 };
     let created = node.run(Command::CreateConversation {
         owner: user("alice"),
@@ -82,23 +80,23 @@ fn messages_past_their_conversations_retention_do_not_count() {
         let command = if n == 7 { with_ttl(command, 10) } else { command };
         node.run_at(n * 100, command).unwrap();
     }
-    assert_eq!(listed(&node, "bob", 1_350), (5, Some("9".to_owned())), "4, 5, 6, 8, 9");
-    assert_eq!(listed(&node, "bob", 1_900), (0, None));
+    assert_eq!(unread_and_last(&node, "bob", 1_350), (5, Some("9".to_owned())), "4, 5, 6, 8, 9");
+    assert_eq!(unread_and_last(&node, "bob", 1_900), (0, None));
 }
 
 #[test]
 fn a_former_member_sees_no_later_edits() {
-    let mut node = new();
+    let mut node = new_node();
     let id = node.group("alice", &["bob", "carol"]);
     for n in 1..=3 {
         node.run(send("alice", &id, &n.to_string(), &format!("first {n}"))).unwrap();
     }
     node.run(edit("alice", &id, 1, "e1", "before")).unwrap();
-    let gone = vec![user("bob")];
+    let removed = vec![user("bob")];
     let remove = Command::RemoveMembers {
         actor: by("alice"),
         conversation: conversation(&id),
-        members: gone,
+        members: removed,
     };
     node.run(remove).unwrap();
     node.run(edit("alice", &id, 2, "e2", "a secret")).unwrap();
@@ -123,7 +121,7 @@ fn a_former_member_sees_no_later_edits() {
 
 #[test]
 fn a_deleted_direct_conversation_can_be_recreated() {
-    let mut node = new();
+    let mut node = new_node();
     let Ok(Reply::Sent { conversation: id, .. }) = node.run(send_to("alice", "bob", "1", "old"))
     else {
         panic!("not sent")
@@ -138,7 +136,7 @@ fn a_deleted_direct_conversation_can_be_recreated() {
         let queue = node.queue("alice");
         assert_eq!(queue[0..2], ["1 expired", "2 expired"]);
         assert!(queue.last().unwrap().ends_with("#3 bob: new"), "{queue:?}");
-        assert_eq!(listed(&node, "alice", 0), (1, Some("new".to_owned())));
+        assert_eq!(unread_and_last(&node, "alice", 0), (1, Some("new".to_owned())));
         assert_eq!(refused_edit(&mut node, id.as_str()), Rejection::NotFound("message".to_owned()));
         node.store.checkpoint().unwrap();
         node.reopen();
@@ -147,7 +145,7 @@ fn a_deleted_direct_conversation_can_be_recreated() {
     node.run(Command::DeleteConversation { conversation: id.clone() }).unwrap();
     let again = create("alice", ConversationKind::Direct, &["bob"], "again");
     assert_eq!(node.run(again), Ok(Reply::Created { conversation: id, duplicate: false }));
-    assert_eq!(listed(&node, "alice", 0), (0, None));
+    assert_eq!(unread_and_last(&node, "alice", 0), (0, None));
     assert_eq!(node.store.counts().conversations, 1);
 }
 
@@ -158,7 +156,7 @@ fn refused_edit(node: &mut Node, id: &str) -> Rejection {
 
 #[test]
 fn a_thousand_people_join_and_leave_a_large_group_at_once() {
-    let mut node = new();
+    let mut node = new_node();
     let names =
         |from: usize| (from..from + MAX_MEMBERS_PER_COMMAND).map(|n| user(&format!("u{n:05}")));
     let first: Vec<String> = names(0).map(|user| user.to_string()).collect();
@@ -181,18 +179,18 @@ fn a_thousand_people_join_and_leave_a_large_group_at_once() {
 
 #[test]
 fn leaving_again_after_a_lost_answer_is_no_error() {
-    let mut node = new();
+    let mut node = new_node();
     let id = node.group("alice", &["bob", "carol"]);
     let leave = Command::Leave { user: user("bob"), conversation: conversation(&id) };
-    let oneself = Command::RemoveMembers {
+    let remove_self = Command::RemoveMembers {
         actor: by("bob"),
         conversation: conversation(&id),
         members: vec![user("bob")],
     };
-    for command in [&leave, &oneself, &leave] {
+    for command in [&leave, &remove_self, &leave] {
         assert_eq!(node.run(command.clone()), Ok(Reply::Members { count: 2 }));
     }
-    assert_eq!(node.queue("alice").len(), 2, "told once");
+    assert_eq!(node.queue("alice").len(), 2, "notified only once");
     let stranger = Command::Leave { user: user("dave"), conversation: conversation(&id) };
     assert_eq!(node.run(stranger), Err(Rejection::NotAMember));
 }

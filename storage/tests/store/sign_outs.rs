@@ -1,6 +1,4 @@
 //! Tests sign-outs, suspensions, and that replayed webhook events produce no duplicate bot replies.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 
@@ -23,9 +21,9 @@ fn sign_outs_and_a_suspension_outlast_a_restart_a_snapshot_and_a_deletion() {
         device: name.map(device),
         at_ms,
     };
-    node.run(Command::Rules { version: version::CONDITIONS }).unwrap();
+    node.run(activate_version(version::CONDITIONS)).unwrap();
     assert_eq!(node.run(sign_out(None, 10)), Err(Rejection::NotYet(version::SIGN_OUT)));
-    node.run(Command::Rules { version: version::SIGN_OUT }).unwrap();
+    node.run(activate_version(version::SIGN_OUT)).unwrap();
     node.run(register("bob", "phone")).unwrap();
     node.run(sign_out(None, 10)).unwrap();
     node.run(sign_out(Some("phone"), 30)).unwrap();
@@ -83,13 +81,13 @@ fn a_replay_replies_only_to_what_had_no_reply() {
         node.store.counts().messages > before
     };
     let last = 2 * MAX_ANSWERED_RANGES as u64 + 1;
-    node.run(Command::Rules { version: version::CONDITIONS }).unwrap();
+    node.run(activate_version(version::CONDITIONS)).unwrap();
     for n in 0..last {
         node.run(send_to("alice", "bot", &n.to_string(), "hi")).unwrap();
     }
     node.run(replay.clone()).unwrap();
     assert!(call(&mut node, 1, true));
-    node.run(Command::Rules { version: version::SIGN_OUT }).unwrap();
+    node.run(activate_version(version::SIGN_OUT)).unwrap();
     for seq in 2..=last {
         assert_eq!(call(&mut node, seq, seq % 2 == 1), seq % 2 == 1);
     }

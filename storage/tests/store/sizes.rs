@@ -1,6 +1,6 @@
 //! Maximum-size values survive checkpoints, reopening and snapshots.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `wanted` is a command's payload.
+//! Terminology: `wanted` is a command's payload.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ const RELEASED_SEGMENT_BYTES: usize = 108_914;
 
 fn new_node(engine: Arc<dyn Engine>) -> Node {
     let mut node = Node::with(engine, options());
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     node
 }
 
@@ -36,7 +36,7 @@ fn long_data() -> BTreeMap<CompactString, CompactString> {
 }
 
 /// Data spread over many keys, which is longer when encoded.
-fn many_names() -> BTreeMap<CompactString, CompactString> {
+fn many_data_keys() -> BTreeMap<CompactString, CompactString> {
     let name = |n: usize| [n / 64, n % 64].map(|digit| char::from(b'0' + digit as u8));
     (0..MAX_DATA_BYTES / 2).map(|n| (name(n).into_iter().collect(), "".into())).collect()
 }
@@ -88,7 +88,7 @@ fn segments(node: &Node) -> Vec<(Vec<u8>, Vec<u8>)> {
     node.engine.scan(&[0, 0, 1], &[0, 0, 2], usize::MAX).unwrap()
 }
 
-fn decoded(segment: &[u8]) -> Vec<Message> {
+fn decode_segment(segment: &[u8]) -> Vec<Message> {
     codec::decode("a segment", segment, usize::MAX).unwrap()
 }
 
@@ -99,7 +99,7 @@ fn messages_at_their_limits_are_read_back_from_every_tier() {
         let id = node.group("alice", &["bob"]);
         for n in 1..=600 {
             let body = if n % 97 == 0 { MAX_BODY_BYTES } else { 1 };
-            let data = if n % 97 < 7 { many_names() } else { long_data() };
+            let data = if n % 97 < 7 { many_data_keys() } else { long_data() };
             node.run(post(&id, n, body, data)).unwrap();
             if n % 97 < 7 {
                 react_fully(&mut node, &id, n as u64);
@@ -129,7 +129,7 @@ fn a_segment_has_no_more_messages_than_one_command_expires() {
         node.apply_at(0, sends.collect());
     }
     node.store.checkpoint().unwrap();
-    let longest = segments(&node).iter().map(|(_, bytes)| decoded(bytes).len()).max();
+    let longest = segments(&node).iter().map(|(_, bytes)| decode_segment(bytes).len()).max();
     assert_eq!(longest, Some(MESSAGE_SEGMENT_MESSAGES));
 }
 
@@ -170,7 +170,7 @@ fn a_segment_as_long_as_the_last_release_wrote_them_is_read_and_changed() {
 #[test]
 fn a_state_with_all_its_lists_full_is_read_back() {
     let mut node = Node::new();
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     let text = || "x".repeat(256);
     let settings = WebhookSettings {
         user: None,
@@ -198,14 +198,14 @@ fn data_counts_as_dirty_memory() {
     let mut node = new_node(Node::new().engine);
     let id = node.group("alice", &["bob"]);
     for n in 0..100 {
-        node.run(post(&id, n, 1, many_names())).unwrap();
+        node.run(post(&id, n, 1, many_data_keys())).unwrap();
     }
-    let places = 100 * many_names().len() * 2 * size_of::<CompactString>();
-    assert!(node.store.tier_stats().dirty_bytes >= places);
+    let min_bytes = 100 * many_data_keys().len() * 2 * size_of::<CompactString>();
+    assert!(node.store.tier_stats().dirty_bytes >= min_bytes);
 }
 
 #[test]
 fn a_command_reports_its_encoded_length() {
-    let command = post("g-0-1", 1, MAX_BODY_BYTES, many_names());
+    let command = post("g-0-1", 1, MAX_BODY_BYTES, many_data_keys());
     assert_eq!(1 + command.encoded_len(), codec::encode(&command).len());
 }

@@ -1,6 +1,4 @@
 //! Large conversations with streams: their costs, and internals that the model test cannot observe.
-//!
-//! Terminology: `Command::Rules` activates a state machine version.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -23,12 +21,12 @@ fn member(n: usize) -> String {
 
 fn new_node(version: u32) -> Node {
     let mut node = Node::with_thresholds(SMALL);
-    node.run(Command::Rules { version }).unwrap();
+    node.run(activate_version(version)).unwrap();
     node
 }
 
 /// Adds the members with these numbers.
-fn grow(node: &mut Node, id: &str, numbers: std::ops::Range<usize>) {
+fn add_members(node: &mut Node, id: &str, numbers: std::ops::Range<usize>) {
     let names: Vec<String> = numbers.map(member).collect();
     for names in names.chunks(MAX_MEMBERS_PER_COMMAND) {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
@@ -39,7 +37,7 @@ fn grow(node: &mut Node, id: &str, numbers: std::ops::Range<usize>) {
 /// A group of Alice and `others` other members.
 fn large_group(node: &mut Node, others: usize) -> String {
     let id = node.group("alice", &[]);
-    grow(node, &id, 0..others);
+    add_members(node, &id, 0..others);
     id
 }
 
@@ -54,7 +52,7 @@ fn pending_commands(node: &Node) -> Vec<Command> {
 }
 
 /// The records that a command reads.
-fn cost(node: &mut Node, command: Command) -> u64 {
+fn records_read_by(node: &mut Node, command: Command) -> u64 {
     let before = node.store.records_read();
     node.run(command).unwrap();
     node.store.records_read() - before
@@ -64,7 +62,7 @@ fn cost(node: &mut Node, command: Command) -> u64 {
 fn run_jobs(node: &mut Node) -> u64 {
     let mut max = 0;
     while let Some(command) = pending_commands(node).pop() {
-        max = max.max(cost(node, command));
+        max = max.max(records_read_by(node, command));
     }
     max
 }
@@ -106,7 +104,7 @@ fn nothing_that_members_do_reads_all_members_even_after_a_restart() {
     ] {
         restart(&mut node);
         assert!(node.store.view(|view| view.fan_out(&command)).unwrap() <= 2, "{command:?}");
-        let read = cost(&mut node, command.clone());
+        let read = records_read_by(&mut node, command.clone());
         assert!(read < 250, "{read} records for {command:?}");
     }
     let last = node.queue(&member(77)).pop().unwrap();
@@ -117,7 +115,7 @@ fn nothing_that_members_do_reads_all_members_even_after_a_restart() {
 }
 
 #[test]
-fn a_send_has_one_effect_and_stores_about_what_it_does_for_ten() {
+fn a_send_has_one_effect_and_stores_about_as_much_as_in_a_small_group() {
     let growth = |others| {
         let mut node = new_node(NEWEST_VERSION);
         let id = large_group(&mut node, others);
@@ -136,15 +134,15 @@ fn a_send_has_one_effect_and_stores_about_what_it_does_for_ten() {
 
 #[test]
 fn a_channel_from_before_the_upgrade_is_converted_while_people_write() {
-    let (mut written, mut converted) =
+    let (mut unconverted, mut converted) =
         (new_node(version::PERMISSIONS), new_node(version::PERMISSIONS));
-    let id = large_group(&mut written, LARGE);
+    let id = large_group(&mut unconverted, LARGE);
     large_group(&mut converted, LARGE);
     assert_eq!(pending_commands(&converted), []);
-    converted.run(Command::Rules { version: version::STREAMS }).unwrap();
+    converted.run(activate_version(version::STREAMS)).unwrap();
     let mut steps = 0;
     while let Some(step) = pending_commands(&converted).pop() {
-        assert!(cost(&mut converted, step) < 4 * u64::from(MEMBERS_PER_STEP));
+        assert!(records_read_by(&mut converted, step) < 4 * u64::from(MEMBERS_PER_STEP));
         steps += 1;
         let name = |what| format!("{what}{steps}");
         let someone = member(steps * 997 % LARGE);
@@ -155,7 +153,7 @@ fn a_channel_from_before_the_upgrade_is_converted_while_people_write() {
             send("alice", &id, &name("c"), "to the rest"),
             add(Actor::Admin, &id, &[&someone, &name("new")]),
         ] {
-            assert_eq!(converted.run(command.clone()), written.run(command));
+            assert_eq!(converted.run(command.clone()), unconverted.run(command));
         }
         if steps % 7 == 0 {
             restart(&mut converted);
@@ -164,10 +162,10 @@ fn a_channel_from_before_the_upgrade_is_converted_while_people_write() {
     assert!(steps > LARGE / MEMBERS_PER_STEP as usize);
     let copy = converted.clone_by_snapshot(Arc::new(MemoryEngine::new()));
     for who in (1..=steps).flat_map(|n| [member(n * 997 % LARGE), member(n), format!("new{n}")]) {
-        assert_eq!(copy.queue(&who), written.queue(&who), "{who}");
+        assert_eq!(copy.queue(&who), unconverted.queue(&who), "{who}");
         assert_eq!(copy.store.view(|view| view.streams_of(&user(&who))).unwrap().len(), 1);
     }
-    assert_eq!(copy.store.counts(), written.store.counts());
+    assert_eq!(copy.store.counts(), unconverted.store.counts());
     assert_integrity(&copy);
 }
 
@@ -177,8 +175,8 @@ fn a_group_is_full_with_two_hundred_thousand() {
     let id = large_group(&mut node, MAX_FAN_OUT - 1);
     let late = || add(Actor::Admin, &id, &["late"]);
     assert!(matches!(node.run(late()), Err(Rejection::TooLarge(_))));
-    node.run(Command::Rules { version: version::STREAMS }).unwrap();
-    grow(&mut node, &id, MAX_FAN_OUT - 1..MAX_MEMBERS - 1);
+    node.run(activate_version(version::STREAMS)).unwrap();
+    add_members(&mut node, &id, MAX_FAN_OUT - 1..MAX_MEMBERS - 1);
     assert!(matches!(node.run(late()), Err(Rejection::TooLarge(_))));
     // Half of the members still get fan-out on write.
     node.run(send("alice", &id, "1", "we are many")).unwrap();
@@ -211,8 +209,8 @@ fn a_long_backlog_is_read_from_any_position_before_and_after_it_is_sealed() {
     let index =
         |n: usize| if n == 7_000 { ids.len() - 1 } else { n * n / 9_001 % subscribed.len() };
     let sends = (0..15_000).map(|n| send("alice", &ids[index(n)], &n.to_string(), &n.to_string()));
-    for some in sends.collect::<Vec<_>>().chunks(1_000) {
-        node.apply_at(0, some.to_vec());
+    for batch in sends.collect::<Vec<_>>().chunks(1_000) {
+        node.apply_at(0, batch.to_vec());
     }
     for round in 0..3 {
         for first in (0..15_000).step_by(331) {
@@ -221,7 +219,7 @@ fn a_long_backlog_is_read_from_any_position_before_and_after_it_is_sealed() {
             assert!(node.store.records_read() - read < 400, "a page does not walk the backlog");
             assert_eq!(items.len(), 20);
             for (n, item) in (first..).zip(&items) {
-                let (text, seq) = (short(item), before + 1 + n as u64);
+                let (text, seq) = (describe_item(item), before + 1 + n as u64);
                 let is_right = text.starts_with(&format!("{seq} {}#", ids[index(n)]));
                 assert!(is_right && text.ends_with(&format!(": {n}")), "{text} for {n}");
             }

@@ -40,6 +40,11 @@ pub(crate) fn client_id(name: &str) -> ClientId {
     name.parse().unwrap()
 }
 
+/// Activates a state machine version.
+pub(crate) fn activate_version(version: u32) -> Command {
+    Command::Rules { version }
+}
+
 pub(crate) fn send(sender: &str, to: &str, name: &str, body: &str) -> Command {
     send_as(sender, Target::Conversation(conversation(to)), name, 1, body)
 }
@@ -234,7 +239,7 @@ impl Node {
 
     /// All items of a queue, in short form.
     pub(crate) fn queue(&self, who: &str) -> Vec<String> {
-        queue(&self.store, who, self.store.now_ms()).iter().map(short).collect()
+        queue(&self.store, who, self.store.now_ms()).iter().map(describe_item).collect()
     }
 }
 
@@ -287,23 +292,23 @@ pub(crate) fn copy(from: &SimDisk, source: &Path, to: &SimDisk, target: &Path) {
 }
 
 /// Strips a message's change position, which the model cannot predict.
-pub(crate) fn plain(message: Message) -> Message {
+pub(crate) fn normalized_message(message: Message) -> Message {
     Message { changed: None, ..message }
 }
 
 pub(crate) fn normalized_item(item: Item) -> Item {
     let content = match item.content {
         ItemContent::Message { conversation, message } => {
-            ItemContent::Message { conversation, message: plain(message) }
+            ItemContent::Message { conversation, message: normalized_message(message) }
         }
         ItemContent::Edited { conversation, message } => {
-            ItemContent::Edited { conversation, message: plain(message) }
+            ItemContent::Edited { conversation, message: normalized_message(message) }
         }
         ItemContent::Finished { conversation, message } => {
-            ItemContent::Finished { conversation, message: plain(message) }
+            ItemContent::Finished { conversation, message: normalized_message(message) }
         }
         ItemContent::Recalled { conversation, message } => {
-            ItemContent::Recalled { conversation, message: plain(message) }
+            ItemContent::Recalled { conversation, message: normalized_message(message) }
         }
         other => other,
     };
@@ -332,7 +337,7 @@ pub(crate) fn assert_integrity(node: &Node) {
 }
 
 /// An item as a short text.
-pub(crate) fn short(item: &Item) -> String {
+pub(crate) fn describe_item(item: &Item) -> String {
     let what = match &item.content {
         ItemContent::Message { conversation, message } => {
             let body = String::from_utf8_lossy(&message.body);

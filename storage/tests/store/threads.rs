@@ -31,16 +31,16 @@ fn reply(node: &mut Node, id: &str, root: u64, ttl_ms: Option<u64>) {
 }
 
 /// Acknowledges everything on both members' phones and requests a full purge. Returns the last deleted sequence.
-fn deliver(node: &mut Node, id: &str) -> u64 {
+fn acknowledge_and_purge(node: &mut Node, id: &str) -> u64 {
     for who in ["alice", "bob"] {
         node.run(register(who, "phone")).unwrap();
         node.run(acknowledge(who, "phone", node.store.queue_bounds(&user(who)).unwrap().tail))
             .unwrap();
     }
-    release(node, id)
+    purge(node, id)
 }
 
-fn release(node: &mut Node, id: &str) -> u64 {
+fn purge(node: &mut Node, id: &str) -> u64 {
     node.run(Command::ReleaseDue { conversation: conversation(id), to: u64::MAX }).unwrap();
     node.store.conversation(&conversation(id)).unwrap().unwrap().gone_to()
 }
@@ -61,10 +61,10 @@ fn a_streaming_message_is_kept_until_its_end_is_delivered() {
         for progress in [Progress::Whole, Progress::Streaming, Progress::Whole] {
             post(&mut node, &id, None, Extras { progress, ..Extras::default() }).unwrap();
         }
-        assert_eq!(deliver(&mut node, &id), 1);
+        assert_eq!(acknowledge_and_purge(&mut node, &id), 1);
         node.store.checkpoint().unwrap();
         node.reopen();
-        assert_eq!(release(&mut node, &id), 1);
+        assert_eq!(purge(&mut node, &id), 1);
 
         let end = Amendment {
             actor: if interrupts { Actor::Admin } else { by("alice") },
@@ -78,9 +78,9 @@ fn a_streaming_message_is_kept_until_its_end_is_delivered() {
             interrupts,
         };
         node.run(Command::Amend(Box::new(end))).unwrap();
-        assert_eq!(release(&mut node, &id), 1, "no device has the end yet");
+        assert_eq!(purge(&mut node, &id), 1, "no device has the end yet");
         assert_eq!(node.queue("bob").last().unwrap(), &format!("6 {id}#2 edited: so far, so good"));
-        assert_eq!(deliver(&mut node, &id), 3);
+        assert_eq!(acknowledge_and_purge(&mut node, &id), 3);
         assert_integrity(&node);
     }
 }
@@ -93,7 +93,7 @@ fn a_streaming_message_does_not_outlast_the_retention() {
     let streaming = |node: &Node| node.store.view(|view| view.streaming(None, 9)).unwrap().len();
     assert_eq!(streaming(&node), 1);
     node.run_at(DAY + EXPIRED_KEPT_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
-    assert_eq!((release(&mut node, &id), streaming(&node)), (1, 0));
+    assert_eq!((purge(&mut node, &id), streaming(&node)), (1, 0));
     assert_integrity(&node);
 }
 
@@ -102,10 +102,12 @@ fn a_thread_continues_after_its_first_message_was_delivered() {
     let (mut node, id) = until_delivered();
     post(&mut node, &id, None, Extras::default()).unwrap();
     reply(&mut node, &id, 1, None);
-    assert_eq!(deliver(&mut node, &id), 2);
+    assert_eq!(acknowledge_and_purge(&mut node, &id), 2);
     reply(&mut node, &id, 1, None);
-    let at = conversation(&id);
-    let page = node.store.view(|view| view.thread((&at, 1), None, HistoryRange::Newest, 9, 0));
+    let conversation_id = conversation(&id);
+    let page = node
+        .store
+        .view(|view| view.thread((&conversation_id, 1), None, HistoryRange::Newest, 9, 0));
     assert_eq!(page.unwrap().messages.iter().map(|it| it.seq).collect::<Vec<_>>(), [3]);
     assert_integrity(&node);
 }
@@ -121,26 +123,33 @@ fn pages_and_counts_pass_over_many_expired_replies_in_every_tier() {
             node.store.checkpoint().unwrap();
         }
     }
-    let at = conversation(&id);
+    let conversation_id = conversation(&id);
     let read = |node: &Node| {
         let page = |range| {
-            let page =
-                node.store.view(|view| view.thread((&at, 1), None, range, 2, 2_000)).unwrap();
+            let page = node
+                .store
+                .view(|view| view.thread((&conversation_id, 1), None, range, 2, 2_000))
+                .unwrap();
             (page.messages.iter().map(|it| it.seq).collect::<Vec<_>>(), page.more)
         };
         assert_eq!(page(HistoryRange::Newest), (vec![152, 302], true));
         assert_eq!(page(HistoryRange::Before(302)), (vec![2, 152], false));
         assert_eq!(page(HistoryRange::After(0)), (vec![2, 152], true));
         assert_eq!(page(HistoryRange::After(152)), (vec![302], false));
-        let mut root = node.store.view(|view| view.message(&at, None, 1, 2_000)).unwrap().unwrap();
+        let mut root = node
+            .store
+            .view(|view| view.message(&conversation_id, None, 1, 2_000))
+            .unwrap()
+            .unwrap();
         let stored = root.replies().count;
-        node.store.view(|view| view.count_replies(&at, &mut root, 2_000)).unwrap();
+        node.store.view(|view| view.count_replies(&conversation_id, &mut root, 2_000)).unwrap();
         assert_eq!(root.replies(), Replies { count: 3, last: 400 });
         stored
     };
     assert_eq!(read(&node), 399);
     node.run_at(2_000 + EXPIRED_KEPT_MS, Command::Clock { shared: true, ran_ms: 0 }).unwrap();
-    node.run(Command::Expire { conversation: at.clone(), first: 1, last: 400 }).unwrap();
+    node.run(Command::Expire { conversation: conversation_id.clone(), first: 1, last: 400 })
+        .unwrap();
     assert_eq!(read(&node), 3);
     node.store.checkpoint().unwrap();
     node.reopen();
@@ -155,12 +164,13 @@ fn reading_a_thread_costs_the_same_however_many_replies_have_expired() {
         let id = node.group("alice", &["bob"]);
         post(&mut node, &id, None, Extras::default()).unwrap();
         (0..expired + 3).for_each(|n| reply(&mut node, &id, 1, (n >= 3).then_some(1_000)));
-        let at = conversation(&id);
+        let conversation_id = conversation(&id);
         let query = |node: &Node, now_ms| {
             let read = node.store.view(|view| {
-                let mut root = view.message(&at, None, 1, now_ms)?.unwrap();
-                view.count_replies(&at, &mut root, now_ms)?;
-                let page = view.thread((&at, 1), None, HistoryRange::Newest, 9, now_ms)?;
+                let mut root = view.message(&conversation_id, None, 1, now_ms)?.unwrap();
+                view.count_replies(&conversation_id, &mut root, now_ms)?;
+                let page =
+                    view.thread((&conversation_id, 1), None, HistoryRange::Newest, 9, now_ms)?;
                 Ok((root.replies().count, page.messages.len()))
             });
             read.unwrap()
@@ -184,7 +194,7 @@ fn a_delivered_message_is_reported_without_a_copy() {
     for _ in 0..3 {
         post(&mut node, &id, None, Extras::default()).unwrap();
     }
-    assert_eq!(deliver(&mut node, &id), 3);
+    assert_eq!(acknowledge_and_purge(&mut node, &id), 3);
     for (seq, sender) in [(1, None), (2, Some("alice")), (3, Some("bob"))] {
         let mut report = MessageReport::new(user("bob"), conversation(&id), seq, "rude".into());
         report.sender = sender.map(user);

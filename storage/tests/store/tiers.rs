@@ -80,10 +80,10 @@ fn any_difference_shows_in_the_digest() {
         replay(&store, &log);
         store.digest()
     };
-    let one = digest(logs("hi", "bob"));
-    assert_eq!(one, digest(logs("hi", "bob")));
-    assert_ne!(one, digest(logs("ho", "bob")));
-    assert_ne!(one, digest(logs("hi", "alice")));
+    let baseline = digest(logs("hi", "bob"));
+    assert_eq!(baseline, digest(logs("hi", "bob")));
+    assert_ne!(baseline, digest(logs("ho", "bob")));
+    assert_ne!(baseline, digest(logs("hi", "alice")));
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn dirty_state_stays_under_its_bound() {
 }
 
 /// Applies a log, checkpointing whenever one is due. Returns the indexes at which that happened.
-fn due(checkpoint_early: u8, log: &[Entry], first_at: Option<u64>) -> Vec<u64> {
+fn checkpoint_indexes(checkpoint_early: u8, log: &[Entry], first_at: Option<u64>) -> Vec<u64> {
     let options =
         StoreOptions { dirty_bytes: 400_000, checkpoint_early, ..StoreOptions::default() };
     let store = Node::with(Arc::new(MemoryEngine::new()), options).store;
@@ -119,25 +119,28 @@ fn due(checkpoint_early: u8, log: &[Entry], first_at: Option<u64>) -> Vec<u64> {
     due
 }
 
-fn distances(due: &[u64]) -> Vec<u64> {
+fn intervals(due: &[u64]) -> Vec<u64> {
     due.windows(2).map(|pair| pair[1] - pair[0]).collect()
 }
 
 #[test]
-fn replicas_come_into_step_once_and_take_turns_from_then_on() {
+fn replicas_stagger_their_first_checkpoint_and_keep_the_offset() {
     let log = alternating_entries(2_500);
-    let late = due(0, &log, None);
-    let early = due(4, &log, None);
+    let late = checkpoint_indexes(0, &log, None);
+    let early = checkpoint_indexes(4, &log, None);
     assert!(late.len() > 3, "{late:?}");
     assert!(early[0] * 3 < late[0] * 2, "{early:?} {late:?}");
     let (min, max) = (late[0] * 9 / 10, late[0] * 11 / 10);
-    for distance in distances(&early).into_iter().chain(distances(&late)) {
-        assert!((min..=max).contains(&distance), "{early:?} {late:?}");
+    for interval in intervals(&early).into_iter().chain(intervals(&late)) {
+        assert!((min..=max).contains(&interval), "{early:?} {late:?}");
     }
     // After a simultaneous checkpoint for another reason, they return to their schedule.
-    let reason = late[0] / 4;
-    let (late, early) = (due(0, &log, Some(reason)), due(4, &log, Some(reason)));
-    assert!((early[0] - reason) * 3 < (late[0] - reason) * 2, "{early:?} {late:?}");
+    let forced_at = late[0] / 4;
+    let (late, early) = (
+        checkpoint_indexes(0, &log, Some(forced_at)),
+        checkpoint_indexes(4, &log, Some(forced_at)),
+    );
+    assert!((early[0] - forced_at) * 3 < (late[0] - forced_at) * 2, "{early:?} {late:?}");
 }
 
 #[test]
@@ -210,9 +213,9 @@ fn readers_see_dense_queues_while_entries_and_checkpoints_continue() {
         spawn(|store, done| {
             let mut after = 0;
             while !(done.load(Ordering::Acquire) && after == 2 + 4 * 1_500) {
-                let all_there = done.load(Ordering::Acquire);
+                let is_done = done.load(Ordering::Acquire);
                 let page = store.queue_page(&user("carol"), after, 50, 0).unwrap();
-                assert!(!all_there || !page.items.is_empty(), "nothing after {after}");
+                assert!(!is_done || !page.items.is_empty(), "nothing after {after}");
                 for item in page.items {
                     assert_eq!(item.seq, after + 1);
                     assert_ne!(item.content, ItemContent::Expired);
@@ -267,11 +270,11 @@ fn a_store_that_lost_something_is_refused_when_it_is_verified() {
         let disk = Arc::new(node.disk.clone());
         Store::open(disk, Path::new(DIR), Arc::clone(&engine), node.options.clone())
     };
-    let mut went_back = 0;
+    let mut reverted = 0;
     for (key, value) in newer {
         let mut lost = vec![Change::Delete(key.clone())];
         if let Some(old) = older.get(&key).filter(|old| **old != value) {
-            went_back += 1;
+            reverted += 1;
             lost.push(Change::Put(key.clone(), old.clone()));
         }
         for change in lost {
@@ -281,7 +284,7 @@ fn a_store_that_lost_something_is_refused_when_it_is_verified() {
             engine.write(vec![Change::Put(key.clone(), value.clone())]).unwrap();
         }
     }
-    assert!(went_back > 4, "{went_back}");
+    assert!(reverted > 4, "{reverted}");
     reopen().unwrap();
 }
 
@@ -298,7 +301,7 @@ fn a_nonblocking_reader_detects_a_snapshot_install() {
     let path = node.store.incoming_snapshot_path();
     copy(&source.disk, &snapshot.path, &node.disk, &path);
     let bob = user("bob");
-    let all = source.store.queue_bounds(&bob).unwrap().tail;
+    let expected_tail = source.store.queue_bounds(&bob).unwrap().tail;
     let read = || node.store.try_view(|view| view.queue_bounds(&bob));
     assert_eq!(read().unwrap().unwrap().tail, 0);
 
@@ -310,9 +313,9 @@ fn a_nonblocking_reader_detects_a_snapshot_install() {
         let waiting = scope.spawn(|| node.store.queue_bounds(&bob));
         resume.send(()).unwrap();
         installing.join().unwrap().unwrap();
-        assert_eq!(waiting.join().unwrap().unwrap().tail, all);
+        assert_eq!(waiting.join().unwrap().unwrap().tail, expected_tail);
     });
-    assert_eq!(read().unwrap().unwrap().tail, all);
+    assert_eq!(read().unwrap().unwrap().tail, expected_tail);
 }
 
 /// Checkpoints new writes until all earlier data has left the hot tier.
@@ -325,7 +328,7 @@ fn flush_hot_tier(node: &mut Node) {
 }
 
 #[test]
-fn what_left_the_hot_tier_lately_is_not_looked_up_in_tables() {
+fn recently_checkpointed_records_are_served_from_the_cache() {
     let engine = Arc::new(PausingEngine::default());
     let mut node = Node::with(Arc::<PausingEngine>::clone(&engine), options());
     let group = node.group("alice", &["bob", "carol"]);
@@ -350,7 +353,7 @@ fn what_left_the_hot_tier_lately_is_not_looked_up_in_tables() {
 }
 
 #[test]
-fn an_install_leaves_nothing_of_what_was_known_before() {
+fn a_snapshot_install_clears_the_caches() {
     let mut source = Node::new();
     let group = source.group("alice", &["bob", "carol"]);
     flush_hot_tier(&mut source);

@@ -1,7 +1,6 @@
 //! Trimming queues to their limits.
 //!
-//! Terminology: `Command::Rules` activates a state machine version; `Command::Note` sets a metadata record; `note()`
-//! encodes a setting as a metadata record.
+//! Terminology: `Command::Note` sets a metadata record; `note()` encodes a setting as a metadata record.
 
 use std::sync::Arc;
 
@@ -19,13 +18,13 @@ use crate::support::*;
 
 const DAY: u64 = 24 * 60 * 60 * 1_000;
 
-fn keep(about: MetadataKey, items: Option<u64>, ms: Option<u64>) -> Command {
+fn set_queue_limits(about: MetadataKey, items: Option<u64>, ms: Option<u64>) -> Command {
     Command::Note { about, value: Some(Kept { items, ms }.note()) }
 }
 
 fn new_node() -> Node {
     let mut node = Node::new();
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     node
 }
 
@@ -36,13 +35,13 @@ fn bounds(node: &Node, who: &str) -> (u64, u64) {
 
 /// Scans all queues and applies the resulting commands, like the leader.
 fn trim(node: &mut Node, now_ms: u64) -> usize {
-    let (mut search, mut all) = (TrimSearch::default(), 0);
+    let (mut search, mut count) = (TrimSearch::default(), 0);
     while !search.has_ended() {
-        let found = node.store.view(|view| view.overfull(&mut search, now_ms)).unwrap();
-        all += found.len();
-        propose(node, now_ms, found);
+        let commands = node.store.view(|view| view.overfull(&mut search, now_ms)).unwrap();
+        count += commands.len();
+        propose(node, now_ms, commands);
     }
-    all
+    count
 }
 
 #[test]
@@ -53,19 +52,19 @@ fn queues_are_unlimited_by_default() {
         node.run(send("alice", &id, &n.to_string(), "hi")).unwrap();
     }
     assert_eq!(trim(&mut node, 1_000 * DAY), 0);
-    node.run(keep(MetadataKey::Queue(user("bob")), Some(5), None)).unwrap();
+    node.run(set_queue_limits(MetadataKey::Queue(user("bob")), Some(5), None)).unwrap();
     assert_eq!(trim(&mut node, 0), 1);
     assert_eq!((bounds(&node, "alice"), bounds(&node, "bob")), ((1, 21), (17, 21)));
-    assert_eq!(trim(&mut node, 0), 0, "once");
+    assert_eq!(trim(&mut node, 0), 0, "nothing is trimmed twice");
 
-    node.run(keep(MetadataKey::Queues, Some(10), None)).unwrap();
-    node.run(keep(MetadataKey::Queue(user("bob")), None, None)).unwrap();
+    node.run(set_queue_limits(MetadataKey::Queues, Some(10), None)).unwrap();
+    node.run(set_queue_limits(MetadataKey::Queue(user("bob")), None, None)).unwrap();
     node.run(send("bob", &id, "more", "ho")).unwrap();
     assert_eq!(trim(&mut node, 0), 1);
     assert_eq!((bounds(&node, "alice"), bounds(&node, "bob")), ((13, 22), (17, 22)));
 
     node.run(Command::Note { about: MetadataKey::Queue(user("bob")), value: None }).unwrap();
-    node.run(keep(MetadataKey::Queues, Some(1), None)).unwrap();
+    node.run(set_queue_limits(MetadataKey::Queues, Some(1), None)).unwrap();
     assert_eq!(trim(&mut node, 0), 2);
     assert_eq!(node.queue("bob"), [format!("22 {id}#21 bob: ho")]);
     let history = node.store.history(&conversation(&id), HistoryRange::Newest, 100, 0).unwrap();
@@ -74,39 +73,39 @@ fn queues_are_unlimited_by_default() {
 }
 
 #[test]
-fn what_came_too_long_ago_goes_with_what_came_between() {
+fn trimming_by_age_removes_old_messages_and_the_items_between_them() {
     let mut node = new_node();
     let id = node.group("alice", &["bob"]);
     for n in 1..=10 {
         node.run_at(n * DAY, send("alice", &id, &n.to_string(), "hi")).unwrap();
         node.run_at(n * DAY, add(by("alice"), &id, &[&format!("guest-{n}")])).unwrap();
     }
-    node.run(keep(MetadataKey::Queues, None, Some(3 * DAY))).unwrap();
+    node.run(set_queue_limits(MetadataKey::Queues, None, Some(3 * DAY))).unwrap();
     let (head, tail) = bounds(&node, "bob");
     trim(&mut node, 10 * DAY);
     assert_eq!(
         bounds(&node, "bob"),
         (tail - 6, tail),
-        "{head} to {tail}: 3 days, and who joined before"
+        "{head} to {tail}: 3 days, and the preceding join"
     );
     assert!(node.queue("bob")[1].contains("#8"), "{:?}", node.queue("bob"));
     trim(&mut node, 100 * DAY);
-    assert_eq!(bounds(&node, "bob"), (tail, tail), "nobody knows when the last guest came");
+    assert_eq!(bounds(&node, "bob"), (tail, tail), "the last join has no timestamp");
     node.run_at(100 * DAY, send("alice", &id, "new", "hi")).unwrap();
     trim(&mut node, 100 * DAY);
     assert_eq!(bounds(&node, "bob"), (tail, tail + 1));
     trim(&mut node, 104 * DAY);
     assert_eq!(bounds(&node, "bob"), (tail + 2, tail + 1), "nothing is left");
     node.run(send("alice", &id, "again", "hi")).unwrap();
-    assert_eq!(bounds(&node, "bob"), (tail + 2, tail + 2), "its numbers go on");
+    assert_eq!(bounds(&node, "bob"), (tail + 2, tail + 2), "sequence numbers continue");
     assert_integrity(&node);
 }
 
-fn check_resumes(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
+fn check_trims_persist(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
     let mut node = Node::with(engine(), StoreOptions { dirty_bytes: 100_000, ..options() });
-    node.run(Command::Rules { version: NEWEST_VERSION }).unwrap();
+    node.run(activate_version(NEWEST_VERSION)).unwrap();
     let id = node.group("alice", &["bob"]);
-    node.run(keep(MetadataKey::Queue(user("bob")), Some(100), None)).unwrap();
+    node.run(set_queue_limits(MetadataKey::Queue(user("bob")), Some(100), None)).unwrap();
     for n in 0..30 {
         let sends = (0..400).map(|m| send("alice", &id, &format!("{n}-{m}"), "hi")).collect();
         node.apply_at(0, sends);
@@ -128,12 +127,12 @@ fn check_resumes(engine: &mut dyn FnMut() -> Arc<dyn Engine>) {
 }
 
 #[test]
-fn what_went_stays_gone_through_checkpoints_restarts_and_snapshots() {
-    on_each_engine(check_resumes);
+fn trims_survive_checkpoints_restarts_and_snapshots() {
+    on_each_engine(check_trims_persist);
 }
 
 #[test]
-fn a_command_goes_only_so_far_and_never_back() {
+fn a_trim_command_is_bounded_and_monotonic() {
     let mut node = new_node();
     let id = node.group("alice", &["bob"]);
     for n in 0..2 * TRIM_STEP / 512 {

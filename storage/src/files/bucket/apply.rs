@@ -48,7 +48,7 @@ impl BucketCommand {
         }
         match self {
             Self::Set { version, to, after_ms, abandons } => {
-                set(tx, version, to.map(|to| *to), after_ms, abandons)?;
+                configure(tx, version, to.map(|to| *to), after_ms, abandons)?;
             }
             Self::Step { step, moves } => {
                 check_size("files in one command", moves.len(), FILES_PER_STEP)?;
@@ -56,7 +56,7 @@ impl BucketCommand {
             }
             Self::Deleted(moves) => {
                 check_size("files in one command", moves.len(), FILES_PER_STEP)?;
-                moves.into_iter().try_for_each(|(entry, of)| deleted(tx, entry, of))?;
+                moves.into_iter().try_for_each(|(entry, of)| confirm_deletion(tx, entry, of))?;
             }
             Self::Relocate { version, .. } | Self::Relocated { version, .. }
                 if version != state(tx)?.version =>
@@ -78,13 +78,13 @@ impl BucketCommand {
     }
 }
 
-fn change(tx: &mut Tx<'_>, change: impl FnOnce(&mut BucketState)) -> Result<(), Fault> {
+fn update_state(tx: &mut Tx<'_>, change: impl FnOnce(&mut BucketState)) -> Result<(), Fault> {
     let mut state = state(tx)?;
     change(&mut state);
     put_value(tx, root(Kind::FileBucket), Some(&state).filter(|it| **it != BucketState::default()))
 }
 
-fn set(
+fn configure(
     tx: &mut Tx<'_>,
     version: u64,
     to: Option<Destination>,
@@ -95,15 +95,15 @@ fn set(
     if old.version != version {
         return Err(Rejection::Changed.into());
     }
-    let is_another = to.is_some() && to != old.destination;
-    if is_another {
+    let changes_destination = to.is_some() && to != old.destination;
+    if changes_destination {
         old.check_empty(abandons).map_err(Rejection::BadRequest)?;
         put_relocation(tx, None)?;
     }
-    if is_another || abandons {
+    if changes_destination || abandons {
         forget_deletions(tx)?;
     }
-    Ok(change(tx, |state| {
+    Ok(update_state(tx, |state| {
         (state.version, state.is_on, state.after_ms) = (version + 1, to.is_some(), after_ms);
         state.destination = to.or(old.destination);
     })?)
@@ -117,12 +117,14 @@ fn relocate(tx: &mut Tx<'_>, to: Destination) -> Result<(), Refusal> {
         let why = "the files are still being copied from the previous bucket; wait, or change back to that one, with its `encrypt` setting";
         return Err(Rejection::BadRequest(why.to_owned()).into());
     }
-    // They would finish in the old destination, perhaps after the copy has passed them.
+    // Cancel running copies. They would finish in the old destination, perhaps after the copy has passed them.
     for old in at_stage(tx, Stage::Copying, None, usize::MAX)? {
         put_on_disk(tx, old)?;
     }
     put_relocation(tx, Some(&Relocation { from, copied: None }))?;
-    Ok(change(tx, |state| (state.version, state.destination) = (state.version + 1, Some(to)))?)
+    Ok(update_state(tx, |state| {
+        (state.version, state.destination) = (state.version + 1, Some(to));
+    })?)
 }
 
 fn put_relocation(tx: &mut Tx<'_>, new: Option<&Relocation>) -> Result<(), Fault> {
@@ -135,11 +137,15 @@ fn put_relocation(tx: &mut Tx<'_>, new: Option<&Relocation>) -> Result<(), Fault
 
 fn forget_deletions(tx: &mut Tx<'_>) -> Result<(), Fault> {
     metadata::forget_all(tx, root(Kind::ObjectDeletion))?;
-    change(tx, |state| state.deleting = 0)
+    update_state(tx, |state| state.deleting = 0)
 }
 
 /// Replaces a file's placement, with its index entry and the totals. If that ends a move, its objects are to be deleted.
-fn replace(tx: &mut Tx<'_>, old: Option<Placement>, new: Option<Placement>) -> Result<(), Fault> {
+fn replace_placement(
+    tx: &mut Tx<'_>,
+    old: Option<Placement>,
+    new: Option<Placement>,
+) -> Result<(), Fault> {
     let Some(Placement { file: id, size, .. }) = old.or(new) else { return Ok(()) };
     let [from, to] = [old, new].map(|it| it.map_or(Stage::Disk, |it| it.stage));
     let mut is_newly_listed = false;
@@ -154,7 +160,7 @@ fn replace(tx: &mut Tx<'_>, old: Option<Placement>, new: Option<Placement>) -> R
     if from != to {
         tx.write(|to| to.emit(Effect::FileChanged { id }));
     }
-    change(tx, |state| {
+    update_state(tx, |state| {
         state.deleting += u64::from(is_newly_listed);
         if let Some(total) = old.map(|_| &mut state.totals[from as usize]) {
             (total.files, total.bytes) = (total.files - 1, total.bytes - size);
@@ -168,11 +174,13 @@ fn replace(tx: &mut Tx<'_>, old: Option<Placement>, new: Option<Placement>) -> R
 /// A deleted file that waits for a backup does not move again.
 fn put_on_disk(tx: &mut Tx<'_>, old: Placement) -> Result<(), Fault> {
     let new = tx.any_file(old.file)?.map(|_| Placement { stage: Stage::Disk, ..old });
-    replace(tx, Some(old), new)
+    replace_placement(tx, Some(old), new)
 }
 
-fn take_step(tx: &mut Tx<'_>, step: MoveStep, of: Move) -> Result<(), Fault> {
-    let Some(old) = placement(tx, of.0)?.filter(|it| it.current() == of) else { return Ok(()) };
+fn take_step(tx: &mut Tx<'_>, step: MoveStep, file_move: Move) -> Result<(), Fault> {
+    let Some(old) = placement(tx, file_move.0)?.filter(|it| it.current() == file_move) else {
+        return Ok(());
+    };
     let state = state(tx)?;
     let (stage, moves) = match (step, old.stage, state.is_on) {
         (MoveStep::Begin, Stage::Disk, true) if !state.is_indexing() && old.moves < u32::MAX => {
@@ -186,10 +194,10 @@ fn take_step(tx: &mut Tx<'_>, step: MoveStep, of: Move) -> Result<(), Fault> {
         }
         _ => return Ok(()),
     };
-    replace(tx, Some(old), Some(Placement { moves, stage, ..old }))
+    replace_placement(tx, Some(old), Some(Placement { moves, stage, ..old }))
 }
 
-fn deleted(tx: &mut Tx<'_>, entry: u64, of: Move) -> Result<(), Fault> {
+fn confirm_deletion(tx: &mut Tx<'_>, entry: u64, of: Move) -> Result<(), Fault> {
     let Some(done) = tx.file_metadata::<Deletion>(&keys::deletion(entry, of))? else {
         return Ok(());
     };
@@ -197,9 +205,9 @@ fn deleted(tx: &mut Tx<'_>, entry: u64, of: Move) -> Result<(), Fault> {
     if entry > 0 {
         return Ok(());
     }
-    let again = Deletion { entry: entry_index(tx).max(1), ..done };
-    put_value(tx, keys::deletion(again.entry, of), Some(&again))?;
-    change(tx, |state| state.deleting -= 1)
+    let second_pass = Deletion { entry: entry_index(tx).max(1), ..done };
+    put_value(tx, keys::deletion(second_pass.entry, of), Some(&second_pass))?;
+    update_state(tx, |state| state.deleting -= 1)
 }
 
 fn restore(tx: &mut Tx<'_>, to: Option<Destination>) -> Result<(), Fault> {
@@ -211,27 +219,33 @@ fn restore(tx: &mut Tx<'_>, to: Option<Destination>) -> Result<(), Fault> {
     }
     forget_deletions(tx)?;
     put_relocation(tx, None)?;
-    change(tx, |state| (state.is_on, state.destination) = (state.is_on && to.is_some(), to))
+    update_state(tx, |state| (state.is_on, state.destination) = (state.is_on && to.is_some(), to))
 }
 
-fn add(tx: &mut Tx<'_>, record: &FileRecord, sent_ms: u64) -> Result<(), Fault> {
+fn add_placement(tx: &mut Tx<'_>, record: &FileRecord, sent_ms: u64) -> Result<(), Fault> {
     let (file, size, parts) = (record.upload.file.id, record.received, record.parts());
     if size == 0 || placement(tx, file)?.is_some() {
         return Ok(());
     }
-    replace(tx, None, Some(Placement { file, moves: 0, stage: Stage::Disk, sent_ms, size, parts }))
+    replace_placement(
+        tx,
+        None,
+        Some(Placement { file, moves: 0, stage: Stage::Disk, sent_ms, size, parts }),
+    )
 }
 
 /// Records that a file was sent in a message, which makes it eligible for the bucket.
 pub(in crate::files) fn sent(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
-    let (is_known, now_ms) = (tx.ledger.state.since(version::FILE_BUCKETS), tx.now_ms());
-    tx.any_file(id)?.filter(|_| is_known).map_or(Ok(()), |record| add(tx, &record, now_ms))
+    let (is_supported, now_ms) = (tx.ledger.state.since(version::FILE_BUCKETS), tx.now_ms());
+    tx.any_file(id)?
+        .filter(|_| is_supported)
+        .map_or(Ok(()), |record| add_placement(tx, &record, now_ms))
 }
 
 /// Ends a file's placement, unless the bucket has the file and a backup still needs it.
 pub(in crate::files) fn remove(tx: &mut Tx<'_>, id: FileId, is_kept: bool) -> Result<(), Fault> {
     let old = placement(tx, id)?.filter(|it| !(is_kept && it.stage.is_in_bucket()));
-    replace(tx, old, None)
+    replace_placement(tx, old, None)
 }
 
 /// Schedules the backfill of placements for existing files, when the version that introduced them is activated.
@@ -239,7 +253,7 @@ pub(crate) fn begin_migration(tx: &mut Tx<'_>, version: u32) -> Result<(), Fault
     let is_first =
         version >= version::FILE_BUCKETS && !tx.ledger.state.since(version::FILE_BUCKETS);
     if is_first && tx.usage(None)?.files > 0 {
-        change(tx, |state| state.indexing = Some((IndexPass::AddHeld, Vec::new())))?;
+        update_state(tx, |state| state.indexing = Some((IndexPass::AddHeld, Vec::new())))?;
     }
     Ok(())
 }
@@ -253,18 +267,18 @@ fn backfill_index(tx: &mut Tx<'_>) -> Result<(), Fault> {
     };
     let entries = tx.metadata_after(prefix, &after, FILES_PER_STEP)?;
     for (_, value) in &entries {
-        let stays = match pass {
+        let disk_only = match pass {
             IndexPass::AddHeld => {
                 if let record @ FileRecord { keeping: Keeping::Held(_), .. } = decode(value)? {
-                    add(tx, &record, 0)?;
+                    add_placement(tx, &record, 0)?;
                 }
                 None
             }
             IndexPass::RemoveThumbnails => decode::<FileRecord>(value)?.upload.file.thumbnail,
             IndexPass::RemovePictures => Some(decode(value)?),
         };
-        stays.map_or(Ok(()), |id| remove(tx, id, true))?;
+        disk_only.map_or(Ok(()), |id| remove(tx, id, true))?;
     }
     let rest = entries.get(FILES_PER_STEP - 1).map(|(key, _)| (pass, key.clone()));
-    change(tx, |state| state.indexing = rest.or(next.map(|pass| (pass, Vec::new()))))
+    update_state(tx, |state| state.indexing = rest.or(next.map(|pass| (pass, Vec::new()))))
 }

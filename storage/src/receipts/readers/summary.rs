@@ -26,9 +26,9 @@ const IDLE_CHANGES_PER_MEMBER: usize = 16;
 /// The cache learns an index's size only from a query. Without one it may reach this many times that size.
 const IDLE_GROWTH: usize = 2;
 /// Changes that may wait for a build, besides one for each member.
-const BUILD_CHANGES: usize = 8_192;
+const EXTRA_PENDING_CHANGES: usize = 8_192;
 /// Maximum buffered changes that are replayed while `apply` is blocked, at the end of a build.
-const LAST_CHANGES: usize = 64;
+const MAX_BLOCKING_REPLAY: usize = 64;
 
 /// What happens to a member's read position. Replaying changes in order over a newer state has the same result.
 #[derive(Debug, Clone, Copy)]
@@ -63,7 +63,7 @@ pub(crate) struct Subscription {
 
 impl Subscription {
     /// Returns whether the subscription continues.
-    fn follow(&mut self, user: &UserId, change: PositionChange) -> bool {
+    fn apply_change(&mut self, user: &UserId, change: PositionChange) -> bool {
         self.changes_left = self.changes_left.saturating_sub(1);
         if let Some(index) = &mut self.index {
             change.apply(user, index);
@@ -122,7 +122,7 @@ impl Writer<'_> {
             && let Some((id, _)) = self.active.conversations.get_index(conversation)
             && let Some(summary) = all.get(id)
             && let Some((user, _)) = self.active.users.get_index(user)
-            && !summary.upgrade().is_some_and(|summary| summary.lock().follow(user, change))
+            && !summary.upgrade().is_some_and(|summary| summary.lock().apply_change(user, change))
         {
             all.remove(id);
         }
@@ -141,8 +141,8 @@ impl View<'_> {
         if members < self.thresholds().summary_conversations {
             return Ok(read(&self.load_positions(id)?));
         }
-        let work = |known: Option<ReadSummary>| {
-            let current = known.filter(|known| known.lock().renew(members));
+        let work = |cached: Option<ReadSummary>| {
+            let current = cached.filter(|cached| cached.lock().renew(members));
             let summary = current.map_or_else(|| self.build_read_summary(id, members), Ok)?;
             let answer = summary.lock().index.as_ref().map(read);
             Ok((summary, answer.ok_or_else(|| Fault::invariant("a summary has no index"))?))
@@ -158,7 +158,7 @@ impl View<'_> {
         id: &ConversationId,
         members: usize,
     ) -> Result<ReadSummary, Fault> {
-        let changes_left = members + BUILD_CHANGES;
+        let changes_left = members + EXTRA_PENDING_CHANGES;
         let summary =
             Arc::new(Mutex::new(Subscription { changes_left, ..Subscription::default() }));
         self.in_hot(|hot| hot.journals.read_positions.add(id, &summary));
@@ -167,7 +167,7 @@ impl View<'_> {
             changes.into_iter().for_each(|(user, change)| change.apply(&user, &mut index));
         };
         let mut subscription = summary.lock();
-        while subscription.pending.len() > LAST_CHANGES {
+        while subscription.pending.len() > MAX_BLOCKING_REPLAY {
             let changes = std::mem::take(&mut subscription.pending);
             MutexGuard::unlocked(&mut subscription, || replay(changes));
         }

@@ -43,7 +43,7 @@ pub(super) fn apply(
     outcomes: &mut Vec<Outcome>,
 ) -> Result<(), Fault> {
     let key = keys::origin(run.origin);
-    let newest = tx.metadata_at(&key)?.as_deref().map(session).transpose()?;
+    let newest = tx.metadata_at(&key)?.as_deref().map(decode_session).transpose()?;
     if let Some(header) = pipelined
         && is_early(header, newest.as_ref())?
         && !planted::is(Bug::BatchOvertakes)
@@ -53,8 +53,8 @@ pub(super) fn apply(
     }
     outcomes.push(Ok(Reply::Done));
     let is_late = newest.as_ref().is_some_and(|newest| newest.batch > run.batch);
-    let known = match newest {
-        Some(_) if is_late => unsettled(tx, run.origin, run.batch)?,
+    let earlier_attempt = match newest {
+        Some(_) if is_late => unsettled_session(tx, run.origin, run.batch)?,
         Some(same) if same.batch == run.batch => Some(same),
         Some(older) => {
             let settled = pipelined.map_or(older.batch, |header| header.settled);
@@ -62,12 +62,14 @@ pub(super) fn apply(
             None
         }
         None => {
-            forget_oldest(tx)?;
+            evict_oldest_session(tx)?;
             None
         }
     };
-    let mut replies: Replies =
-        known.map(|it| records::record(REPLIES, &it.replies)).transpose()?.unwrap_or_default();
+    let mut replies: Replies = earlier_attempt
+        .map(|it| records::record(REPLIES, &it.replies))
+        .transpose()?
+        .unwrap_or_default();
     if planted::is(Bug::BatchAppliedTwice) {
         replies.truncate(run.first as usize);
     }
@@ -110,19 +112,19 @@ fn is_early(header: Pipelined, newest: Option<&Session>) -> Result<bool, Fault> 
         })
 }
 
-fn unsettled(tx: &Tx<'_>, origin: u64, batch: u64) -> Result<Option<Session>, Fault> {
+fn unsettled_session(tx: &Tx<'_>, origin: u64, batch: u64) -> Result<Option<Session>, Fault> {
     if !tx.ledger.state.since(version::PIPELINING) {
         return Ok(None);
     }
     let found = tx.metadata_at(&keys::unsettled_batch(origin, batch))?;
-    Ok(found.as_deref().map(session).transpose()?.filter(|it| it.batch == batch))
+    Ok(found.as_deref().map(decode_session).transpose()?.filter(|it| it.batch == batch))
 }
 
 /// Keeps the batch that was the newest unless it is settled, and deletes those that are. The kept ones have consecutive numbers.
 fn supersede(tx: &mut Tx<'_>, origin: u64, newest: &Session, settled: u64) -> Result<(), Fault> {
     for batch in (0..newest.batch.min(settled.saturating_add(1))).rev().take(MAX_BATCHES_IN_FLIGHT)
     {
-        if unsettled(tx, origin, batch)?.is_none() {
+        if unsettled_session(tx, origin, batch)?.is_none() {
             break;
         }
         metadata::put(tx, keys::unsettled_batch(origin, batch), None)?;
@@ -133,7 +135,7 @@ fn supersede(tx: &mut Tx<'_>, origin: u64, newest: &Session, settled: u64) -> Re
     Ok(())
 }
 
-fn session(bytes: &[u8]) -> Result<Session, Fault> {
+fn decode_session(bytes: &[u8]) -> Result<Session, Fault> {
     records::record("a forwarded batch", bytes)
 }
 
@@ -153,14 +155,14 @@ fn without_text(reply: &Reply) -> Reply {
 }
 
 /// Evicts the session that has been idle longest. This is safe because batches are retried for only seconds.
-fn forget_oldest(tx: &mut Tx<'_>) -> Result<(), Fault> {
+fn evict_oldest_session(tx: &mut Tx<'_>) -> Result<(), Fault> {
     let all = tx.metadata_after(keys::all_origins(), &[], MAX_ORIGINS)?;
     if all.len() < MAX_ORIGINS {
         return Ok(());
     }
-    let aged = all.into_iter().map(|(key, record)| Ok((session(&record)?, key)));
-    let aged = aged.collect::<Result<Vec<_>, Fault>>()?;
-    let Some((oldest, key)) = aged.into_iter().min_by_key(|(it, _)| it.index) else {
+    let sessions = all.into_iter().map(|(key, record)| Ok((decode_session(&record)?, key)));
+    let sessions = sessions.collect::<Result<Vec<_>, Fault>>()?;
+    let Some((oldest, key)) = sessions.into_iter().min_by_key(|(it, _)| it.index) else {
         return Ok(());
     };
     supersede(tx, keys::last_number(&key)?, &oldest, oldest.batch)?;

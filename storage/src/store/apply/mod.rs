@@ -60,7 +60,7 @@ pub(super) fn check_position(
 }
 
 fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
-    tx.ledger.stamped = BatchTimes { before_ms: tx.ledger.state.now_ms, at_ms: batch.at_ms };
+    tx.ledger.batch_times = BatchTimes { before_ms: tx.ledger.state.now_ms, at_ms: batch.at_ms };
     tx.ledger.state.stamp(batch.at_ms);
     let mut outcomes = Vec::with_capacity(batch.commands.len());
     feed::load_feed_queue(tx)?;
@@ -78,7 +78,7 @@ fn batch(tx: &mut Tx<'_>, batch: Batch) -> Result<Vec<Outcome>, Fault> {
             }
             command => outcomes.push(self::command(tx, command)?),
         }
-        tx.ledger.stamped.before_ms = tx.ledger.state.now_ms;
+        tx.ledger.batch_times.before_ms = tx.ledger.state.now_ms;
     }
     feed::trim(tx)?;
     Ok(outcomes)
@@ -110,7 +110,7 @@ pub(crate) fn activate(tx: &mut Tx<'_>, version: u32) -> Result<Reply, Refusal> 
     legacy::names::begin_migration(tx, version)?;
     legacy::expiry::begin_migration(tx, version)?;
     crate::files::gc_index::begin_migration(tx, version)?;
-    Ok(tx.ledger.state.raise_version(version, tx.ledger.stamped.before_ms))
+    Ok(tx.ledger.state.raise_version(version, tx.ledger.batch_times.before_ms))
 }
 
 pub(crate) fn begin_epoch(tx: &mut Tx<'_>, id: u64) -> Result<Reply, Refusal> {

@@ -45,7 +45,7 @@ fn every_table_keeps_its_bytes() {
             "0d2105672d302d310000000000000007626f62",
         ),
         (relations::keys::relation(&user_id, &"al".parse().unwrap()), "0d0703626f62616c"),
-        (relations::keys::barred(&user_id, &"al".parse().unwrap()), "0d0b03626f62616c"),
+        (relations::keys::blocked_by(&user_id, &"al".parse().unwrap()), "0d0b03626f62616c"),
         (members::keys::banned(&conversation_id), "0d0800672d302d31"),
         (members::keys::muted(&conversation_id, &user_id), "0d0905672d302d31626f62"),
         (members::keys::stay(&conversation_id, &user_id), "0d0a05672d302d31626f62"),

@@ -29,12 +29,13 @@ pub(crate) trait MembershipLookup: Lookup {
             // Read a page from each tier. The merge is complete up to the earliest page end.
             let missing = limit - live.len();
             let step = missing.max(min_step);
-            let mut known_to: Option<ConversationId> = None;
+            let mut complete_to: Option<ConversationId> = None;
             let mut truncate_at = |id: &ConversationId| {
-                known_to = Some(known_to.take().map_or(id.clone(), |known| known.min(id.clone())));
+                complete_to =
+                    Some(complete_to.take().map_or(id.clone(), |known| known.min(id.clone())));
             };
             let mut merged = Overlay::new();
-            let ended = self.in_hot(|hot| {
+            let deleted_conversations = self.in_hot(|hot| {
                 let bounds =
                     (after.as_ref().map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
                 for tier in hot.generations().rev() {
@@ -63,24 +64,24 @@ pub(crate) trait MembershipLookup: Lookup {
                 merged.entry(id).or_insert(Some(records::record("a membership", &bytes)?));
             }
             // Exclude records that the next step rereads: their number depends on checkpoint timing.
-            let to = known_to.as_ref().map_or(Bound::Unbounded, Bound::Included);
+            let to = complete_to.as_ref().map_or(Bound::Unbounded, Bound::Included);
             self.count_read(
                 merged.range::<ConversationId, _>((Bound::Unbounded, to)).count().max(1),
             );
             let known = merged
                 .into_iter()
-                .filter(|(id, _)| !ended.contains(id))
-                .take_while(|(id, _)| known_to.as_ref().is_none_or(|last| id <= last));
+                .filter(|(id, _)| !deleted_conversations.contains(id))
+                .take_while(|(id, _)| complete_to.as_ref().is_none_or(|last| id <= last));
             live.extend(known.filter_map(|(id, record)| Some((id, record?))).take(missing));
-            if known_to.is_none() || live.len() == limit {
+            if complete_to.is_none() || live.len() == limit {
                 return Ok(live);
             }
-            (after, min_step) = (known_to, MIN_SCAN_BATCH);
+            (after, min_step) = (complete_to, MIN_SCAN_BATCH);
         }
     }
 
     /// The first conversation above `after` that a user has left, in the order of their ids.
-    fn left_after(
+    fn next_departure(
         &self,
         user: &UserId,
         after: Option<&ConversationId>,

@@ -52,18 +52,18 @@ impl View<'_> {
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn pack_entries(&self, found: Vec<Command>) -> Result<Vec<Vec<Command>>, Fault> {
-        let (mut entries, mut left) = (Vec::<Vec<Command>>::new(), 0);
-        for command in found {
+    pub fn pack_entries(&self, commands: Vec<Command>) -> Result<Vec<Vec<Command>>, Fault> {
+        let (mut entries, mut budget) = (Vec::<Vec<Command>>::new(), 0);
+        for command in commands {
             let work = (COMMAND_WORK + self.work_of(&command)?).min(ENTRY_WORK);
-            match entries.last_mut().filter(|_| work <= left) {
+            match entries.last_mut().filter(|_| work <= budget) {
                 Some(entry) => entry.push(command),
                 None => {
                     entries.push(vec![command]);
-                    left = ENTRY_WORK;
+                    budget = ENTRY_WORK;
                 }
             }
-            left -= work;
+            budget -= work;
         }
         Ok(entries)
     }
@@ -88,7 +88,7 @@ impl View<'_> {
                 }
             }
             Command::Expire { first, last, .. } => {
-                // Also for one message, it reads a whole segment.
+                // Even for one message, it reads a whole segment.
                 (last.saturating_sub(*first) + 16) * (ENTRY_WORK / RELEASED_PER_COMMAND)
             }
             _ => ENTRY_WORK,
@@ -98,7 +98,7 @@ impl View<'_> {
     /// Whether the running eviction round covers a message, whoever awaits it.
     fn is_evicted(&self, id: &ConversationId, seq: u64) -> Result<bool, Fault> {
         let state = self.state();
-        Ok(Some(ages::sent_by(self, id, seq)?.at_ms)
+        Ok(Some(ages::send_time_bound(self, id, seq)?.at_ms)
             <= self.evicted_to_ms(state.now_ms, state.settled_ms())?)
     }
 

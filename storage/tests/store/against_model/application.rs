@@ -10,7 +10,7 @@ use roost_storage::version;
 
 use super::compare::{assert_same, page_size, pages};
 use crate::model::Model;
-use crate::support::plain;
+use crate::support::normalized_message;
 
 /// The number of threads per conversation, and of changes per queue, to sample.
 const SAMPLE: usize = 6;
@@ -93,7 +93,10 @@ fn threads(
         pages(&format!("thread: {root} of {id} for {reader:?}"), page, &expected);
     }
     for seq in roots.into_iter().chain([0, 1, tail / 2, tail, tail + 1]) {
-        let found = store.view(|view| view.message(id, reader, seq, now_ms)).unwrap().map(plain);
+        let found = store
+            .view(|view| view.message(id, reader, seq, now_ms))
+            .unwrap()
+            .map(normalized_message);
         let expected = shown.iter().find(|message| message.seq == seq);
         assert_same(
             &format!("message: {seq} of {id} for {reader:?}"),

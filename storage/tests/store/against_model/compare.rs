@@ -8,7 +8,7 @@ use roost_storage::limits::MAX_PAGE;
 use roost_storage::model::{ConversationId, ConversationKind, Item, Message, UserId};
 use roost_storage::store::{Activity, HistoryPage, HistoryRange, MetadataKey, Store};
 
-use crate::model::{DeletionLimits, Listed, Model};
+use crate::model::{DeletionLimits, ListEntry, Model};
 use crate::support::*;
 
 /// A sample has this many of the largest users and conversations, and as many others.
@@ -49,25 +49,25 @@ pub(super) fn page_size(small: usize, elements: usize) -> usize {
     (small + elements / 5).min(MAX_PAGE)
 }
 
-/// The largest, and some others that change with `turn`.
+/// The largest, and some others that change with `round`.
 fn sample<'a, T>(
     all: impl Iterator<Item = &'a T>,
     size: impl Fn(&T) -> u64,
-    turn: usize,
+    round: usize,
 ) -> Vec<&'a T> {
     let mut all: Vec<_> = all.collect();
-    all.sort_by_cached_key(|one| std::cmp::Reverse(size(one)));
+    all.sort_by_cached_key(|entry| std::cmp::Reverse(size(entry)));
     let rest = all.split_off(all.len().min(SAMPLE));
     let stride = rest.len().div_ceil(SAMPLE).max(1);
-    all.extend(rest.into_iter().skip(turn % stride).step_by(stride));
+    all.extend(rest.into_iter().skip(round % stride).step_by(stride));
     all
 }
 
 /// Compares the results of all queries.
-pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
-    let users = sample(model.users(), |who| model.tail(who), turn);
-    let ids = sample(model.conversation_ids(), |id| model.message_count(id), turn);
-    let now_ms = model.now_ms + turn as u64 % 2 * 1_000;
+pub(super) fn all(store: &Store, model: &Model, depth: Depth, round: usize) {
+    let users = sample(model.users(), |who| model.tail(who), round);
+    let ids = sample(model.conversation_ids(), |id| model.message_count(id), round);
+    let now_ms = model.now_ms + round as u64 % 2 * 1_000;
     super::files::all(store, model, &users, now_ms);
     super::application::all(store, model, &users, &ids, now_ms);
     let (every_user, every_id) = match depth {
@@ -77,7 +77,7 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
     for who in every_user {
         assert_same(
             &format!("queue: of {who}"),
-            &items(store, who, 0, now_ms),
+            &queue_items(store, who, 0, now_ms),
             &model.queue(who, now_ms),
         );
         let devices = store.devices(who).unwrap().into_iter();
@@ -89,9 +89,10 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
         let page = |range, limit| store.history(id, range, limit, now_ms).unwrap();
         pages(&format!("history: of {id}"), page, &model.history(id, now_ms));
         let members = store.members(id).unwrap();
-        let members: Vec<_> = members.iter().map(|(user, one)| (user.clone(), one.role)).collect();
+        let members: Vec<_> =
+            members.iter().map(|(user, entry)| (user.clone(), entry.role)).collect();
         assert_same(&format!("members: of {id}"), &members, &model.members(id));
-        super::readers::compare(store, model, id, turn);
+        super::readers::compare(store, model, id, round);
         let (name, card) = model.description_of(id);
         assert_eq!(store.view(|view| view.card(id)).unwrap(), card, "card of {id}");
         let record = store.conversation(id).unwrap();
@@ -100,13 +101,13 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
         assert_eq!(store.view(|view| view.banned(id)).unwrap(), model.banned(id), "bans of {id}");
     }
     for who in &users {
-        list(store, model, who, now_ms);
+        compare_conversation_list(store, model, who, now_ms);
         for other in &users {
             let found = store.view(|view| view.relation(who, other)).unwrap();
             assert_eq!(found, model.relation(who, other), "{who} and {other}");
         }
         for id in &ids {
-            member_view(store, model, who, id);
+            compare_member_view(store, model, who, id);
         }
     }
     let unset = users
@@ -123,7 +124,7 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, turn: usize) {
         assert_same(&format!("note: {key:?}"), &[found.as_ref()], &[model.metadata().get(&key)]);
     }
     assert_eq!(store.view(|view| view.eviction()).unwrap(), model.eviction());
-    users.iter().for_each(|who| reach(store, model, who));
+    users.iter().for_each(|who| compare_access(store, model, who));
     feed(store, model, 0);
     let counts = store.counts();
     let main = (counts.users, counts.conversations, counts.messages, counts.references);
@@ -165,18 +166,19 @@ pub(super) fn effects(
 }
 
 /// Compares the lists of a few users and the readers in their conversations, so that the store's summaries of them have to follow each entry.
-pub(super) fn summaries(store: &Store, model: &Model, turn: usize) {
-    if let Some(who) = model.users().nth(turn % 3).filter(|_| model.conversation_ids().count() < 50)
+pub(super) fn summaries(store: &Store, model: &Model, round: usize) {
+    if let Some(who) =
+        model.users().nth(round % 3).filter(|_| model.conversation_ids().count() < 50)
     {
-        list(store, model, who, model.now_ms);
+        compare_conversation_list(store, model, who, model.now_ms);
         for id in model.conversation_ids().filter(|id| model.is_member(who, id)) {
-            super::readers::compare(store, model, id, turn);
+            super::readers::compare(store, model, id, round);
         }
     }
 }
 
 /// Compares a user's sign-outs, push tokens and badges, and what it replied to as a bot.
-fn reach(store: &Store, model: &Model, who: &UserId) {
+fn compare_access(store: &Store, model: &Model, who: &UserId) {
     let expected = model.reach();
     let access = store.view(|view| view.access(who)).unwrap();
     assert_eq!(access, expected.access.get(who).copied().unwrap_or_default(), "access of {who}");
@@ -208,7 +210,7 @@ fn reach(store: &Store, model: &Model, who: &UserId) {
 }
 
 /// An inline read must equal the page.
-fn newest_messages(store: &Store, who: &UserId, after: u64, now_ms: u64) {
+fn check_newest_messages(store: &Store, who: &UserId, after: u64, now_ms: u64) {
     let item = |plain: &roost_storage::queues::PlainMessage<'_>| {
         let (conversation, mut message) = (plain.conversation.clone(), plain.message.clone());
         message.expires_at_ms = plain.expires_at_ms;
@@ -232,10 +234,10 @@ fn newest_messages(store: &Store, who: &UserId, after: u64, now_ms: u64) {
 }
 
 /// The items of a queue after this one.
-fn items(store: &Store, who: &UserId, after: u64, now_ms: u64) -> Vec<Item> {
+fn queue_items(store: &Store, who: &UserId, after: u64, now_ms: u64) -> Vec<Item> {
     let bounds = store.queue_bounds(who).unwrap();
     for count in 0..4 {
-        newest_messages(store, who, bounds.tail.saturating_sub(count), now_ms);
+        check_newest_messages(store, who, bounds.tail.saturating_sub(count), now_ms);
     }
     let size = page_size(7, (bounds.tail + 1 - bounds.head) as usize);
     let mut found: Vec<Item> = Vec::new();
@@ -258,7 +260,7 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
     let bounds = store.queue_bounds(&UserId::feed()).unwrap();
     let ends = (status.kept, bounds.head, bounds.tail);
     assert_eq!(ends, (model.feed_kept(), model.feed_head(), model.feed_tail()), "the feed");
-    let found = items(store, &UserId::feed(), after, model.now_ms);
+    let found = queue_items(store, &UserId::feed(), after, model.now_ms);
     assert_eq!(found.len() as u64, bounds.tail - after.max(bounds.head - 1), "events");
     let mut found = found.into_iter().peekable();
     for (last, mut expected) in model.feed_after(after, model.now_ms) {
@@ -274,16 +276,16 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
 }
 
 /// Checks that the store has deleted only what the settings justify, independently of the model's `apply`.
-pub(super) fn check_deletions(store: &Store, causes: &DeletionLimits) {
-    for (id, max) in &causes.messages {
+pub(super) fn check_deletions(store: &Store, limits: &DeletionLimits) {
+    for (id, max) in &limits.messages {
         let gone_to = store.conversation(id).unwrap().map_or(0, |record| record.gone_to());
         assert!(gone_to <= *max, "deleted without a cause: message {} of {id}", max + 1);
     }
-    for (who, max) in &causes.items {
+    for (who, max) in &limits.items {
         let gone_to = store.queue_bounds(who).unwrap().head - 1;
         assert!(gone_to <= *max, "trimmed without a cause: item {} of {who}", max + 1);
     }
-    for id in &causes.kept_reports {
+    for id in &limits.kept_reports {
         assert!(
             store.view(|view| view.report(*id)).unwrap().is_some(),
             "deleted without a cause: report {id}"
@@ -298,34 +300,38 @@ pub(super) fn erased(store: &Store, model: &Model) {
         let senders = model.history(id, model.now_ms).into_iter().map(|message| message.sender);
         let members = store.members(id).unwrap();
         let mut named = senders.chain(members.keys().cloned()).chain(model.banned(id));
-        assert_eq!(named.find(|who| erased.contains(who)), None, "left of a deleted user in {id}");
+        assert_eq!(
+            named.find(|who| erased.contains(who)),
+            None,
+            "remnant of a deleted user in {id}"
+        );
     }
     for who in erased {
         let bounds = store.queue_bounds(who).unwrap();
         let is_empty = bounds.head > bounds.tail && store.devices(who).unwrap().is_empty();
-        assert!(is_empty, "left of a deleted user: queue or devices of {who}");
+        assert!(is_empty, "remnant of a deleted user: queue or devices of {who}");
         let reports = store.view(|view| view.reports(0, usize::MAX)).unwrap();
         let named = reports.iter().find(|report| [&report.reporter, &report.user].contains(&who));
         let seen_ms = store.view(|view| view.last_seen_ms(who)).unwrap();
-        assert_eq!((named, seen_ms), (None, None), "left of a deleted user: {who}");
+        assert_eq!((named, seen_ms), (None, None), "remnant of a deleted user: {who}");
     }
 }
 
 /// Compares a member's view of a conversation, and its preferences.
-fn member_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
+fn compare_member_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) {
     let now_ms = model.now_ms;
     let found = store.view(|view| view.conversation_of(who, id, now_ms)).unwrap();
     assert_eq!(found.is_some(), model.is_member(who, id), "{who} in {id}");
     let Some(found) = found else { return };
-    assert_eq!(found.wishes, model.preferences_for(who, id), "wishes of {who} in {id}");
+    assert_eq!(found.wishes, model.preferences_for(who, id), "preferences of {who} in {id}");
     let mentions_only = model.reach().mentions_only.contains(&(who.clone(), id.clone()));
     let stored = store.view(|view| view.mentions_only(id, who)).unwrap();
     assert_eq!(stored, mentions_only, "mentions only of {who} in {id}");
-    let past = model.hidden_to(who, id);
+    let hidden_to = model.hidden_to(who, id);
     let page = store.view(|view| view.history(id, Some(who), HistoryRange::Newest, 100, now_ms));
     let seqs: Vec<u64> = page.unwrap().messages.iter().map(|message| message.seq).collect();
     let expected = model.history(id, now_ms).into_iter().map(|message| message.seq);
-    let expected: Vec<u64> = expected.filter(|seq| *seq > past).collect();
+    let expected: Vec<u64> = expected.filter(|seq| *seq > hidden_to).collect();
     assert_same(
         &format!("own history: of {who} in {id}"),
         &seqs,
@@ -333,47 +339,56 @@ fn member_view(store: &Store, model: &Model, who: &UserId, id: &ConversationId) 
     );
 }
 
-fn list(store: &Store, model: &Model, who: &UserId, now_ms: u64) {
+fn compare_conversation_list(store: &Store, model: &Model, who: &UserId, now_ms: u64) {
     let mut expected = model.list(who, now_ms);
     let size = page_size(2, expected.len());
     let mut listed = Vec::new();
     loop {
-        let after = listed.last().map(|last: &Listed| last.id.clone());
+        let after = listed.last().map(|last: &ListEntry| last.id.clone());
         let (page, more) = store.conversations(who, after.as_ref(), size, now_ms).unwrap();
         assert!(page.len() <= size);
-        listed.extend(page.into_iter().map(|each| Listed {
-            id: each.id,
-            role: each.role,
-            read: each.read,
-            tail: each.record.tail,
-            unread: each.unread,
-            last: each.last.map(plain),
+        listed.extend(page.into_iter().map(|entry| ListEntry {
+            id: entry.id,
+            role: entry.role,
+            read: entry.read,
+            tail: entry.record.tail,
+            unread: entry.unread,
+            last: entry.last.map(normalized_message),
         }));
         if !more {
             break;
         }
     }
     let total = store.view(|view| view.unread_in_all(who, now_ms)).unwrap();
-    let unsure: u64 =
-        expected.iter().map(|each| model.revived(&each.id) + model.unrecorded_ends(&each.id)).sum();
-    let sum: u64 = expected.iter().map(|each| each.unread).sum();
-    assert!(total.abs_diff(sum) <= unsure, "unread total: {total} of {who}, not {sum}");
+    let tolerance: u64 = expected
+        .iter()
+        .map(|entry| model.ambiguous_expiry_count(&entry.id) + model.unrecorded_ends(&entry.id))
+        .sum();
+    let sum: u64 = expected.iter().map(|entry| entry.unread).sum();
+    assert!(total.abs_diff(sum) <= tolerance, "unread total: {total} of {who}, not {sum}");
     for (expected, found) in expected.iter_mut().zip(&listed) {
-        let (revived, unrecorded_ends) =
-            (model.revived(&expected.id), model.unrecorded_ends(&expected.id));
-        if (expected.unread.saturating_sub(revived)..=expected.unread + revived + unrecorded_ends)
+        let (ambiguous, unrecorded_ends) =
+            (model.ambiguous_expiry_count(&expected.id), model.unrecorded_ends(&expected.id));
+        if (expected.unread.saturating_sub(ambiguous)
+            ..=expected.unread + ambiguous + unrecorded_ends)
             .contains(&found.unread)
         {
             expected.unread = found.unread;
         }
     }
     assert_same(&format!("conversations: of {who}"), &listed, &expected);
-    let ids: Vec<_> = expected.into_iter().map(|each| each.id).collect();
-    activity(store, model, who, &ids, now_ms);
+    let ids: Vec<_> = expected.into_iter().map(|entry| entry.id).collect();
+    compare_activity_order(store, model, who, &ids, now_ms);
 }
 
 /// Compares the conversations in order of latest activity, and their other parties.
-fn activity(store: &Store, model: &Model, who: &UserId, expected: &[ConversationId], now_ms: u64) {
+fn compare_activity_order(
+    store: &Store,
+    model: &Model,
+    who: &UserId,
+    expected: &[ConversationId],
+    now_ms: u64,
+) {
     let size = page_size(2, expected.len());
     let mut listed: Vec<Activity> = Vec::new();
     loop {
@@ -404,11 +419,11 @@ fn activity(store: &Store, model: &Model, who: &UserId, expected: &[Conversation
         listed.iter().filter(|position| !model.is_as_imported(&position.id)).collect();
     // Most recently active first, with ties in any order; then conversations without messages.
     let newest: BTreeMap<_, _> = model.newest_activity(who);
-    for two in by_queue.windows(2) {
-        let (first, second) = (newest.get(&two[0].id), newest.get(&two[1].id));
+    for pair in by_queue.windows(2) {
+        let (first, second) = (newest.get(&pair[0].id), newest.get(&pair[1].id));
         let in_order =
-            two[0].at_ms == two[1].at_ms || first > second || (first, second) == (None, None);
-        assert!(in_order, "activity: {two:?} of {who}");
+            pair[0].at_ms == pair[1].at_ms || first > second || (first, second) == (None, None);
+        assert!(in_order, "activity: {pair:?} of {who}");
     }
     let mut ids: Vec<_> = listed.into_iter().map(|position| position.id).collect();
     ids.sort();
@@ -423,31 +438,31 @@ pub(super) fn pages(
 ) {
     let page = |range, limit| {
         let mut page = read(range, limit);
-        page.messages = page.messages.into_iter().map(plain).collect();
+        page.messages = page.messages.into_iter().map(normalized_message).collect();
         page
     };
     let newest = page(HistoryRange::Newest, 5);
     assert_same(what, &newest.messages, &expected[expected.len().saturating_sub(5)..]);
     assert_eq!(newest.more, expected.len() > 5, "{what}");
-    let mut up: Vec<Message> = Vec::new();
+    let mut forward: Vec<Message> = Vec::new();
     loop {
-        let after = up.last().map_or(0, |last| last.seq);
+        let after = forward.last().map_or(0, |last| last.seq);
         let next = page(HistoryRange::After(after), page_size(7, expected.len()));
-        up.extend(next.messages);
+        forward.extend(next.messages);
         if !next.more {
             break;
         }
     }
-    assert_same(what, &up, expected);
-    let mut down: Vec<Message> = Vec::new();
+    assert_same(what, &forward, expected);
+    let mut backward: Vec<Message> = Vec::new();
     loop {
-        let before = down.last().map_or(u64::MAX, |last| last.seq);
+        let before = backward.last().map_or(u64::MAX, |last| last.seq);
         let next = page(HistoryRange::Before(before), page_size(3, expected.len()));
-        down.extend(next.messages.into_iter().rev());
+        backward.extend(next.messages.into_iter().rev());
         if !next.more {
             break;
         }
     }
-    down.reverse();
-    assert_same(what, &down, expected);
+    backward.reverse();
+    assert_same(what, &backward, expected);
 }

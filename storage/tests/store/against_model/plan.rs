@@ -19,7 +19,7 @@ const DAY_MS: i64 = DEDUP_WINDOW_MS as i64;
 const MAX_SEARCH_STEPS: usize = 2_000;
 
 pub(super) struct Plan<'a> {
-    rig: Harness,
+    harness: Harness,
     generator: Generator,
     rng: Rng,
     /// Whether the leader's clock jumps by days, and back.
@@ -37,22 +37,27 @@ impl<'a> Plan<'a> {
         let generator = Generator::new(rng.number(), options);
         let older = 1 + rng.below(u64::from(NEWEST_VERSION - 1)) as u32;
         let version = rng.weighted(&[(6, NEWEST_VERSION), (1, NEWEST_VERSION - 1), (2, older)]);
-        let mut plan =
-            Self { rig: Harness::new(setup), generator, clock_jumps: rng.chance(40), rng, steps };
+        let mut plan = Self {
+            harness: Harness::new(setup),
+            generator,
+            clock_jumps: rng.chance(40),
+            rng,
+            steps,
+        };
         plan.apply(1_000 * DAY_MS, vec![Command::Rules { version }]);
         plan
     }
 
     pub(super) fn finish(mut self) {
-        self.rig.finish();
+        self.harness.finish();
     }
 
     pub(super) fn take(&mut self, step: Step) {
         self.steps.push(step);
-        for (command, outcome) in self.rig.take(self.steps.last().unwrap()) {
+        for (command, outcome) in self.harness.take(self.steps.last().unwrap()) {
             self.generator.learn(&command, &outcome);
         }
-        self.generator.observe(&self.rig.node().store).unwrap();
+        self.generator.observe(&self.harness.node().store).unwrap();
     }
 
     fn apply(&mut self, later_ms: i64, commands: Vec<Command>) {
@@ -79,7 +84,7 @@ impl<'a> Plan<'a> {
                 (jumps, -40 * DAY_MS),
                 (jumps, -DAY_MS / 2),
             ]);
-            let now_ms = self.rig.model.now_ms.saturating_add_signed(later_ms);
+            let now_ms = self.harness.model.now_ms.saturating_add_signed(later_ms);
             let commands = (0..self.rng.below(10)).map(|_| self.generator.draw(now_ms)).collect();
             self.apply(later_ms, commands);
         }
@@ -118,7 +123,7 @@ impl<'a> Plan<'a> {
         while self.generator.in_burst() {
             let (mut commands, mut bytes) = (Vec::new(), 0);
             while self.generator.in_burst() && commands.len() < max && bytes < TARGET_BATCH_BYTES {
-                let command = self.generator.draw(self.rig.model.now_ms);
+                let command = self.generator.draw(self.harness.model.now_ms);
                 bytes += command.encoded_len();
                 commands.push(command);
             }
@@ -153,7 +158,7 @@ impl<'a> Plan<'a> {
         let min_age_ms = Some(self.rng.pick(&[0, 0, 1_000]));
         self.apply(1, vec![Command::SetEviction { enabled: Some(true), min_age_ms }]);
         self.take(Step::Checkpoint);
-        let store = &self.rig.node().store;
+        let store = &self.harness.node().store;
         let bytes = 1 + self.rng.below(store.counts().messages * 100);
         let mut survey = EvictionSurvey::new(bytes, store.now_ms());
         while !survey.has_ended() {
@@ -167,7 +172,7 @@ impl<'a> Plan<'a> {
     }
 
     fn evict_step(&mut self, step: EvictStep) {
-        let version = self.rig.model.eviction().version;
+        let version = self.harness.model.eviction().version;
         self.apply(1, vec![Command::Evict { version, step }]);
     }
 
@@ -180,24 +185,24 @@ impl<'a> Plan<'a> {
         self.apply(later_ms, vec![Command::Clock { shared: true, ran_ms: 0 }]);
         for _ in 0..MAX_SEARCH_STEPS {
             self.take(Step::Search(job));
-            let has_ended = !self.rig.jobs.is_searching(job);
-            while self.rig.jobs.has_found(job) {
-                self.interfere();
+            let has_ended = !self.harness.jobs.is_searching(job);
+            while self.harness.jobs.has_found(job) {
+                self.write_concurrently();
                 // Few entries where there is much to compare after each.
-                let is_large = self.rig.node().store.counts().users > 100;
+                let is_large = self.harness.node().store.counts().users > 100;
                 let count = if is_large { 100 } else { self.rng.pick(&[1, 8, 100, 100]) };
                 self.take(Step::Propose(job, count));
             }
             if has_ended {
                 return;
             }
-            self.interfere();
+            self.write_concurrently();
         }
         panic!("endless search: {job:?}");
     }
 
     /// Writes that may invalidate a job's pending decision.
-    fn interfere(&mut self) {
+    fn write_concurrently(&mut self) {
         const KINDS: &[Kind] = &[
             Kind::Send,
             Kind::Send,
@@ -225,7 +230,7 @@ impl<'a> Plan<'a> {
     /// Adds `entries` entries with commands of these kinds.
     pub(super) fn writes_of(&mut self, kinds: &[Kind], entries: usize) {
         for _ in 0..entries {
-            let now_ms = self.rig.model.now_ms;
+            let now_ms = self.harness.model.now_ms;
             let draw = |_| self.generator.draw_kind(self.rng.pick(kinds), now_ms);
             let commands = (0..4).map(draw).collect();
             self.apply(1, commands);
@@ -239,13 +244,13 @@ impl<'a> Plan<'a> {
 
     /// Makes all data from a burst eligible for deletion, and runs the jobs.
     pub(super) fn delete_all(&mut self) {
-        let ids: Vec<_> = self.rig.model.conversation_ids().cloned().collect();
-        let longest = ids.into_iter().max_by_key(|id| self.rig.model.message_count(id));
+        let ids: Vec<_> = self.harness.model.conversation_ids().cloned().collect();
+        let longest = ids.into_iter().max_by_key(|id| self.harness.model.message_count(id));
         let retention = self.rng.pick(&[
             Retention::UntilDelivered { ttl_ms: MAX_TTL_MS },
             Retention::Ttl { ttl_ms: 1 },
         ]);
-        let busiest = self.generator.users().iter().max_by_key(|who| self.rig.model.tail(who));
+        let busiest = self.generator.users().iter().max_by_key(|who| self.harness.model.tail(who));
         let (user, keeps_messages) = (busiest.unwrap().clone(), self.rng.chance(50));
         self.apply(1, vec![Command::DeleteUser { user: user.clone(), keeps_messages }]);
         self.run(Job::Indexing);

@@ -91,7 +91,7 @@ struct LocatedNode {
 
 pub(super) struct Harness {
     /// A paused checkpoint, and the channel that resumes it.
-    held: Option<(Sender<()>, JoinHandle<()>)>,
+    paused_checkpoint: Option<(Sender<()>, JoinHandle<()>)>,
     current: LocatedNode,
     previous_node: Option<LocatedNode>,
     shadow: Node,
@@ -136,7 +136,7 @@ impl Harness {
     pub(super) fn new(setup: &Setup) -> Self {
         let (folder, pause) = (tempfile::tempdir().unwrap(), Pause::default());
         Self {
-            held: None,
+            paused_checkpoint: None,
             current: LocatedNode::new(setup, 0, &folder, &pause),
             previous_node: None,
             shadow: Node::with_thresholds(setup.thresholds),
@@ -192,7 +192,8 @@ impl Harness {
         let at_ms = model.now_ms.saturating_add_signed(later_ms).max(model.settled_ms());
         let before: BTreeMap<UserId, u64> =
             model.users().map(|who| (who.clone(), model.tail(who))).collect();
-        let (feed_tail_before, rules) = (model.feed_tail(), self.shadow.store.active_version());
+        let (feed_tail_before, active_version) =
+            (model.feed_tail(), self.shadow.store.active_version());
         let applied = self.current.node.apply_at(at_ms, commands.to_vec());
         let in_memory = self.shadow.apply_at(at_ms, commands.to_vec());
         assert_same("outcomes without checkpoints", &applied.outcomes, &in_memory.outcomes);
@@ -208,7 +209,8 @@ impl Harness {
             );
         }
         let store = &self.current.node.store;
-        self.has_old_data |= rules < version::FULL_DELETION && model.users().next().is_some();
+        self.has_old_data |=
+            active_version < version::FULL_DELETION && model.users().next().is_some();
         compare::feed(store, model, feed_tail_before);
         compare::effects(store, model, &before, &applied.effects, &mut self.streams);
         if self.setup.reads_lists_often {
@@ -223,9 +225,9 @@ impl Harness {
         // The entry's stamp takes effect before its commands do.
         self.apply(1, &[]);
         let commands = self.jobs.found(job, count, &self.current.node.store);
-        let causes = self.model.deletion_limits();
+        let limits = self.model.deletion_limits();
         let outcomes = self.apply(0, &commands);
-        compare::check_deletions(&self.node().store, &causes);
+        compare::check_deletions(&self.node().store, &limits);
         outcomes
     }
 
@@ -238,7 +240,7 @@ impl Harness {
     }
 
     fn begin_checkpoint(&mut self) {
-        if self.held.is_some() || self.current.medium != Medium::Pausing {
+        if self.paused_checkpoint.is_some() || self.current.medium != Medium::Pausing {
             return;
         }
         // An empty checkpoint would never reach the pause.
@@ -247,12 +249,12 @@ impl Harness {
         let store = Arc::clone(&self.node().store);
         let checkpoint = thread::spawn(move || drop(store.checkpoint().unwrap()));
         reached.recv().unwrap();
-        self.held = Some((resume, checkpoint));
+        self.paused_checkpoint = Some((resume, checkpoint));
     }
 
     /// Resumes a paused checkpoint. Returns whether there was one.
     fn release_checkpoint(&mut self) -> bool {
-        let Some((resume, checkpoint)) = self.held.take() else { return false };
+        let Some((resume, checkpoint)) = self.paused_checkpoint.take() else { return false };
         resume.send(()).unwrap();
         checkpoint.join().unwrap();
         true

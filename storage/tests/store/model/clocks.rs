@@ -25,7 +25,7 @@ pub(super) struct Clocks {
 
 impl Clocks {
     /// A command of the batch was applied.
-    pub(super) fn begun(&mut self, now_ms: u64) {
+    pub(super) fn command_applied(&mut self, now_ms: u64) {
         self.before_ms = now_ms;
     }
 
@@ -67,14 +67,14 @@ impl Model {
         Ok(Reply::Done)
     }
 
-    pub(super) fn apply_clock_report(&mut self, shared: bool, ran_ms: u64) -> Outcome {
+    pub(super) fn apply_clock_report(&mut self, is_confirmed: bool, elapsed_ms: u64) -> Outcome {
         self.clocks.ok_if_supported()?;
         let at_ms = self.clocks.at_ms;
-        let passed_ms = self.clocks.settled_ms.saturating_add(ran_ms).min(self.now_ms);
+        let passed_ms = self.clocks.settled_ms.saturating_add(elapsed_ms).min(self.now_ms);
         self.clocks.settled_ms = self.clocks.settled_ms.max(passed_ms);
         let skew_ms = at_ms.abs_diff(self.clocks.settled_ms);
-        if !shared && skew_ms > MINUTE {
-            self.clocks.waited_ms = self.clocks.waited_ms.saturating_add(ran_ms);
+        if !is_confirmed && skew_ms > MINUTE {
+            self.clocks.waited_ms = self.clocks.waited_ms.saturating_add(elapsed_ms);
             if self.clocks.waited_ms < DAY.min(skew_ms / 4) {
                 return Ok(Reply::Done);
             }

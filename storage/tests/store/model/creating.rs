@@ -97,7 +97,7 @@ impl Model {
         }
         let mut duplicate = false;
         let id = if new.kind == ConversationKind::Direct {
-            let id = self.direct(all.first().unwrap(), all.last().unwrap());
+            let id = self.direct_id(all.first().unwrap(), all.last().unwrap());
             let peer = all.iter().find(|user| **user != owner).unwrap_or(&owner);
             if self.is_free(&id) || self.has_deleted_party(&id, &owner, peer) {
                 self.check_exist(&all)?;

@@ -103,16 +103,21 @@ impl Model {
     }
 
     /// The direct conversation that two users have, or would get.
-    pub(super) fn direct(&self, user: &UserId, other: &UserId) -> ConversationId {
-        let first = ConversationId::direct(user, other);
-        let known = self.conversations.get(&first).filter(|_| self.deletions.is_full_deletion);
-        let known = known.filter(|_| self.check_not_held(&first).is_ok());
-        let Some(known) = known.filter(|_| !self.are_members(&first, [user, other])) else {
-            return first;
+    pub(super) fn direct_id(&self, user: &UserId, other: &UserId) -> ConversationId {
+        let original_id = ConversationId::direct(user, other);
+        let known =
+            self.conversations.get(&original_id).filter(|_| self.deletions.is_full_deletion);
+        let known = known.filter(|_| self.check_not_held(&original_id).is_ok());
+        let Some(known) = known.filter(|_| !self.are_members(&original_id, [user, other])) else {
+            return original_id;
         };
         let successor = |user| self.deletions.reused.get(user).map(|(successor, _)| successor);
-        let next = first.after_deletion([user, other].map(successor));
-        if known.deleted && !self.conversations.contains_key(&next) { first } else { next }
+        let new_id = original_id.after_deletion([user, other].map(successor));
+        if known.deleted && !self.conversations.contains_key(&new_id) {
+            original_id
+        } else {
+            new_id
+        }
     }
 
     /// Whether the name's current owner has left a conversation, and no deletion has since removed that record.
@@ -125,7 +130,7 @@ impl Model {
     }
 
     /// Records that a ban or a remark begins or ends.
-    pub(super) fn trace(&mut self, user: &UserId, trace: Trace, exists: bool) {
+    pub(super) fn set_trace(&mut self, user: &UserId, trace: Trace, exists: bool) {
         if exists && self.deletions.is_full_deletion {
             self.deletions.traces.insert((user.clone(), trace));
         } else {
@@ -150,7 +155,7 @@ impl Model {
             }
             match trace {
                 Trace::Wrote(id) => drop(self.live(&id)?.departures.insert(user.clone(), 0)),
-                Trace::Banned(_) | Trace::Remarked(_) => self.trace(&user, trace, true),
+                Trace::Banned(_) | Trace::Remarked(_) => self.set_trace(&user, trace, true),
             }
             if successor.is_some() {
                 self.deletions.in_progress.insert(user, Erasing::Conversations);
@@ -210,7 +215,7 @@ impl Model {
         let successor =
             all.get(user).filter(|_| *is_full_deletion).map(|(_, successor)| successor.clone());
         if in_progress.contains_key(user)
-            || successor.as_ref().is_some_and(|one| one == user || *is_unindexed)
+            || successor.as_ref().is_some_and(|name| name == user || *is_unindexed)
         {
             return Err(bad_request());
         }
@@ -238,9 +243,9 @@ impl Model {
         if !self.supports_purging {
             return Err(unsupported_version());
         }
-        let known = self.deletions.all.get(user);
+        let deletion = self.deletions.all.get(user);
         let (keeps, successor) =
-            known.cloned().ok_or_else(|| Rejection::NotFound("deletion".to_owned()))?;
+            deletion.cloned().ok_or_else(|| Rejection::NotFound("deletion".to_owned()))?;
         let mut done = 0;
         while let Some(step) = self.deletions.in_progress.remove(user) {
             let (next, cost) = match step {
@@ -273,9 +278,9 @@ impl Model {
         if let removed @ 1.. = self.erase_user_reports(user, successor, keeps) {
             return (Some(Erasing::Queue), removed * ERASE_STEP_WORK);
         }
-        let known = self.users.get_mut(user).unwrap();
-        let trimmed = (known.queue.len() - known.trimmed).min(TRIM_STEP as usize);
-        known.trimmed += trimmed;
+        let record = self.users.get_mut(user).unwrap();
+        let trimmed = (record.queue.len() - record.trimmed).min(TRIM_STEP as usize);
+        record.trimmed += trimmed;
         if trimmed > 0 {
             return (Some(Erasing::Queue), trimmed);
         }
@@ -299,21 +304,21 @@ impl Model {
             self.remove_members(&id, &departed, MemberChange::Left).unwrap();
             return (Some(Erasing::Conversations), others);
         }
-        let (event, is_v7) = (self.event(), self.has_v7_permissions);
+        let (event, is_v7) = (self.next_event_position(), self.has_v7_permissions);
         let conversation = self.conversations.get_mut(&id).unwrap();
         let tail = conversation.messages.len() as u64;
         conversation.departures.extend(event.map(|event| (user.clone(), event)));
         conversation.forget_preferences(user, is_v7);
         conversation.members.remove(user);
         conversation.members.values_mut().for_each(|(role, _)| *role = Role::Muted);
-        let stays = !conversation.members.is_empty();
-        if stays {
+        let has_peer = !conversation.members.is_empty();
+        if has_peer {
             conversation.members.insert(successor.clone(), (Role::Member, tail));
             conversation.joined.insert(successor.clone(), tail);
         }
         self.report_members(&id, [user], MemberChange::Left);
         self.notify_member(user, &id, user, MemberChange::Left);
-        if stays {
+        if has_peer {
             self.report_members(&id, [successor], MemberChange::Joined);
             self.notify_member(successor, &id, successor, MemberChange::Joined);
             self.notify_members(&id, &Reference::Changed(id.clone()));
@@ -397,11 +402,11 @@ impl Model {
             message.sender = successor.clone();
         }
         if let Some(more) = &mut message.more {
-            for mentioned in more.extras.mentions.iter_mut().filter(|one| *one == user) {
+            for mentioned in more.extras.mentions.iter_mut().filter(|name| *name == user) {
                 *mentioned = successor.clone();
             }
-            for (which, reaction) in more.reactions.iter_mut().enumerate() {
-                let own = conversation.reacted.remove(&(index, user.clone(), which));
+            for (reaction_index, reaction) in more.reactions.iter_mut().enumerate() {
+                let own = conversation.reacted.remove(&(index, user.clone(), reaction_index));
                 reaction.count -= u32::from(own);
             }
         }
@@ -409,21 +414,22 @@ impl Model {
     }
 
     fn end_relations(&mut self, user: &UserId) -> (Option<Erasing>, usize) {
-        let relations = self.relations.iter().filter(|(_, known)| **known != Relation::default());
+        let relations =
+            self.relations.iter().filter(|(_, relation)| **relation != Relation::default());
         let own =
             relations.clone().filter(|((own, _), _)| own == user).map(|((_, other), _)| other);
         let own: Vec<UserId> = own.take(ERASED_RELATIONS).cloned().collect();
-        let barred = relations.filter(|((_, other), known)| other == user && known.blocks);
-        let barred: Vec<UserId> =
-            barred.map(|((by, _), _)| by.clone()).take(ERASED_RELATIONS).collect();
+        let blockers = relations.filter(|((_, other), relation)| other == user && relation.blocks);
+        let blockers: Vec<UserId> =
+            blockers.map(|((by, _), _)| by.clone()).take(ERASED_RELATIONS).collect();
         for other in &own {
             self.relate(user, other, cleared_relation()).unwrap();
             self.relate(other, user, cleared_relation()).unwrap();
         }
-        for by in &barred {
+        for by in &blockers {
             self.relate(by, user, cleared_relation()).unwrap();
         }
-        let ended = match own.len() + barred.len() {
+        let ended = match own.len() + blockers.len() {
             0 => self.remove_traces(user),
             ended => ended,
         };
@@ -445,7 +451,7 @@ impl Model {
                 Trace::Remarked(by) => drop(self.relate(by, user, cleared_relation()).unwrap()),
                 Trace::Wrote(_) => unreachable!("it is kept as a departure"),
             }
-            self.trace(user, trace.clone(), false);
+            self.set_trace(user, trace.clone(), false);
         }
         traces.len()
     }

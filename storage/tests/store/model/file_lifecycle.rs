@@ -139,7 +139,7 @@ impl Model {
                 self.lifecycle.quotas.extend(quota.map(|quota| (user, quota)));
             }
             FileCommand::EvictUnsent { files } => {
-                let is_on = self.oldest().goes;
+                let is_on = self.eviction_setting().goes;
                 for (id, (record, _)) in &mut self.uploads.all {
                     if let Keeping::Unsent(until_ms) = record.keeping
                         && is_on

@@ -57,13 +57,13 @@ pub(super) fn no_file() -> Rejection {
 
 /// Stateless validation.
 pub(super) fn check_file_refs(files: &Files) -> Result<(), Rejection> {
-    let Files::Asked(asked) = files else {
+    let Files::Asked(requested) = files else {
         return if *files == Files::None { Ok(()) } else { Err(bad_request()) };
     };
-    let different: BTreeSet<FileId> = asked.iter().map(|file| file.id).collect();
-    match asked.len() {
+    let distinct: BTreeSet<FileId> = requested.iter().map(|file| file.id).collect();
+    match requested.len() {
         count if count > MAX_FILES_PER_MESSAGE => Err(too_large()),
-        count if count == 0 || count > different.len() => Err(bad_request()),
+        count if count == 0 || count > distinct.len() => Err(bad_request()),
         _ => Ok(()),
     }
 }
@@ -76,8 +76,8 @@ impl Model {
     /// Every holder that ever referenced a file, with that file.
     pub(crate) fn file_references(&self) -> Vec<(Holder, FileId)> {
         let mut all = Vec::new();
-        for (id, known) in &self.conversations {
-            for message in &known.messages {
+        for (id, conversation) in &self.conversations {
+            for message in &conversation.messages {
                 all.extend(
                     message
                         .files()
@@ -103,30 +103,32 @@ impl Model {
         file: FileId,
         now_ms: u64,
     ) -> bool {
-        let is_in = |id| {
+        let has_access = |id| {
             user.is_none_or(|user| self.conversations.contains_key(id) && self.is_member(user, id))
         };
         match holder {
             _ if self.lifecycle.removed.contains(&file) => false,
             Holder::Profile(of) => self.uploads.profiles.get(of) == Some(&file),
-            Holder::Conversation(id) => is_in(id) && self.uploads.pictures.get(id) == Some(&file),
+            Holder::Conversation(id) => {
+                has_access(id) && self.uploads.pictures.get(id) == Some(&file)
+            }
             Holder::Message(id, seq) => {
                 let index = (*seq as usize).wrapping_sub(1);
-                let known = self
+                let conversation = self
                     .conversations
                     .get(id)
-                    .filter(|known| is_in(id) && index >= known.deleted_to);
-                let Some((known, message)) =
-                    known.and_then(|it| Some((it, it.messages.get(index)?)))
+                    .filter(|conversation| has_access(id) && index >= conversation.deleted_to);
+                let Some((conversation, message)) =
+                    conversation.and_then(|it| Some((it, it.messages.get(index)?)))
                 else {
                     return false;
                 };
-                let own = (id.clone(), index);
-                let is_shown = index >= known.removed_to
-                    && self.uploads.messages.contains(&own)
-                    && is_visible(&with_retention(message, known.lifetimes()), now_ms);
+                let key = (id.clone(), index);
+                let is_shown = index >= conversation.removed_to
+                    && self.uploads.messages.contains(&key)
+                    && is_visible(&with_retention(message, conversation.lifetimes()), now_ms);
                 let is_kept =
-                    self.uploads.delivered.get(&own).is_some_and(|it| now_ms < it.until_ms);
+                    self.uploads.delivered.get(&key).is_some_and(|it| now_ms < it.until_ms);
                 user.is_none_or(|user| *seq > self.hidden_to(user, id))
                     && message.files().iter().any(|it| it.id == file)
                     && (is_shown || is_kept)
@@ -157,10 +159,13 @@ impl Model {
         sender: impl Into<Option<&'a UserId>> + Copy,
         files: &Files,
     ) -> Result<Files, Rejection> {
-        let Files::Asked(asked) = files else { return Ok(Files::None) };
+        let Files::Asked(requested) = files else { return Ok(Files::None) };
         self.uploads.require_supported()?;
         Ok(Files::Attached(
-            asked.iter().map(|file| self.usable(sender.into(), file)).collect::<Result<_, _>>()?,
+            requested
+                .iter()
+                .map(|file| self.usable(sender.into(), file))
+                .collect::<Result<_, _>>()?,
         ))
     }
 
@@ -172,11 +177,12 @@ impl Model {
             .messages
             .iter()
             .flat_map(|(id, index)| conversations[id].messages[*index].files());
-        let mut held: Vec<FileId> = sent.map(|file| file.id).collect();
-        held.extend(uploads.delivered.values().flat_map(|it| &it.files));
-        held.extend(uploads.profiles.values().chain(uploads.pictures.values()));
-        held.extend(uploads.all.values().filter_map(|(record, _)| record.upload.file.thumbnail));
-        self.lifecycle.removed.retain(|id| held.contains(id));
+        let mut references: Vec<FileId> = sent.map(|file| file.id).collect();
+        references.extend(uploads.delivered.values().flat_map(|it| &it.files));
+        references.extend(uploads.profiles.values().chain(uploads.pictures.values()));
+        references
+            .extend(uploads.all.values().filter_map(|(record, _)| record.upload.file.thumbnail));
+        self.lifecycle.removed.retain(|id| references.contains(id));
         let is_discarded = |(id, index): &&(ConversationId, usize)| {
             Some(index) < self.corrections.discarded.get(id)
         };
@@ -188,7 +194,7 @@ impl Model {
                 .flat_map(|(id, index)| conversations[id].messages[*index].files()),
         );
         for (id, (record, _)) in &mut uploads.all {
-            let holders = held.iter().filter(|one| *one == id).count();
+            let holders = references.iter().filter(|one| *one == id).count();
             let is_kept = self.corrections.files.remove(id) && record.owner.is_some();
             if holders > 0 && holders == discarded.iter().filter(|it| it.id == *id).count() {
                 self.corrections.files.insert(*id);
@@ -228,9 +234,9 @@ impl Model {
             return Err(no_file());
         }
         let quota = self.lifecycle.quotas.get(&owner).copied().unwrap_or(quota);
-        let own =
+        let owned =
             self.files().map(|(record, _)| record).filter(|it| it.owner.as_ref() == Some(&owner));
-        let own: Vec<&FileRecord> = own.collect();
+        let owned: Vec<&FileRecord> = owned.collect();
         let is_named = |it: &&FileRecord| {
             it.keeping != Keeping::Over
                 && upload.client_id.is_some()
@@ -238,15 +244,15 @@ impl Model {
         };
         let earlier = match self.uploads.all.contains_key(&file.id) {
             true => Some(self.uploads.live(file.id)?),
-            false => own.iter().copied().find(is_named),
+            false => owned.iter().copied().find(is_named),
         };
-        if let Some(FileRecord { upload: known, owner: whose, received, .. }) = earlier {
-            let is_same = whose.as_ref() == Some(&owner)
-                && known.file == Attachment { id: known.file.id, ..file.clone() };
-            let reply = Reply::File { id: known.file.id, received: *received };
+        if let Some(FileRecord { upload: existing, owner: earlier_owner, received, .. }) = earlier {
+            let is_same = earlier_owner.as_ref() == Some(&owner)
+                && existing.file == Attachment { id: existing.file.id, ..file.clone() };
+            let reply = Reply::File { id: existing.file.id, received: *received };
             return if is_same { Ok(reply) } else { Err(Rejection::ClientIdReused) };
         }
-        let sizes = own.iter().map(|it| it.upload.file.size).chain([file.size]);
+        let sizes = owned.iter().map(|it| it.upload.file.size).chain([file.size]);
         if sizes.map(|size| size + FILE_OVERHEAD_BYTES).sum::<u64>() > quota {
             return Err(too_large());
         }
@@ -275,14 +281,15 @@ impl Model {
             return Err(too_large());
         }
         let FileRecord { upload, received, .. } = self.uploads.live(id)?.clone();
-        let (full, index) = (u64::from(upload.part_bytes), first as usize);
-        let end = u64::from(first) * full + new.iter().map(|part| u64::from(part.len)).sum::<u64>();
+        let (part_bytes, index) = (u64::from(upload.part_bytes), first as usize);
+        let end =
+            u64::from(first) * part_bytes + new.iter().map(|part| u64::from(part.len)).sum::<u64>();
         let fits = |(n, part): (usize, &Part)| {
             part.len == upload.part_bytes
                 || n + 1 == new.len() && (1..upload.part_bytes).contains(&part.len)
         };
         let is_in_place =
-            offset / full == u64::from(first) && offset < end && end <= upload.file.size;
+            offset / part_bytes == u64::from(first) && offset < end && end <= upload.file.size;
         if new.is_empty() || !is_in_place || !new.iter().enumerate().all(fits) {
             return Err(bad_request());
         }
@@ -306,9 +313,9 @@ impl Model {
 
     pub(super) fn cancel_file(&mut self, owner: &UserId, id: FileId) -> Outcome {
         self.uploads.require_supported()?;
-        let known =
+        let entry =
             self.uploads.all.get_mut(&id).filter(|(it, _)| it.owner.as_ref() == Some(owner));
-        let (record, _) = known.ok_or_else(no_file)?;
+        let (record, _) = entry.ok_or_else(no_file)?;
         if matches!(record.keeping, Keeping::Held(_)) {
             return Err(forbidden());
         }
@@ -345,28 +352,29 @@ impl Model {
     }
 
     fn has_ended(&self, (id, index): &(ConversationId, usize), until_ms: u64) -> bool {
-        let known = &self.conversations[id];
+        let conversation = &self.conversations[id];
         until_ms + EXPIRED_KEPT_MS <= self.settled_ms()
-            || self.is_evicted(known.messages[*index].at_ms)
-            || *index < known.deleted_to
+            || self.is_evicted(conversation.messages[*index].at_ms)
+            || *index < conversation.deleted_to
     }
 
     /// Drops the file references of messages up to `to`, before they are purged.
     pub(super) fn release_files(&mut self, id: &ConversationId, to: usize) {
-        let going: Vec<_> =
+        let purged: Vec<_> =
             self.uploads.messages.extract_if(.., |(of, index)| of == id && *index < to).collect();
-        for own in going {
-            let known = &self.conversations[id];
-            let message = with_retention(&known.messages[own.1], known.lifetimes());
+        for key in purged {
+            let conversation = &self.conversations[id];
+            let message = with_retention(&conversation.messages[key.1], conversation.lifetimes());
             let until_ms =
                 message.expires_at_ms.unwrap_or(u64::MAX).min(self.now_ms + DELIVERED_FILE_MS);
-            let waited = matches!(known.retention, Retention::UntilDelivered { .. })
-                && own.1 >= known.removed_to;
-            if waited && !self.has_ended(&own, until_ms) {
+            let awaited_delivery =
+                matches!(conversation.retention, Retention::UntilDelivered { .. })
+                    && key.1 >= conversation.removed_to;
+            if awaited_delivery && !self.has_ended(&key, until_ms) {
                 let files = message.files().iter().map(|file| file.id).collect();
                 self.uploads
                     .delivered
-                    .insert(own, Delivered { files, sender: Some(message.sender), until_ms });
+                    .insert(key, Delivered { files, sender: Some(message.sender), until_ms });
             }
         }
     }
@@ -376,10 +384,10 @@ impl Model {
         if messages.len() > FILES_PER_STEP {
             return Err(too_large());
         }
-        for own in messages.into_iter().map(|(id, seq)| (id, (seq as usize).wrapping_sub(1))) {
-            if self.uploads.delivered.get(&own).is_some_and(|it| self.has_ended(&own, it.until_ms))
+        for key in messages.into_iter().map(|(id, seq)| (id, (seq as usize).wrapping_sub(1))) {
+            if self.uploads.delivered.get(&key).is_some_and(|it| self.has_ended(&key, it.until_ms))
             {
-                self.uploads.delivered.remove(&own);
+                self.uploads.delivered.remove(&key);
             }
         }
         Ok(Reply::Deleted)

@@ -156,7 +156,7 @@ impl Model {
     ) -> Result<Option<ConversationId>, Rejection> {
         match source {
             Source::Direct([a, b]) => {
-                Ok(Some(self.direct(a, b)).filter(|id| self.live(id).is_ok()))
+                Ok(Some(self.direct_id(a, b)).filter(|id| self.live(id).is_ok()))
             }
             Source::Group(key) | Source::Channel(key) => {
                 fits(key.len(), MAX_CONVERSATION_KEY_BYTES).and(valid(!key.is_empty()))?;
@@ -184,7 +184,7 @@ impl Model {
         }
         let id = if let Source::Direct([a, b]) = source {
             self.check_importable([a, b], u64::MAX)?;
-            self.direct(a, b)
+            self.direct_id(a, b)
         } else {
             self.id_counter += 1;
             ConversationId::assigned(source.kind(), ShardId(0), self.id_counter)
@@ -333,10 +333,10 @@ impl Model {
     fn import_message(&mut self, id: &ConversationId, base: u64, it: ImportedMessage) {
         let (index, mut extras) = (self.message_count(id) as usize, it.extras);
         let is_root =
-            |seq: &u64| self.visible(None, id, *seq).is_ok_and(|it| it.thread().is_none());
+            |seq: &u64| self.visible_message(None, id, *seq).is_ok_and(|it| it.thread().is_none());
         extras.reply_to = extras.reply_to.map(|number| base + number);
         extras.thread = extras.thread.map(|number| base + number).filter(is_root);
-        self.threads.sent(id, index as u64 + 1, &extras);
+        self.threads.record_send(id, index as u64 + 1, &extras);
         self.uploads.messages.extend(extras.files.attached().first().map(|_| (id.clone(), index)));
         let known = self.conversations.get_mut(id).unwrap();
         for user in it.reactions.iter().flat_map(|(_, users)| users).chain([&it.sender]) {
@@ -385,7 +385,7 @@ impl Model {
         file.map(|id| self.usable(None, &FileRef { id, from: None })).transpose()?;
         self.check_imported_members(record, members)?;
         self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
-        it.banned.iter().for_each(|user| self.trace(user, Trace::Banned(id.clone()), true));
+        it.banned.iter().for_each(|user| self.set_trace(user, Trace::Banned(id.clone()), true));
         let known = self.live(id)?;
         (known.name, known.terms, known.retention, known.banned) =
             (it.name, it.terms, it.retention, it.banned);

@@ -90,7 +90,7 @@ impl Model {
         self.links.awaited.get(&(id.clone(), seq)).ok_or(Rejection::Changed)?;
         if let Some(file) = file {
             self.live(&id)?;
-            let message = self.visible(None, &id, seq)?;
+            let message = self.visible_message(None, &id, seq)?;
             if !message.files().is_empty() {
                 return Err(Rejection::Changed);
             }

@@ -147,7 +147,8 @@ impl Model {
         departed: &BTreeSet<UserId>,
         change: MemberChange,
     ) -> Outcome {
-        let (event, now_ms, is_v7) = (self.event(), self.now_ms, self.has_v7_permissions);
+        let (event, now_ms, is_v7) =
+            (self.next_event_position(), self.now_ms, self.has_v7_permissions);
         let tail = self.metadata.require_supported().is_ok().then(|| self.message_count(id));
         let conversation = self.live(id)?;
         let mut owned = false;

@@ -40,7 +40,7 @@ impl Model {
         client_id: ClientId,
         attempt: Attempt,
         message: Outgoing,
-        asked: Option<Fingerprint>,
+        original_fingerprint: Option<Fingerprint>,
     ) -> Outcome {
         let Outgoing { target, body, content_type, ttl_ms, mut extras } = message;
         let Extras { mentions, data, files, .. } = &extras;
@@ -64,13 +64,13 @@ impl Model {
         };
         let text = content_type.as_ref().map(ToString::to_string);
         let request = Request::Send(id.clone(), body.to_vec(), text, ttl_ms, extras.clone());
-        let request = asked.map_or(request, Request::Asked);
+        let request = original_fingerprint.map_or(request, Request::Asked);
         if let Some(outcome) = self.deduplicate(&sender, &client_id, &request, attempt) {
             return outcome;
         }
         let id = match &target {
             Target::Conversation(_) | Target::Announcement(_) => id,
-            Target::User(peer) => self.direct(&sender, peer),
+            Target::User(peer) => self.direct_id(&sender, peer),
         };
         self.check_sender(&sender, &id)?;
         extras.files = self.attached(&sender, &extras.files)?;
@@ -103,14 +103,14 @@ impl Model {
             }
         }
         extras.thread.map_or(Ok(()), |root| self.check_root(&sender, &id, root))?;
-        let unseen_to = match self.has_v7_permissions {
+        let hidden_to = match self.has_v7_permissions {
             true => self.conversations[&id].deleted_to.max(self.hidden_to(&sender, &id) as usize),
             false => self.conversations[&id].removed_to,
         };
         let seq = self.message_count(&id) + 1;
-        check_reply_target(&extras, unseen_to, seq as usize - 1)?;
+        check_reply_target(&extras, hidden_to, seq as usize - 1)?;
         self.users.entry(sender.clone()).or_default();
-        self.threads.sent(&id, seq, &extras);
+        self.threads.record_send(&id, seq, &extras);
         let conversation = self.live(&id)?;
         match conversation.members.get_mut(&sender) {
             Some((_, read)) => *read = seq,
@@ -118,10 +118,11 @@ impl Model {
             None => drop(conversation.departures.entry(sender.clone()).or_insert(0)),
         }
         // Before version 5, the source of the shorter lifetime was not recorded.
-        let kept_ms = conversation.retention.ttl_ms().unwrap_or(u64::MAX);
-        let lifetime_ms = ttl_ms.unwrap_or(u64::MAX).min(if purges { u64::MAX } else { kept_ms });
-        if is_v6 && ttl_ms == Some(kept_ms) {
-            conversation.former_retention.get_or_insert((seq - 1, kept_ms));
+        let retention_ms = conversation.retention.ttl_ms().unwrap_or(u64::MAX);
+        let lifetime_ms =
+            ttl_ms.unwrap_or(u64::MAX).min(if purges { u64::MAX } else { retention_ms });
+        if is_v6 && ttl_ms == Some(retention_ms) {
+            conversation.former_retention.get_or_insert((seq - 1, retention_ms));
         }
         let has_files = !extras.files.attached().is_empty();
         let more = MessageDetails { extras, ..MessageDetails::default() };
@@ -136,7 +137,7 @@ impl Model {
             changed: None,
             more: (more != MessageDetails::default()).then(|| Box::new(more)),
         });
-        if lifetime_ms < kept_ms && !is_recorded {
+        if lifetime_ms < retention_ms && !is_recorded {
             conversation.untracked_expiries.insert(seq as usize - 1);
         }
         self.uploads.messages.extend(has_files.then(|| (id.clone(), seq as usize - 1)));
@@ -152,7 +153,7 @@ impl Model {
         seq: u64,
         (client_id, attempt): (ClientId, Attempt),
         revision: Revision,
-        asked: Option<Fingerprint>,
+        original_fingerprint: Option<Fingerprint>,
     ) -> Outcome {
         if matches!(&revision, Revision::Edit { body } if body.len() > MAX_BODY_BYTES) {
             return Err(too_large());
@@ -164,13 +165,13 @@ impl Model {
         let revision = if by_backend { Revision::Recall } else { revision };
         let is_recall = revision == Revision::Recall;
         let request = Request::Revise(id.clone(), seq, revision.clone());
-        let request = asked.map_or(request, Request::Asked);
+        let request = original_fingerprint.map_or(request, Request::Asked);
         if let Some(outcome) = self.deduplicate(&user, &client_id, &request, attempt) {
             return outcome;
         }
         let (at_ms, shown_ms) = (self.now_ms, self.shown_ms());
         let is_recorded = self.metadata.require_supported().is_ok();
-        let event = self.event();
+        let event = self.next_event_position();
         if !self.live(id)?.members.contains_key(&user) {
             return Err(Rejection::NotAMember);
         }
@@ -184,7 +185,7 @@ impl Model {
             let reply = Reply::Revised { seq: self.tail(&user), at_ms };
             return self.record_request(user, client_id, request, attempt, reply);
         }
-        let (is_stopped, compares) =
+        let (is_stopped, detects_rewrites) =
             (self.threads.stopped.contains(&(id.clone(), seq)), self.threads.supports_stops);
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
@@ -195,7 +196,7 @@ impl Model {
         let (_, message) = message
             .filter(|(_, message)| is_visible(&with_retention(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
-        let mut ends = false;
+        let mut ends_streaming = false;
         match revision {
             Revision::Edit { .. } if message.sender != user || is_stopped => {
                 return Err(forbidden());
@@ -204,8 +205,8 @@ impl Model {
                 return Err(forbidden());
             }
             Revision::Edit { body } if is_recorded => {
-                let replaces = compares && !body.starts_with(&message.body);
-                ends = edit(message, Some(body), false, replaces, at_ms);
+                let replaces = detects_rewrites && !body.starts_with(&message.body);
+                ends_streaming = edit(message, Some(body), false, replaces, at_ms);
             }
             Revision::Edit { body } => message.body = body,
             Revision::Recall | Revision::TakeDown => {
@@ -219,7 +220,7 @@ impl Model {
             None if is_recall => drop(conversation.untracked_expiries.insert(seq as usize - 1)),
             None => {}
         }
-        self.notify_of_revision(id, seq as usize - 1, ends);
+        self.notify_of_revision(id, seq as usize - 1, ends_streaming);
         let reply = Reply::Revised { seq: self.tail(&user), at_ms };
         self.record_request(user, client_id, request, attempt, reply)
     }
@@ -248,41 +249,41 @@ impl Model {
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let index = (seq as usize).wrapping_sub(1);
-        let there =
+        let stored =
             conversation.messages.get_mut(index).filter(|_| index >= conversation.removed_to);
-        let message = there
+        let message = stored
             .filter(|message| is_visible(&with_retention(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
-        let known = message.more.iter().flat_map(|more| &more.reactions);
-        let which = match known.clone().position(|known| known.text == text) {
-            Some(which) => which,
+        let existing = message.more.iter().flat_map(|more| &more.reactions);
+        let reaction_index = match existing.clone().position(|existing| existing.text == text) {
+            Some(reaction_index) => reaction_index,
             None if !on => return Ok(Reply::Done),
-            None if known.clone().count() == MAX_REACTIONS => return Err(too_large()),
+            None if existing.clone().count() == MAX_REACTIONS => return Err(too_large()),
             None => {
                 let introduced = conversation.introduced.entry((index, user.clone())).or_default();
                 if *introduced == MAX_REACTIONS_INTRODUCED {
                     return Err(too_large());
                 }
                 *introduced += usize::from(is_v7);
-                known.count()
+                existing.count()
             }
         };
-        let own = (index, user.clone(), which);
-        if conversation.reacted.contains(&own) == on {
+        let reaction_key = (index, user.clone(), reaction_index);
+        if conversation.reacted.contains(&reaction_key) == on {
             return Ok(Reply::Done);
         }
-        let all = &mut message.more.get_or_insert_default().reactions;
-        if which == all.len() {
-            all.push(Reaction { text: text.into(), count: 0 });
+        let reactions = &mut message.more.get_or_insert_default().reactions;
+        if reaction_index == reactions.len() {
+            reactions.push(Reaction { text: text.into(), count: 0 });
         }
         if on {
-            all[which].count += 1;
-            conversation.reacted.insert(own);
+            reactions[reaction_index].count += 1;
+            conversation.reacted.insert(reaction_key);
         } else {
-            all[which].count -= 1;
-            conversation.reacted.remove(&own);
+            reactions[reaction_index].count -= 1;
+            conversation.reacted.remove(&reaction_key);
         }
-        let reference = Reference::Reaction(id.clone(), index, user.clone(), which, on);
+        let reference = Reference::Reaction(id.clone(), index, user.clone(), reaction_index, on);
         if conversation.members.len() <= MAX_MEMBERS_TOLD_OF_REACTIONS {
             self.notify_members(id, &reference);
             return Ok(Reply::Done);
@@ -310,6 +311,6 @@ impl Model {
 fn check_reply_target(extras: &Extras, removed_to: usize, tail: usize) -> Result<(), Rejection> {
     let missing = || Rejection::NotFound("the message that this one answers".to_owned());
     let existing = removed_to as u64 + 1..=tail as u64;
-    let exists = extras.reply_to.is_none_or(|answered| existing.contains(&answered));
+    let exists = extras.reply_to.is_none_or(|quoted_seq| existing.contains(&quoted_seq));
     exists.then_some(()).ok_or_else(missing)
 }

@@ -27,8 +27,9 @@ pub(super) fn is_permitted(
     permission: fn(&Terms) -> Option<Who>,
 ) -> bool {
     let is_channel = conversation.kind == ConversationKind::Channel;
-    let all = permission(&conversation.terms).map_or(!is_channel, |who| who == Who::Members);
-    matches!(role, Role::Owner | Role::Admin) || role == Role::Member && all
+    let allows_members =
+        permission(&conversation.terms).map_or(!is_channel, |who| who == Who::Members);
+    matches!(role, Role::Owner | Role::Admin) || role == Role::Member && allows_members
 }
 
 impl Model {
@@ -75,42 +76,43 @@ impl Model {
         let old = (self.relation(user, other), self.relation(other, user));
         let (mut own, mut theirs) = old.clone();
         let text = text.filter(|text| !text.is_empty());
-        let ends = blocks == Some(true) && own.contact == Contact::Wanted && contact.is_none();
-        let (ours, yours, notice) = match (contact, own.contact) {
+        let declines_request =
+            blocks == Some(true) && own.contact == Contact::Wanted && contact.is_none();
+        let (own_status, their_status, greeting) = match (contact, own.contact) {
             (Some(true), _) if theirs.blocks => return Err(Rejection::Blocked(other.clone())),
             (Some(true), Contact::No | Contact::Asked) => (Contact::Asked, Contact::Wanted, text),
             (Some(true), Contact::Wanted | Contact::Yes) => (Contact::Yes, Contact::Yes, None),
             (Some(false), _) => (Contact::No, Contact::No, None),
-            (None, _) if ends => (Contact::No, Contact::No, None),
+            (None, _) if declines_request => (Contact::No, Contact::No, None),
             (None, known) => (known, theirs.contact, own.text.clone()),
         };
-        (own.contact, theirs.contact) = (ours, yours);
-        (own.text, theirs.text) = (notice.clone(), notice);
+        (own.contact, theirs.contact) = (own_status, their_status);
+        (own.text, theirs.text) = (greeting.clone(), greeting);
         own.remark = remark.map_or(own.remark, |remark| (!remark.is_empty()).then_some(remark));
         own.blocks = blocks.unwrap_or(own.blocks);
         if own == old.0 {
             return Ok(Reply::Done);
         }
         if own.remark != old.0.remark {
-            self.trace(other, Trace::Remarked(user.clone()), own.remark.is_some());
+            self.set_trace(other, Trace::Remarked(user.clone()), own.remark.is_some());
         }
-        let id = self.direct(user, other);
+        let id = self.direct_id(user, other);
         let is_theirs = !self.deletions.is_full_deletion || self.are_members(&id, [user, other]);
         if own.blocks != old.0.blocks && is_theirs {
             let role = if own.blocks { Role::Muted } else { Role::Member };
-            let there = self.conversations.get_mut(&id).filter(|known| !known.deleted);
-            if let Some(known) = there.and_then(|known| known.members.get_mut(other)) {
+            let conversation = self.conversations.get_mut(&id).filter(|known| !known.deleted);
+            if let Some(known) = conversation.and_then(|known| known.members.get_mut(other)) {
                 known.0 = role;
             }
         }
         let notifies_other = theirs != old.1;
         self.relations.insert((user.clone(), other.clone()), own);
         self.relations.insert((other.clone(), user.clone()), theirs);
-        for (whose, with, has_changed) in [(user, other, true), (other, user, notifies_other)] {
-            if has_changed && !unreported.contains(whose) {
-                self.notify(whose, Reference::Relation(whose.clone(), with.clone()));
+        for (owner, peer, has_changed) in [(user, other, true), (other, user, notifies_other)] {
+            if has_changed && !unreported.contains(owner) {
+                self.notify(owner, Reference::Relation(owner.clone(), peer.clone()));
             } else {
-                self.users.entry(whose.clone()).or_default();
+                self.users.entry(owner.clone()).or_default();
             }
         }
         self.emit_event(Event::Queued(Reference::Relation(user.clone(), other.clone())));
@@ -125,7 +127,7 @@ impl Model {
         }
         if conversation.kind == ConversationKind::Direct {
             let other = conversation.members.keys().find(|member| *member != user);
-            let other = other.expect("who blocks");
+            let other = other.expect("the blocker is a member");
             self.check_exist([other])?;
             return Err(Rejection::Blocked(other.clone()));
         }
@@ -133,7 +135,7 @@ impl Model {
         if until_ms > self.now_ms { Err(forbidden()) } else { Ok(()) }
     }
 
-    pub(super) fn restrain(
+    pub(super) fn mute_or_ban(
         &mut self,
         actor: &Actor,
         id: &ConversationId,
@@ -152,11 +154,11 @@ impl Model {
         }
         match request {
             MuteOrBan::Muted { until_ms } => {
-                let known = role.ok_or(Rejection::NotAMember)?;
+                let old_role = role.ok_or(Rejection::NotAMember)?;
                 let is_muted = until_ms > now_ms;
                 let old_ms = conversation.muted.get(user).copied().unwrap_or(0);
                 let role = if is_muted { Role::Muted } else { Role::Member };
-                if role == known && (!is_muted || old_ms == until_ms) {
+                if role == old_role && (!is_muted || old_ms == until_ms) {
                     return Ok(Reply::Done);
                 }
                 match is_muted {
@@ -177,7 +179,7 @@ impl Model {
                 if !(if on { banned.insert(user.clone()) } else { banned.remove(user) }) {
                     return Ok(Reply::Done);
                 }
-                self.trace(user, Trace::Banned(id.clone()), on);
+                self.set_trace(user, Trace::Banned(id.clone()), on);
                 if role.is_some() {
                     self.remove_members(
                         id,
@@ -272,10 +274,10 @@ impl Model {
         id: &ConversationId,
         preferences: Preferences,
     ) {
-        let conversation = self.conversations.get_mut(id).expect("it is there");
-        let known = conversation.preferences.entry(user.clone()).or_default();
-        if *known != preferences {
-            *known = preferences;
+        let conversation = self.conversations.get_mut(id).expect("the conversation exists");
+        let stored = conversation.preferences.entry(user.clone()).or_default();
+        if *stored != preferences {
+            *stored = preferences;
             self.notify(user, Reference::Changed(id.clone()));
         }
     }
@@ -301,9 +303,9 @@ impl Model {
             return Ok(Reply::Read { seq: read });
         }
         *read = seq;
-        let all = conversation.kind != ConversationKind::Channel
+        let notifies_all = conversation.kind != ConversationKind::Channel
             && conversation.members.len() <= MAX_MEMBERS_TOLD_OF_READS;
-        let members = conversation.members.keys().filter(|member| all || *member == user);
+        let members = conversation.members.keys().filter(|member| notifies_all || *member == user);
         for member in members.cloned().collect::<Vec<_>>() {
             if !(is_private && self.relation(user, &member).blocks) {
                 self.notify(&member, Reference::Read(id.clone(), user.clone(), seq));

@@ -8,7 +8,7 @@ use roost_storage::model::{
 };
 
 use super::releasing::with_retention;
-use super::{Conversation, Listed, Model, Reference, is_visible};
+use super::{Conversation, ListEntry, Model, Reference, is_visible};
 
 impl Model {
     pub(crate) fn users(&self) -> impl Iterator<Item = &UserId> {
@@ -67,32 +67,35 @@ impl Model {
                 let changed = conversation.changes.get(&index);
                 // If history is hidden from new members, they get no events about earlier messages.
                 let is_new = matches!(reference, Reference::Message(..));
-                let is_past = user
+                let precedes_join = user
                     .is_some_and(|user| !is_new && index < self.joined_after(user, &id) as usize);
                 let is_cleared = user.is_some_and(|user| {
-                    let kept = conversation.cleared.get(user).copied().unwrap_or(0);
-                    let cleared_to = self.preferences_for(user, &id).cleared_to.max(kept);
+                    let former_cleared_to = conversation.cleared.get(user).copied().unwrap_or(0);
+                    let cleared_to =
+                        self.preferences_for(user, &id).cleared_to.max(former_cleared_to);
                     !is_new && index < cleared_to as usize && message.expires_at_ms != Some(0)
                 });
                 // A user who can no longer see a message gets neither its changes nor its reactions.
-                let stays = user.is_none_or(|user| {
+                let has_access = user.is_none_or(|user| {
                     conversation.members.contains_key(user)
                         && index >= self.joined_after(user, &id) as usize
                 });
                 let hidden = user.is_some_and(|user| {
                     let left = conversation.departures.get(user).copied().unwrap_or(0);
-                    !stays && changed.is_some_and(|changed| *changed >= left)
+                    !has_access && changed.is_some_and(|changed| *changed >= left)
                 });
-                if let Some(more) = message.more.as_mut().filter(|_| !stays) {
+                if let Some(more) = message.more.as_mut().filter(|_| !has_access) {
                     more.reactions.clear();
                     more.extras.replies = Replies::default();
                 }
-                if index < conversation.removed_to || hidden || is_past || is_cleared {
+                if index < conversation.removed_to || hidden || precedes_join || is_cleared {
                     ItemContent::Expired
-                } else if let Reference::Reaction(_, _, user, which, on) = reference.clone() {
+                } else if let Reference::Reaction(_, _, user, reaction_index, on) =
+                    reference.clone()
+                {
                     let message = Some(message).filter(|message| is_visible(message, now_ms));
                     let reactions = message.into_iter().flat_map(|message| message.more);
-                    let reaction = reactions.flat_map(|more| more.reactions).nth(which);
+                    let reaction = reactions.flat_map(|more| more.reactions).nth(reaction_index);
                     reaction.map_or(ItemContent::Expired, |reaction| ItemContent::Reaction {
                         conversation: id,
                         message: index as u64 + 1,
@@ -122,9 +125,9 @@ impl Model {
 
     pub(crate) fn history(&self, id: &ConversationId, now_ms: u64) -> Vec<Message> {
         let live = self.conversations.get(id).filter(|conversation| !conversation.deleted);
-        let messages = live.into_iter().flat_map(|known| {
-            let there = known.messages.iter().skip(known.removed_to);
-            there.map(|message| with_retention(message, known.lifetimes()))
+        let messages = live.into_iter().flat_map(|conversation| {
+            let retained = conversation.messages.iter().skip(conversation.removed_to);
+            retained.map(|message| with_retention(message, conversation.lifetimes()))
         });
         messages.filter(|message| is_visible(message, now_ms)).collect()
     }
@@ -151,21 +154,21 @@ impl Model {
         })
     }
 
-    pub(crate) fn list(&self, user: &UserId, now_ms: u64) -> Vec<Listed> {
+    pub(crate) fn list(&self, user: &UserId, now_ms: u64) -> Vec<ListEntry> {
         let listed = |(id, conversation): (&ConversationId, &Conversation)| {
             let (role, read) = *conversation.members.get(user)?;
-            let there = self.history(id, now_ms);
-            Some(Listed {
+            let retained = self.history(id, now_ms);
+            Some(ListEntry {
                 id: id.clone(),
                 role,
                 read,
                 tail: conversation.messages.len() as u64,
-                unread: there
+                unread: retained
                     .iter()
                     .filter(|message| message.seq > read && message.counts())
                     .filter(|message| !self.is_own_unread(user, id, message.seq))
                     .count() as u64,
-                last: there.last().filter(|last| last.seq > self.hidden_to(user, id)).cloned(),
+                last: retained.last().filter(|last| last.seq > self.hidden_to(user, id)).cloned(),
             })
         };
         self.conversations.iter().filter_map(listed).collect()
@@ -190,25 +193,33 @@ impl Model {
 
     /// How many messages were ever sent to a conversation.
     pub(crate) fn message_count(&self, id: &ConversationId) -> u64 {
-        self.conversations.get(id).map_or(0, |known| known.messages.len() as u64)
+        self.conversations.get(id).map_or(0, |conversation| conversation.messages.len() as u64)
     }
 
     pub(crate) fn is_member(&self, user: &UserId, id: &ConversationId) -> bool {
-        self.conversations.get(id).is_some_and(|known| known.members.contains_key(user))
+        self.conversations
+            .get(id)
+            .is_some_and(|conversation| conversation.members.contains_key(user))
     }
 
     pub(crate) fn banned(&self, id: &ConversationId) -> BTreeSet<UserId> {
-        self.conversations.get(id).map(|known| known.banned.clone()).unwrap_or_default()
+        self.conversations
+            .get(id)
+            .map(|conversation| conversation.banned.clone())
+            .unwrap_or_default()
     }
 
     /// The number of expired messages that may still count as unread.
     pub(crate) fn unrecorded_ends(&self, id: &ConversationId) -> u64 {
-        self.conversations.get(id).map_or(0, |known| known.untracked_expiries.len() as u64)
+        self.conversations
+            .get(id)
+            .map_or(0, |conversation| conversation.untracked_expiries.len() as u64)
     }
 
     pub(crate) fn counts(&self) -> (u64, u64, u64, u64) {
         let live = self.conversations.values().filter(|conversation| !conversation.deleted).count();
-        let indexes = |known: &Conversation| known.messages.len() - known.purged_to;
+        let indexes =
+            |conversation: &Conversation| conversation.messages.len() - conversation.purged_to;
         let messages: usize = self.conversations.values().map(indexes).sum();
         let references: usize =
             self.users.values().map(|user| user.queue.len() - user.trimmed).sum();

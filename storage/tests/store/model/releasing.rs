@@ -30,11 +30,14 @@ pub(super) fn with_retention(
     message: &Message,
     (retention, former_retention): Lifetimes,
 ) -> Message {
-    let kept = retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
-    let own = message
+    let retention_end_ms = retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
+    let own_end_ms = message
         .expires_at_ms
         .filter(|_| !has_former_retention(message, former_retention) || !message.has_content());
-    Message { expires_at_ms: [own, kept].into_iter().flatten().min(), ..message.clone() }
+    Message {
+        expires_at_ms: [own_end_ms, retention_end_ms].into_iter().flatten().min(),
+        ..message.clone()
+    }
 }
 
 impl Conversation {
@@ -65,8 +68,8 @@ impl Model {
             }
         }
         self.check_not_held(id)?;
-        let waits = matches!(retention, Retention::UntilDelivered { .. });
-        if waits && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
+        let awaits_delivery = matches!(retention, Retention::UntilDelivered { .. });
+        if awaits_delivery && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
             return Err(too_large());
         }
         let (shown_ms, is_v6) = (self.shown_ms(), self.cleanup.is_supported);
@@ -74,11 +77,11 @@ impl Model {
         if old == retention {
             return Ok(Reply::Done);
         }
-        let ordered = old.ttl_ms().filter(|ttl_ms| !self.is_out_of_order(*ttl_ms));
+        let ordered_ttl_ms = old.ttl_ms().filter(|ttl_ms| !self.is_out_of_order(*ttl_ms));
         let was_delivering =
             self.corrections.checks_removals && matches!(old, Retention::UntilDelivered { .. });
         let conversation = self.live(id)?;
-        if let Some(ttl_ms) = ordered {
+        if let Some(ttl_ms) = ordered_ttl_ms {
             let later = conversation.messages.iter().skip(conversation.removed_to);
             let expired = later.take_while(|message| message.at_ms + ttl_ms <= shown_ms).count();
             conversation.removed_to += expired;
@@ -96,31 +99,36 @@ impl Model {
     }
 
     pub(crate) fn delivered_to(&self, id: &ConversationId) -> u64 {
-        let known = &self.conversations[id];
-        if known.delivered_to > known.deleted_to { known.delivered_to as u64 } else { 0 }
+        let conversation = &self.conversations[id];
+        if conversation.delivered_to > conversation.deleted_to {
+            conversation.delivered_to as u64
+        } else {
+            0
+        }
     }
 
     /// Has no immediate effect, since the messages were already hidden. But a longer retention no longer revives them.
     pub(super) fn expire(&mut self, id: &ConversationId, first: u64, last: u64) -> Outcome {
         let (now_ms, releases) = (self.settled_ms(), self.supports_purging);
-        let known = self.conversations.get_mut(id).ok_or_else(no_conversation)?;
-        let existing = (1..=last).contains(&first) && last <= known.messages.len() as u64;
-        if !existing || last - first >= MAX_EXPIRED_PER_COMMAND {
+        let conversation = self.conversations.get_mut(id).ok_or_else(no_conversation)?;
+        let is_valid_range =
+            (1..=last).contains(&first) && last <= conversation.messages.len() as u64;
+        if !is_valid_range || last - first >= MAX_EXPIRED_PER_COMMAND {
             return Err(bad_request());
         }
-        let (removed_to, lifetimes) = (known.removed_to as u64, known.lifetimes());
-        for message in &mut known.messages[first as usize - 1..last as usize] {
+        let (removed_to, lifetimes) = (conversation.removed_to as u64, conversation.lifetimes());
+        for message in &mut conversation.messages[first as usize - 1..last as usize] {
             let is_expired = |ends_ms| ends_ms + EXPIRED_KEPT_MS <= now_ms;
             // Only the message's own TTL counts, since the conversation's retention may be extended.
-            let kept_ms = lifetimes.0.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
+            let retention_end_ms = lifetimes.0.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
             let own_ms = with_retention(message, lifetimes)
                 .expires_at_ms
-                .filter(|ends_ms| Some(*ends_ms) != kept_ms);
+                .filter(|ends_ms| Some(*ends_ms) != retention_end_ms);
             if message.seq <= removed_to || own_ms.is_some_and(is_expired) {
-                let own = (id.clone(), message.seq as usize - 1);
-                known.erased_content.insert(own.1);
-                self.uploads.messages.remove(&own);
-                self.threads.stored.remove(&own);
+                let key = (id.clone(), message.seq as usize - 1);
+                conversation.erased_content.insert(key.1);
+                self.uploads.messages.remove(&key);
+                self.threads.stored.remove(&key);
             }
             if !releases && message.expires_at_ms.is_some_and(is_expired) {
                 *message = message.emptied();
@@ -131,12 +139,12 @@ impl Model {
 
     /// The number of messages that may wrongly count as unread, because their TTL was attributed to an earlier
     /// retention.
-    pub(crate) fn revived(&self, id: &ConversationId) -> u64 {
-        let known = &self.conversations[id];
-        known
+    pub(crate) fn ambiguous_expiry_count(&self, id: &ConversationId) -> u64 {
+        let conversation = &self.conversations[id];
+        conversation
             .messages
             .iter()
-            .filter(|message| has_former_retention(message, known.former_retention))
+            .filter(|message| has_former_retention(message, conversation.former_retention))
             .count() as u64
     }
 
@@ -144,16 +152,16 @@ impl Model {
         if !self.supports_purging {
             return Err(unsupported_version());
         }
-        let known = self.conversations.get(id).ok_or_else(no_conversation)?;
-        let to = to.min(known.purged_to as u64 + RELEASED_PER_COMMAND);
+        let conversation = self.conversations.get(id).ok_or_else(no_conversation)?;
+        let to = to.min(conversation.purged_to as u64 + RELEASED_PER_COMMAND);
         self.release_files(id, to as usize);
         self.threads.stored.retain(|(of, index)| of != id || *index as u64 >= to);
-        let known = self.conversations.get_mut(id).unwrap();
-        let (to, tail) = (to as usize, known.messages.len());
-        known.removed_to = known.removed_to.max(to.min(tail));
+        let conversation = self.conversations.get_mut(id).unwrap();
+        let (to, tail) = (to as usize, conversation.messages.len());
+        conversation.removed_to = conversation.removed_to.max(to.min(tail));
         // The newest message keeps its slot.
-        known.erased_content.extend(tail.checked_sub(1).filter(|_| to >= tail));
-        known.purged_to = known.purged_to.max(to.min(tail.saturating_sub(1)));
+        conversation.erased_content.extend(tail.checked_sub(1).filter(|_| to >= tail));
+        conversation.purged_to = conversation.purged_to.max(to.min(tail.saturating_sub(1)));
         Ok(Reply::Done)
     }
 }

@@ -66,7 +66,7 @@ impl Model {
             Reported::Message(id, seq) => {
                 self.live(&id)?;
                 self.role(&reporter, &id)?;
-                let copy = copy_of(self.visible(Some(&reporter), &id, seq)?);
+                let copy = copy_of(self.visible_message(Some(&reporter), &id, seq)?);
                 (copy.sender.clone(), Some((id, copy)))
             }
         };
@@ -160,7 +160,7 @@ impl Model {
         let missed_change = (!is_member || *seq <= joined)
             && known.changes.get(&index).zip(left).is_some_and(|(changed, left)| changed >= left);
         let is_gone = message.is_recalled()
-            || request.text.is_some() && self.visible(None, id, *seq).is_err();
+            || request.text.is_some() && self.visible_message(None, id, *seq).is_err();
         let message = &if is_gone { message.recalled() } else { message.clone() };
         let with_text = so_far.clone().map(|body| Message { body, ..copy_of(message) });
         if is_gone {
@@ -168,7 +168,7 @@ impl Model {
             return Ok(with_text.unwrap_or_else(|| message.recalled()));
         }
         let is_edited =
-            self.visible(None, id, *seq)?.more.iter().any(|it| it.edited_at_ms.is_some());
+            self.visible_message(None, id, *seq)?.more.iter().any(|it| it.edited_at_ms.is_some());
         Ok(with_text.unwrap_or_else(|| {
             if missed_change && is_edited { message.recalled() } else { copy_of(message) }
         }))

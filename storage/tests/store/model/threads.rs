@@ -37,7 +37,7 @@ pub(super) struct Threads {
 }
 
 impl Threads {
-    pub(super) fn raise(&mut self, to: u32) {
+    pub(super) fn raise_version(&mut self, to: u32) {
         self.is_supported |= to >= version::THREADS;
         self.supports_stops |= to >= version::STOPS;
         self.supports_expiry_index |= to >= version::EXPIRY_INDEX;
@@ -45,21 +45,21 @@ impl Threads {
 
     /// Refuses the commands and values of version 10 under older ones.
     pub(super) fn check_supported(&self, command: &Command) -> Result<(), Rejection> {
-        let is_new = |target: &Target, extras: &Extras| {
+        let uses_v10 = |target: &Target, extras: &Extras| {
             matches!(target, Target::Announcement(_))
                 || extras.tone == Tone::Notice
                 || (extras.thread, extras.replies, extras.progress) != Default::default()
         };
-        let needs_them = match command {
-            Command::Send { target, .. } => is_new(target, &Extras::default()),
+        let needs_v10 = match command {
+            Command::Send { target, .. } => uses_v10(target, &Extras::default()),
             Command::Post { wanted: PostRequest::Message { target, extras, .. }, .. } => {
-                is_new(target, extras)
+                uses_v10(target, extras)
             }
             Command::Deliver { answers, .. } => {
-                answers.iter().any(|it| is_new(&it.target, &Extras::default()))
+                answers.iter().any(|it| uses_v10(&it.target, &Extras::default()))
             }
             Command::DeliverFull { answers, .. } => {
-                answers.iter().any(|it| is_new(&it.answer.target, &it.extras))
+                answers.iter().any(|it| uses_v10(&it.answer.target, &it.extras))
             }
             Command::Describe { wanted, .. } => wanted.terms.is_open.is_some(),
             Command::EndStreaming(_)
@@ -82,10 +82,10 @@ impl Threads {
             | Command::IndexNames => true,
             _ => false,
         };
-        if needs_them && !self.is_supported { Err(unsupported_version()) } else { Ok(()) }
+        if needs_v10 && !self.is_supported { Err(unsupported_version()) } else { Ok(()) }
     }
 
-    pub(super) fn sent(&mut self, id: &ConversationId, seq: u64, extras: &Extras) {
+    pub(super) fn record_send(&mut self, id: &ConversationId, seq: u64, extras: &Extras) {
         if extras.thread.is_some() || extras.progress == Progress::Streaming {
             self.stored.insert((id.clone(), seq as usize - 1));
         }
@@ -126,24 +126,26 @@ pub(super) fn edit(
             Progress::Whole | Progress::Finished { .. } => more.edited_at_ms = Some(now_ms),
         }
     }
-    let ends = before == Progress::Streaming && (interrupts || body.is_some());
+    let ends_streaming = before == Progress::Streaming && (interrupts || body.is_some());
     message.body = body.unwrap_or_else(|| message.body.clone());
-    ends
+    ends_streaming
 }
 
 impl Model {
     /// A message that commands may act on: it is shown, and not hidden from the user.
-    pub(super) fn visible(
+    pub(super) fn visible_message(
         &self,
         user: Option<&UserId>,
         id: &ConversationId,
         seq: u64,
     ) -> Result<&Message, Rejection> {
-        let known = &self.conversations[id];
-        let message = known.messages[known.removed_to..].iter().find(|message| message.seq == seq);
+        let conversation = &self.conversations[id];
+        let message = conversation.messages[conversation.removed_to..]
+            .iter()
+            .find(|message| message.seq == seq);
         message
             .filter(|message| {
-                is_visible(&with_retention(message, known.lifetimes()), self.shown_ms())
+                is_visible(&with_retention(message, conversation.lifetimes()), self.shown_ms())
             })
             .filter(|_| user.is_none_or(|user| seq > self.hidden_to(user, id)))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))
@@ -155,24 +157,28 @@ impl Model {
         id: &ConversationId,
         root: u64,
     ) -> Result<(), Rejection> {
-        let known = &self.conversations[id];
+        let conversation = &self.conversations[id];
         // Messages purged after delivery still exist on the devices.
-        let on_devices =
-            self.hidden_to(sender, id).max(known.deleted_to as u64) + 1..=known.removed_to as u64;
-        if matches!(known.retention, Retention::UntilDelivered { .. }) && on_devices.contains(&root)
+        let on_devices = self.hidden_to(sender, id).max(conversation.deleted_to as u64) + 1
+            ..=conversation.removed_to as u64;
+        if matches!(conversation.retention, Retention::UntilDelivered { .. })
+            && on_devices.contains(&root)
         {
             return Ok(());
         }
-        if let Ok(message) = self.visible(Some(sender), id, root) {
+        if let Ok(message) = self.visible_message(Some(sender), id, root) {
             return if message.thread().is_some() { Err(bad_request()) } else { Ok(()) };
         }
         let mut replies = self.stored_replies(id, root);
-        replies.retain(|seq| *seq > self.hidden_to(sender, id).max(known.removed_to as u64));
-        let may_have_one = matches!(known.retention, Retention::UntilDelivered { .. })
-            && !on_devices.is_empty()
-            && (known.deleted_to as u64 + 1..=known.removed_to as u64).contains(&root);
-        let sees_one = replies.iter().any(|seq| self.visible(Some(sender), id, *seq).is_ok());
-        let is_allowed = sees_one || may_have_one || replies.len() >= REPLY_LOOKBACK;
+        replies.retain(|seq| *seq > self.hidden_to(sender, id).max(conversation.removed_to as u64));
+        let may_have_reply_on_device =
+            matches!(conversation.retention, Retention::UntilDelivered { .. })
+                && !on_devices.is_empty()
+                && (conversation.deleted_to as u64 + 1..=conversation.removed_to as u64)
+                    .contains(&root);
+        let sees_reply =
+            replies.iter().any(|seq| self.visible_message(Some(sender), id, *seq).is_ok());
+        let is_allowed = sees_reply || may_have_reply_on_device || replies.len() >= REPLY_LOOKBACK;
         if is_allowed && self.threads.supports_stops { Ok(()) } else { Err(no_root()) }
     }
 
@@ -185,8 +191,11 @@ impl Model {
     /// Posts, then restores the sender's read position if it skipped unread messages.
     pub(super) fn keeping_unread(&mut self, post: Command) -> Outcome {
         let Command::Post { user, .. } = post.clone() else { unreachable!("a post") };
-        let read_in = |(id, known): (&ConversationId, &super::Conversation)| {
-            Some((id.clone(), (known.members.get(&user)?.1, known.messages.len() as u64)))
+        let read_in = |(id, conversation): (&ConversationId, &super::Conversation)| {
+            Some((
+                id.clone(),
+                (conversation.members.get(&user)?.1, conversation.messages.len() as u64),
+            ))
         };
         let before: BTreeMap<_, _> = self.conversations.iter().filter_map(read_in).collect();
         let reply = self.command(post)?;
@@ -242,7 +251,7 @@ impl Model {
             }
         }
         self.check_not_held(&id)?;
-        let message = self.visible(user, &id, seq)?;
+        let message = self.visible_message(user, &id, seq)?;
         if user.is_some_and(|user| {
             *user != message.sender && !(only_stops && self.may_stop(user, &id, message))
         }) {
@@ -265,29 +274,38 @@ impl Model {
             return Err(forbidden());
         }
         let replaces = self.threads.supports_stops && (replaces_shown || differs);
-        let (at_ms, event, index) = (self.now_ms, self.event(), seq as usize - 1);
-        let known = self.live(&id)?;
-        known.changes.extend(event.map(|event| (index, event)));
-        let message = &mut known.messages[index];
-        let ends = edit(message, body, interrupts || is_stopped, replaces, at_ms);
+        let (at_ms, event, index) = (self.now_ms, self.next_event_position(), seq as usize - 1);
+        let conversation = self.live(&id)?;
+        conversation.changes.extend(event.map(|event| (index, event)));
+        let message = &mut conversation.messages[index];
+        let ends_streaming = edit(message, body, interrupts || is_stopped, replaces, at_ms);
         if let Some(data) = data {
             message.more.get_or_insert_default().extras.data = data;
         }
         if is_final && !matches!(message.progress(), Progress::Whole | Progress::Streaming) {
             self.threads.stopped.insert((id.clone(), seq));
         }
-        self.notify_of_revision(&id, index, ends);
+        self.notify_of_revision(&id, index, ends_streaming);
         let reply = Reply::Revised { seq: user.map_or(0, |user| self.tail(user)), at_ms };
         self.record_request(requester, client_id, request, attempt, reply)
     }
 
-    /// Notifies members and the feed of a revision. `ends` marks the end of a streaming message.
-    pub(super) fn notify_of_revision(&mut self, id: &ConversationId, index: usize, ends: bool) {
+    /// Notifies members and the feed of a revision. `ends_streaming` marks the end of a streaming message.
+    pub(super) fn notify_of_revision(
+        &mut self,
+        id: &ConversationId,
+        index: usize,
+        ends_streaming: bool,
+    ) {
         let reference = Reference::Revision(id.clone(), index);
         for (member, _) in self.members(id) {
             self.notify(&member, reference.clone());
         }
-        self.emit_event(if ends { Event::Finished(reference) } else { Event::Queued(reference) });
+        self.emit_event(if ends_streaming {
+            Event::Finished(reference)
+        } else {
+            Event::Queued(reference)
+        });
     }
 
     /// Counts the stored replies of each thread.
@@ -334,14 +352,14 @@ impl Model {
         user: &UserId,
         device: &DeviceId,
     ) -> BTreeMap<(&ConversationId, u64), bool> {
-        let known = &self.users[user];
-        let taken = known.trimmed.max(known.devices[device].1 as usize);
+        let record = &self.users[user];
+        let acknowledged = record.trimmed.max(record.devices[device].1 as usize);
         // A long backlog is not scanned.
-        let is_long = known.queue.len() - taken > 1_000;
+        let is_long = record.queue.len() - acknowledged > 1_000;
         let changes =
-            known.queue.iter().enumerate().filter_map(|(item, reference)| match reference {
+            record.queue.iter().enumerate().filter_map(|(item, reference)| match reference {
                 Reference::Revision(id, index) => {
-                    Some(((id, *index as u64 + 1), item >= taken || is_long))
+                    Some(((id, *index as u64 + 1), item >= acknowledged || is_long))
                 }
                 _ => None,
             });
