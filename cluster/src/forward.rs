@@ -275,7 +275,7 @@ impl<'a> Window<'a> {
             }
             State::Ended(Err(error)) => fail_all(take(commands), error),
             State::Unsent if has_stopped(group) => {
-                fail_all(take(commands), &stopped_error(unknown))
+                fail_all(take(commands), &stopped_error(unknown));
             }
             // Its successors depend on its number and its length.
             State::Unsent if !is_alone && batch.deadline > Instant::now() => return false,

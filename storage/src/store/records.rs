@@ -258,7 +258,7 @@ mod tests {
         state.raise_version(version::WEBHOOKS, 5);
         let feed = Arc::make_mut(&mut state.feed);
         feed.kept = Some(FeedKept { ms: 6, events: 7 });
-        feed.mark(8, 9);
+        feed.record_sample(8, 9);
         state
     }
 

@@ -98,7 +98,7 @@ async fn append(session: &mut Session, sent: &Sent, text: &str) {
         (chunk.offset, chunk.body) = (offset as u64, body.to_owned());
         match session.call_any(AnyOperation::Added(chunk.into())).await {
             Ok(AnyAnswer::Added(AddedAnswer::Appended(appended))) => {
-                offset = appended.offset as usize
+                offset = appended.offset as usize;
             }
             Err(_) if session.connection.is_none() => {}
             _ => return,

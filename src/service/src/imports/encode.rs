@@ -140,7 +140,7 @@ pub(super) fn part(
     match part.description.map(description).transpose()? {
         Some(description) => push_step(at, Step::Open { description, members, is_last }, details),
         None if is_last || has_members => {
-            push_step(at, Step::Members { members, is_last }, details)
+            push_step(at, Step::Members { members, is_last }, details);
         }
         None => {}
     }

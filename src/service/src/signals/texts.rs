@@ -143,7 +143,7 @@ impl Texts {
         self.bytes -= bytes;
         match self.bytes_by_sender.remove(&sender) {
             Some(sender_bytes) if sender_bytes > bytes => {
-                drop(self.bytes_by_sender.insert(sender, sender_bytes - bytes))
+                self.bytes_by_sender.insert(sender, sender_bytes - bytes);
             }
             _ => {}
         }

@@ -124,7 +124,7 @@ async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
                 jobs::end_step().await;
             }
             Ok(Step::Nothing) => {
-                drop(jobs::idle(timeout(POLL_INTERVAL, queue_growth.changed())).await)
+                drop(jobs::idle(timeout(POLL_INTERVAL, queue_growth.changed())).await);
             }
             Err(Failure::Gone) => {
                 pause(&service, &id, hook).await;
