@@ -99,9 +99,9 @@ struct Conversation {
     members: BTreeMap<UserId, (Role, u64)>,
     messages: Vec<Message>,
     deleted: bool,
-    /// Messages up to this sequence are logically deleted. Those up to `purged_to` are also physically removed.
-    removed_to: usize,
-    purged_to: usize,
+    /// Messages up to this sequence are logically deleted. Those up to `purged_seq` are also physically removed.
+    soft_deleted_seq: usize,
+    purged_seq: usize,
     /// The indexes of messages whose content was erased, which a deletion's step need not rewrite.
     erased_content: BTreeSet<usize>,
     /// The global event position of each message's last change, if recorded.
@@ -128,10 +128,10 @@ struct Conversation {
     /// Former members' cleared positions.
     cleared: BTreeMap<UserId, u64>,
     /// How many different reactions to a message each member was the first to use.
-    introduced: BTreeMap<(usize, UserId), usize>,
+    first_reaction_counts: BTreeMap<(usize, UserId), usize>,
     /// The newest sequence when the conversation was last deleted.
-    deleted_to: usize,
-    /// The value of `removed_to` when the retention last changed from `UntilDelivered`.
+    tail_at_deletion: usize,
+    /// The value of `soft_deleted_seq` when the retention last changed from `UntilDelivered`.
     delivered_to: usize,
 }
 
@@ -155,8 +155,8 @@ pub(crate) struct Model {
     relations: BTreeMap<(UserId, UserId), Relation>,
     deletions: Deletions,
     cleanup: cleanup::CleanupState,
-    reach: reach::Reach,
-    large: deleting::LargeDeletions,
+    access_state: reach::AccessState,
+    large_deletions: deleting::LargeDeletions,
     uploads: files::Uploads,
     pub(crate) lifecycle: file_lifecycle::Lifecycle,
     threads: threads::Threads,
@@ -185,7 +185,7 @@ impl Model {
     }
 
     pub(crate) fn apply(&mut self, batch: Batch) -> Vec<Outcome> {
-        self.stamp(batch.at_ms);
+        self.set_batch_time(batch.at_ms);
         let (mut outcomes, mut commands) = (Vec::new(), batch.commands.into_iter());
         while let Some(command) = commands.next() {
             match command {
@@ -206,10 +206,10 @@ impl Model {
 
     /// Applies a command and its side effects.
     fn execute(&mut self, command: Command) -> Outcome {
-        let used = import_corrections::used_by(&command);
+        let used = import_corrections::modified_conversation(&command);
         let outcome = self.command(command);
         self.corrections.unchanged.retain(|id| outcome.is_err() || used.as_ref() != Some(id));
-        self.end_events();
+        self.finish_command_events();
         self.prune_metadata();
         self.prune_access();
         self.recount_file_references();
@@ -287,7 +287,7 @@ impl Model {
             Command::EndStreaming(end) => self.amend(*end),
             Command::ReportMessage(report) => self.report_message(&report),
             Command::PostKeepingUnread { user, client_id, attempt, asked, wanted } => {
-                self.keeping_unread(Command::Post { user, client_id, attempt, asked, wanted })
+                self.post_keeping_unread(Command::Post { user, client_id, attempt, asked, wanted })
             }
             Command::Join { user, conversation } => self.join(user, &conversation),
             Command::Report { reporter, subject, reason } => {
@@ -344,7 +344,7 @@ impl Model {
                 self.supports_purging |= version >= version::RETENTION;
                 self.has_v7_permissions |= version >= version::PERMISSIONS;
                 self.cleanup.is_supported |= version >= version::EVICTION;
-                self.large.is_supported |= version >= version::STREAMS;
+                self.large_deletions.is_supported |= version >= version::STREAMS;
                 self.uploads.is_supported |= version >= version::FILES;
                 self.threads.raise_version(version);
                 self.links.is_supported |= version >= version::LINKS;
@@ -371,10 +371,10 @@ impl Model {
                 self.deliver(&id, (taken, next), answers.into_iter().map(Into::into).collect())
             }
             Command::DeliverFull { id, taken, next, answers } => {
-                self.reach.require_supported()?;
+                self.access_state.require_supported()?;
                 self.deliver(&id, (taken, next), answers)
             }
-            Command::ShortenCall { id, next, to } => self.shorten_call(&id, next, to),
+            Command::ShortenCall { id, next, to } => self.shrink_pending_batch(&id, next, to),
             Command::SignOut { user, device, at_ms } => self.sign_out(&user, device, at_ms),
             Command::Suspend { user, on } => self.suspend(&user, on),
             Command::NotifyOfMentions { user, conversation } => {
@@ -402,7 +402,9 @@ impl Model {
             Command::RestoreUser { user } => self.restore_user(&user),
             Command::Erase { user } => self.erase(&user, 0),
             Command::EraseSteps { user, work } => self.erase_steps(&user, work),
-            Command::Convert { .. } | Command::TrimStream { .. } => self.large.ok_if_supported(),
+            Command::Convert { .. } | Command::TrimStream { .. } => {
+                self.large_deletions.ok_if_supported()
+            }
             Command::ClearDeleted { conversation, members } => {
                 self.clear_deleted(&conversation, members)
             }

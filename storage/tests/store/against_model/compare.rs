@@ -179,7 +179,7 @@ pub(super) fn summaries(store: &Store, model: &Model, round: usize) {
 
 /// Compares a user's sign-outs, push tokens and badges, and what it replied to as a bot.
 fn compare_access(store: &Store, model: &Model, who: &UserId) {
-    let expected = model.reach();
+    let expected = model.access_state();
     let access = store.view(|view| view.access(who)).unwrap();
     assert_eq!(access, expected.access.get(who).copied().unwrap_or_default(), "access of {who}");
     let signed_out = expected.signed_out.keys().filter(|(user, _)| user == who);
@@ -259,7 +259,7 @@ pub(super) fn feed(store: &Store, model: &Model, after: u64) {
     assert_same("webhooks", &hooks.collect::<Vec<_>>(), &model.webhooks());
     let bounds = store.queue_bounds(&UserId::feed()).unwrap();
     let ends = (status.kept, bounds.head, bounds.tail);
-    assert_eq!(ends, (model.feed_kept(), model.feed_head(), model.feed_tail()), "the feed");
+    assert_eq!(ends, (model.feed_retention(), model.feed_head(), model.feed_tail()), "the feed");
     let found = queue_items(store, &UserId::feed(), after, model.now_ms);
     assert_eq!(found.len() as u64, bounds.tail - after.max(bounds.head - 1), "events");
     let mut found = found.into_iter().peekable();
@@ -324,7 +324,7 @@ fn compare_member_view(store: &Store, model: &Model, who: &UserId, id: &Conversa
     assert_eq!(found.is_some(), model.is_member(who, id), "{who} in {id}");
     let Some(found) = found else { return };
     assert_eq!(found.wishes, model.preferences_for(who, id), "preferences of {who} in {id}");
-    let mentions_only = model.reach().mentions_only.contains(&(who.clone(), id.clone()));
+    let mentions_only = model.access_state().mentions_only.contains(&(who.clone(), id.clone()));
     let stored = store.view(|view| view.mentions_only(id, who)).unwrap();
     assert_eq!(stored, mentions_only, "mentions only of {who} in {id}");
     let hidden_to = model.hidden_to(who, id);
@@ -362,13 +362,17 @@ fn compare_conversation_list(store: &Store, model: &Model, who: &UserId, now_ms:
     let total = store.view(|view| view.unread_in_all(who, now_ms)).unwrap();
     let tolerance: u64 = expected
         .iter()
-        .map(|entry| model.ambiguous_expiry_count(&entry.id) + model.unrecorded_ends(&entry.id))
+        .map(|entry| {
+            model.ambiguous_expiry_count(&entry.id) + model.untracked_expiry_count(&entry.id)
+        })
         .sum();
     let sum: u64 = expected.iter().map(|entry| entry.unread).sum();
     assert!(total.abs_diff(sum) <= tolerance, "unread total: {total} of {who}, not {sum}");
     for (expected, found) in expected.iter_mut().zip(&listed) {
-        let (ambiguous, unrecorded_ends) =
-            (model.ambiguous_expiry_count(&expected.id), model.unrecorded_ends(&expected.id));
+        let (ambiguous, unrecorded_ends) = (
+            model.ambiguous_expiry_count(&expected.id),
+            model.untracked_expiry_count(&expected.id),
+        );
         if (expected.unread.saturating_sub(ambiguous)
             ..=expected.unread + ambiguous + unrecorded_ends)
             .contains(&found.unread)

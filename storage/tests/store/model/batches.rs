@@ -15,7 +15,7 @@ pub(super) struct Batches {
     pub(super) is_supported: bool,
     pub(super) supports_pipelining: bool,
     /// The outcomes of batches that may still be retried, by origin and batch number.
-    kept: BTreeMap<u64, BTreeMap<u64, Vec<Outcome>>>,
+    cached_outcomes: BTreeMap<u64, BTreeMap<u64, Vec<Outcome>>>,
 }
 
 impl Batches {
@@ -32,7 +32,8 @@ impl Model {
     ) -> Vec<Outcome> {
         let Pipelined { run, settled, previous_len, .. } = header;
         let commands: Vec<_> = rest.take(run.count as usize).collect();
-        let newest = self.batches.kept.get(&run.origin).and_then(BTreeMap::last_key_value);
+        let newest =
+            self.batches.cached_outcomes.get(&run.origin).and_then(BTreeMap::last_key_value);
         let (reached, previous) =
             (newest.map(|(batch, all)| (*batch, all.len())), run.batch.saturating_sub(1));
         if settled < previous && reached < Some((previous, previous_len as usize)) {
@@ -47,15 +48,16 @@ impl Model {
         settled: u64,
         commands: Vec<Command>,
     ) -> Vec<Outcome> {
-        let mut kept = self.batches.kept.get(&run.origin).cloned().unwrap_or_default();
-        if kept.keys().all(|batch| *batch < run.batch) {
-            kept.retain(|batch, _| {
+        let mut cached_outcomes =
+            self.batches.cached_outcomes.get(&run.origin).cloned().unwrap_or_default();
+        if cached_outcomes.keys().all(|batch| *batch < run.batch) {
+            cached_outcomes.retain(|batch, _| {
                 *batch > settled && run.batch - batch <= MAX_BATCHES_IN_FLIGHT as u64
             });
         }
-        let is_late = kept.keys().any(|batch| *batch > run.batch);
-        let mut before = kept.get(&run.batch).cloned().unwrap_or_default();
-        self.batches.kept.insert(run.origin, kept);
+        let is_late = cached_outcomes.keys().any(|batch| *batch > run.batch);
+        let mut before = cached_outcomes.get(&run.batch).cloned().unwrap_or_default();
+        self.batches.cached_outcomes.insert(run.origin, cached_outcomes);
         let mut outcomes = Vec::new();
         for (position, command) in (run.first as usize..).zip(commands) {
             outcomes.push(match before.get(position).cloned() {
@@ -69,14 +71,14 @@ impl Model {
             });
         }
         if !is_late {
-            self.batches.kept.entry(run.origin).or_default().insert(run.batch, before);
+            self.batches.cached_outcomes.entry(run.origin).or_default().insert(run.batch, before);
         }
         outcomes
     }
 
     pub(super) fn restored(&mut self, skip: u64) -> Outcome {
         self.batches.ok_if_supported()?;
-        self.batches.kept.clear();
+        self.batches.cached_outcomes.clear();
         self.lifecycle.holds.clear();
         self.id_counter += skip.min(MAX_SKIPPED_IDS);
         self.reports.made += skip.min(MAX_SKIPPED_IDS);

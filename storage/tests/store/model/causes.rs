@@ -43,8 +43,9 @@ impl Model {
                     || ttl_ms.is_some_and(|ttl_ms| message.at_ms + ttl_ms <= self.settled_ms())
                     || message.at_ms < evicted_before_ms
             };
-            let more = known.messages[known.removed_to..].iter().take_while(has_cause).count();
-            causes.messages.insert(id.clone(), (known.removed_to + more) as u64);
+            let more =
+                known.messages[known.soft_deleted_seq..].iter().take_while(has_cause).count();
+            causes.messages.insert(id.clone(), (known.soft_deleted_seq + more) as u64);
         }
         for (id, user) in &self.users {
             causes.items.insert(id.clone(), self.trimmable(id, user, evicted_before_ms) as u64);
@@ -79,13 +80,13 @@ impl Model {
             let bots = hooks().filter(|hook| hook.settings.user.as_ref() == Some(id));
             let cursors = user.devices.iter().map(|(id, (_, cursor))| (id.as_str(), *cursor));
             let cursors = cursors.filter(|device| *device != ("cli-send", 0)).map(|(_, it)| it);
-            let taken = cursors.chain(bots.map(|hook| hook.taken)).min().unwrap_or(0) as usize;
+            let acked_seq = cursors.chain(bots.map(|hook| hook.taken)).min().unwrap_or(0) as usize;
             unacknowledged
-                .extend(user.queue[taken.max(user.trimmed)..].iter().map(|it| (Some(id), it)));
+                .extend(user.queue[acked_seq.max(user.trimmed)..].iter().map(|it| (Some(id), it)));
         }
         let active = hooks().filter(|it| self.awaits_feed(&it.settings));
-        if let Some(taken) = active.map(|hook| hook.taken as usize).min() {
-            let events = self.feed.events[taken.max(self.feed.trimmed)..].iter();
+        if let Some(acked_seq) = active.map(|hook| hook.taken as usize).min() {
+            let events = self.feed.events[acked_seq.max(self.feed.trimmed)..].iter();
             unacknowledged.extend(events.filter_map(Event::reference).map(|it| (None, it)));
         }
         let mut first = BTreeMap::new();
@@ -94,7 +95,7 @@ impl Model {
             | Reference::Revision(id, index)
             | Reference::Reaction(id, index, ..) = reference
                 && reader.is_none_or(|user| self.is_member(user, id))
-                && *index >= self.conversations[id].removed_to
+                && *index >= self.conversations[id].soft_deleted_seq
             {
                 let known = first.entry(id).or_insert(u64::MAX);
                 *known = (*index as u64).min(*known);

@@ -100,15 +100,17 @@ impl Model {
     pub(super) fn release_due(&mut self, id: &ConversationId, to: u64) -> Outcome {
         self.require_eviction_version()?;
         let conversation = self.conversations.get(id).ok_or_else(no_conversation)?;
-        let max =
-            conversation.messages.len().min(conversation.purged_to + RELEASED_PER_COMMAND as usize);
+        let max = conversation
+            .messages
+            .len()
+            .min(conversation.purged_seq + RELEASED_PER_COMMAND as usize);
         let last = max.min(to as usize);
         let is_expired = |message: &Message| {
             let ends_ms = conversation.retention.ttl_ms().map(|ttl_ms| message.at_ms + ttl_ms);
             ends_ms.is_some_and(|ends_ms| ends_ms + EXPIRED_KEPT_MS <= self.settled_ms())
                 || self.is_evicted(message.at_ms)
         };
-        let mut to = conversation.removed_to.min(last);
+        let mut to = conversation.soft_deleted_seq.min(last);
         to += conversation.messages[to..last]
             .iter()
             .take_while(|message| is_expired(message))
@@ -140,7 +142,7 @@ impl Model {
                 TRIM_STEP as usize,
             );
         }
-        let purged = conversation.purged_to..to.min(conversation.messages.len().saturating_sub(1));
+        let purged = conversation.purged_seq..to.min(conversation.messages.len().saturating_sub(1));
         let sent: Vec<_> =
             purged.map(|index| (index, conversation.messages[index].at_ms)).collect();
         record_send_times(self.cleanup.marks.entry(id.clone()).or_default(), sent);
@@ -181,7 +183,7 @@ impl Model {
             Reference::Message(target, index) => Some((&self.conversations[target], *index)),
             _ => None,
         });
-        let newest = messages.next_back().filter(|(target, index)| *index >= target.purged_to);
+        let newest = messages.next_back().filter(|(target, index)| *index >= target.purged_seq);
         let newest_ms = newest.map(|(target, index)| target.messages[index].at_ms);
         let from_ms = newest_ms.filter(|at_ms| self.peak_ms() < *at_ms).unwrap_or(0);
         let conversation = &self.conversations[id];
@@ -225,11 +227,11 @@ impl Model {
         let conversation = &self.conversations[id];
         let mark = self.cleanup.marks.get(id).into_iter().flatten().find(|(to, _)| index <= *to);
         let at_ms = mark.map_or(
-            conversation.messages[index.max(conversation.purged_to)].at_ms,
+            conversation.messages[index.max(conversation.purged_seq)].at_ms,
             |(_, at_ms)| *at_ms,
         );
         let restarted_ms =
-            self.imports.restarted_ms.get(id).filter(|_| index < conversation.purged_to);
+            self.imports.restarted_ms.get(id).filter(|_| index < conversation.purged_seq);
         at_ms.max(restarted_ms.copied().unwrap_or(0))
     }
 }

@@ -35,7 +35,7 @@ impl Clocks {
 }
 
 impl Model {
-    pub(super) fn stamp(&mut self, at_ms: u64) {
+    pub(super) fn set_batch_time(&mut self, at_ms: u64) {
         (self.clocks.at_ms, self.clocks.before_ms) = (at_ms, self.now_ms);
         if self.clocks.is_v2 && at_ms >= self.clocks.settled_ms && self.now_ms > at_ms + MINUTE {
             return self.roll_back(at_ms);
@@ -97,10 +97,10 @@ impl Model {
 
     /// Whether messages younger than this may have out-of-order timestamps.
     pub(super) fn is_out_of_order(&self, age_ms: u64) -> bool {
-        self.clocks.peak_ms + age_ms > self.shown_ms()
+        self.clocks.peak_ms + age_ms > self.visibility_time_ms()
     }
 
-    pub(super) fn shown_ms(&self) -> u64 {
+    pub(super) fn visibility_time_ms(&self) -> u64 {
         let settled_ms = self.settled_ms();
         if self.now_ms > settled_ms + 7 * DAY { settled_ms } else { self.now_ms }
     }

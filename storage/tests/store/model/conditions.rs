@@ -8,12 +8,12 @@ use super::{Model, too_large, unsupported_version};
 
 impl Model {
     pub(super) fn only_if(&mut self, condition: Condition, command: Command) -> Outcome {
-        if !self.meets(condition)? {
+        if !self.is_condition_met(condition)? {
             return Err(Rejection::Changed);
         }
         match command {
             Command::If { .. } if !self.threads.supports_expiry_index => Err(unsupported_version()),
-            Command::If { condition, then } => match self.meets(condition)? {
+            Command::If { condition, then } => match self.is_condition_met(condition)? {
                 true => self.command(then.into_command()),
                 false => Err(Rejection::Forbidden(String::new())),
             },
@@ -21,7 +21,7 @@ impl Model {
         }
     }
 
-    fn meets(&self, condition: Condition) -> Result<bool, Rejection> {
+    fn is_condition_met(&self, condition: Condition) -> Result<bool, Rejection> {
         let version = self.metadata.settings_version.ok_or_else(unsupported_version)?;
         let holds = match condition {
             Condition::Settings(expected) => expected == version,
@@ -29,7 +29,7 @@ impl Model {
             Condition::Webhook { id, settings } => {
                 self.feed.webhooks.get(&id).map(|hook| &hook.settings) == settings.as_deref()
             }
-            Condition::Feed(kept) => kept == self.feed.kept,
+            Condition::Feed(retention) => retention == self.feed.retention,
             Condition::Grounds { .. } if !self.has_v7_permissions => {
                 return Err(unsupported_version());
             }
@@ -43,7 +43,7 @@ impl Model {
                 return Err(too_large());
             }
             Condition::Grounds { user, grounds } => {
-                grounds.iter().all(|ground| self.holds(&user, ground))
+                grounds.iter().all(|ground| self.is_ground_met(&user, ground))
             }
         };
         Ok(holds)

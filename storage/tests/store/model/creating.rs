@@ -27,7 +27,7 @@ pub(super) struct NewConversation {
 
 impl NewConversation {
     /// Stateless validation. Returns all members and the request's dedup identity.
-    fn checked(&self) -> Result<(BTreeSet<UserId>, Request), Rejection> {
+    fn validate(&self) -> Result<(BTreeSet<UserId>, Request), Rejection> {
         let Self { owner, kind, members, name, retention } = self;
         if members.len() > MAX_MEMBERS_PER_COMMAND
             || name.as_ref().is_some_and(|name| name.len() > MAX_NAME_BYTES)
@@ -37,12 +37,12 @@ impl NewConversation {
         if retention.ttl_ms().is_some_and(|ttl_ms| ttl_ms == 0 || ttl_ms > MAX_TTL_MS) {
             return Err(bad_request());
         }
-        let all: BTreeSet<UserId> = members.iter().chain([owner]).cloned().collect();
-        let is_pair = all.len() == 2 || all.len() == 1 && members.contains(owner);
+        let all_members: BTreeSet<UserId> = members.iter().chain([owner]).cloned().collect();
+        let is_pair = all_members.len() == 2 || all_members.len() == 1 && members.contains(owner);
         if *kind == ConversationKind::Direct && !is_pair {
             return Err(bad_request());
         }
-        Ok((all.clone(), Request::Create(*kind, all, name.clone(), *retention)))
+        Ok((all_members.clone(), Request::Create(*kind, all_members, name.clone(), *retention)))
     }
 }
 
@@ -59,9 +59,9 @@ impl Conversation {
             members,
             messages: Vec::new(),
             deleted: false,
-            removed_to: 0,
+            soft_deleted_seq: 0,
             erased_content: BTreeSet::new(),
-            purged_to: 0,
+            purged_seq: 0,
             changes: BTreeMap::new(),
             departures: BTreeMap::new(),
             untracked_expiries: BTreeSet::new(),
@@ -77,8 +77,8 @@ impl Conversation {
             former_members: BTreeSet::new(),
             left_after: BTreeMap::new(),
             cleared: BTreeMap::new(),
-            introduced: BTreeMap::new(),
-            deleted_to: 0,
+            first_reaction_counts: BTreeMap::new(),
+            tail_at_deletion: 0,
         }
     }
 }
@@ -90,32 +90,32 @@ impl Model {
         client_id: ClientId,
         attempt: Attempt,
     ) -> Outcome {
-        let (all, request) = new.checked()?;
+        let (all_members, request) = new.validate()?;
         let owner = new.owner.clone();
         if let Some(outcome) = self.deduplicate(&owner, &client_id, &request, attempt) {
             return outcome;
         }
         let mut duplicate = false;
         let id = if new.kind == ConversationKind::Direct {
-            let id = self.direct_id(all.first().unwrap(), all.last().unwrap());
-            let peer = all.iter().find(|user| **user != owner).unwrap_or(&owner);
-            if self.is_free(&id) || self.has_deleted_party(&id, &owner, peer) {
-                self.check_exist(&all)?;
-                self.check_not_blocked(&owner, &all)?;
-                self.check_not_held(&id)?;
+            let id = self.direct_id(all_members.first().unwrap(), all_members.last().unwrap());
+            let peer = all_members.iter().find(|user| **user != owner).unwrap_or(&owner);
+            if self.can_create_direct(&id) || self.has_deleted_party(&id, &owner, peer) {
+                self.check_exist(&all_members)?;
+                self.check_not_blocked(&owner, &all_members)?;
+                self.check_not_importing(&id)?;
                 drop(self.delete_conversation(&id));
-                self.insert_conversation(&id, new.kind, new.retention, &all, None);
+                self.insert_conversation(&id, new.kind, new.retention, &all_members, None);
                 self.live(&id)?.name = new.name;
             } else {
                 self.live(&id)?;
-                self.check_exist_since_v6(&all)?;
+                self.check_exist_since_v6(&all_members)?;
                 duplicate = true;
             }
             id
         } else {
-            self.check_exist(&all)?;
-            self.check_not_blocked(&owner, &all)?;
-            self.make_group(new, &all)
+            self.check_exist(&all_members)?;
+            self.check_not_blocked(&owner, &all_members)?;
+            self.make_group(new, &all_members)
         };
         let reply = Reply::Created { conversation: id, duplicate };
         self.record_request(owner, client_id, request, attempt, reply)
@@ -134,7 +134,7 @@ impl Model {
             details,
         } = creation;
         let new = NewConversation { owner: owner.clone(), kind, members, name, retention };
-        let (all, request) = new.checked()?;
+        let (all_members, request) = new.validate()?;
         let request = Request::Detailed(Box::new((request, details.clone())));
         let Details { key, picture, data, terms } = details;
         if key.as_ref().is_some_and(|key| key.len() > MAX_CONVERSATION_KEY_BYTES)
@@ -150,37 +150,44 @@ impl Model {
             return outcome;
         }
         if let Some(id) = key.as_ref().and_then(|key| self.keys().get(key)) {
-            self.check_not_held(id)?;
+            self.check_not_importing(id)?;
             let reply = Reply::Created { conversation: id.clone(), duplicate: true };
             return self.record_request(owner, client_id, request, attempt, reply);
         }
-        self.check_exist(&all)?;
-        self.check_not_blocked(&owner, &all)?;
+        self.check_exist(&all_members)?;
+        self.check_not_blocked(&owner, &all_members)?;
         let file = picture.as_deref().and_then(FileId::of_picture);
         if let Some(id) = file {
-            self.usable(Some(&owner).filter(|_| !by_backend), &FileRef { id, from: None })?;
+            self.check_attachable(
+                Some(&owner).filter(|_| !by_backend),
+                &FileRef { id, from: None },
+            )?;
         }
-        let id = self.make_group(new, &all);
+        let id = self.make_group(new, &all_members);
         self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
         self.directory.keys.extend(key.map(|key| (key, id.clone())));
-        let known = self.live(&id)?;
-        (known.card.data, known.terms) = (data, terms);
-        known.card.picture = picture.filter(|picture| !picture.is_empty());
+        let conversation = self.live(&id)?;
+        (conversation.card.data, conversation.terms) = (data, terms);
+        conversation.card.picture = picture.filter(|picture| !picture.is_empty());
         let reply = Reply::Created { conversation: id, duplicate: false };
         self.record_request(owner, client_id, request, attempt, reply)
     }
 
-    /// Whether a direct conversation can be created or recreated.
-    pub(super) fn is_free(&self, id: &ConversationId) -> bool {
-        let second = self.clocks.ok_if_supported().is_ok();
-        self.conversations.get(id).is_none_or(|known| known.deleted && second)
+    /// Whether a direct conversation can be created. Since version 2, a deleted one can be recreated.
+    pub(super) fn can_create_direct(&self, id: &ConversationId) -> bool {
+        let is_v2 = self.clocks.ok_if_supported().is_ok();
+        self.conversations.get(id).is_none_or(|conversation| conversation.deleted && is_v2)
     }
 
-    fn make_group(&mut self, new: NewConversation, all: &BTreeSet<UserId>) -> ConversationId {
+    fn make_group(
+        &mut self,
+        new: NewConversation,
+        all_members: &BTreeSet<UserId>,
+    ) -> ConversationId {
         self.id_counter += 1;
         let id = ConversationId::assigned(new.kind, ShardId(0), self.id_counter);
-        self.insert_conversation(&id, new.kind, new.retention, all, Some(&new.owner));
-        for member in all {
+        self.insert_conversation(&id, new.kind, new.retention, all_members, Some(&new.owner));
+        for member in all_members {
             self.notify_member(member, &id, member, MemberChange::Joined);
         }
         self.live(&id).unwrap().name = new.name;

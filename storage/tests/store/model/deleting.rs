@@ -34,15 +34,16 @@ impl Model {
         self.imports.all.remove(id);
         self.directory.keys.retain(|_, known| known != id);
         let conversation = self.live(id)?;
-        (conversation.deleted, conversation.removed_to) = (true, conversation.messages.len());
-        conversation.deleted_to = conversation.removed_to;
+        (conversation.deleted, conversation.soft_deleted_seq) = (true, conversation.messages.len());
+        conversation.tail_at_deletion = conversation.soft_deleted_seq;
         (conversation.card, conversation.banned, conversation.cleared) = Default::default();
         (conversation.muted, conversation.preferences, conversation.joined) = Default::default();
         for member in members.keys() {
             self.notify_member(member, id, member, MemberChange::Removed);
         }
-        let is_large = self.large.is_supported && members.len() > self.thresholds.stream_members;
-        self.large.unreported.insert(id.clone(), members.into_keys().collect());
+        let is_large =
+            self.large_deletions.is_supported && members.len() > self.thresholds.stream_members;
+        self.large_deletions.unreported.insert(id.clone(), members.into_keys().collect());
         if !is_large {
             self.report_removed(id, usize::MAX);
         }
@@ -51,17 +52,17 @@ impl Model {
 
     pub(super) fn clear_deleted(&mut self, id: &ConversationId, members: u32) -> Outcome {
         self.report_removed(id, members.clamp(1, MEMBERS_PER_STEP) as usize);
-        self.large.ok_if_supported()
+        self.large_deletions.ok_if_supported()
     }
 
     fn report_removed(&mut self, id: &ConversationId, count: usize) {
-        let Some(mut left) = self.large.unreported.remove(id) else { return };
-        let removed: Vec<UserId> = left.drain(..count.min(left.len())).collect();
+        let Some(mut remaining) = self.large_deletions.unreported.remove(id) else { return };
+        let removed: Vec<UserId> = remaining.drain(..count.min(remaining.len())).collect();
         self.report_members(id, &removed, MemberChange::Removed);
-        if left.is_empty() {
+        if remaining.is_empty() {
             self.emit_event(Event::Conversation(id.clone(), ConversationChange::Deleted));
         } else {
-            self.large.unreported.insert(id.clone(), left);
+            self.large_deletions.unreported.insert(id.clone(), remaining);
         }
     }
 }

@@ -44,7 +44,7 @@ impl Model {
             file.flatten().filter(|file| self.uploads.pictures.get(id) != Some(file))
         {
             let user = if let Actor::User(user) = actor { Some(user) } else { None };
-            self.usable(user, &FileRef { id: file, from: None })?;
+            self.check_attachable(user, &FileRef { id: file, from: None })?;
         }
         let conversation = self.live(id)?;
         let old = (conversation.card.clone(), conversation.name.clone(), conversation.terms);

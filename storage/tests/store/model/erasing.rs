@@ -107,7 +107,7 @@ impl Model {
         let original_id = ConversationId::direct(user, other);
         let known =
             self.conversations.get(&original_id).filter(|_| self.deletions.is_full_deletion);
-        let known = known.filter(|_| self.check_not_held(&original_id).is_ok());
+        let known = known.filter(|_| self.check_not_importing(&original_id).is_ok());
         let Some(known) = known.filter(|_| !self.are_members(&original_id, [user, other])) else {
             return original_id;
         };
@@ -198,7 +198,7 @@ impl Model {
         self.links.user_deleted(&user);
         self.feed.webhooks.retain(|_, hook| hook.settings.user.as_ref() != Some(&user));
         self.uploads.profiles.remove(&user);
-        self.reach.answered.retain(|(bot, _), _| *bot != user);
+        self.access_state.answered.retain(|(bot, _), _| *bot != user);
         for deleted in [&user, &successor] {
             self.deletions.all.insert(deleted.clone(), (keeps_messages, successor.clone()));
         }
@@ -343,7 +343,7 @@ impl Model {
         seq: u64,
     ) -> (Option<Erasing>, usize) {
         let known = &self.conversations[&id];
-        let (tail, first) = (known.messages.len(), known.purged_to.max(seq as usize - 1));
+        let (tail, first) = (known.messages.len(), known.purged_seq.max(seq as usize - 1));
         let (mut index, mut work) = (first, 0);
         while index < tail.min(first + ERASED_PER_COMMAND as usize) && work < ERASE_WORK as usize {
             work += 1;
@@ -373,7 +373,7 @@ impl Model {
         known.former_members.remove(user);
         known.muted.remove(user);
         known.cleared.remove(user);
-        known.introduced.retain(|(_, by), _| by != user);
+        known.first_reaction_counts.retain(|(_, by), _| by != user);
         (Some(self.next_former_conversation(user, Some(&id))), work)
     }
 
@@ -386,11 +386,11 @@ impl Model {
         id: &ConversationId,
         index: usize,
     ) -> bool {
-        let shown_ms = self.shown_ms();
+        let shown_ms = self.visibility_time_ms();
         let conversation = self.conversations.get_mut(id).unwrap();
         let lifetimes = conversation.lifetimes();
         let message = &mut conversation.messages[index];
-        let was_shown = index >= conversation.removed_to
+        let was_shown = index >= conversation.soft_deleted_seq
             && is_visible(&with_retention(message, lifetimes), shown_ms);
         let is_removed = message.sender == *user && !keeps;
         if is_removed {

@@ -35,49 +35,53 @@ impl Event {
 #[derive(Debug, Default)]
 pub(super) struct Feed {
     /// The feed's retention, if there is a feed.
-    pub(super) kept: Option<FeedKept>,
+    pub(super) retention: Option<FeedKept>,
     /// Whether the active version has a feed.
     pub(super) is_supported: bool,
-    has_begun: bool,
+    was_ever_enabled: bool,
     pub(super) events: Vec<Event>,
     /// How many of them were trimmed.
     pub(super) trimmed: usize,
     /// The event count after each command that added any.
-    ends: Vec<usize>,
+    command_ends: Vec<usize>,
     /// Event counts with their timestamps.
-    marks: Vec<(usize, u64)>,
+    time_marks: Vec<(usize, u64)>,
     pub(super) webhooks: BTreeMap<WebhookId, Webhook>,
-    /// How many users have appeared.
-    appeared: usize,
+    /// The number of users after the previous command.
+    user_count: usize,
 }
 
 impl Model {
-    pub(super) fn set_feed_retention(&mut self, kept: Option<FeedKept>) -> Outcome {
+    pub(super) fn set_feed_retention(&mut self, retention: Option<FeedKept>) -> Outcome {
         if !self.feed.is_supported {
             return Err(unsupported_version());
         }
-        let is_read = self.feed.webhooks.values().any(|hook| hook.settings.user.is_none());
-        if kept.map_or(is_read, |kept| kept.ms == 0 || kept.events == 0) {
+        let has_feed_webhook = self.feed.webhooks.values().any(|hook| hook.settings.user.is_none());
+        if retention
+            .map_or(has_feed_webhook, |retention| retention.ms == 0 || retention.events == 0)
+        {
             return Err(bad_request());
         }
         let (now_ms, feed) = (self.settled_ms(), &mut self.feed);
-        if kept.is_some() && feed.kept.is_none() {
-            feed.has_begun = true;
-            if feed.marks.is_empty() && self.metadata.settings_version.is_some() {
-                feed.marks.push((feed.events.len(), now_ms));
+        if retention.is_some() && feed.retention.is_none() {
+            feed.was_ever_enabled = true;
+            if feed.time_marks.is_empty() && self.metadata.settings_version.is_some() {
+                feed.time_marks.push((feed.events.len(), now_ms));
             }
         }
-        feed.kept = kept;
+        feed.retention = retention;
         Ok(Reply::Done)
     }
 
     /// Whether the owner of the feed's queue counts as a user, as it does once a feed has ended before version 6.
     pub(super) fn counts_feed_as_user(&self) -> bool {
-        self.feed.has_begun && self.feed.kept.is_none() && self.feed.marks.is_empty()
+        self.feed.was_ever_enabled
+            && self.feed.retention.is_none()
+            && self.feed.time_marks.is_empty()
     }
 
     pub(super) fn emit_event(&mut self, event: Event) {
-        if self.feed.kept.is_some() {
+        if self.feed.retention.is_some() {
             self.feed.events.push(event);
         }
     }
@@ -94,48 +98,52 @@ impl Model {
     }
 
     /// Finishes a command's events. Those for newly created users come first.
-    pub(super) fn end_events(&mut self) {
+    pub(super) fn finish_command_events(&mut self) {
         let Self { feed, users, .. } = self;
-        let first = feed.ends.last().copied().unwrap_or(0);
-        if std::mem::replace(&mut feed.appeared, users.len()) != users.len() {
+        let first = feed.command_ends.last().copied().unwrap_or(0);
+        if std::mem::replace(&mut feed.user_count, users.len()) != users.len() {
             for (id, user) in users.iter_mut().filter(|(_, user)| !user.has_appeared) {
                 user.has_appeared = true;
-                if feed.kept.is_some() {
+                if feed.retention.is_some() {
                     feed.events.insert(first, Event::User(id.clone(), UserChange::Appeared));
                 }
             }
         }
         if feed.events.len() > first {
-            feed.ends.push(feed.events.len());
+            feed.command_ends.push(feed.events.len());
         }
     }
 
     /// After each entry, trims one full step beyond the feed's limits, or the remainder of a disabled feed.
     pub(super) fn trim_feed(&mut self) {
         let now_ms = self.settled_ms();
-        let Feed { kept, events, trimmed, marks, .. } = &mut self.feed;
+        let Feed { retention, events, trimmed, time_marks, .. } = &mut self.feed;
         let step = *trimmed + TRIM_STEP as usize;
-        let Some(kept) = kept else {
+        let Some(retention) = retention else {
             if *trimmed == events.len() && self.metadata.settings_version.is_none() {
-                marks.clear();
-            } else if !marks.is_empty() {
+                time_marks.clear();
+            } else if !time_marks.is_empty() {
                 *trimmed = step.min(events.len());
             }
             return;
         };
-        let old = marks.iter().take_while(|(_, at_ms)| at_ms.saturating_add(kept.ms) <= now_ms);
+        let old =
+            time_marks.iter().take_while(|(_, at_ms)| at_ms.saturating_add(retention.ms) <= now_ms);
         let by_time = old.last().map_or(0, |(count, _)| *count);
-        if by_time.max(events.len().saturating_sub(kept.events as usize)) >= step {
+        if by_time.max(events.len().saturating_sub(retention.events as usize)) >= step {
             *trimmed = step;
         }
-        if marks.last().is_none_or(|(_, at_ms)| at_ms + kept.ms / FEED_MARKS as u64 <= now_ms) {
-            marks.drain(..marks.len().saturating_sub(FEED_MARKS));
-            marks.push((events.len(), now_ms));
+        if time_marks
+            .last()
+            .is_none_or(|(_, at_ms)| at_ms + retention.ms / FEED_MARKS as u64 <= now_ms)
+        {
+            time_marks.drain(..time_marks.len().saturating_sub(FEED_MARKS));
+            time_marks.push((events.len(), now_ms));
         }
     }
 
-    pub(crate) fn feed_kept(&self) -> Option<FeedKept> {
-        self.feed.kept
+    pub(crate) fn feed_retention(&self) -> Option<FeedKept> {
+        self.feed.retention
     }
 
     pub(crate) fn feed_head(&self) -> u64 {
@@ -149,7 +157,7 @@ impl Model {
     /// The last sequence and the contents of each command's events, skipping commands that are entirely trimmed or
     /// within the first `after` events.
     pub(crate) fn feed_after(&self, after: u64, now_ms: u64) -> Vec<(u64, Vec<ItemContent>)> {
-        let Feed { events, ends, trimmed, .. } = &self.feed;
+        let Feed { events, command_ends, trimmed, .. } = &self.feed;
         let content = |event: &Event| match event.clone() {
             Event::Queued(reference) => self.resolve(None, &reference, now_ms),
             Event::Conversation(conversation, change) => {
@@ -164,7 +172,7 @@ impl Model {
             },
             Event::Report(id) => ItemContent::Report { id },
         };
-        let ranges = [&0].into_iter().chain(ends).zip(ends);
+        let ranges = [&0].into_iter().chain(command_ends).zip(command_ends);
         let later = ranges.filter(|(_, end)| **end > (after as usize).max(*trimmed));
         later
             .map(|(first, end)| (*end as u64, events[*first..*end].iter().map(content).collect()))

@@ -45,7 +45,7 @@ pub(crate) struct Lifecycle {
 }
 
 impl Lifecycle {
-    pub(super) fn admits(&self, id: FileId, attempt: u64) -> bool {
+    pub(super) fn accepts_attempt(&self, id: FileId, attempt: u64) -> bool {
         self.attempts.get(&id).is_none_or(|all| all.contains(&attempt))
     }
 
@@ -181,10 +181,10 @@ impl Model {
                 all.push(attempt);
                 all.drain(..all.len().saturating_sub(MAX_UPLOAD_ATTEMPTS));
             }
-            if !self.lifecycle.admits(id, attempt) {
+            if !self.lifecycle.accepts_attempt(id, attempt) {
                 return Err(Rejection::Changed);
             }
-            self.record(id).keeping = self.unsent(&upload, received);
+            self.record(id).keeping = self.unsent_retention(&upload, received);
         }
         Ok(Reply::File { id, received })
     }
@@ -227,7 +227,7 @@ impl Model {
             .uploads
             .delivered
             .get(&own)
-            .filter(|_| self.lifecycle.is_supported && own.1 >= known.deleted_to);
+            .filter(|_| self.lifecycle.is_supported && own.1 >= known.tail_at_deletion);
         let Some(delivered) = found else { return Ok(false) };
         if member.is_some_and(|user| {
             delivered.sender.as_ref() != member && !known.members[user].0.runs()

@@ -114,17 +114,16 @@ impl Model {
             }
             Holder::Message(id, seq) => {
                 let index = (*seq as usize).wrapping_sub(1);
-                let conversation = self
-                    .conversations
-                    .get(id)
-                    .filter(|conversation| has_access(id) && index >= conversation.deleted_to);
+                let conversation = self.conversations.get(id).filter(|conversation| {
+                    has_access(id) && index >= conversation.tail_at_deletion
+                });
                 let Some((conversation, message)) =
                     conversation.and_then(|it| Some((it, it.messages.get(index)?)))
                 else {
                     return false;
                 };
                 let key = (id.clone(), index);
-                let is_shown = index >= conversation.removed_to
+                let is_shown = index >= conversation.soft_deleted_seq
                     && self.uploads.messages.contains(&key)
                     && is_visible(&with_retention(message, conversation.lifetimes()), now_ms);
                 let is_kept =
@@ -136,14 +135,17 @@ impl Model {
         }
     }
 
-    pub(super) fn usable(
+    /// Returns the attachment for a file, if `user` (`None` for a backend) may attach it.
+    pub(super) fn check_attachable(
         &self,
         user: Option<&UserId>,
         FileRef { id, from }: &FileRef,
     ) -> Result<Attachment, Rejection> {
         let record = self.uploads.live(*id)?;
         let is_own = user.is_none() || record.owner.as_ref() == user;
-        if !from.as_ref().map_or(is_own, |holder| self.can_read(user, holder, *id, self.shown_ms()))
+        if !from
+            .as_ref()
+            .map_or(is_own, |holder| self.can_read(user, holder, *id, self.visibility_time_ms()))
         {
             return Err(no_file());
         }
@@ -154,7 +156,7 @@ impl Model {
         }
     }
 
-    pub(super) fn attached<'a>(
+    pub(super) fn resolve_attachments<'a>(
         &self,
         sender: impl Into<Option<&'a UserId>> + Copy,
         files: &Files,
@@ -164,7 +166,7 @@ impl Model {
         Ok(Files::Attached(
             requested
                 .iter()
-                .map(|file| self.usable(sender.into(), file))
+                .map(|file| self.check_attachable(sender.into(), file))
                 .collect::<Result<_, _>>()?,
         ))
     }
@@ -208,7 +210,7 @@ impl Model {
         }
     }
 
-    pub(super) fn unsent(&self, upload: &Upload, received: u64) -> Keeping {
+    pub(super) fn unsent_retention(&self, upload: &Upload, received: u64) -> Keeping {
         let may_wait = upload.is_resumable || received == upload.file.size;
         if !may_wait && self.lifecycle.attempts.contains_key(&upload.file.id) {
             return Keeping::Unsent(self.now_ms + UPLOAD_LEASE_MS);
@@ -257,12 +259,12 @@ impl Model {
             return Err(too_large());
         }
         if let Some(id) = file.thumbnail
-            && self.usable(Some(&owner), &FileRef { id, from: None })?.thumbnail.is_some()
+            && self.check_attachable(Some(&owner), &FileRef { id, from: None })?.thumbnail.is_some()
         {
             return Err(bad_request());
         }
         self.users.entry(owner.clone()).or_default();
-        let (id, keeping) = (file.id, self.unsent(&upload, 0));
+        let (id, keeping) = (file.id, self.unsent_retention(&upload, 0));
         self.uploads.all.insert(
             id,
             (FileRecord { upload, owner: Some(owner), received: 0, keeping }, Vec::new()),
@@ -293,13 +295,13 @@ impl Model {
         if new.is_empty() || !is_in_place || !new.iter().enumerate().all(fits) {
             return Err(bad_request());
         }
-        let keeping = self.unsent(&upload, end);
+        let keeping = self.unsent_retention(&upload, end);
         let (record, parts) = self.uploads.all.get_mut(&id).unwrap();
         if offset != received {
             let exists = parts.get(index..index + new.len()) == Some(new);
             return if exists { Ok(Reply::File { id, received }) } else { Err(Rejection::Changed) };
         }
-        if new.iter().any(|part| !self.lifecycle.admits(id, part.attempt)) {
+        if new.iter().any(|part| !self.lifecycle.accepts_attempt(id, part.attempt)) {
             return Err(Rejection::Changed);
         }
         if end == upload.file.size && self.lifecycle.is_supported {
@@ -344,18 +346,18 @@ impl Model {
     pub(super) fn set_profile(&mut self, user: UserId, profile: Bytes, picture: FileId) -> Outcome {
         self.uploads.require_supported()?;
         if self.uploads.profiles.get(&user) != Some(&picture) {
-            self.usable(Some(&user), &FileRef { id: picture, from: None })?;
+            self.check_attachable(Some(&user), &FileRef { id: picture, from: None })?;
         }
         self.set_metadata(MetadataKey::User(user.clone()), Some(profile))?;
         self.uploads.profiles.insert(user, picture);
         Ok(Reply::Done)
     }
 
-    fn has_ended(&self, (id, index): &(ConversationId, usize), until_ms: u64) -> bool {
+    fn is_file_retention_over(&self, (id, index): &(ConversationId, usize), until_ms: u64) -> bool {
         let conversation = &self.conversations[id];
         until_ms + EXPIRED_KEPT_MS <= self.settled_ms()
             || self.is_evicted(conversation.messages[*index].at_ms)
-            || *index < conversation.deleted_to
+            || *index < conversation.tail_at_deletion
     }
 
     /// Drops the file references of messages up to `to`, before they are purged.
@@ -369,8 +371,8 @@ impl Model {
                 message.expires_at_ms.unwrap_or(u64::MAX).min(self.now_ms + DELIVERED_FILE_MS);
             let awaited_delivery =
                 matches!(conversation.retention, Retention::UntilDelivered { .. })
-                    && key.1 >= conversation.removed_to;
-            if awaited_delivery && !self.has_ended(&key, until_ms) {
+                    && key.1 >= conversation.soft_deleted_seq;
+            if awaited_delivery && !self.is_file_retention_over(&key, until_ms) {
                 let files = message.files().iter().map(|file| file.id).collect();
                 self.uploads
                     .delivered
@@ -385,7 +387,11 @@ impl Model {
             return Err(too_large());
         }
         for key in messages.into_iter().map(|(id, seq)| (id, (seq as usize).wrapping_sub(1))) {
-            if self.uploads.delivered.get(&key).is_some_and(|it| self.has_ended(&key, it.until_ms))
+            if self
+                .uploads
+                .delivered
+                .get(&key)
+                .is_some_and(|it| self.is_file_retention_over(&key, it.until_ms))
             {
                 self.uploads.delivered.remove(&key);
             }

@@ -11,7 +11,7 @@ use roost_storage::messages::PostRequest;
 use roost_storage::model::{ConversationId, FileId, Retention, Terms, UserId};
 use roost_storage::store::MetadataKey;
 
-use super::imports::valid;
+use super::imports::require_valid;
 use super::{Model, unsupported_version};
 
 #[derive(Debug, Default)]
@@ -31,9 +31,9 @@ pub(super) struct Corrections {
 }
 
 /// The conversation that a command modifies, other than by adding a message.
-pub(super) fn used_by(command: &Command) -> Option<ConversationId> {
+pub(super) fn modified_conversation(command: &Command) -> Option<ConversationId> {
     match (command, command.reach()) {
-        (Command::If { then, .. }, _) => used_by(&then.clone().into_command()),
+        (Command::If { then, .. }, _) => modified_conversation(&then.clone().into_command()),
         (
             Command::Send { .. }
             | Command::ReleaseDue { .. }
@@ -64,7 +64,7 @@ impl Model {
             }
             Import::Discard(id) | Import::DiscardIf { id, .. } => {
                 let count = self.live(&id)?.messages.len();
-                valid(self.is_unused_import(&id))?;
+                require_valid(self.is_unused_import(&id))?;
                 self.corrections.discarded.insert(id.clone(), count);
                 self.delete_conversation(&id)
             }
@@ -96,13 +96,15 @@ impl Model {
     }
 
     pub(crate) fn is_unused_import(&self, id: &ConversationId) -> bool {
-        self.check_not_held(id).is_err()
+        self.check_not_importing(id).is_err()
             || self.is_as_imported(id) && self.corrections.unchanged.contains(id)
     }
 
     /// The only hash that the generator can guess is 0, for no restrictions.
     fn adopt(&mut self, source: &Source, hash: Option<u128>) -> Outcome {
-        let Some(id) = self.named_by(source)?.filter(|id| self.check_not_held(id).is_ok()) else {
+        let Some(id) =
+            self.resolve_source(source)?.filter(|id| self.check_not_importing(id).is_ok())
+        else {
             return self.begin_import(source);
         };
         let known = &self.conversations[&id];
@@ -110,7 +112,8 @@ impl Model {
             && known.muted.is_empty()
             && known.terms == Terms::default()
             && known.retention == Retention::Forever;
-        if known.messages.len() > known.deleted_to || hash.is_some_and(|hash| hash > 0 || !is_free)
+        if known.messages.len() > known.tail_at_deletion
+            || hash.is_some_and(|hash| hash > 0 || !is_free)
         {
             return Err(Rejection::Changed);
         }
@@ -127,7 +130,7 @@ impl Model {
         }
         let known = self.conversations.get_mut(&id).unwrap();
         (known.former_members, known.left_after, known.terms) = Default::default();
-        Ok(self.hold(source, id))
+        Ok(self.create_import_target(source, id))
     }
 
     fn restrict(&mut self, user: UserId, restriction: Restriction) -> Outcome {
@@ -141,10 +144,10 @@ impl Model {
                 self.file_command(FileCommand::SetQuota { user, quota: Some(bytes) })?
             }
             Restriction::SignOut { device, at_ms } => {
-                let all = self.reach.access.get(&user).and_then(|it| it.signed_out_ms);
+                let all = self.access_state.access.get(&user).and_then(|it| it.signed_out_ms);
                 let one = device
                     .clone()
-                    .and_then(|it| self.reach.signed_out.get(&(user.clone(), it)).copied());
+                    .and_then(|it| self.access_state.signed_out.get(&(user.clone(), it)).copied());
                 return if all.max(one) >= Some(at_ms) {
                     Ok(Reply::Done)
                 } else {
@@ -152,13 +155,15 @@ impl Model {
                 };
             }
             Restriction::Deletion { at_ms } => {
-                valid(!self.users.contains_key(&user))?;
+                require_valid(!self.users.contains_key(&user))?;
                 self.deletions.all.insert(user.clone(), (true, "deleted-0".parse().unwrap()));
                 self.deletions.at_ms.insert(user, at_ms);
                 Reply::Done
             }
             _ => {
-                valid(user.as_str().starts_with("deleted-") && self.devices(&user).is_empty())?;
+                require_valid(
+                    user.as_str().starts_with("deleted-") && self.devices(&user).is_empty(),
+                )?;
                 self.users.entry(user.clone()).or_default();
                 self.deletions.all.insert(user.clone(), (true, user));
                 Reply::Done

@@ -31,11 +31,11 @@ pub(crate) struct Imports {
     joined: BTreeMap<(UserId, ConversationId), (u64, usize)>,
 }
 
-pub(super) fn valid(holds: bool) -> Result<(), Rejection> {
+pub(super) fn require_valid(holds: bool) -> Result<(), Rejection> {
     holds.then_some(()).ok_or_else(bad_request)
 }
 
-fn fits(size: usize, max: usize) -> Result<(), Rejection> {
+fn check_size(size: usize, max: usize) -> Result<(), Rejection> {
     (size <= max).then_some(()).ok_or_else(too_large)
 }
 
@@ -44,16 +44,17 @@ impl Model {
         if !self.imports.is_supported {
             return Err(unsupported_version());
         }
-        let feed = self.feed.kept.take();
+        let feed = self.feed.retention.take();
         let outcome = self.import_step(import);
-        self.end_events();
-        self.feed.kept = feed;
+        self.finish_command_events();
+        self.feed.retention = feed;
         outcome
     }
 
-    pub(super) fn check_not_held(&self, id: &ConversationId) -> Result<(), Rejection> {
-        let is_held = self.imports.all.get(id).is_some_and(|it| it.stage == Stage::Held);
-        if is_held { Err(forbidden()) } else { Ok(()) }
+    /// Rejects a command on a conversation that an import has not opened yet.
+    pub(super) fn check_not_importing(&self, id: &ConversationId) -> Result<(), Rejection> {
+        let is_importing = self.imports.all.get(id).is_some_and(|it| it.stage == Stage::Held);
+        if is_importing { Err(forbidden()) } else { Ok(()) }
     }
 
     /// Whether a conversation has no other messages than imported ones.
@@ -81,7 +82,7 @@ impl Model {
     fn import_step(&mut self, import: Import) -> Outcome {
         match import {
             Import::User { user, profile, picture } => {
-                fits(profile.as_ref().map_or(0, |it| it.len()), MAX_NOTE_BYTES)?;
+                check_size(profile.as_ref().map_or(0, |it| it.len()), MAX_NOTE_BYTES)?;
                 self.check_exist([&user])?;
                 let key = MetadataKey::User(user.clone());
                 let is_new =
@@ -107,7 +108,7 @@ impl Model {
             Import::Continue { source, at, step } => self.continue_import(&source, at, step, None),
             Import::Cancel(id) => {
                 self.live(&id)?;
-                valid(self.check_not_held(&id).is_err())?;
+                require_valid(self.check_not_importing(&id).is_err())?;
                 self.delete_conversation(&id)
             }
             _ => self.correct_import(import),
@@ -125,16 +126,16 @@ impl Model {
         match fact {
             ImportedRelation::Contact => wanted.contact = Some(true),
             ImportedRelation::Request(text) => {
-                fits(text.len(), MAX_GREETING_BYTES)?;
+                check_size(text.len(), MAX_GREETING_BYTES)?;
                 (wanted.contact, wanted.text) = (Some(true), Some(text.clone()));
             }
             ImportedRelation::Remark(text) => {
-                fits(text.len(), MAX_NAME_BYTES)?;
+                check_size(text.len(), MAX_NAME_BYTES)?;
                 (wanted.remark, applies) = (Some(text.clone()), own.remark.is_none());
             }
             _ => (wanted.blocks, applies) = (Some(true), true),
         }
-        valid(user != other)?;
+        require_valid(user != other)?;
         self.check_exist([user, other])?;
         if self.imports.relations.insert((user.clone(), other.clone(), discriminant(fact)))
             && applies
@@ -142,15 +143,15 @@ impl Model {
             let bots = Vec::from_iter(
                 self.feed.webhooks.values().filter_map(|it| it.settings.user.clone()),
             );
-            self.relate_without(&bots, user, other, wanted.clone()).unwrap();
+            self.relate_without_reporting(&bots, user, other, wanted.clone()).unwrap();
             if *fact == ImportedRelation::Contact {
-                self.relate_without(&bots, other, user, wanted).unwrap();
+                self.relate_without_reporting(&bots, other, user, wanted).unwrap();
             }
         }
         Ok(Reply::Done)
     }
 
-    pub(super) fn named_by(
+    pub(super) fn resolve_source(
         &mut self,
         source: &Source,
     ) -> Result<Option<ConversationId>, Rejection> {
@@ -159,7 +160,8 @@ impl Model {
                 Ok(Some(self.direct_id(a, b)).filter(|id| self.live(id).is_ok()))
             }
             Source::Group(key) | Source::Channel(key) => {
-                fits(key.len(), MAX_CONVERSATION_KEY_BYTES).and(valid(!key.is_empty()))?;
+                check_size(key.len(), MAX_CONVERSATION_KEY_BYTES)
+                    .and(require_valid(!key.is_empty()))?;
                 Ok(self.keys().get(key).cloned())
             }
             _ => panic!("the model lacks {source:?}"),
@@ -171,15 +173,15 @@ impl Model {
         users: impl IntoIterator<Item = &'a UserId>,
         began_ms: u64,
     ) -> Result<(), Rejection> {
-        valid(users.into_iter().all(|user| {
+        require_valid(users.into_iter().all(|user| {
             (self.check_exist([user]).is_ok() || user.as_str().starts_with("deleted-"))
                 && self.deletions.earlier_ms.get(user) < Some(&began_ms)
         }))
     }
 
     pub(super) fn begin_import(&mut self, source: &Source) -> Outcome {
-        if let Some(conversation) = self.named_by(source)? {
-            valid(self.imports.all.contains_key(&conversation))?;
+        if let Some(conversation) = self.resolve_source(source)? {
+            require_valid(self.imports.all.contains_key(&conversation))?;
             return Ok(Reply::Created { conversation, duplicate: true });
         }
         let id = if let Source::Direct([a, b]) = source {
@@ -192,10 +194,10 @@ impl Model {
         if self.conversations.contains_key(&id) {
             self.imports.restarted_ms.insert(id.clone(), self.now_ms);
         }
-        Ok(self.hold(source, id))
+        Ok(self.create_import_target(source, id))
     }
 
-    pub(super) fn hold(&mut self, source: &Source, id: ConversationId) -> Reply {
+    pub(super) fn create_import_target(&mut self, source: &Source, id: ConversationId) -> Reply {
         if let Source::Group(key) | Source::Channel(key) = source {
             self.directory.keys.insert(key.clone(), id.clone());
         }
@@ -214,7 +216,7 @@ impl Model {
         step: Step,
         details: Option<&Details>,
     ) -> Outcome {
-        let id = self.named_by(source)?.ok_or(Rejection::Changed)?;
+        let id = self.resolve_source(source)?.ok_or(Rejection::Changed)?;
         let mut record =
             *self.imports.all.get(&id).filter(|it| it.position == at).ok_or(Rejection::Changed)?;
         let (more, has_members) =
@@ -224,9 +226,9 @@ impl Model {
         {
             return Err(Rejection::Changed);
         }
-        fits(more.former.len(), MAX_STEP_MEMBERS)?;
+        check_size(more.former.len(), MAX_STEP_MEMBERS)?;
         for it in &more.former {
-            valid(
+            require_valid(
                 has_members && !matches!(source, Source::Direct(_)) && it.cleared_to <= at.messages,
             )?;
             self.check_importable([&it.user], record.began_ms)?;
@@ -256,10 +258,12 @@ impl Model {
             }
             (Stage::Held, Step::Open { description: it, members, is_last }) => {
                 if let Source::Direct(users) = source {
-                    valid(is_last && members.iter().all(|it| users.contains(&it.user)))?;
-                    valid(users.iter().all(|user| members.iter().any(|it| it.user == *user)))?;
-                    valid(it.picture.is_none() && it.terms == Terms::default())?;
-                    valid(it.data.is_empty() && it.banned.is_empty())?;
+                    require_valid(is_last && members.iter().all(|it| users.contains(&it.user)))?;
+                    require_valid(
+                        users.iter().all(|user| members.iter().any(|it| it.user == *user)),
+                    )?;
+                    require_valid(it.picture.is_none() && it.terms == Terms::default())?;
+                    require_valid(it.data.is_empty() && it.banned.is_empty())?;
                 }
                 self.open_import(&id, &record, it, &members)?;
                 self.corrections
@@ -289,34 +293,37 @@ impl Model {
     ) -> Result<(), Rejection> {
         let reactions = messages.iter().flat_map(|it| &it.reactions);
         let mut users: Vec<UserId> = reactions.flat_map(|(_, users)| users.clone()).collect();
-        fits(messages.len(), MAX_STEP_MESSAGES).and(fits(users.len(), MAX_STEP_REACTIONS))?;
-        valid(!messages.is_empty())?;
+        check_size(messages.len(), MAX_STEP_MESSAGES)
+            .and(check_size(users.len(), MAX_STEP_REACTIONS))?;
+        require_valid(!messages.is_empty())?;
         let mut previous_ms = record.newest_ms;
         for (before, it) in (record.position.messages..).zip(&mut *messages) {
             let progress = it.extras.progress;
             if is_detailed && progress != Progress::Streaming {
                 it.extras.progress = Progress::Whole;
             }
-            fits(it.body.len(), MAX_BODY_BYTES)?;
-            fits(it.content_type.as_deref().map_or(0, str::len), MAX_CONTENT_TYPE_BYTES)?;
+            check_size(it.body.len(), MAX_BODY_BYTES)?;
+            check_size(it.content_type.as_deref().map_or(0, str::len), MAX_CONTENT_TYPE_BYTES)?;
             check_file_refs(&it.extras.files).and(check_new(&it.extras))?;
-            fits(it.extras.mentions.len(), MAX_MENTIONS).and(check_data(&it.extras.data))?;
-            valid(it.ttl_ms.is_none_or(|ms| (1..=MAX_TTL_MS).contains(&ms)))?;
-            fits(it.reactions.len(), MAX_REACTIONS)?;
+            check_size(it.extras.mentions.len(), MAX_MENTIONS).and(check_data(&it.extras.data))?;
+            require_valid(it.ttl_ms.is_none_or(|ms| (1..=MAX_TTL_MS).contains(&ms)))?;
+            check_size(it.reactions.len(), MAX_REACTIONS)?;
             let mut texts = BTreeSet::from([""]);
             for (text, users) in &it.reactions {
-                fits(text.len(), MAX_REACTION_BYTES)?;
-                valid(texts.insert(text) && !users.is_empty())?;
+                check_size(text.len(), MAX_REACTION_BYTES)?;
+                require_valid(texts.insert(text) && !users.is_empty())?;
             }
-            valid(it.extras.progress == Progress::Whole && it.edited_at_ms <= Some(self.now_ms))?;
-            valid((previous_ms..=self.now_ms).contains(&it.at_ms))?;
-            valid(
+            require_valid(
+                it.extras.progress == Progress::Whole && it.edited_at_ms <= Some(self.now_ms),
+            )?;
+            require_valid((previous_ms..=self.now_ms).contains(&it.at_ms))?;
+            require_valid(
                 [it.extras.reply_to, it.extras.thread]
                     .iter()
                     .all(|n| *n != Some(0) && *n <= Some(before)),
             )?;
             it.extras.files =
-                self.attached((!is_detailed).then_some(&it.sender), &it.extras.files)?;
+                self.resolve_attachments((!is_detailed).then_some(&it.sender), &it.extras.files)?;
             it.extras.progress = progress;
             previous_ms = it.at_ms;
             users.push(it.sender.clone());
@@ -369,20 +376,22 @@ impl Model {
         it: Description,
         members: &[ImportedMember],
     ) -> Result<(), Rejection> {
-        fits(it.name.as_deref().map_or(0, str::len), MAX_NAME_BYTES)?;
-        fits(it.picture.as_deref().map_or(0, str::len), MAX_PICTURE_BYTES)
+        check_size(it.name.as_deref().map_or(0, str::len), MAX_NAME_BYTES)?;
+        check_size(it.picture.as_deref().map_or(0, str::len), MAX_PICTURE_BYTES)
             .and(check_data(&it.data))?;
-        fits(it.pinned.len(), MAX_PINNED).and(fits(it.banned.len(), MAX_BANNED))?;
-        valid(matches!(
+        check_size(it.pinned.len(), MAX_PINNED).and(check_size(it.banned.len(), MAX_BANNED))?;
+        require_valid(matches!(
             it.retention,
             Retention::Forever | Retention::Ttl { ttl_ms: 1..=MAX_TTL_MS }
         ))?;
         let mut pins = BTreeSet::from([0]);
-        valid(it.pinned.iter().all(|pin| pins.insert(*pin) && *pin <= record.position.messages))?;
-        valid(it.created_at_ms <= self.now_ms)
+        require_valid(
+            it.pinned.iter().all(|pin| pins.insert(*pin) && *pin <= record.position.messages),
+        )?;
+        require_valid(it.created_at_ms <= self.now_ms)
             .and(self.check_importable(&it.banned, record.began_ms))?;
         let file = it.picture.as_deref().and_then(FileId::of_picture);
-        file.map(|id| self.usable(None, &FileRef { id, from: None })).transpose()?;
+        file.map(|id| self.check_attachable(None, &FileRef { id, from: None })).transpose()?;
         self.check_imported_members(record, members)?;
         self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
         it.banned.iter().for_each(|user| self.set_trace(user, Trace::Banned(id.clone()), true));
@@ -402,12 +411,13 @@ impl Model {
         record: &ImportRecord,
         members: &[ImportedMember],
     ) -> Result<(), Rejection> {
-        fits(members.len(), MAX_STEP_MEMBERS)?;
+        check_size(members.len(), MAX_STEP_MEMBERS)?;
         members.iter().try_for_each(|it| {
-            fits(it.own.len(), MAX_OWN_UNREAD).and(fits(it.mentions.len(), MAX_MENTIONS_KEPT))?;
-            valid(it.joined_at_ms <= self.now_ms && it.read <= record.position.messages)?;
-            valid(it.joined_after <= it.read && it.cleared_to <= it.read)?;
-            valid(
+            check_size(it.own.len(), MAX_OWN_UNREAD)
+                .and(check_size(it.mentions.len(), MAX_MENTIONS_KEPT))?;
+            require_valid(it.joined_at_ms <= self.now_ms && it.read <= record.position.messages)?;
+            require_valid(it.joined_after <= it.read && it.cleared_to <= it.read)?;
+            require_valid(
                 it.own
                     .union(&it.mentions)
                     .all(|n| (it.read + 1..=record.position.messages).contains(n)),
@@ -423,7 +433,7 @@ impl Model {
         members: &[ImportedMember],
         unread: &BTreeSet<UserId>,
     ) {
-        let (base, is_held, now_ms) = (record.base, record.stage == Stage::Held, self.now_ms);
+        let (base, is_importing, now_ms) = (record.base, record.stage == Stage::Held, self.now_ms);
         for (index, it) in members.iter().enumerate() {
             let (user, own) = (&it.user, (it.user.clone(), id.clone()));
             let is_blocked =
@@ -434,14 +444,14 @@ impl Model {
                             .iter()
                             .any(|it| it.user != *user && it.user.as_str().starts_with("deleted-"));
             let known = self.live(id).unwrap();
-            let has_left = !is_held && known.former_members.contains(user);
+            let has_left = !is_importing && known.former_members.contains(user);
             if known.members.contains_key(user) || known.banned.contains(user) || has_left {
                 continue;
             }
             let role = if known.kind == ConversationKind::Direct {
                 if is_blocked { Role::Muted } else { Role::Member }
             } else if it.role.runs() {
-                if is_held && index == 0 { it.role } else { Role::Admin }
+                if is_importing && index == 0 { it.role } else { Role::Admin }
             } else if it.muted_until_ms > now_ms {
                 known.muted.insert(user.clone(), it.muted_until_ms);
                 Role::Muted
@@ -458,7 +468,7 @@ impl Model {
                 cleared_to: it.cleared_to + base * u64::from(it.cleared_to > 0),
             };
             known.preferences.insert(user.clone(), preferences);
-            self.reach.mentions_only.extend(it.mentions_only.then(|| own.clone()));
+            self.access_state.mentions_only.extend(it.mentions_only.then(|| own.clone()));
             self.threads.own_unread.insert(own.clone(), it.own.iter().map(|n| base + n).collect());
             self.imports.joined.insert(own, (it.joined_at_ms, self.tail(user) as usize));
             self.notify(user, Reference::Imported(id.clone()));

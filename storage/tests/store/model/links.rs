@@ -94,8 +94,10 @@ impl Model {
             if !message.files().is_empty() {
                 return Err(Rejection::Changed);
             }
-            let files = self
-                .attached(&message.sender, &Files::Asked(vec![FileRef { id: file, from: None }]))?;
+            let files = self.resolve_attachments(
+                &message.sender,
+                &Files::Asked(vec![FileRef { id: file, from: None }]),
+            )?;
             let index = seq as usize - 1;
             let known = self.live(&id)?;
             known.changes.entry(index).or_insert(0);

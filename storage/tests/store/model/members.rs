@@ -57,7 +57,11 @@ impl Model {
     /// Adds members. With `may_own`, the first becomes the owner of an empty conversation.
     fn admit(&mut self, id: &ConversationId, new: &BTreeSet<UserId>, may_own: bool) -> Outcome {
         let old: Vec<UserId> = self.live(id)?.members.keys().cloned().collect();
-        let max = if self.large.is_supported { MAX_MEMBERS } else { MAX_MEMBERS_WITHOUT_STREAMS };
+        let max = if self.large_deletions.is_supported {
+            MAX_MEMBERS
+        } else {
+            MAX_MEMBERS_WITHOUT_STREAMS
+        };
         let (now_ms, is_recorded) = (self.now_ms, self.metadata.require_supported().is_ok());
         let conversation = self.live(id)?;
         if !conversation.banned.is_disjoint(new) {
@@ -213,7 +217,7 @@ impl Model {
     ) -> Result<Role, Rejection> {
         let kind = self.live(id)?.kind;
         let role = match actor {
-            Actor::Admin => self.check_not_held(id).map(|()| Role::Owner)?,
+            Actor::Admin => self.check_not_importing(id).map(|()| Role::Owner)?,
             Actor::User(user) => self.role(user, id)?,
         };
         if kind == ConversationKind::Direct { Err(forbidden()) } else { Ok(role) }

@@ -73,9 +73,9 @@ impl Model {
             Target::User(peer) => self.direct_id(&sender, peer),
         };
         self.check_sender(&sender, &id)?;
-        extras.files = self.attached(&sender, &extras.files)?;
+        extras.files = self.resolve_attachments(&sender, &extras.files)?;
         if let Target::User(peer) = &target
-            && (self.is_free(&id) || self.has_deleted_party(&id, &sender, peer))
+            && (self.can_create_direct(&id) || self.has_deleted_party(&id, &sender, peer))
         {
             // A reply to a missing message creates no conversation.
             extras.thread.map_or(Ok(()), |_| Err(no_root()))?;
@@ -83,7 +83,7 @@ impl Model {
             let members = BTreeSet::from([sender.clone(), peer.clone()]);
             self.check_exist(&members)?;
             self.check_not_blocked(&sender, &members)?;
-            self.check_not_held(&id)?;
+            self.check_not_importing(&id)?;
             drop(self.delete_conversation(&id));
             let kind = ConversationKind::Direct;
             self.insert_conversation(&id, kind, Retention::Forever, &members, None);
@@ -92,7 +92,7 @@ impl Model {
         let (is_recorded, purges) = (self.clocks.ok_if_supported().is_ok(), self.supports_purging);
         let is_member = self.live(&id)?.members.contains_key(&sender);
         if !is_member && matches!(target, Target::Announcement(_)) {
-            self.check_not_held(&id)?;
+            self.check_not_importing(&id)?;
             self.check_exist([&sender])?;
         } else {
             let role = self.live(&id)?.members.get(&sender).ok_or(Rejection::NotAMember)?.0;
@@ -104,8 +104,10 @@ impl Model {
         }
         extras.thread.map_or(Ok(()), |root| self.check_root(&sender, &id, root))?;
         let hidden_to = match self.has_v7_permissions {
-            true => self.conversations[&id].deleted_to.max(self.hidden_to(&sender, &id) as usize),
-            false => self.conversations[&id].removed_to,
+            true => {
+                self.conversations[&id].tail_at_deletion.max(self.hidden_to(&sender, &id) as usize)
+            }
+            false => self.conversations[&id].soft_deleted_seq,
         };
         let seq = self.message_count(&id) + 1;
         check_reply_target(&extras, hidden_to, seq as usize - 1)?;
@@ -169,7 +171,7 @@ impl Model {
         if let Some(outcome) = self.deduplicate(&user, &client_id, &request, attempt) {
             return outcome;
         }
-        let (at_ms, shown_ms) = (self.now_ms, self.shown_ms());
+        let (at_ms, shown_ms) = (self.now_ms, self.visibility_time_ms());
         let is_recorded = self.metadata.require_supported().is_ok();
         let event = self.next_event_position();
         if !self.live(id)?.members.contains_key(&user) {
@@ -192,7 +194,7 @@ impl Model {
         let (role, _) = &conversation.members[&user];
         let message = (1..)
             .zip(&mut conversation.messages)
-            .find(|(known, _)| *known == seq && seq as usize > conversation.removed_to);
+            .find(|(known, _)| *known == seq && seq as usize > conversation.soft_deleted_seq);
         let (_, message) = message
             .filter(|(_, message)| is_visible(&with_retention(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
@@ -239,7 +241,7 @@ impl Model {
         if text.is_empty() {
             return Err(bad_request());
         }
-        let shown_ms = self.shown_ms();
+        let shown_ms = self.visibility_time_ms();
         if !self.live(id)?.members.contains_key(user) {
             return Err(Rejection::NotAMember);
         }
@@ -250,7 +252,7 @@ impl Model {
         let lifetimes = conversation.lifetimes();
         let index = (seq as usize).wrapping_sub(1);
         let stored =
-            conversation.messages.get_mut(index).filter(|_| index >= conversation.removed_to);
+            conversation.messages.get_mut(index).filter(|_| index >= conversation.soft_deleted_seq);
         let message = stored
             .filter(|message| is_visible(&with_retention(message, lifetimes), shown_ms))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))?;
@@ -260,11 +262,12 @@ impl Model {
             None if !on => return Ok(Reply::Done),
             None if existing.clone().count() == MAX_REACTIONS => return Err(too_large()),
             None => {
-                let introduced = conversation.introduced.entry((index, user.clone())).or_default();
-                if *introduced == MAX_REACTIONS_INTRODUCED {
+                let first_reactions =
+                    conversation.first_reaction_counts.entry((index, user.clone())).or_default();
+                if *first_reactions == MAX_REACTIONS_INTRODUCED {
                     return Err(too_large());
                 }
-                *introduced += usize::from(is_v7);
+                *first_reactions += usize::from(is_v7);
                 existing.count()
             }
         };
@@ -308,9 +311,13 @@ impl Model {
     }
 }
 
-fn check_reply_target(extras: &Extras, removed_to: usize, tail: usize) -> Result<(), Rejection> {
+fn check_reply_target(
+    extras: &Extras,
+    soft_deleted_seq: usize,
+    tail: usize,
+) -> Result<(), Rejection> {
     let missing = || Rejection::NotFound("the message that this one answers".to_owned());
-    let existing = removed_to as u64 + 1..=tail as u64;
+    let existing = soft_deleted_seq as u64 + 1..=tail as u64;
     let exists = extras.reply_to.is_none_or(|quoted_seq| existing.contains(&quoted_seq));
     exists.then_some(()).ok_or_else(missing)
 }

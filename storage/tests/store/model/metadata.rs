@@ -51,23 +51,23 @@ impl Model {
             return Err(unsupported_version());
         }
         if matches!(key, MetadataKey::WebhookBacklog(_)) {
-            self.large.ok_if_supported()?;
+            self.large_deletions.ok_if_supported()?;
         }
         let is_of_webhook = matches!(
             key,
             MetadataKey::Webhook(_) | MetadataKey::WebhookDrops(_) | MetadataKey::WebhookBacklog(_)
         );
         if is_of_webhook || matches!(key, MetadataKey::Badge(..)) {
-            self.reach.require_supported()?;
+            self.access_state.require_supported()?;
         }
         if !self.subject_exists(&key) {
             let what = if is_of_webhook { "webhook" } else { "device" };
             return Err(Rejection::NotFound(what.to_owned()));
         }
         if let (MetadataKey::Device(user, device), Some(token)) = (&key, &value)
-            && self.reach.is_supported
+            && self.access_state.is_supported
         {
-            self.reach.push_owners.insert(token.clone(), (user.clone(), device.clone()));
+            self.access_state.push_owners.insert(token.clone(), (user.clone(), device.clone()));
         }
         if let MetadataKey::User(user) | MetadataKey::Queue(user) = &key {
             self.check_exist([user])?;

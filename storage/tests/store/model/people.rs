@@ -54,10 +54,10 @@ impl Model {
         other: &UserId,
         update: RelationUpdate,
     ) -> Outcome {
-        self.relate_without(&[], user, other, update)
+        self.relate_without_reporting(&[], user, other, update)
     }
 
-    pub(super) fn relate_without(
+    pub(super) fn relate_without_reporting(
         &mut self,
         unreported: &[UserId],
         user: &UserId,
@@ -200,7 +200,7 @@ impl Model {
         seq: u64,
         on: bool,
     ) -> Outcome {
-        let shown_ms = self.shown_ms();
+        let shown_ms = self.visibility_time_ms();
         self.live(id)?;
         if let Actor::User(user) = actor {
             if !is_permitted(&self.conversations[id], self.role(user, id)?, |terms| terms.change) {
@@ -208,13 +208,13 @@ impl Model {
             }
             self.check_visible(user, id, seq)?;
         }
-        self.check_not_held(id)?;
+        self.check_not_importing(id)?;
         let conversation = self.live(id)?;
         let lifetimes = conversation.lifetimes();
         let exists = |seq: u64| {
             let index = (seq as usize).wrapping_sub(1);
             let message =
-                conversation.messages.get(index).filter(|_| index >= conversation.removed_to);
+                conversation.messages.get(index).filter(|_| index >= conversation.soft_deleted_seq);
             message.is_some_and(|message| is_visible(&with_retention(message, lifetimes), shown_ms))
         };
         if on && !exists(seq) {

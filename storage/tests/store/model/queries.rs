@@ -88,7 +88,7 @@ impl Model {
                     more.reactions.clear();
                     more.extras.replies = Replies::default();
                 }
-                if index < conversation.removed_to || hidden || precedes_join || is_cleared {
+                if index < conversation.soft_deleted_seq || hidden || precedes_join || is_cleared {
                     ItemContent::Expired
                 } else if let Reference::Reaction(_, _, user, reaction_index, on) =
                     reference.clone()
@@ -126,7 +126,7 @@ impl Model {
     pub(crate) fn history(&self, id: &ConversationId, now_ms: u64) -> Vec<Message> {
         let live = self.conversations.get(id).filter(|conversation| !conversation.deleted);
         let messages = live.into_iter().flat_map(|conversation| {
-            let retained = conversation.messages.iter().skip(conversation.removed_to);
+            let retained = conversation.messages.iter().skip(conversation.soft_deleted_seq);
             retained.map(|message| with_retention(message, conversation.lifetimes()))
         });
         messages.filter(|message| is_visible(message, now_ms)).collect()
@@ -210,7 +210,7 @@ impl Model {
     }
 
     /// The number of expired messages that may still count as unread.
-    pub(crate) fn unrecorded_ends(&self, id: &ConversationId) -> u64 {
+    pub(crate) fn untracked_expiry_count(&self, id: &ConversationId) -> u64 {
         self.conversations
             .get(id)
             .map_or(0, |conversation| conversation.untracked_expiries.len() as u64)
@@ -219,7 +219,7 @@ impl Model {
     pub(crate) fn counts(&self) -> (u64, u64, u64, u64) {
         let live = self.conversations.values().filter(|conversation| !conversation.deleted).count();
         let indexes =
-            |conversation: &Conversation| conversation.messages.len() - conversation.purged_to;
+            |conversation: &Conversation| conversation.messages.len() - conversation.purged_seq;
         let messages: usize = self.conversations.values().map(indexes).sum();
         let references: usize =
             self.users.values().map(|user| user.queue.len() - user.trimmed).sum();

@@ -15,7 +15,7 @@ use roost_storage::version;
 use super::{Model, Reference, unsupported_version};
 
 #[derive(Debug, Default)]
-pub(crate) struct Reach {
+pub(crate) struct AccessState {
     /// Whether version 7 is active.
     pub(super) is_supported: bool,
     pub(crate) access: BTreeMap<UserId, Access>,
@@ -26,7 +26,7 @@ pub(crate) struct Reach {
     pub(super) answered: BTreeMap<(UserId, WebhookId), BTreeSet<u64>>,
 }
 
-impl Reach {
+impl AccessState {
     pub(super) fn require_supported(&self) -> Result<(), Rejection> {
         if self.is_supported { Ok(()) } else { Err(unsupported_version()) }
     }
@@ -58,15 +58,17 @@ impl Reach {
 }
 
 impl Model {
-    pub(crate) fn reach(&self) -> &Reach {
-        &self.reach
+    pub(crate) fn access_state(&self) -> &AccessState {
+        &self.access_state
     }
 
     pub(super) fn upgrade_access(&mut self, version: u32) {
-        if version >= version::SIGN_OUT && !std::mem::replace(&mut self.reach.is_supported, true) {
+        if version >= version::SIGN_OUT
+            && !std::mem::replace(&mut self.access_state.is_supported, true)
+        {
             for (id, hook) in &self.feed.webhooks {
                 if let Some(user) = &hook.settings.user {
-                    self.reach.record_answered(user, id, 0, hook.taken);
+                    self.access_state.record_answered(user, id, 0, hook.taken);
                 }
             }
         }
@@ -74,12 +76,12 @@ impl Model {
 
     /// Removes the state of former members and deleted users.
     pub(super) fn prune_access(&mut self) {
-        let mut reach = std::mem::take(&mut self.reach);
-        reach.mentions_only.retain(|(user, id)| self.is_member(user, id));
-        for user in reach.access.clone().keys().filter(|user| self.check_exist([*user]).is_err()) {
-            reach.revoke_everywhere(user, None);
+        let mut state = std::mem::take(&mut self.access_state);
+        state.mentions_only.retain(|(user, id)| self.is_member(user, id));
+        for user in state.access.clone().keys().filter(|user| self.check_exist([*user]).is_err()) {
+            state.revoke_everywhere(user, None);
         }
-        self.reach = reach;
+        self.access_state = state;
     }
 
     pub(super) fn bump_settings_version(&mut self) {
@@ -92,11 +94,11 @@ impl Model {
         device: Option<DeviceId>,
         at_ms: u64,
     ) -> Outcome {
-        self.reach.require_supported()?;
+        self.access_state.require_supported()?;
         self.check_exist([user])?;
         self.bump_settings_version();
         let Some(device) = device else {
-            self.reach.revoke_everywhere(user, Some(at_ms));
+            self.access_state.revoke_everywhere(user, Some(at_ms));
             let devices = self.devices(user).into_iter();
             let tokens: Vec<_> =
                 devices.map(|(id, ..)| MetadataKey::Device(user.clone(), id)).collect();
@@ -104,26 +106,26 @@ impl Model {
             return Ok(Reply::Done);
         };
         drop(self.remove_device(user, &device));
-        let access = self.reach.access.entry(user.clone()).or_default();
+        let access = self.access_state.access.entry(user.clone()).or_default();
         access.device_signed_out_ms = access.device_signed_out_ms.max(Some(at_ms));
-        let known = self.reach.signed_out.entry((user.clone(), device)).or_default();
-        *known = at_ms.max(*known);
+        let signed_out_ms = self.access_state.signed_out.entry((user.clone(), device)).or_default();
+        *signed_out_ms = at_ms.max(*signed_out_ms);
         Ok(Reply::Done)
     }
 
     pub(super) fn suspend(&mut self, user: &UserId, on: bool) -> Outcome {
-        self.reach.require_supported()?;
-        if on && !self.reach.is_suspended(user) {
+        self.access_state.require_supported()?;
+        if on && !self.access_state.is_suspended(user) {
             self.check_exist([user])?;
             self.bump_settings_version();
         }
-        let since = &mut self.reach.access.entry(user.clone()).or_default().suspended_at_ms;
+        let since = &mut self.access_state.access.entry(user.clone()).or_default().suspended_at_ms;
         *since = on.then_some(since.unwrap_or(self.now_ms));
         Ok(Reply::Done)
     }
 
     pub(super) fn notify_of_mentions(&mut self, user: &UserId, id: &ConversationId) -> Outcome {
-        self.reach.require_supported()?;
+        self.access_state.require_supported()?;
         if !self.live(id)?.members.contains_key(user) {
             return Err(Rejection::NotAMember);
         }
@@ -141,7 +143,7 @@ impl Model {
         on: bool,
         preferences: &Preferences,
     ) {
-        let (all, member) = (&mut self.reach.mentions_only, (user.clone(), id.clone()));
+        let (all, member) = (&mut self.access_state.mentions_only, (user.clone(), id.clone()));
         let has_changed = if on { all.insert(member) } else { all.remove(&member) };
         if has_changed && self.preferences_for(user, id) == *preferences {
             self.notify(user, Reference::Changed(id.clone()));

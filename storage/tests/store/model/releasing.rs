@@ -67,12 +67,12 @@ impl Model {
                 return Err(forbidden());
             }
         }
-        self.check_not_held(id)?;
+        self.check_not_importing(id)?;
         let awaits_delivery = matches!(retention, Retention::UntilDelivered { .. });
         if awaits_delivery && self.live(id)?.members.len() > MAX_MEMBERS_TOLD_OF_CHANGES {
             return Err(too_large());
         }
-        let (shown_ms, is_v6) = (self.shown_ms(), self.cleanup.is_supported);
+        let (shown_ms, is_v6) = (self.visibility_time_ms(), self.cleanup.is_supported);
         let old = self.live(id)?.retention;
         if old == retention {
             return Ok(Reply::Done);
@@ -82,12 +82,12 @@ impl Model {
             self.corrections.checks_removals && matches!(old, Retention::UntilDelivered { .. });
         let conversation = self.live(id)?;
         if let Some(ttl_ms) = ordered_ttl_ms {
-            let later = conversation.messages.iter().skip(conversation.removed_to);
+            let later = conversation.messages.iter().skip(conversation.soft_deleted_seq);
             let expired = later.take_while(|message| message.at_ms + ttl_ms <= shown_ms).count();
-            conversation.removed_to += expired;
+            conversation.soft_deleted_seq += expired;
         }
         if was_delivering {
-            conversation.delivered_to = conversation.removed_to;
+            conversation.delivered_to = conversation.soft_deleted_seq;
         }
         conversation.retention = retention;
         let former_retention =
@@ -100,7 +100,7 @@ impl Model {
 
     pub(crate) fn delivered_to(&self, id: &ConversationId) -> u64 {
         let conversation = &self.conversations[id];
-        if conversation.delivered_to > conversation.deleted_to {
+        if conversation.delivered_to > conversation.tail_at_deletion {
             conversation.delivered_to as u64
         } else {
             0
@@ -116,7 +116,8 @@ impl Model {
         if !is_valid_range || last - first >= MAX_EXPIRED_PER_COMMAND {
             return Err(bad_request());
         }
-        let (removed_to, lifetimes) = (conversation.removed_to as u64, conversation.lifetimes());
+        let (soft_deleted_seq, lifetimes) =
+            (conversation.soft_deleted_seq as u64, conversation.lifetimes());
         for message in &mut conversation.messages[first as usize - 1..last as usize] {
             let is_expired = |ends_ms| ends_ms + EXPIRED_KEPT_MS <= now_ms;
             // Only the message's own TTL counts, since the conversation's retention may be extended.
@@ -124,7 +125,7 @@ impl Model {
             let own_ms = with_retention(message, lifetimes)
                 .expires_at_ms
                 .filter(|ends_ms| Some(*ends_ms) != retention_end_ms);
-            if message.seq <= removed_to || own_ms.is_some_and(is_expired) {
+            if message.seq <= soft_deleted_seq || own_ms.is_some_and(is_expired) {
                 let key = (id.clone(), message.seq as usize - 1);
                 conversation.erased_content.insert(key.1);
                 self.uploads.messages.remove(&key);
@@ -153,15 +154,15 @@ impl Model {
             return Err(unsupported_version());
         }
         let conversation = self.conversations.get(id).ok_or_else(no_conversation)?;
-        let to = to.min(conversation.purged_to as u64 + RELEASED_PER_COMMAND);
+        let to = to.min(conversation.purged_seq as u64 + RELEASED_PER_COMMAND);
         self.release_files(id, to as usize);
         self.threads.stored.retain(|(of, index)| of != id || *index as u64 >= to);
         let conversation = self.conversations.get_mut(id).unwrap();
         let (to, tail) = (to as usize, conversation.messages.len());
-        conversation.removed_to = conversation.removed_to.max(to.min(tail));
+        conversation.soft_deleted_seq = conversation.soft_deleted_seq.max(to.min(tail));
         // The newest message keeps its slot.
         conversation.erased_content.extend(tail.checked_sub(1).filter(|_| to >= tail));
-        conversation.purged_to = conversation.purged_to.max(to.min(tail.saturating_sub(1)));
+        conversation.purged_seq = conversation.purged_seq.max(to.min(tail.saturating_sub(1)));
         Ok(Reply::Done)
     }
 }

@@ -29,7 +29,7 @@ fn subject_of(report: &Report) -> Reported {
     }
 }
 
-fn copy_of(message: &Message) -> Message {
+fn snapshot_for_report(message: &Message) -> Message {
     let mut copy = Message { expires_at_ms: None, ..message.clone() };
     if let Some(more) = &mut copy.more {
         (more.reactions, more.extras.mentions) = Default::default();
@@ -66,7 +66,7 @@ impl Model {
             Reported::Message(id, seq) => {
                 self.live(&id)?;
                 self.role(&reporter, &id)?;
-                let copy = copy_of(self.visible_message(Some(&reporter), &id, seq)?);
+                let copy = snapshot_for_report(self.visible_message(Some(&reporter), &id, seq)?);
                 (copy.sender.clone(), Some((id, copy)))
             }
         };
@@ -135,16 +135,16 @@ impl Model {
             if is_member && left.is_some() { 0 } else { joined },
             self.preferences_for(reporter, id).cleared_to,
             known.cleared.get(reporter).copied().unwrap_or(0),
-            known.deleted_to as u64,
+            known.tail_at_deletion as u64,
         ];
         if hidden_to.iter().any(|to| seq <= to) || *seq > self.message_count(id) {
             return Err(missing);
         }
         let index = *seq as usize - 1;
         let message = &known.messages[index];
-        if index < known.removed_to {
+        if index < known.soft_deleted_seq {
             let mut bare = message.recalled();
-            if index < known.purged_to {
+            if index < known.purged_seq {
                 let peer = known.members.keys().find(|it| *it != reporter);
                 let named =
                     if known.kind == ConversationKind::Direct { peer } else { sender.as_ref() };
@@ -162,7 +162,7 @@ impl Model {
         let is_gone = message.is_recalled()
             || request.text.is_some() && self.visible_message(None, id, *seq).is_err();
         let message = &if is_gone { message.recalled() } else { message.clone() };
-        let with_text = so_far.clone().map(|body| Message { body, ..copy_of(message) });
+        let with_text = so_far.clone().map(|body| Message { body, ..snapshot_for_report(message) });
         if is_gone {
             let with_text = with_text.filter(|_| self.check_exist([&message.sender]).is_ok());
             return Ok(with_text.unwrap_or_else(|| message.recalled()));
@@ -170,7 +170,11 @@ impl Model {
         let is_edited =
             self.visible_message(None, id, *seq)?.more.iter().any(|it| it.edited_at_ms.is_some());
         Ok(with_text.unwrap_or_else(|| {
-            if missed_change && is_edited { message.recalled() } else { copy_of(message) }
+            if missed_change && is_edited {
+                message.recalled()
+            } else {
+                snapshot_for_report(message)
+            }
         }))
     }
 

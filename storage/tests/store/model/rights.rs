@@ -43,7 +43,7 @@ impl Model {
         if is_hidden { Err(Rejection::NotFound("message".to_owned())) } else { Ok(()) }
     }
 
-    pub(super) fn holds(&self, user: &UserId, ground: &Ground) -> bool {
+    pub(super) fn is_ground_met(&self, user: &UserId, ground: &Ground) -> bool {
         match ground {
             Ground::Contact(other) => self.relation(user, other).contact == Contact::Yes,
             Ground::Shared(other, id) => self.is_member(user, id) && self.is_member(other, id),

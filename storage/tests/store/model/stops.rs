@@ -20,7 +20,7 @@ impl Model {
         earlier_seqs.drain(..earlier_seqs.len().saturating_sub(REPLY_LOOKBACK));
         earlier_seqs.extend(extras.thread);
         let candidates = extras.reply_to.map_or(earlier_seqs, |quoted| vec![quoted]);
-        let question = conversation.messages[conversation.removed_to..]
+        let question = conversation.messages[conversation.soft_deleted_seq..]
             .iter()
             .filter(|it| {
                 let candidate = it.more.clone().unwrap_or_default().extras;

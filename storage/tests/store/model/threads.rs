@@ -140,12 +140,15 @@ impl Model {
         seq: u64,
     ) -> Result<&Message, Rejection> {
         let conversation = &self.conversations[id];
-        let message = conversation.messages[conversation.removed_to..]
+        let message = conversation.messages[conversation.soft_deleted_seq..]
             .iter()
             .find(|message| message.seq == seq);
         message
             .filter(|message| {
-                is_visible(&with_retention(message, conversation.lifetimes()), self.shown_ms())
+                is_visible(
+                    &with_retention(message, conversation.lifetimes()),
+                    self.visibility_time_ms(),
+                )
             })
             .filter(|_| user.is_none_or(|user| seq > self.hidden_to(user, id)))
             .ok_or_else(|| Rejection::NotFound("message".to_owned()))
@@ -159,8 +162,8 @@ impl Model {
     ) -> Result<(), Rejection> {
         let conversation = &self.conversations[id];
         // Messages purged after delivery still exist on the devices.
-        let on_devices = self.hidden_to(sender, id).max(conversation.deleted_to as u64) + 1
-            ..=conversation.removed_to as u64;
+        let on_devices = self.hidden_to(sender, id).max(conversation.tail_at_deletion as u64) + 1
+            ..=conversation.soft_deleted_seq as u64;
         if matches!(conversation.retention, Retention::UntilDelivered { .. })
             && on_devices.contains(&root)
         {
@@ -170,11 +173,14 @@ impl Model {
             return if message.thread().is_some() { Err(bad_request()) } else { Ok(()) };
         }
         let mut replies = self.stored_replies(id, root);
-        replies.retain(|seq| *seq > self.hidden_to(sender, id).max(conversation.removed_to as u64));
+        replies.retain(|seq| {
+            *seq > self.hidden_to(sender, id).max(conversation.soft_deleted_seq as u64)
+        });
         let may_have_reply_on_device =
             matches!(conversation.retention, Retention::UntilDelivered { .. })
                 && !on_devices.is_empty()
-                && (conversation.deleted_to as u64 + 1..=conversation.removed_to as u64)
+                && (conversation.tail_at_deletion as u64 + 1
+                    ..=conversation.soft_deleted_seq as u64)
                     .contains(&root);
         let sees_reply =
             replies.iter().any(|seq| self.visible_message(Some(sender), id, *seq).is_ok());
@@ -189,7 +195,7 @@ impl Model {
     }
 
     /// Posts, then restores the sender's read position if it skipped unread messages.
-    pub(super) fn keeping_unread(&mut self, post: Command) -> Outcome {
+    pub(super) fn post_keeping_unread(&mut self, post: Command) -> Outcome {
         let Command::Post { user, .. } = post.clone() else { unreachable!("a post") };
         let read_in = |(id, conversation): (&ConversationId, &super::Conversation)| {
             Some((
@@ -201,7 +207,7 @@ impl Model {
         let reply = self.command(post)?;
         if let Reply::Sent { conversation: id, seq, .. } = &reply
             && let Some(&(read, tail)) = before.get(id)
-            && read.max(self.conversations[id].deleted_to as u64) < tail
+            && read.max(self.conversations[id].tail_at_deletion as u64) < tail
             && tail < *seq
         {
             self.live(id)?.members.get_mut(&user).unwrap().1 = read;
@@ -250,7 +256,7 @@ impl Model {
                 self.check_muted(user, &id)?;
             }
         }
-        self.check_not_held(&id)?;
+        self.check_not_importing(&id)?;
         let message = self.visible_message(user, &id, seq)?;
         if user.is_some_and(|user| {
             *user != message.sender && !(only_stops && self.may_stop(user, &id, message))
