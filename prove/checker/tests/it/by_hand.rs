@@ -256,7 +256,7 @@ fn a_read_that_began_before_the_ack_may_miss_it() {
 }
 
 #[test]
-fn a_client_that_carries_its_index_is_not_shown_less() {
+fn a_read_must_reflect_the_clients_minimum_index() {
     let with = |applied_indexes| {
         let mut script = valid_history();
         let both = vec![item(1, "a", 1), item(2, "b", 2)];
@@ -320,7 +320,7 @@ fn status(references: u64, digest: &str) -> Answer {
 }
 
 #[test]
-fn counts_are_what_a_full_reading_finds() {
+fn counts_must_match_a_full_read() {
     let mut script = valid_history();
     script.call(9, Op::Status {}, status(4, "x"));
     assert_valid(&script);
@@ -351,7 +351,7 @@ fn the_logs_time_rises_and_is_the_same_everywhere() {
 }
 
 #[test]
-fn a_clock_that_was_ahead_may_be_set_right() {
+fn log_time_may_roll_back_after_a_forward_clock_jump() {
     const HOUR: u64 = 60 * 60 * 1_000;
     let mut script = Script::default();
     script.call(1, send("a"), sent_at(1, HOUR));
@@ -391,7 +391,7 @@ fn an_acknowledgement_whose_outcome_is_unknown_may_count_late() {
 }
 
 #[test]
-fn a_history_survives_its_lines() {
+fn a_history_round_trips_through_json_lines() {
     let history = valid_history().history();
     let mut lines = Vec::new();
     history.write(&mut lines).unwrap();

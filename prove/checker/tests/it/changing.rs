@@ -30,7 +30,7 @@ pub(crate) fn expired(seq: u64) -> Item {
 }
 
 #[test]
-fn a_message_with_a_lifetime_may_expire_and_no_other_may() {
+fn only_a_message_with_a_ttl_may_expire() {
     let mut script = Script::default();
     script.call(1, send_with_ttl("a", 5), sent(1));
     script.call(1, send("b"), sent(2));
@@ -45,8 +45,8 @@ fn a_message_with_a_lifetime_may_expire_and_no_other_may() {
 }
 
 #[test]
-fn what_expired_before_anybody_saw_it_is_not_lost() {
-    let with = |op| {
+fn a_message_that_expires_unread_is_not_a_lost_write() {
+    let scenario = |op| {
         let mut script = Script::default();
         script.call(1, send("a"), sent(1));
         script.call(1, send("b"), sent(2));
@@ -59,13 +59,13 @@ fn what_expired_before_anybody_saw_it_is_not_lost() {
         }
         script
     };
-    assert_valid(&with(send_with_ttl("c", 5)));
-    assert_violation(&with(send("c")), 1, "lost write");
+    assert_valid(&scenario(send_with_ttl("c", 5)));
+    assert_violation(&scenario(send("c")), 1, "lost write");
 }
 
 #[test]
-fn a_message_is_not_shown_once_the_logs_time_has_passed_its_lifetime() {
-    let shown_at = |applied| {
+fn returning_a_message_after_its_expiry_in_log_time_is_a_violation() {
+    let read_at_index = |applied| {
         let mut script = Script::default();
         script.call(1, send_with_ttl("a", 1), sent(1));
         script.call(1, send("b"), sent(2));
@@ -75,12 +75,12 @@ fn a_message_is_not_shown_once_the_logs_time_has_passed_its_lifetime() {
         script.call(2, pull("bob", 0, false, None), answer);
         script
     };
-    assert!(!shown_at(1).report().found("outlived"));
-    assert_violation(&shown_at(2), 11, "outlived");
+    assert!(!read_at_index(1).report().found("outlived"));
+    assert_violation(&read_at_index(2), 11, "outlived");
 }
 
 #[test]
-fn a_clock_that_was_ahead_says_nothing_of_when_lifetimes_ended() {
+fn a_timestamp_that_was_rolled_back_does_not_prove_expiry() {
     let mut script = Script::default();
     script.call(1, send_with_ttl("a", 500), sent(1));
     script.call(1, send("b"), sent_at(2, 4_000_000));
@@ -94,8 +94,8 @@ fn a_clock_that_was_ahead_says_nothing_of_when_lifetimes_ended() {
 }
 
 #[test]
-fn between_two_stamps_of_a_clock_that_is_ahead_the_time_may_have_come_back() {
-    let shown_at = |applied| {
+fn log_time_may_roll_back_between_two_future_timestamps() {
+    let read_at_index = |applied| {
         let mut script = Script::default();
         script.call(1, send_with_ttl("a", 500), sent(1));
         script.call(1, send("b"), sent_at(2, 4_000_000));
@@ -112,13 +112,13 @@ fn between_two_stamps_of_a_clock_that_is_ahead_the_time_may_have_come_back() {
         );
         script
     };
-    assert!(!shown_at(5).report().found("outlived"));
-    assert_violation(&shown_at(2), 11, "outlived");
+    assert!(!read_at_index(5).report().found("outlived"));
+    assert_violation(&read_at_index(2), 11, "outlived");
 }
 
 #[test]
 fn a_client_id_may_be_used_again_after_the_window_and_not_before() {
-    let again_after = |window_ms: u64| {
+    let resend_after = |window_ms: u64| {
         let mut script = Script::default();
         script.call(1, send("a"), sent(1));
         let again = Answer::Sent {
@@ -135,13 +135,13 @@ fn a_client_id_may_be_used_again_after_the_window_and_not_before() {
         }
         script
     };
-    assert_valid(&again_after(DEDUP_WINDOW_MS));
-    assert_violation(&again_after(DEDUP_WINDOW_MS - 1), 5, "duplicate");
+    assert_valid(&resend_after(DEDUP_WINDOW_MS));
+    assert_violation(&resend_after(DEDUP_WINDOW_MS - 1), 5, "duplicate");
 }
 
 #[test]
 fn pushes_stay_within_the_window() {
-    let with = |window, acknowledged| {
+    let scenario = |window, acknowledged| {
         let mut script = valid_history();
         let op = Op::Connect {
             user: "bob".into(),
@@ -158,9 +158,9 @@ fn pushes_stay_within_the_window() {
         script.pushed("bob", pending, vec![item(2, "b", 2)]);
         script
     };
-    assert_valid(&with(2, false));
-    assert_valid(&with(1, true));
-    assert_violation(&with(1, false), 18, "past the window");
+    assert_valid(&scenario(2, false));
+    assert_valid(&scenario(1, true));
+    assert_violation(&scenario(1, false), 18, "past the window");
 }
 
 /// A send by Alice to her group with Bob.
@@ -180,7 +180,7 @@ fn member(seq: u64, user: &str, change: MemberChange) -> Item {
 }
 
 /// Alice makes a group with bob, sends, removes bob, and sends again; bob's queue is as given.
-fn removed(bobs: Vec<Item>) -> Script {
+fn history_with_bob_removed(bob_queue: Vec<Item>) -> Script {
     use MemberChange::{Joined, Removed};
     let mut script = Script::default();
     let members = vec!["alice".to_owned(), "bob".to_owned()];
@@ -200,29 +200,29 @@ fn removed(bobs: Vec<Item>) -> Script {
     };
     script.call(1, op, Answer::Members { count: 1 });
     script.call(1, group_send("b"), sent(2));
-    let alices = vec![
+    let alice_queue = vec![
         member(1, "alice", Joined),
         item(2, "a", 1),
         member(3, "bob", Removed),
         item(4, "b", 2),
     ];
-    script.drain(1, "alice", alices);
-    script.drain(1, "bob", bobs);
+    script.drain(1, "alice", alice_queue);
+    script.drain(1, "bob", bob_queue);
     script
 }
 
 #[test]
 fn a_removed_member_gets_nothing_more() {
     use MemberChange::{Joined, Removed};
-    let mut bobs = vec![member(1, "bob", Joined), item(2, "a", 1), member(3, "bob", Removed)];
-    assert_valid(&removed(bobs.clone()));
-    bobs.push(item(4, "b", 2));
-    assert_violation(&removed(bobs.clone()), 15, "received outside");
-    assert_violation(&removed(bobs), 2, "unexpected");
+    let mut bob_queue = vec![member(1, "bob", Joined), item(2, "a", 1), member(3, "bob", Removed)];
+    assert_valid(&history_with_bob_removed(bob_queue.clone()));
+    bob_queue.push(item(4, "b", 2));
+    assert_violation(&history_with_bob_removed(bob_queue.clone()), 15, "received outside");
+    assert_violation(&history_with_bob_removed(bob_queue), 2, "unexpected");
 }
 
 #[test]
-fn a_member_misses_nothing() {
+fn a_message_missing_from_a_members_queue_is_a_violation() {
     use MemberChange::Joined;
     let mut script = Script::default();
     let members = vec!["alice".to_owned(), "bob".to_owned()];
@@ -237,15 +237,15 @@ fn a_member_misses_nothing() {
     for (at, name) in ["a", "b", "c"].iter().enumerate() {
         script.call(1, group_send(name), sent(at as u64 + 1));
     }
-    let bobs = vec![member(1, "bob", Joined), item(2, "a", 1), item(3, "c", 3)];
-    script.drain(1, "bob", bobs);
+    let bob_queue = vec![member(1, "bob", Joined), item(2, "a", 1), item(3, "c", 3)];
+    script.drain(1, "bob", bob_queue);
     assert_violation(&script, 15, "missed inside");
     assert_violation(&script, 1, "lost write");
 }
 
 #[test]
 fn a_send_concurrent_with_a_change_of_members_may_reach_them_or_not() {
-    let with = |reached: bool| {
+    let scenario = |reached: bool| {
         let mut script = Script::default();
         let members = vec!["alice".to_owned(), "bob".to_owned()];
         let op = Op::Create {
@@ -261,10 +261,10 @@ fn a_send_concurrent_with_a_change_of_members_may_reach_them_or_not() {
         script.call(1, group_send("a"), sent(1));
         script.ok(leaving, Answer::Members { count: 1 });
         script.drain(1, "alice", vec![item(1, "a", 1)]);
-        let bobs = if reached { vec![item(1, "a", 1)] } else { vec![] };
-        script.drain(1, "bob", bobs);
+        let bob_queue = if reached { vec![item(1, "a", 1)] } else { vec![] };
+        script.drain(1, "bob", bob_queue);
         script
     };
-    assert_valid(&with(true));
-    assert_valid(&with(false));
+    assert_valid(&scenario(true));
+    assert_valid(&scenario(false));
 }

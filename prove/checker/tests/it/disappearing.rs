@@ -66,7 +66,7 @@ fn delete_user(user: &str, keeps_messages: bool) -> Op {
 }
 
 #[test]
-fn a_cause_counts_from_its_beginning_unless_it_failed() {
+fn an_operation_justifies_removal_from_its_invocation_unless_it_failed() {
     let causes = [
         recall(1),
         retain(Retention::Ttl { ttl_ms: 5 }),
@@ -103,7 +103,7 @@ fn a_cause_counts_from_its_beginning_unless_it_failed() {
 }
 
 #[test]
-fn what_concerns_something_else_is_no_cause() {
+fn an_unrelated_operation_does_not_justify_removal() {
     let others = [
         recall(2),
         retain(Retention::Forever),
@@ -126,8 +126,8 @@ fn what_concerns_something_else_is_no_cause() {
 }
 
 #[test]
-fn what_ended_before_a_send_is_no_cause() {
-    let with = |causes: &[Op], is_answered: bool| {
+fn an_operation_completed_before_the_send_does_not_justify_removal() {
+    let scenario = |causes: &[Op], is_answered: bool| {
         let mut script = group(false);
         let pending = script.begin(1, 1, causes[0].clone());
         if is_answered {
@@ -141,14 +141,14 @@ fn what_ended_before_a_send_is_no_cause() {
     let replaced = [retain(Retention::Ttl { ttl_ms: 5 }), retain(Retention::Forever)];
     let deleted = [Op::DeleteConversation { conversation: "d".into() }];
     for causes in [&replaced[..], &deleted, &[Op::Evict {}]] {
-        with(causes, false).assert_no_violations();
-        assert_violation(&with(causes, true), 20, EXPIRED);
+        scenario(causes, false).assert_no_violations();
+        assert_violation(&scenario(causes, true), 20, EXPIRED);
     }
 }
 
 #[test]
-fn a_lifetime_is_a_cause_once_some_clock_may_have_passed_it() {
-    let with = |latest_ms, is_own: bool| {
+fn a_ttl_justifies_removal_once_any_clock_may_have_reached_the_expiry() {
+    let scenario = |latest_ms, is_own: bool| {
         let mut script = Script::default();
         script.call(1, if is_own { send_with_ttl("a", 1_000) } else { send("a") }, sent(1));
         if !is_own {
@@ -161,27 +161,27 @@ fn a_lifetime_is_a_cause_once_some_clock_may_have_passed_it() {
         script
     };
     for is_own in [true, false] {
-        with(1_001, is_own).assert_no_violations();
-        assert_violation(&with(1_000, is_own), 20, EXPIRED);
+        scenario(1_001, is_own).assert_no_violations();
+        assert_violation(&scenario(1_000, is_own), 20, EXPIRED);
     }
 }
 
 #[test]
 fn an_item_says_recalled_only_after_a_recall() {
-    let with = |op| {
+    let scenario = |op| {
         let mut script = two_messages();
         script.done(op, 3);
         script.bob_reads(vec![recalled(1), item(2, "b", 2)], 2);
         script
     };
-    with(recall(1)).assert_no_violations();
-    with(delete_user("alice", false)).assert_no_violations();
-    assert_violation(&with(Op::Evict {}), 20, "recalled without a cause");
+    scenario(recall(1)).assert_no_violations();
+    scenario(delete_user("alice", false)).assert_no_violations();
+    assert_violation(&scenario(Op::Evict {}), 20, "recalled without a cause");
 }
 
 #[test]
-fn a_message_that_is_gone_leaves_an_item() {
-    let with = |items| {
+fn a_removed_message_leaves_a_tombstone_in_the_queue() {
+    let scenario = |items| {
         let mut script = group(false);
         script.call(1, group_send("a"), sent(1));
         script.done(recall(1), 2);
@@ -189,19 +189,19 @@ fn a_message_that_is_gone_leaves_an_item() {
         script.bob_reads(items, 9);
         script
     };
-    with(vec![recalled(1), item(2, "b", 2)]).assert_no_violations();
-    assert_violation(&with(vec![item(1, "b", 2)]), 20, "no trace");
+    scenario(vec![recalled(1), item(2, "b", 2)]).assert_no_violations();
+    assert_violation(&scenario(vec![item(1, "b", 2)]), 20, "no trace");
 }
 
 #[test]
-fn a_history_ends_with_what_its_node_has_applied() {
-    let with = |applied| {
+fn a_history_read_includes_every_message_its_node_has_applied() {
+    let scenario = |applied| {
         let mut script = two_messages();
         history(&mut script, vec![item(1, "a", 1)], applied);
         script
     };
-    with(1).assert_no_violations();
-    assert_violation(&with(2), 20, MISSING);
+    scenario(1).assert_no_violations();
+    assert_violation(&scenario(2), 20, MISSING);
 }
 
 #[test]
@@ -218,7 +218,7 @@ fn clearing_hides_history_up_to_a_message_and_leaves_the_queue() {
 
 #[test]
 fn an_edit_of_a_cleared_message_may_be_expired_and_later_a_recall() {
-    let with = |clears: bool| {
+    let scenario = |clears: bool| {
         let mut script = two_messages();
         if clears {
             script.done(Op::Clear { user: "bob".into(), conversation: "d".into(), to: 1 }, 3);
@@ -228,13 +228,13 @@ fn an_edit_of_a_cleared_message_may_be_expired_and_later_a_recall() {
         script.bob_reads(vec![recalled(1), item(2, "b", 2), Item { seq: 3, ..recalled(1) }], 5);
         script
     };
-    with(true).assert_no_violations();
-    assert_violation(&with(false), 20, EXPIRED);
+    scenario(true).assert_no_violations();
+    assert_violation(&scenario(false), 20, EXPIRED);
 }
 
 #[test]
-fn the_past_is_hidden_only_from_who_joined_after_it() {
-    let with = |messages| {
+fn hidden_history_covers_only_messages_sent_before_the_member_joined() {
+    let scenario = |messages| {
         let mut script = group(false);
         let (user, conversation) = ("bob".to_owned(), "d".to_owned());
         script.done(Op::HidePast { conversation: conversation.clone() }, 0);
@@ -245,13 +245,13 @@ fn the_past_is_hidden_only_from_who_joined_after_it() {
         history(&mut script, messages, 9);
         script
     };
-    with(vec![item(2, "b", 2)]).assert_no_violations();
-    assert_violation(&with(vec![]), 20, MISSING);
+    scenario(vec![item(2, "b", 2)]).assert_no_violations();
+    assert_violation(&scenario(vec![]), 20, MISSING);
 }
 
 #[test]
 fn a_former_member_loses_reactions_and_keeps_their_messages() {
-    let with = |leaves: &str, items| {
+    let scenario = |leaves: &str, items| {
         let mut script = two_messages();
         let (user, conversation, reaction) = ("alice".into(), "d".into(), "+1".into());
         script.done(Op::React { user, conversation, seq: 1, reaction, on: true }, 0);
@@ -263,13 +263,13 @@ fn a_former_member_loses_reactions_and_keeps_their_messages() {
         script.bob_reads(items, 9);
         script
     };
-    with("bob", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]).assert_no_violations();
+    scenario("bob", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]).assert_no_violations();
     assert_violation(
-        &with("alice", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]),
+        &scenario("alice", vec![item(1, "a", 1), item(2, "b", 2), expired(3)]),
         20,
         EXPIRED,
     );
-    assert_violation(&with("bob", vec![expired(1), item(2, "b", 2), expired(3)]), 20, EXPIRED);
+    assert_violation(&scenario("bob", vec![expired(1), item(2, "b", 2), expired(3)]), 20, EXPIRED);
 }
 
 fn connects(script: &mut Script, user: &str, device: &str) {
@@ -299,19 +299,19 @@ fn nearly_delivered(before: impl FnOnce(&mut Script), after: impl FnOnce(&mut Sc
 }
 
 #[test]
-fn delivery_waits_for_every_device_that_was_there() {
+fn delivery_waits_for_every_device_registered_before_the_send() {
     let tablet = |script: &mut Script| connects(script, "bob", "tablet");
     nearly_delivered(|_| {}, |_| {}).assert_no_violations();
     assert_violation(&nearly_delivered(tablet, |_| {}), 20, EARLY);
     nearly_delivered(tablet, |script| acknowledges(script, "bob", "tablet", 1))
         .assert_no_violations();
     nearly_delivered(|_| {}, tablet).assert_no_violations();
-    let excuses = [
+    let justifications = [
         Op::RemoveDevice { user: "bob".into(), device: "tablet".into() },
         Op::Ban { conversation: "d".into(), member: "bob".into() },
         Op::LimitQueue { user: Some("bob".into()), items: None, ms: Some(1) },
     ];
-    for op in excuses {
+    for op in justifications {
         nearly_delivered(tablet, |script| script.done(op, 0)).assert_no_violations();
     }
 }
@@ -341,7 +341,7 @@ fn delivery_waits_for_webhooks() {
 
 #[test]
 fn acknowledging_an_expired_item_afterwards_is_no_delivery() {
-    let with = |acknowledged_before: u64| {
+    let scenario = |acknowledged_before: u64| {
         let mut script = group(true);
         connects(&mut script, "bob", "phone");
         script.call(1, group_send("a"), sent(1));
@@ -355,13 +355,13 @@ fn acknowledging_an_expired_item_afterwards_is_no_delivery() {
         script.drain(1, "bob", vec![expired(1), expired(2)]);
         script
     };
-    with(2).assert_no_violations();
-    assert_violation(&with(1), 20, EARLY);
+    scenario(2).assert_no_violations();
+    assert_violation(&scenario(1), 20, EARLY);
 }
 
 #[test]
 fn a_queue_drops_only_what_is_past_its_limits() {
-    let with = |op, latest_ms| {
+    let scenario = |op, latest_ms| {
         let mut script = two_messages();
         script.done(op, 0);
         let items = vec![item(2, "b", 2)];
@@ -371,17 +371,17 @@ fn a_queue_drops_only_what_is_past_its_limits() {
         script
     };
     let limit = |user: &str, items, ms| Op::LimitQueue { user: Some(user.into()), items, ms };
-    with(limit("bob", Some(1), None), 9).assert_no_violations();
-    with(limit("bob", None, Some(100)), 101).assert_no_violations();
-    with(delete_user("bob", true), 9).assert_no_violations();
-    with(Op::Evict {}, 9).assert_no_violations();
-    assert_violation(&with(limit("bob", Some(2), None), 9), 20, TRIMMED);
-    assert_violation(&with(limit("bob", None, Some(100)), 100), 20, TRIMMED);
-    assert_violation(&with(limit("alice", Some(1), None), 9), 20, TRIMMED);
+    scenario(limit("bob", Some(1), None), 9).assert_no_violations();
+    scenario(limit("bob", None, Some(100)), 101).assert_no_violations();
+    scenario(delete_user("bob", true), 9).assert_no_violations();
+    scenario(Op::Evict {}, 9).assert_no_violations();
+    assert_violation(&scenario(limit("bob", Some(2), None), 9), 20, TRIMMED);
+    assert_violation(&scenario(limit("bob", None, Some(100)), 100), 20, TRIMMED);
+    assert_violation(&scenario(limit("alice", Some(1), None), 9), 20, TRIMMED);
 }
 
 #[test]
-fn a_queue_that_was_emptied_is_read_whole() {
+fn an_empty_page_is_a_complete_read_of_a_fully_trimmed_queue() {
     let mut script = two_messages();
     script.done(delete_user("bob", true), 0);
     script.drain(1, "alice", vec![item(1, "a", 1), item(2, "b", 2)]);
@@ -391,8 +391,8 @@ fn a_queue_that_was_emptied_is_read_whole() {
 }
 
 #[test]
-fn the_feed_skips_only_what_is_gone() {
-    let with = |op| {
+fn the_feed_may_skip_only_removed_messages() {
+    let scenario = |op| {
         let mut script = two_messages();
         script.call(1, group_send("c"), sent(3));
         script.done(op, 0);
@@ -400,8 +400,8 @@ fn the_feed_skips_only_what_is_gone() {
         script.call(5, Op::Follow {}, Answer::Heard { messages, last: false });
         script
     };
-    with(recall(2)).assert_no_violations();
-    assert_violation(&with(recall(1)), 19, "feed skip");
+    scenario(recall(2)).assert_no_violations();
+    assert_violation(&scenario(recall(1)), 19, "feed skip");
 }
 
 #[test]

@@ -23,7 +23,7 @@ fn read(mut script: Script, contents: impl IntoIterator<Item = ItemContent>) -> 
 }
 
 /// The history after a slow call, and another one that was acknowledged meanwhile.
-fn around(mut script: Script, slow: Op, between: Op) -> Script {
+fn with_overlapping_calls(mut script: Script, slow: Op, between: Op) -> Script {
     let pending = script.begin(3, 2, slow);
     script.done(between, 0);
     script.ok(pending, Answer::Done { applied: 0 });
@@ -36,8 +36,8 @@ fn assert_repeated_effect(script: &Script) {
 }
 
 #[test]
-fn one_addition_does_not_undo_a_removal() {
-    let script = || around(created(&[]), add_bob(), remove_bob());
+fn one_add_members_call_cannot_apply_again_after_a_removal() {
+    let script = || with_overlapping_calls(created(&[]), add_bob(), remove_bob());
     read(script(), [Joined].map(bob)).assert_no_violations();
     read(script(), [Joined, Removed].map(bob)).assert_no_violations();
     assert_repeated_effect(&read(script(), [Joined, Removed, Joined].map(bob)));
@@ -45,7 +45,7 @@ fn one_addition_does_not_undo_a_removal() {
 
 #[test]
 fn a_retry_has_an_effect_of_its_own_unless_it_failed_or_came_later() {
-    let script = || around(created(&[]), add_bob(), remove_bob());
+    let script = || with_overlapping_calls(created(&[]), add_bob(), remove_bob());
     let twice = || [Joined, Removed, Joined].map(bob);
     let mut retried = script();
     retried.times_out(add_bob());
@@ -62,16 +62,16 @@ fn a_retry_has_an_effect_of_its_own_unless_it_failed_or_came_later() {
 }
 
 #[test]
-fn a_call_that_had_ended_explains_no_later_item() {
-    let with = |earlier: fn(&mut Script)| {
+fn a_completed_call_cannot_take_effect_later() {
+    let scenario = |earlier: fn(&mut Script)| {
         let mut script = created(&["bob"]);
         earlier(&mut script);
         script.posts(1);
         script.done(remove_bob(), 0);
         read(script, [bob(Joined), first_message(), bob(Removed), bob(Joined)])
     };
-    with(|script| script.times_out(add_bob())).assert_no_violations();
-    assert_repeated_effect(&with(|script| script.done(add_bob(), 0)));
+    scenario(|script| script.times_out(add_bob())).assert_no_violations();
+    assert_repeated_effect(&scenario(|script| script.done(add_bob(), 0)));
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn a_membership_ends_once_for_each_call() {
         (Op::DeleteUser { user: "bob".into(), keeps_messages: true }, Left),
     ];
     for (op, end) in [(remove_bob(), Removed), (leave, Left), (ban, Removed)] {
-        let script = || around(created(&["bob"]), op.clone(), add_bob());
+        let script = || with_overlapping_calls(created(&["bob"]), op.clone(), add_bob());
         read(script(), [Joined, end, Joined].map(bob)).assert_no_violations();
         assert_repeated_effect(&read(script(), [Joined, end, Joined, end].map(bob)));
         for (deletion, last) in deletions.clone() {
@@ -107,16 +107,19 @@ fn a_reaction_that_was_removed_does_not_return() {
         conversation: "g".into(),
         reaction: Reacted { seq: 1, user: "bob".into(), text: "+".into(), on: *on, count: 0 },
     };
-    let with = |shown: &[bool]| {
-        read(around(created(&["bob"]), react(true), react(false)), shown.iter().map(item))
+    let scenario = |shown: &[bool]| {
+        read(
+            with_overlapping_calls(created(&["bob"]), react(true), react(false)),
+            shown.iter().map(item),
+        )
     };
-    with(&[true, false]).assert_no_violations();
-    assert_repeated_effect(&with(&[true, false, true]));
+    scenario(&[true, false]).assert_no_violations();
+    assert_repeated_effect(&scenario(&[true, false, true]));
 }
 
 #[test]
 fn edits_with_one_client_id_have_one_effect() {
-    let with = |second| {
+    let scenario = |second| {
         let mut script = created(&["bob"]);
         script.posts(1);
         script.times_out(edit("one", "text"));
@@ -124,32 +127,39 @@ fn edits_with_one_client_id_have_one_effect() {
         let edited = || ItemContent::Edit { conversation: "g".into(), message: message(1) };
         read(script, [bob(Joined), first_message(), edited(), edited()])
     };
-    with("two").assert_no_violations();
-    assert_repeated_effect(&with("one"));
+    scenario("two").assert_no_violations();
+    assert_repeated_effect(&scenario("one"));
 }
 
 #[test]
 fn a_relation_changes_once_for_each_call_of_either_user() {
     let relate = |user: &str, other: &str| Op::Relate { user: user.into(), other: other.into() };
-    let with = |items| {
+    let scenario = |items| {
         let relation = serde_json::from_str(r#"{"user": "alice"}"#).unwrap();
-        let script = around(Script::default(), relate("alice", "bob"), relate("bob", "alice"));
+        let script = with_overlapping_calls(
+            Script::default(),
+            relate("alice", "bob"),
+            relate("bob", "alice"),
+        );
         read(script, vec![ItemContent::Relation { relation }; items])
     };
-    with(2).assert_no_violations();
-    assert_repeated_effect(&with(3));
+    scenario(2).assert_no_violations();
+    assert_repeated_effect(&scenario(3));
 }
 
 #[test]
-fn only_calls_that_begin_after_an_upgrade_are_held_to_it() {
-    let with = |is_upgraded| {
+fn at_most_once_is_required_only_of_calls_invoked_after_the_upgrade() {
+    let scenario = |is_upgraded| {
         let mut script = created(&[]);
         let upgrade = script.begin(0, 0, Op::Upgrade {});
         if is_upgraded {
             script.ok(upgrade, Answer::Ended {});
         }
-        read(around(script, add_bob(), remove_bob()), [Joined, Removed, Joined].map(bob))
+        read(
+            with_overlapping_calls(script, add_bob(), remove_bob()),
+            [Joined, Removed, Joined].map(bob),
+        )
     };
-    with(false).assert_no_violations();
-    assert_repeated_effect(&with(true));
+    scenario(false).assert_no_violations();
+    assert_repeated_effect(&scenario(true));
 }

@@ -71,7 +71,7 @@ proptest! {
     }
 
     #[test]
-    fn a_spoilt_run_is_caught(
+    fn a_corrupted_run_is_detected(
         seed: u64,
         page: prop::sample::Index,
         at: usize,
@@ -89,7 +89,7 @@ proptest! {
 }
 
 #[test]
-fn a_long_history_is_no_trouble() {
+fn a_long_history_can_be_checked() {
     // A quadratic check would time out here.
     let mut script = Script::default();
     let sends = 40_000;

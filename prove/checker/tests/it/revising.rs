@@ -31,8 +31,8 @@ fn edit(body: &str) -> Op {
 }
 
 #[test]
-fn a_body_is_the_newest_that_its_node_has_applied() {
-    let with = |body, applied| {
+fn a_read_reflects_the_latest_edit_its_node_has_applied() {
+    let scenario = |body, applied| {
         let mut script = one_message();
         script.done(edit("one"), 2);
         let pending = script.begin(1, 1, edit("late"));
@@ -44,11 +44,11 @@ fn a_body_is_the_newest_that_its_node_has_applied() {
         script
     };
     for (body, applied) in [("body of a", 1), ("one", 2), ("two", 2), ("two", 3), ("late", 3)] {
-        with(body, applied).assert_no_violations();
+        scenario(body, applied).assert_no_violations();
     }
-    assert_violation(&with("body of a", 2), 7, "stale edit");
-    assert_violation(&with("one", 3), 7, "stale edit");
-    assert_violation(&with("refused", 1), 2, "corrupt");
+    assert_violation(&scenario("body of a", 2), 7, "stale edit");
+    assert_violation(&scenario("one", 3), 7, "stale edit");
+    assert_violation(&scenario("refused", 1), 2, "corrupt");
 }
 
 #[test]
@@ -62,8 +62,8 @@ fn a_recalled_message_is_shown_only_by_a_node_that_is_behind() {
 }
 
 #[test]
-fn data_and_mentions_come_back_but_for_the_names_of_deleted_users() {
-    let with = |deleted: &[&str], sender: &str, mention: &str, value: &str| {
+fn data_and_mentions_round_trip_except_for_deleted_user_names() {
+    let scenario = |deleted: &[&str], sender: &str, mention: &str, value: &str| {
         let mut op = send("a");
         if let Op::Send { extras, .. } = &mut op {
             let (mentions, data) = (vec!["carol".into()], [("k".into(), "v".into())].into());
@@ -83,20 +83,20 @@ fn data_and_mentions_come_back_but_for_the_names_of_deleted_users() {
         script.bob_reads(items, 1);
         script
     };
-    with(&[], "alice", "carol", "v").assert_no_violations();
-    with(&["alice", "carol"], "deleted-1", "deleted-2", "v").assert_no_violations();
-    assert_violation(&with(&[], "alice", "carol", "w"), 2, "corrupt");
-    assert_violation(&with(&["alice"], "deleted-1", "deleted-2", "v"), 2, "corrupt");
-    assert_violation(&with(&["carol"], "deleted-1", "carol", "v"), 2, "unexpected");
+    scenario(&[], "alice", "carol", "v").assert_no_violations();
+    scenario(&["alice", "carol"], "deleted-1", "deleted-2", "v").assert_no_violations();
+    assert_violation(&scenario(&[], "alice", "carol", "w"), 2, "corrupt");
+    assert_violation(&scenario(&["alice"], "deleted-1", "deleted-2", "v"), 2, "corrupt");
+    assert_violation(&scenario(&["carol"], "deleted-1", "carol", "v"), 2, "unexpected");
 }
 
 #[test]
-fn reactions_count_who_reacts() {
+fn reaction_counts_match_the_users_who_reacted() {
     let react = |user: &str, on| {
         let (user, conversation, reaction) = (user.into(), "d".into(), "+1".into());
         Op::React { user, conversation, seq: 1, reaction, on }
     };
-    let with = |count, mine, applied| {
+    let scenario = |count, mine, applied| {
         let mut script = one_message();
         script.done(react("alice", true), 2);
         script.done(react("bob", true), 3);
@@ -107,9 +107,9 @@ fn reactions_count_who_reacts() {
         script
     };
     for (count, mine, applied) in [(0, false, 1), (2, true, 3), (1, false, 3), (1, false, 4)] {
-        with(count, mine, applied).assert_no_violations();
+        scenario(count, mine, applied).assert_no_violations();
     }
-    assert_violation(&with(0, false, 2), 7, "lost reaction");
-    assert_violation(&with(2, false, 4), 2, "invented reaction");
-    assert_violation(&with(1, true, 4), 2, "invented reaction");
+    assert_violation(&scenario(0, false, 2), 7, "lost reaction");
+    assert_violation(&scenario(2, false, 4), 2, "invented reaction");
+    assert_violation(&scenario(1, true, 4), 2, "invented reaction");
 }

@@ -43,7 +43,7 @@ fn only_members_find_a_message() {
 }
 
 #[test]
-fn what_became_unreadable_is_found_only_at_a_node_that_is_behind() {
+fn only_a_lagging_node_may_find_a_message_that_became_unreadable() {
     for (op, promise, anomaly) in [
         (remove_bob(), 15, "found outside"),
         (Op::DeleteConversation { conversation: "g".into() }, 15, "found deleted"),
@@ -69,7 +69,7 @@ fn an_addition_that_timed_out_may_follow_a_removal() {
 }
 
 #[test]
-fn a_new_member_does_not_find_a_hidden_past() {
+fn a_new_member_does_not_find_hidden_history() {
     let hide = || Op::HidePast { conversation: "g".into() };
     let show = Op::ShowPast { conversation: "g".into() };
     found_after(&["bob"], &[hide(), add_bob()], 2).assert_no_violations();

@@ -23,7 +23,7 @@ fn streaming() -> Script {
 }
 
 #[test]
-fn a_piece_is_what_the_sender_had_appended_at_its_offset() {
+fn a_streamed_chunk_matches_the_text_appended_at_its_offset() {
     let with = |offset, body: &str| {
         let mut script = streaming();
         let op = Op::Piece { conversation: "g".into(), seq: 1 };

@@ -53,7 +53,7 @@ fn a_reply_is_missing_only_with_a_cause() {
 }
 
 #[test]
-fn the_first_message_counts_the_replies_that_remain() {
+fn a_thread_root_counts_its_remaining_replies() {
     let with = |count, applied| {
         let mut script = thread();
         script.reads_first(message(1), 1);
