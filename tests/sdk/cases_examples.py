@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import shutil
 from urllib.parse import urlsplit
 
@@ -22,7 +23,8 @@ def example(rig: Rig, name: str) -> list[str]:
 
 def output(rig: Rig, *command: str) -> str:
     """Runs a program, which must exit successfully by itself, and returns its output."""
-    done = execute(rig.store.parent, *command, timeout=DEADLINE_S)
+    # `execute` would drop ROOST_SWIFT_ROOT, which locates the Swift libraries.
+    done = execute(rig.store.parent, *command, env=os.environ, timeout=DEADLINE_S)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
