@@ -70,6 +70,31 @@ async fn a_restart_waits_until_closed_connections_have_released_the_port() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_abandoned_handshake_does_not_hold_the_port_until_the_idle_timeout() {
+    let test = TestNode::start().await;
+    let (address, relay) =
+        (test.address(), tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap());
+    let endpoint = TestNode::endpoint(&test.keys);
+    let connecting =
+        endpoint.connect(relay.local_addr().unwrap(), roost::keys::CLUSTER_NAME).unwrap();
+    // The client's hello is lost, as while a node is down. Only its last packet, the close, arrives.
+    let mut packet = [0; 2_048];
+    let mut len = relay.recv(&mut packet).await.unwrap();
+    drop(connecting);
+    endpoint.wait_idle().await;
+    while let Ok(next) = relay.try_recv(&mut packet) {
+        len = next;
+    }
+    relay.send_to(&packet[..len], address).await.unwrap();
+    // The node accepts in order, so it has seen that packet once this handshake completes.
+    endpoint.connect(address, roost::keys::CLUSTER_NAME).unwrap().await.unwrap();
+
+    let stopped = timeout(Duration::from_secs(30), test.node.shutdown_for_restart()).await;
+    stopped.expect("the port is still held");
+    std::net::UdpSocket::bind(address).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_start_waits_for_the_engine_that_a_stopped_node_is_still_closing() {
     let test = TestNode::start().await;
     let held = Arc::clone(test.node.cluster().store());

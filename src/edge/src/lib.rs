@@ -153,7 +153,7 @@ impl Edge {
     /// `grace` long.
     pub async fn shutdown(&self, grace: Duration) {
         self.context.stop(grace).await;
-        self.quic.close(roost_protocol::CloseCode::ShuttingDown.number().into(), b"shutting_down");
+        quic::close(&self.quic);
         self.context.flush().await;
     }
 

@@ -41,6 +41,8 @@ const INCOMING_BYTES_TOTAL: u64 = 4 * 1024 * 1024;
 const READ_CHUNK_BYTES: usize = 64 * 1024;
 /// The requested size of the UDP receive and send buffers, which all clients share.
 const SOCKET_BUFFER_BYTES: usize = 4 * 1024 * 1024;
+/// How long closed connections may keep the port after a shutdown.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Frames that are handed to the transport at a time.
 const WRITE_CHUNKS: usize = 16;
 
@@ -93,6 +95,25 @@ pub(crate) fn endpoint(address: SocketAddr, config: ServerConfig) -> io::Result<
     let _ = SockRef::from(&socket).set_send_buffer_size(SOCKET_BUFFER_BYTES);
     let runtime = Arc::new(quinn::TokioRuntime);
     Endpoint::new(EndpointConfig::default(), Some(config), socket, runtime)
+}
+
+/// Closes all connections, and releases the port within [`DRAIN_TIMEOUT`], so that the node can restart on it.
+///
+/// quinn holds the socket until its last connection has drained. If a connection's first packet already closed it, that
+/// takes the whole idle timeout. Such connections are moved to an ephemeral port.
+pub(crate) fn close(endpoint: &Endpoint) {
+    endpoint.close(close_code(CloseCode::ShuttingDown), b"shutting_down");
+    let endpoint = endpoint.clone();
+    tokio::spawn(async move {
+        let rebind =
+            || endpoint.rebind(std::net::UdpSocket::bind((endpoint.local_addr()?.ip(), 0))?);
+        // Twice, because quinn also keeps the previous socket.
+        if timeout(DRAIN_TIMEOUT, endpoint.wait_idle()).await.is_err()
+            && let Err(error) = rebind().and_then(|()| rebind())
+        {
+            tracing::warn!(%error, "cannot release the QUIC port until its connections have drained");
+        }
+    });
 }
 
 /// Accepts connections until the node stops.
