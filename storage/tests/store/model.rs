@@ -146,7 +146,9 @@ pub(crate) struct Model {
     supports_purging: bool,
     /// Whether version 7's permissions apply.
     has_v7_permissions: bool,
-    id_counter: u64,
+    pub(crate) id_counter: u64,
+    /// The distance by which restores have advanced new IDs.
+    skipped_ids: u64,
     /// A global counter that orders message changes and departures.
     events: u64,
     users: BTreeMap<UserId, User>,

@@ -211,6 +211,7 @@ impl Harness {
         let store = &self.current.node.store;
         self.has_old_data |=
             active_version < version::FULL_DELETION && model.users().next().is_some();
+        assert_eq!(store.id_counter(), model.id_counter, "the ID counter");
         compare::feed(store, model, feed_tail_before);
         compare::effects(store, model, &before, &applied.effects, &mut self.streams);
         if self.setup.reads_lists_often {

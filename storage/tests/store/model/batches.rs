@@ -80,7 +80,7 @@ impl Model {
         self.batches.ok_if_supported()?;
         self.batches.cached_outcomes.clear();
         self.lifecycle.holds.clear();
-        self.id_counter += skip.min(MAX_SKIPPED_IDS);
+        self.skipped_ids += skip.min(MAX_SKIPPED_IDS);
         self.reports.made += skip.min(MAX_SKIPPED_IDS);
         self.evict(self.eviction().version, EvictStep::Recovered)
     }

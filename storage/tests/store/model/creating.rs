@@ -179,13 +179,17 @@ impl Model {
         self.conversations.get(id).is_none_or(|conversation| conversation.deleted && is_v2)
     }
 
+    pub(super) fn next_id_number(&mut self) -> u64 {
+        self.id_counter += 1;
+        self.id_counter + self.skipped_ids
+    }
+
     fn make_group(
         &mut self,
         new: NewConversation,
         all_members: &BTreeSet<UserId>,
     ) -> ConversationId {
-        self.id_counter += 1;
-        let id = ConversationId::assigned(new.kind, ShardId(0), self.id_counter);
+        let id = ConversationId::assigned(new.kind, ShardId(0), self.next_id_number());
         self.insert_conversation(&id, new.kind, new.retention, all_members, Some(&new.owner));
         for member in all_members {
             self.notify_member(member, &id, member, MemberChange::Joined);

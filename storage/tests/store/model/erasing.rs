@@ -189,8 +189,7 @@ impl Model {
             return Ok(Reply::Done);
         }
         let devices = self.users.get(&user).ok_or_else(no_user)?.devices.len();
-        self.id_counter += 1;
-        let successor: UserId = format!("deleted-{:x}", self.id_counter).parse().unwrap();
+        let successor: UserId = format!("deleted-{:x}", self.next_id_number()).parse().unwrap();
         for _ in 0..devices {
             self.emit_event(Event::User(user.clone(), UserChange::Devices));
         }

@@ -188,8 +188,7 @@ impl Model {
             self.check_importable([a, b], u64::MAX)?;
             self.direct_id(a, b)
         } else {
-            self.id_counter += 1;
-            ConversationId::assigned(source.kind(), ShardId(0), self.id_counter)
+            ConversationId::assigned(source.kind(), ShardId(0), self.next_id_number())
         };
         if self.conversations.contains_key(&id) {
             self.imports.restarted_ms.insert(id.clone(), self.now_ms);
