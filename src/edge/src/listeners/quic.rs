@@ -102,7 +102,8 @@ pub(crate) fn endpoint(address: SocketAddr, config: ServerConfig) -> io::Result<
 /// quinn holds the socket until its last connection has drained. If a connection's first packet already closed it, that
 /// takes the whole idle timeout. Such connections are moved to an ephemeral port.
 pub(crate) fn close(endpoint: &Endpoint) {
-    endpoint.close(close_code(CloseCode::ShuttingDown), b"shutting_down");
+    let code = CloseCode::ShuttingDown;
+    endpoint.close(close_code(code), code.as_str().as_bytes());
     let endpoint = endpoint.clone();
     tokio::spawn(async move {
         let rebind =
