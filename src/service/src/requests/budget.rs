@@ -1,8 +1,8 @@
 //! Admission control for commands: an AIMD limit on concurrency.
 //!
-//! Queued commands take memory and finish too late to be useful, so those above the limit are rejected before they are
-//! proposed. The limit shrinks while latency exceeds [`TARGET_LATENCY`], and grows otherwise. Heavy senders
-//! [wait](super::shares) long before they reach it.
+//! Queued commands take memory and finish too late to be useful. The limit shrinks while latency exceeds
+//! [`TARGET_LATENCY`], and grows otherwise. From half of it, heavy senders [wait](super::shares). Waiting leaves each user
+//! one command in flight, so commands are rejected only when the users alone exceed the limit.
 //!
 //! Acknowledgements are counted separately, against the fixed limit only. A connection has at most one in flight, and a
 //! message to many readers causes a burst, which must neither be rejected nor displace sends.
@@ -21,7 +21,7 @@ use roost_storage::limits::MAX_FAN_OUT;
 use roost_storage::model::UserId;
 use tokio::time::Instant;
 
-use super::shares::Shares;
+use super::shares::{self, Shares};
 use crate::EdgeOptions;
 
 /// The latency above which the limit shrinks.
@@ -55,7 +55,8 @@ struct State {
     /// The nonzero counts by user.
     users: HashMap<UserId, usize>,
     limit: usize,
-    is_congested: bool,
+    /// The value last given to the shares.
+    congested_capacity: Option<usize>,
     /// When the limit was lowered last.
     last_decrease: Option<Instant>,
 }
@@ -82,7 +83,7 @@ impl Budget {
             users: HashMap::new(),
             limit: max_commands,
             last_decrease: None,
-            is_congested: false,
+            congested_capacity: None,
         };
         Arc::new(Self {
             max_commands,
@@ -112,8 +113,7 @@ impl Budget {
             // After a decrease, heavy senders keep the count above the limit for a while.
             false => {
                 state.commands >= self.max_commands
-                    || state.commands >= state.limit
-                        && !self.shares.is_light(user, bytes, state.bytes)
+                    || state.commands >= state.limit && self.shares.active_users() > state.limit
             }
         };
         if is_full || state.bytes + bytes > self.max_bytes {
@@ -140,10 +140,15 @@ impl Budget {
     }
 
     fn update_congestion(&self, state: &mut State) {
-        let is_congested =
-            2 * state.commands > state.limit.max(MIN_COMMANDS) || 2 * state.bytes > self.max_bytes;
-        if std::mem::replace(&mut state.is_congested, is_congested) != is_congested {
-            self.shares.set_congested(is_congested);
+        let limit = state.limit.max(MIN_COMMANDS);
+        let is_congested = 2 * state.commands > limit || 2 * state.bytes > self.max_bytes;
+        // Bounded by what is still free, so that senders who arrive in turn cannot add up to the fixed limits.
+        let capacity = is_congested.then(|| {
+            let commands = limit.min(self.max_commands - state.commands);
+            commands.saturating_mul(shares::cost(0, 0)).min(self.max_bytes - state.bytes) / 2
+        });
+        if std::mem::replace(&mut state.congested_capacity, capacity) != capacity {
+            self.shares.set_congested_capacity(capacity);
         }
     }
 
@@ -203,10 +208,13 @@ impl Drop for Permit {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::VecDeque;
+
     use roost_storage::command::{Attempt, Target};
     use roost_storage::model::UserId;
 
     use super::*;
+    use crate::requests::shares::{Charge, Sender};
 
     const MAX_COMMANDS: usize = 4_096;
     const MAX_BYTES: usize = 16 * 1024 * 1024;
@@ -235,9 +243,22 @@ mod tests {
         }
     }
 
-    /// Takes all available permits.
+    /// Starts a device's send, as its session does.
+    fn start(
+        budget: &Arc<Budget>,
+        name: &str,
+        body: usize,
+        now: Instant,
+    ) -> Option<(Permit, Charge)> {
+        let charge = budget.shares.charge(Sender::User(user(name)), shares::cost(body, 0));
+        Some((budget.take(&user(name), &send(body), 0, now).ok()?, charge))
+    }
+
+    /// Takes all available permits, each for another user.
     fn fill(budget: &Arc<Budget>, body: usize, now: Instant) -> Vec<Permit> {
-        std::iter::from_fn(|| budget.take(&user("alice"), &send(body), 0, now).ok()).collect()
+        let started = (0..).map_while(|n: u32| start(budget, &n.to_string(), body, now));
+        let (permits, _charges): (_, Vec<_>) = started.unzip();
+        permits
     }
 
     #[test]
@@ -251,14 +272,49 @@ mod tests {
     }
 
     #[test]
-    fn a_lowered_limit_refuses_heavy_senders_and_admits_a_light_one() {
-        use crate::requests::shares::Sender;
+    fn floods_on_a_slow_node_wait_and_nobody_is_refused() {
+        const SERVICE_TIME: Duration = Duration::from_millis(1);
+        for (senders, body) in [(1, 200), (8, 200), (40, 200), (200, 200), (200, 16_000)] {
+            let (budget, mut now) = (new(), Instant::now());
+            let mut queue = VecDeque::new();
+            let mut ready: Vec<_> = (0..senders).map(|n| format!("heavy{n}")).collect();
+            for tick in 0..20_000 {
+                let mut submit = |name: &str, body| {
+                    let started = start(&budget, name, body, now);
+                    let case = format!("{name} at {tick} ms, {senders} senders of {body} bytes");
+                    queue.push_back((name.to_owned(), started.expect(&case)));
+                };
+                for name in ready.drain(..) {
+                    while !budget.shares.is_exhausted(&Sender::User(user(&name))) {
+                        submit(&name, body);
+                    }
+                }
+                if tick % 20 == 0 {
+                    submit("quiet", 200);
+                }
+                now += SERVICE_TIME;
+                let (name, (permit, _charge)) = queue.pop_front().unwrap();
+                let latency = now - permit.acquired_at;
+                assert!(tick < 10_000 || latency < 2 * TARGET_LATENCY, "{senders}: {latency:?}");
+                permit.done(now);
+                ready.extend((name != "quiet").then_some(name));
+            }
+            drop(queue);
+            assert_eq!(budget.shares.active_users(), 0);
+        }
+    }
+
+    #[test]
+    fn a_backends_flood_for_many_users_does_not_get_a_device_refused() {
         let (budget, now) = (new(), Instant::now());
-        let _charge = budget.shares.charge(Sender::User(user("alice")), MAX_BYTES);
-        let mut permits = fill(&budget, 16_000, now);
-        permits.pop().unwrap().done(now + 4 * TARGET_LATENCY);
-        let admits = |name| budget.take(&user(name), &send(200), 0, now).is_ok();
-        assert_eq!(["alice", "bob"].map(admits), [false, true]);
+        let start_for = |name: UserId| {
+            let permit = budget.take(&name, &send(200), 0, now).unwrap();
+            (permit, budget.shares.charge(Sender::OnBehalfOf(name), shares::cost(200, 0)))
+        };
+        let mut flood: Vec<_> = (0..1_000).map(|n| start_for(user(&n.to_string()))).collect();
+        flood.pop().unwrap().0.done(now + 4 * TARGET_LATENCY);
+        assert_eq!(budget.state.lock().limit, MIN_COMMANDS);
+        assert!(start(&budget, "quiet", 200, now).is_some());
     }
 
     fn user(name: &str) -> UserId {

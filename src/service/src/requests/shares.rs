@@ -35,10 +35,15 @@ pub(crate) fn cost(bytes: usize, references: usize) -> usize {
 /// The owner of a share.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Sender {
+    /// A user's devices.
     User(UserId),
+    /// Writes over HTTP in one user's name.
+    OnBehalfOf(UserId),
     /// All writes over HTTP, in whichever user's name.
     Backend,
     Import,
+    /// The callbacks of all WeChat accounts.
+    WeChat,
 }
 
 /// The in-flight cost of each sender on a node.
@@ -48,10 +53,12 @@ pub(crate) struct Shares(Mutex<State>);
 #[derive(Debug)]
 struct State {
     accounts: HashMap<Sender, Account>,
+    /// The number of [`Sender::User`] accounts.
+    users: usize,
     share: usize,
     max: usize,
-    /// Whether the node's budget is half used. The rest is then kept for light senders.
-    is_congested: bool,
+    /// While the node's budget is half used, the cost that is divided among the users. The rest is kept for light senders.
+    congested_capacity: Option<usize>,
     /// How long a command takes without a heavy sender.
     base_latency: Duration,
     round: Round,
@@ -93,9 +100,10 @@ impl Shares {
         let (accounts, round) = (HashMap::new(), Round::from(Instant::now()));
         Arc::new(Self(Mutex::new(State {
             accounts,
+            users: 0,
             share: INITIAL_SHARE.min(max),
             max,
-            is_congested: false,
+            congested_capacity: None,
             base_latency: Duration::MAX,
             round,
             was_light: true,
@@ -110,7 +118,7 @@ impl Shares {
 
     pub(crate) fn is_exhausted(&self, sender: &Sender) -> bool {
         let state = self.0.lock();
-        state.accounts.get(sender).is_some_and(|it| it.in_flight >= state.limit())
+        state.accounts.get(sender).is_some_and(|it| it.in_flight >= state.limit(sender))
     }
 
     /// Charges a sender once it is within its share, in the order of the calls.
@@ -122,7 +130,7 @@ impl Shares {
     ) -> Result<Charge, SubmitError> {
         let granted = {
             let mut state = self.0.lock();
-            let limit = state.limit();
+            let limit = state.limit(&sender);
             let account = state.accounts.get_mut(&sender);
             let Some(account) =
                 account.filter(|it| it.in_flight >= limit || !it.waiting.is_empty())
@@ -136,17 +144,13 @@ impl Shares {
         timeout_at(deadline, granted).await.ok().and_then(Result::ok).ok_or(SubmitError::Overloaded)
     }
 
-    /// Whether a user with one more command has far less in flight than the average sender.
-    pub(super) fn is_light(&self, user: &UserId, bytes: usize, all_bytes: usize) -> bool {
-        let accounts = &self.0.lock().accounts;
-        let user_cost =
-            accounts.get(&Sender::User(user.clone())).map_or(0, |it| it.in_flight) + cost(bytes, 0);
-        user_cost <= MIN_SHARE
-            && all_bytes.checked_div(accounts.len()).is_some_and(|mean| 4 * user_cost < mean)
+    /// The number of users whose devices have commands in flight.
+    pub(super) fn active_users(&self) -> usize {
+        self.0.lock().users
     }
 
-    pub(super) fn set_congested(&self, is_congested: bool) {
-        self.0.lock().is_congested = is_congested;
+    pub(super) fn set_congested_capacity(&self, capacity: Option<usize>) {
+        self.0.lock().congested_capacity = capacity;
     }
 
     /// Records a command's latency, and adjusts the share once per round.
@@ -167,13 +171,20 @@ impl From<Instant> for Round {
 }
 
 impl State {
-    fn limit(&self) -> usize {
-        if self.is_congested { MIN_SHARE } else { self.share }
+    fn limit(&self, sender: &Sender) -> usize {
+        match (self.congested_capacity, sender) {
+            (None, _) => self.share,
+            (Some(capacity), Sender::User(_)) => (capacity / self.users.max(1)).clamp(1, MIN_SHARE),
+            (Some(_), _) => MIN_SHARE,
+        }
     }
 
     fn charge(&mut self, shares: &Arc<Shares>, sender: Sender, cost: usize) -> Charge {
-        let limit = self.limit();
-        let account = self.accounts.entry(sender.clone()).or_default();
+        let limit = self.limit(&sender);
+        let account = self.accounts.entry(sender.clone()).or_insert_with(|| {
+            self.users += usize::from(matches!(sender, Sender::User(_)));
+            Account::default()
+        });
         self.round.peak = self.round.peak.max(account.in_flight);
         account.in_flight += cost;
         Charge { shares: Arc::clone(shares), sender, cost, is_last: account.in_flight >= limit }
@@ -210,7 +221,7 @@ impl State {
 impl Drop for Charge {
     fn drop(&mut self) {
         let mut state = self.shares.0.lock();
-        let (limit, mut released, mut grants) = (state.limit(), self.cost, Vec::new());
+        let (limit, mut released, mut grants) = (state.limit(&self.sender), self.cost, Vec::new());
         while let Entry::Occupied(mut entry) = state.accounts.entry(self.sender.clone()) {
             let account = entry.get_mut();
             account.in_flight -= std::mem::take(&mut released);
@@ -220,6 +231,7 @@ impl Drop for Charge {
             let Some((cost, grant)) = account.waiting.pop_front() else {
                 if account.in_flight == 0 {
                     entry.remove();
+                    state.users -= usize::from(matches!(self.sender, Sender::User(_)));
                 }
                 break;
             };

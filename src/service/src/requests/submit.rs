@@ -408,7 +408,7 @@ impl Service {
     ) -> Result<[Charge; 2], Failure> {
         let (shares, cost) = (&self.budget.shares, self.cost(command));
         let deadline = Instant::now() + self.options.request_timeout / 2;
-        let own = shares.wait(Sender::User(user.clone()), cost, deadline).await?;
+        let own = shares.wait(Sender::OnBehalfOf(user.clone()), cost, deadline).await?;
         Ok([own, shares.wait(Sender::Backend, cost / 2, deadline).await?])
     }
 

@@ -35,6 +35,7 @@ use crate::errors::{bad_request, error, submit_error};
 use crate::messages::send::validate;
 use crate::outbound::WECHAT;
 use crate::requests::caller::Caller;
+use crate::requests::shares::Sender;
 use crate::settings::active::{self, Active};
 
 /// The media type of a message whose body is a callback's fields.
@@ -351,7 +352,10 @@ impl CallbackWriter<'_> {
             None => Command::Link(Box::new(linking)),
         };
         let command = command.only_if(Condition::Settings(active.version.unwrap_or(0)));
-        match service.submit(command, service.deadline()).await.map(|done| done.reply) {
+        let (cost, deadline) = (service.cost(&command), service.deadline());
+        let charge = service.budget.shares.wait(Sender::WeChat, cost, deadline).await;
+        let _charge = charge.map_err(|why| submit_error(&why))?;
+        match service.submit(command, deadline).await.map(|done| done.reply) {
             Ok(Reply::Sent { duplicate, .. }) => {
                 Ok(Some(if duplicate { "repeated" } else { "stored" }))
             }
