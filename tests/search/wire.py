@@ -6,6 +6,7 @@ import base64
 import http.client
 import json
 import os
+import select
 import socket
 import time
 from collections.abc import Iterator
@@ -48,6 +49,9 @@ class Api:
     def request_once(self, method: str, path: str, body: bytes | None = None) -> tuple[int, bytes]:
         """The status and body of one attempt."""
         headers = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
+        # An idle connection is readable only if the node has closed it.
+        if self._connection.sock and select.select([self._connection.sock], [], [], 0)[0]:
+            self.close()
         try:
             self._connection.request(method, path, body, headers)
             response = self._connection.getresponse()
