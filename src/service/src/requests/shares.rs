@@ -25,6 +25,7 @@ const TOLERANCE: f64 = 0.4;
 const MIN_TOLERANCE: Duration = Duration::from_millis(5);
 /// Rounds within which an unusually fast one is forgotten.
 const BASE_ROUNDS: u32 = 128;
+const MEAN_COST_COMMANDS: usize = 64;
 /// A decrease aims at this part of what the path holds without a queue. The queue must drain, or the base would creep up.
 const DRAIN_FACTOR: f64 = 0.55;
 
@@ -55,6 +56,8 @@ struct State {
     accounts: HashMap<Sender, Account>,
     /// The number of [`Sender::User`] accounts.
     users: usize,
+    /// A moving average over the last [`MEAN_COST_COMMANDS`] commands.
+    mean_cost: usize,
     share: usize,
     max: usize,
     /// While the node's budget is half used, the cost that is divided among the users. The rest is kept for light senders.
@@ -101,6 +104,7 @@ impl Shares {
         Arc::new(Self(Mutex::new(State {
             accounts,
             users: 0,
+            mean_cost: COMMAND_COST,
             share: INITIAL_SHARE.min(max),
             max,
             congested_capacity: None,
@@ -174,12 +178,16 @@ impl State {
     fn limit(&self, sender: &Sender) -> usize {
         match (self.congested_capacity, sender) {
             (None, _) => self.share,
-            (Some(capacity), Sender::User(_)) => (capacity / self.users.max(1)).clamp(1, MIN_SHARE),
+            // Every user gets one command, however large, so a sender of small ones gets several.
+            (Some(capacity), Sender::User(_)) => {
+                (capacity / self.users.max(1)).max(self.mean_cost / 2).min(MIN_SHARE)
+            }
             (Some(_), _) => MIN_SHARE,
         }
     }
 
     fn charge(&mut self, shares: &Arc<Shares>, sender: Sender, cost: usize) -> Charge {
+        self.mean_cost = (self.mean_cost * (MEAN_COST_COMMANDS - 1) + cost) / MEAN_COST_COMMANDS;
         let limit = self.limit(&sender);
         let account = self.accounts.entry(sender.clone()).or_insert_with(|| {
             self.users += usize::from(matches!(sender, Sender::User(_)));
@@ -300,6 +308,19 @@ mod tests {
                 "{floor_ms}: {mean_ms} ms, {used}"
             );
         }
+    }
+
+    #[test]
+    fn small_commands_are_pipelined_while_many_users_have_one_large_one_each() {
+        let shares = Shares::new(usize::MAX);
+        shares.set_congested_capacity(Some(128 * COMMAND_COST));
+        let send = |user: u32, bytes| {
+            shares.charge(Sender::User(user.to_string().parse().unwrap()), cost(bytes, 0))
+        };
+        let large: Vec<_> = (1..=200).map(|user| send(user, 60_000)).collect();
+        let small: Vec<_> = (0..10).map(|_| send(0, 200)).collect();
+        assert!(large.iter().all(|it| it.is_last));
+        assert!(small.iter().all(|it| !it.is_last));
     }
 
     #[tokio::test(start_paused = true)]
