@@ -117,14 +117,14 @@ bugs! {
     CutOffServesOn = "cut-off-serves-on",
     /// A batch that a node forwards again is applied again.
     BatchAppliedTwice = "batch-applied-twice",
-    /// A pipelined batch is applied before its predecessor, if that comes late.
-    BatchOvertakes = "batch-overtakes",
     /// A restored cluster assigns the IDs that the lost history has used.
     RestoreReusesIds = "restore-reuses-ids",
     /// Nodes drop their parts of a file while it is still being copied to the bucket.
     PartsDroppedEarly = "parts-dropped-early",
     /// A file counts as moved without being read back from the bucket.
     ObjectNotVerified = "object-not-verified",
+    /// A pipelined batch is applied before its predecessor, if that comes late.
+    BatchOvertakes = "batch-overtakes",
 }
 
 #[cfg(feature = "planted")]
