@@ -146,5 +146,7 @@ test('without a node it says so, and sends what was written once there is one', 
   cluster.run(1)
   await message(/later.*stored$/).waitFor()
   assert.equal(await banner.count(), 0)
-  pageErrors.splice(0, Infinity, ...pageErrors.filter((text) => !/^WebSocket connection/.test(text)))
+  // The browser logs failed connections, including those that log out the user of the previous test.
+  const expected = /^WebSocket connection|net::ERR_(CONNECTION_|EMPTY_RESPONSE)/
+  pageErrors.splice(0, Infinity, ...pageErrors.filter((text) => !expected.test(text)))
 })
