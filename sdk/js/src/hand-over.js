@@ -4,8 +4,9 @@
 
 import { keptTo } from './items.js'
 import { Logouts } from './logouts.js'
-import { web } from './platform.js'
+import { signOuts, web } from './platform.js'
 import { Roost } from './roost.js'
+import { IndexedStore } from './store.js'
 import { sharedName, unlessOpen } from './tabs.js'
 
 /** The maximum attempts to clear a store that other tabs keep writing to. After that, the store is left unchanged. */
@@ -18,9 +19,6 @@ const LOGOUT_MS = 1_000
  * @type {Map<Roost, { name: string, opened?: Promise<unknown> }>}
  */
 const openClients = new Map()
-
-/** This page's sign-outs in progress, by store name. @type {Map<string, Promise<unknown>>} */
-const signOuts = new Map()
 
 /** A token URL may contain a secret, so only its checksum is stored. @param {string} text */
 const checksum = (text) =>
@@ -52,9 +50,8 @@ export function openSuccessor(options, url) {
   /** @type {{ name: string, opened?: Promise<unknown> }} */
   const store = { name: '' }
   /** @type {typeof web.open} */
-  const open = async (name, events) => {
+  const open = (name, events) => {
     store.name = name
-    await signOuts.get(name)
     return web.open(name, events)
   }
   const client = new Roost({ ...options, platform: { open } })
@@ -99,9 +96,11 @@ async function recordSignIn(client, { name: cluster = '', nodes = [location.host
     if (!openClients.has(client)) return
     const signOut = async () => {
       if (!isPredecessor()) return
-      const store = await web.open(name, { gone() {}, damaged() {} })
+      const store = await IndexedStore.open(name, () => {}).catch(() => undefined)
       if (store) {
         const { position, device } = await store.load()
+        // A client that opened the store a moment earlier is still waiting for its lock.
+        if (Logouts.isOpen(`${name} ${device}`)) return store.close()
         await new Logouts(web, nodes, fetch).add(
           position?.logout_key,
           () => clearCachedData(store),

@@ -58,6 +58,11 @@ export class Logouts {
     open.add(this)
   }
 
+  /** @param {string} device with its store's name */
+  static isOpen(device) {
+    return [...open].some((other) => other.#device === device)
+  }
+
   close() {
     open.delete(this)
   }
@@ -100,7 +105,7 @@ export class Logouts {
   /** Sends all pending logouts, and retries with backoff. Never rejects. */
   async flush(tries = 0) {
     const report = async (/** @type {[string, Logout]} */ [name, logout]) => {
-      if ([...open].some((other) => other.#device === logout.device)) return
+      if (Logouts.isOpen(logout.device)) return
       const outcome = await this.#post(logout)
       if (outcome === 'done') await this.#remove(name)
       return outcome

@@ -51,12 +51,16 @@ import { IndexedStore } from './store.js'
  *   measures a picture or recording that `content` has opened
  */
 
+/** This page's sign-outs in progress, by store name. @type {Map<string, Promise<unknown>>} */
+export const signOuts = new Map()
+
 /**
  * The default platform. It accesses globals lazily, so that this module also loads where they are missing.
  * @type {Platform}
  */
 export const web = {
   async open(name, { gone }) {
+    await signOuts.get(name)
     // Some browsers define IndexedDB, but refuse to open it in a private window.
     if (globalThis.indexedDB) return IndexedStore.open(name, gone).catch(() => undefined)
   },

@@ -270,6 +270,37 @@ for (const [what, write] of Object.entries(ONLY_COPIES))
     assert.deepEqual(kept, [['the only copy'], undefined])
   })
 
+for (const moment of ['before', 'after'])
+  test(`a user's client that opens just ${moment} that user's sign-out begins stays signed in`, async (test) => {
+    const page = await open(await person(test), 'host')
+    const [first, second] = ['first', 'second'].map((name) =>
+      JSON.stringify({ nodes: cluster.addresses, user: name + moment, token: cluster.token(name + moment) }),
+    )
+    const seq = await page.evaluate(`(async () => {
+      const { openSuccessor } = await import('/src/hand-over.js')
+      const earlier = openSuccessor(${first}, '')
+      await earlier.send({ to: 'host', body: 'one' })
+      await earlier.close()
+      await navigator.locks.request('roost//first${moment}', () => {})
+      const { request } = navigator.locks
+      const returned = await new Promise((resolve) => {
+        const signIn = () => new roost.constructor(${first})
+        navigator.locks.request = (name, options, action) => {
+          if (!options.ifAvailable) return request.call(navigator.locks, name, options, action)
+          let client = ${moment === 'before'} && signIn()
+          return request.call(navigator.locks, name, options, (lock) => {
+            const signOut = action(lock)
+            client ||= signIn()
+            return signOut
+          }).then(() => resolve(client))
+        }
+        openSuccessor(${second}, '')
+      })
+      return (await returned.send({ to: 'host', body: 'two' })).seq
+    })()`)
+    assert.equal(seq, 2)
+  })
+
 nightly(
   'a database connection that the browser closes is opened again, and removed data is no logout',
   async (test) => {

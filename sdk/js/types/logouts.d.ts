@@ -18,6 +18,8 @@ export declare class Logouts {
      * @param {string} device with its store's name
      */
     open(device: string): void;
+    /** @param {string} device with its store's name */
+    static isOpen(device: string): boolean;
     close(): void;
     /**
      * Records a logout, erases the user's data, and sends the logout to a node.

@@ -119,6 +119,8 @@ export type Platform = {
  * @property {(content: any, type: string, wantsThumbnail: boolean) => Promise<import('./media.js').Findings>} examine
  *   measures a picture or recording that `content` has opened
  */
+/** This page's sign-outs in progress, by store name. @type {Map<string, Promise<unknown>>} */
+export declare const signOuts: Map<string, Promise<unknown>>;
 /**
  * The default platform. It accesses globals lazily, so that this module also loads where they are missing.
  * @type {Platform}
