@@ -124,7 +124,9 @@ async def open_loop(send: Send, seconds: float) -> Stats:
     """Sends at random times, whether or not earlier sends were answered."""
     stats, due, sends = Stats(), monotonic(), []
     while (due := due + random.expovariate(RATE)) < stats.started + seconds:
-        await asyncio.sleep(due - monotonic())
+        # Yielding for overdue sends would allow only one per iteration of a busy event loop.
+        if due > monotonic():
+            await asyncio.sleep(due - monotonic())
         sends.append(asyncio.create_task(stats.time(send, due)))
     await asyncio.gather(*sends)
     return stats
