@@ -399,6 +399,11 @@ impl Service {
         !self.budget.shares.is_exhausted(&Sender::User(user.clone()))
     }
 
+    /// How long an HTTP request may wait for its share. Its command's [deadline](Self::deadline) starts afterwards.
+    pub(crate) fn share_deadline(&self) -> Instant {
+        Instant::now() + self.options.request_timeout / 2
+    }
+
     /// Waits for the user's share, and then for the share of all backends. The latter is twice as large, so that a flood
     /// on behalf of one user leaves capacity for the others.
     pub(super) async fn await_share(
@@ -407,7 +412,7 @@ impl Service {
         command: &Command,
     ) -> Result<[Charge; 2], Failure> {
         let (shares, cost) = (&self.budget.shares, self.cost(command));
-        let deadline = Instant::now() + self.options.request_timeout / 2;
+        let deadline = self.share_deadline();
         let own = shares.wait(Sender::OnBehalfOf(user.clone()), cost, deadline).await?;
         Ok([own, shares.wait(Sender::Backend, cost / 2, deadline).await?])
     }

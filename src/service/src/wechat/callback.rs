@@ -352,10 +352,10 @@ impl CallbackWriter<'_> {
             None => Command::Link(Box::new(linking)),
         };
         let command = command.only_if(Condition::Settings(active.version.unwrap_or(0)));
-        let (cost, deadline) = (service.cost(&command), service.deadline());
+        let (cost, deadline) = (service.cost(&command), service.share_deadline());
         let charge = service.budget.shares.wait(Sender::WeChat, cost, deadline).await;
         let _charge = charge.map_err(|why| submit_error(&why))?;
-        match service.submit(command, deadline).await.map(|done| done.reply) {
+        match service.submit(command, service.deadline()).await.map(|done| done.reply) {
             Ok(Reply::Sent { duplicate, .. }) => {
                 Ok(Some(if duplicate { "repeated" } else { "stored" }))
             }
