@@ -12,6 +12,8 @@
 //!   Such a database is never closed: another process has to open it.
 //! - Transactions take a process-wide lock, and are not used.
 //! - Its background threads briefly keep the file lock after closing, so opening waits for it.
+//! - Opening writes a snapshot of its page table. If a full disk or a kill interrupts that, it reads the temporary file
+//!   next time and reports corruption. Hence [`remove_incomplete_snapshots`].
 //! - Its files can fail to open after a power loss; the error then says what to do.
 
 use std::collections::HashSet;
@@ -87,6 +89,32 @@ impl Files {
     }
 }
 
+/// Deletes temporary snapshot files with a wrong checksum. sled then replays its log from the previous snapshot, which it
+/// keeps until the new one is renamed. A complete temporary file stays, since sled may have run on it.
+fn remove_incomplete_snapshots(folder: &Path) -> io::Result<()> {
+    let entries = match fs::read_dir(folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
+        entries => entries?,
+    };
+    for entry in entries {
+        let entry = entry?;
+        let is_temporary = |name: &str| name.starts_with("snap.") && name.ends_with(".generating");
+        if entry.file_name().to_str().is_some_and(is_temporary)
+            && !is_complete_snapshot(&fs::read(entry.path())?)
+        {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// A snapshot file is its data, an 8-byte length, and the data's CRC-32.
+fn is_complete_snapshot(file: &[u8]) -> bool {
+    file.split_last_chunk::<12>().is_some_and(|(data, trailer)| {
+        !data.is_empty() && trailer.ends_with(&crc32fast::hash(data).to_le_bytes())
+    })
+}
+
 impl SledEngine {
     /// Opens or creates the database in a directory.
     pub fn open(path: &Path) -> Result<Self, Fault> {
@@ -97,6 +125,9 @@ impl SledEngine {
         let config =
             sled::Config::new().path(path).cache_capacity(cache_bytes as u64).flush_every_ms(None);
         super::await_unlocked(&path.join("db"))?;
+        remove_incomplete_snapshots(path).map_err(|error| {
+            Fault::io(format!("remove incomplete snapshots in {}", path.display()), error)
+        })?;
         let db = config.open().map_err(|error| cannot_open(path, error.into()))?;
         let files = Files::open(path)
             .map_err(|error| Fault::io(format!("open the files in {}", path.display()), error))?;
@@ -251,6 +282,38 @@ mod tests {
                 }
             });
         });
+    }
+
+    #[test]
+    fn an_interrupted_snapshot_loses_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut keys = 0;
+        let mut reopen_and_write = || {
+            let engine = SledEngine::open(folder.path()).unwrap();
+            for key in 0..keys {
+                assert_eq!(engine.get(&[key]).unwrap(), Some(vec![key]));
+            }
+            engine.write(vec![Change::Put(vec![keys], vec![keys])]).unwrap();
+            engine.flush().unwrap();
+            keys += 1;
+        };
+        reopen_and_write();
+        reopen_and_write();
+        let mut paths = fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path());
+        let snapshot = paths.find(|path| path.file_stem().unwrap() == "snap").unwrap();
+        let complete = fs::read(snapshot).unwrap();
+        let temporary = folder.path().join("snap.00000000FFFFFFFF.generating");
+
+        fs::write(&temporary, &complete).unwrap();
+        remove_incomplete_snapshots(folder.path()).unwrap();
+        assert!(temporary.exists());
+
+        let length = complete.len();
+        let truncated = [0, 12, length / 2, length - 12, length - 4].map(|end| &complete[..end]);
+        for incomplete in truncated.into_iter().chain([&[0; 12][..], &[0; 4_096]]) {
+            fs::write(&temporary, incomplete).unwrap();
+            reopen_and_write();
+        }
     }
 
     #[test]
