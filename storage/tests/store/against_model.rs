@@ -3,7 +3,7 @@
 //! be justified.
 //!
 //! In reading order: `rig` (the steps of a run), `compare`, `files`, `application`, `readers`, `jobs`, `plan` (how steps are drawn),
-//! `cases` (seeds, replay and shrinking).
+//! `cases` (seeds, replay and shrinking), `rare` (fixed runs).
 
 mod rig;
 mod compare;
@@ -13,6 +13,7 @@ mod readers;
 mod jobs;
 mod plan;
 mod cases;
+mod rare;
 
 use roost_generator::{Burst, Kind};
 use roost_storage::limits::{MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TRIMS, REPORT_KEPT_MS};

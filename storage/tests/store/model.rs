@@ -404,7 +404,9 @@ impl Model {
             Command::RestoreUser { user } => self.restore_user(&user),
             Command::Erase { user } => self.erase(&user, 0),
             Command::EraseSteps { user, work } => self.erase_steps(&user, work),
-            Command::Convert { .. } | Command::TrimStream { .. } => {
+            Command::TrimStream { .. } => self.large_deletions.ok_if_supported(),
+            Command::Convert { conversation, .. } => {
+                self.create_stream_if_large(&conversation);
                 self.large_deletions.ok_if_supported()
             }
             Command::ClearDeleted { conversation, members } => {

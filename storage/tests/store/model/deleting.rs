@@ -3,7 +3,7 @@
 //! The model always fans out to every member's queue. Only the event feed shows that a large conversation is deleted in
 //! steps.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use roost_storage::command::{Outcome, Reply};
 use roost_storage::limits::MEMBERS_PER_STEP;
@@ -16,6 +16,8 @@ use super::{Model, unsupported_version};
 pub(super) struct LargeDeletions {
     /// Whether version 8 is active.
     pub(super) is_supported: bool,
+    /// The conversations that have a stream, which they keep when they shrink.
+    pub(super) streams: BTreeSet<ConversationId>,
     /// The members of deleted conversations whose removal is not yet in the feed.
     unreported: BTreeMap<ConversationId, VecDeque<UserId>>,
 }
@@ -28,6 +30,13 @@ impl LargeDeletions {
 }
 
 impl Model {
+    pub(super) fn create_stream_if_large(&mut self, id: &ConversationId) {
+        let members = self.conversations.get(id).map_or(0, |known| known.members.len());
+        if self.large_deletions.is_supported && members > self.thresholds.stream_members {
+            self.large_deletions.streams.insert(id.clone());
+        }
+    }
+
     pub(super) fn delete_conversation(&mut self, id: &ConversationId) -> Outcome {
         let members = std::mem::take(&mut self.live(id)?.members);
         self.uploads.pictures.remove(id);

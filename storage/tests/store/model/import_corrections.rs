@@ -117,9 +117,10 @@ impl Model {
         {
             return Err(Rejection::Changed);
         }
-        let users = BTreeSet::from_iter(known.members.keys().chain(&known.former_members));
-        let mut keeps_id =
-            known.kind == source.kind() && users.len() <= self.thresholds.stream_members;
+        let former = known.left_after.keys().filter(|user| !known.members.contains_key(*user));
+        let mut keeps_id = known.kind == source.kind()
+            && !self.large_deletions.streams.contains(&id)
+            && known.members.len().max(former.count()) <= self.thresholds.stream_members;
         if let Source::Direct(users) = source {
             self.check_importable(users, u64::MAX)?;
             keeps_id = false;

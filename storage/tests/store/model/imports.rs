@@ -472,5 +472,6 @@ impl Model {
             self.imports.joined.insert(own, (it.joined_at_ms, self.tail(user) as usize));
             self.notify(user, Reference::Imported(id.clone()));
         }
+        self.create_stream_if_large(id);
     }
 }

@@ -93,6 +93,7 @@ impl Model {
             }
             conversation.members.insert(user.clone(), (role, tail));
         }
+        self.create_stream_if_large(id);
         self.notify_of_changes(id, &old, new, MemberChange::Joined);
         Ok(Reply::Members { count: count as u32 })
     }

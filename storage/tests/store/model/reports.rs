@@ -127,7 +127,9 @@ impl Model {
         let MessageReport { reporter, conversation: id, seq, so_far, sender, .. } = request;
         let (known, missing) = (&self.conversations[id], Rejection::NotFound("message".to_owned()));
         let is_member = known.members.contains_key(reporter);
-        if !is_member && known.left_after.get(reporter).is_none_or(|last| last < seq) {
+        let last_received =
+            known.left_after.get(reporter).filter(|_| known.kind != ConversationKind::Direct);
+        if !is_member && last_received.is_none_or(|last| last < seq) {
             return Err(Rejection::NotAMember);
         }
         let (left, joined) = (known.departures.get(reporter), self.joined_after(reporter, id));
