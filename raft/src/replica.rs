@@ -205,6 +205,7 @@ impl Replica {
             };
             let logs = LogStore::new(log.clone(), store.clone()).timed(timeline.clone());
             let (writes, applying) = (logs.writes.clone(), machine.activity.clone());
+            let has_checkpoint_job = machine.has_checkpoint_job.clone();
             let raft = Raft::new(options.node_id, config, network, logs, machine)
                 .await
                 .map_err(|error| error.to_string())?;
@@ -225,6 +226,7 @@ impl Replica {
             let run =
                 checkpoints::run(jobs.clone(), files, raft.clone(), schedule, purge, log_start);
             jobs.spawn_critical(checkpoints::job(), run.boxed());
+            has_checkpoint_job.store(true, std::sync::atomic::Ordering::Relaxed);
             let receiver = Arc::new(SnapshotReceiver::new(store.clone()));
             let stopper = Stopper::new(raft.clone(), store.clone(), log.clone());
             let candidacy = Arc::new(Mutex::new(election::Candidacy::new(options.timing)));

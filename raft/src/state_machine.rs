@@ -7,7 +7,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine};
@@ -54,6 +54,9 @@ pub struct StateMachine {
     timeline: Timeline,
     applier: Applier,
     pub(crate) activity: Activity,
+    /// Unset while openraft replays the log at startup. The replay can exceed the memory limit, and then has to
+    /// checkpoint by itself.
+    pub(crate) has_checkpoint_job: Arc<AtomicBool>,
 }
 
 impl StateMachine {
@@ -75,6 +78,7 @@ impl StateMachine {
             timeline,
             applier,
             activity,
+            has_checkpoint_job: Arc::default(),
         }
     }
 
@@ -115,6 +119,9 @@ impl StateMachine {
 
     fn apply_chunk(&self, chunk: Chunk) -> Result<(), Fault> {
         for (entry, responder) in chunk {
+            if !self.has_checkpoint_job.load(Ordering::Relaxed) && !self.store().has_room() {
+                self.store().checkpoint()?;
+            }
             let response = self.apply_one(&entry)?;
             if let Some(responder) = responder {
                 responder.send(response);

@@ -99,6 +99,16 @@ def test_catching_up_a_repair_and_a_backup_resume(rig: Rig, tmp_path: Path) -> N
     rig.leader.run("backup", "verify", tmp_path / "backup")
 
 
+def test_a_killed_node_replays_a_log_that_exceeds_its_memory_limit(rig: Rig) -> None:
+    limited = rig.lagging.settings
+    rig.lagging.settings = [it for it in limited if not str(it).startswith("--memory=")]
+    rig.start(2 * STORE)
+    rig.cluster.assert_equal_states()
+    rig.lagging.kill()
+    rig.lagging.settings = limited
+    rig.cluster.start()
+
+
 def test_a_nearly_full_voter_catches_up_and_stops_no_send(rig: Rig) -> None:
     rig.start(5 * STORE)
     rig.fall_behind_log()
