@@ -8,7 +8,6 @@ import { describe } from './upload.js'
 
 /**
  * @typedef {import('./types.js').Attachment} Attachment
- * @typedef {import('./types.js').Outgoing} Outgoing
  * @typedef {import('./device.js').Device} Device
  */
 

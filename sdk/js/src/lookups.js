@@ -1,5 +1,5 @@
-// Server queries for the sync loop. They fetch what the items of the user's delivery queue do not carry: conversation
-// summaries (rows), history pages, and which messages are still visible.
+// Fetches what the items of the user's queue do not carry: conversation summaries (rows), history pages,
+// and which messages are still visible.
 //
 // Under `until_delivered` retention, the server deletes a message once all devices have acknowledged it.
 // So up to `keptTo(row)` this device may have the only copy, which must survive every reload.

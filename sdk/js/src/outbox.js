@@ -13,7 +13,6 @@ import { queueTail } from './lookups.js'
 /**
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {import('./errors.js').RoostError} RoostError
- * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Outgoing} Outgoing

@@ -1,5 +1,4 @@
-// A review refetches a conversation's summary (row) from the server. These functions decide when a review is due and
-// merge its result; reviewer.js sends the requests.
+// A review refetches a conversation's summary (row) from the server. See also reviewer.js.
 //
 // The effect of a recall, a partial read, a membership change or an expiry on the unread counts and the last message
 // depends on data that the device may lack. So the client shows an estimate, and sets the row's `review` flag. A row's
@@ -17,7 +16,7 @@ const UNDELIVERED_MS = 30 * 86_400_000
 /** A fraction of a millisecond: it ranks a conversation above another, but below any later activity. */
 const RANK_STEP = 2 ** -10
 
-/** The fields that a review copies from the server's summary. @type {(keyof Conversation)[]} */
+/** Copied from the server's summary. @type {(keyof Conversation)[]} */
 const REVIEWED = [
   'tail',
   'read',

@@ -1,5 +1,4 @@
-// Schedules and runs reviews, which refetch the summaries of conversations whose local counts are estimates (see
-// review.js).
+// Refetches the summaries of conversations whose local counts are estimates (see review.js).
 
 import { addEnds, keptTo } from './items.js'
 import * as lookups from './lookups.js'
@@ -7,7 +6,6 @@ import { addKept, hasExpired, mergeSummary, ranked, reviewAt } from './review.js
 
 /**
  * @typedef {import('./connection.js').Connection} Connection
- * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Message} Message
  * @typedef {object} Responses the server's responses for one conversation

@@ -1,8 +1,7 @@
 // Full resync: replaces the locally stored conversations (rows) with a snapshot of the server's list.
 //
-// A client normally syncs by applying the items of its user's delivery queue, and stores how far it got as its
-// position. It takes a snapshot instead if it is new, if it is far behind, or if the queue has a gap. Older messages
-// are fetched again when they are displayed. See "Skipping ahead" and "Starting over" in docs/clients.md.
+// A client takes a snapshot instead of applying its queue's items if it is new, if it is far behind, or if the queue
+// has a gap. Older messages are fetched again when they are displayed. See docs/clients.md.
 
 import { RESTORED, UNKNOWN_DEVICE } from './errors.js'
 import { keptTo, readUpTo } from './items.js'
@@ -30,8 +29,7 @@ export function hasNewOwner({ position, conversations }, { cursor, previous_owne
 }
 
 /**
- * The fields of a `connect` response that are stored with the position. Older nodes send neither a logout key nor the
- * previous owner's deletion time, so nothing is stored for them.
+ * The fields of a `connect` response that are stored with the position. Older nodes send neither.
  * @param {import('./state.js').State} state @param {Start} start
  */
 export const loginOf = ({ position }, { logout_key, previous_owner_deleted_at_ms = 0 }) =>
@@ -40,8 +38,20 @@ export const loginOf = ({ position }, { logout_key, previous_owner_deleted_at_ms
     : undefined
 
 /**
- * Fetches all conversations, and commits them together with the new queue position. Outbox entries fail if a restore
- * from backup or a change of user has made them unsafe to send.
+ * Adds the newest resume token, since a restore may lose a summary that is ahead of the applied items.
+ * @param {import('./types.js').Changes} changes @param {import('./state.js').State} state @param {string} [mark]
+ */
+export function withMark(changes, state, mark) {
+  const hasGrown = changes.conversations?.some(
+    ({ id, tail }) => tail > (state.conversations.get(id)?.tail ?? -1),
+  )
+  const position = changes.position ?? (hasGrown && state.position)
+  return mark && position ? { ...changes, position: { ...position, mark } } : changes
+}
+
+/**
+ * Fetches all conversations, and commits them with the new queue position. Outbox entries fail if a restore
+ * or a new user has made them unsafe to send.
  * @param {import('./sync.js').Sync} sync @param {Connection} connection @param {Start} start
  * @param {() => void} onPreview called if a part of the list is on screen while the rest is read
  * @returns {Promise<{ reused: Set<string>, refusal?: Error }>} the conversation IDs that belong to different
@@ -65,7 +75,7 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
       !(more || skipsBacklog || rows.some((row) => keptTo(row) && row.from > 1))
     )
       return
-    await parts.commit(() => preview(state, rows))
+    await parts.commit(() => preview(state, rows, { ...loginOf(state, start), after: from }))
     onPreview()
   })
   const isReusedId = (/** @type {Conversation} */ { id, kind, name, version }) => {
@@ -139,9 +149,11 @@ function keepUnsentRead(row, local) {
 /**
  * The transaction that shows one page's new or updated conversations while the rest loads. It deletes nothing, and sets
  * `emptied`, so that an interrupted snapshot starts again.
- * @param {import('./state.js').State} state @param {Conversation[]} rows @returns {import('./types.js').Changes}
+ * @param {import('./state.js').State} state @param {Conversation[]} rows
+ * @param {import('./types.js').Position} first for a new device
+ * @returns {import('./types.js').Changes}
  */
-function preview({ conversations: stored, position }, rows) {
+function preview({ conversations: stored, position }, rows, first) {
   const conversations = rows.flatMap((summary) => {
     const local = stored.get(summary.id)
     if (local && (local.tail === summary.tail || retentionDiffers(local.retention, summary.retention)))
@@ -152,7 +164,7 @@ function preview({ conversations: stored, position }, rows) {
     return row
   })
   return {
-    position: position && { ...position, emptied: true },
+    position: { ...(position ?? first), emptied: true },
     conversations,
     messages: conversations.flatMap(({ last }) => last ?? []),
     reloaded: conversations.map(({ id }) => id),

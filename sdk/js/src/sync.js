@@ -18,7 +18,7 @@ import { reclaimCleared } from './reclaim.js'
 import { replayPage } from './replay.js'
 import { isRankedBy, isUnconfirmed, ranked } from './review.js'
 import { Reviewer } from './reviewer.js'
-import { hasNewOwner, loginOf, takeSnapshot } from './snapshot.js'
+import { hasNewOwner, loginOf, takeSnapshot, withMark } from './snapshot.js'
 import { Watches } from './watches.js'
 
 /**
@@ -59,6 +59,8 @@ export class Sync {
   #connection
   /** The same, also before it serves. @type {Connection | undefined} */
   #opened
+  /** The newest resume token, unless `connect` reported a restore. @type {string | undefined} */
+  #mark
   #calls = new Calls(() => this.adjust())
   /** Those of `#connection`. @type {Watches | undefined} */
   #watches
@@ -121,7 +123,7 @@ export class Sync {
     const { state, commit } = parts
     parts.commit = (change) =>
       commit(async () => {
-        const changes = withSizes(await change(), state.conversations)
+        const changes = withSizes(withMark(await change(), state, this.#mark), state.conversations)
         return { ...changes, conversations: changes.conversations?.map(this.names.named) }
       })
     this.parts = parts
@@ -411,6 +413,7 @@ export class Sync {
       if (!this.#running) return
       connection.pulse.extra = this.#opened?.pulse.extra ?? 0
       this.#opened = connection
+      this.#mark = undefined
       const position = state.position
       const answer = await connection
         .request('connect', {
@@ -427,6 +430,7 @@ export class Sync {
           throw error
         })
       connection.pulse.connected(platform.now())
+      this.#mark = answer.restored ? undefined : (this.#inbox[this.#inbox.length - 1] ?? answer).mark
       tokens.ahead_ms = answer.server_time_ms - Date.now()
       if (!this.#running) return
       await logouts.reclaim(() => connection.request('set_push', { token: null }))
@@ -536,6 +540,7 @@ export class Sync {
       return this.#showProfiles({ profiles: [[user, profile]] })
     }
     if (!push.items) return this.parts.tell(push)
+    this.#mark &&= push.items.mark
     this.#inbox.push(push.items)
     this.#take()
   }

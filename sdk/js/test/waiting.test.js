@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MemoryStore } from '../src/node.js'
 import { until } from './cluster.js'
-import { bodies, message, online, ScriptedNode, withBob } from './scripted.js'
+import { bodies, item, message, online, ScriptedNode, withBob } from './scripted.js'
 
 const conversation = 'd-bob'
 
@@ -35,6 +35,50 @@ test('after a restore, no pending write affects a message that reuses its seq', 
   for (const operation of ['recall', 'edit', 'react', 'pin', 'arrange', 'send', 'read'])
     assert.equal(node.count(operation), 0, operation)
   await roost.close()
+})
+
+/** Restores a backup from before the resume token `lost`, while a recall is pending. @param {ScriptedNode} node @param {import('../src/node.js').Roost} roost */
+async function assertRestoreIsDetected(node, roost) {
+  await until('the message', () => roost.conversations.value[0]?.last?.body === 'after the backup')
+  Object.assign(node.answers, withBob([message(10, 'another')], { tail: 10 }), {
+    connect: (/** @type {{ mark?: string }} */ { mark }) =>
+      mark === 'lost' ? { resumed: false, restored: true } : {},
+    recall: () => ({ code: 'wrong_message' }),
+  })
+  node.socket.onclose({})
+  await assert.rejects(roost.recall({ conversation, seq: 10 }), { code: 'restored' })
+  await roost.close()
+}
+
+for (const isNew of [true, false])
+  test(`a restore is detected after ${isNew ? 'a new' : 'a known'} device has read only part of the list`, async () => {
+    const node = new ScriptedNode(withBob([message(9, 'in the backup')]))
+    const roost = node.client()
+    if (!isNew) await online(roost)
+    const page = withBob([message(10, 'after the backup')], { tail: 10 }).conversations()
+    Object.assign(node.answers, {
+      connect: () => ({ tail: 50_000, mark: 'lost' }),
+      conversations: (/** @type {{ after?: string }} */ { after }) =>
+        !after && { ...page, more: true, next: 'n' },
+    })
+    if (!isNew) node.socket.onclose({})
+    await assertRestoreIsDetected(node, roost)
+  })
+
+test('a restore is detected when a summary was ahead of the applied items', async () => {
+  const node = new ScriptedNode({})
+  const roost = node.client()
+  await online(roost)
+  const page = withBob([message(10, 'after the backup')], { tail: 10 }).conversations()
+  node.answers.conversations = () => {
+    // This push is never applied, since the lookup of its conversation gets no response.
+    const items = [{ ...item(2, 'later'), conversation: 'g-1' }]
+    setTimeout(() => node.socket.hear({ items: { items, applied: 3, mark: 'lost' } }))
+    delete node.answers.conversations
+    return page
+  }
+  node.push(item(1, 'in the backup'))
+  await assertRestoreIsDetected(node, roost)
 })
 
 test('after a restore, no pending write goes to a group that reuses the ID of a lost one', async () => {

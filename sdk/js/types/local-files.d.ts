@@ -1,5 +1,4 @@
 export type Attachment = import('./types.js').Attachment;
-export type Outgoing = import('./types.js').Outgoing;
 export type Device = import('./device.js').Device;
 /** Whether a file exists only in the outbox so far. @param {{ id: string }} file */
 export declare const isLocal: ({ id }: {

@@ -1,6 +1,5 @@
 export type Connection = import('./connection.js').Connection;
 export type RoostError = import('./errors.js').RoostError;
-export type Changes = import('./types.js').Changes;
 export type Conversation = import('./types.js').Conversation;
 export type Message = import('./types.js').Message;
 export type Outgoing = import('./types.js').Outgoing;

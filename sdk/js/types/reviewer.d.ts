@@ -1,5 +1,4 @@
 export type Connection = import('./connection.js').Connection;
-export type Changes = import('./types.js').Changes;
 export type Conversation = import('./types.js').Conversation;
 export type Message = import('./types.js').Message;
 export type Responses = {

@@ -25,8 +25,7 @@ export type Start = {
 /** Whether the store belongs to a deleted user whose name was reused. @param {import('./state.js').State} state @param {Start} start */
 export declare function hasNewOwner({ position, conversations }: import('./state.js').State, { cursor, previous_owner_deleted_at_ms }: Start): boolean;
 /**
- * The fields of a `connect` response that are stored with the position. Older nodes send neither a logout key nor the
- * previous owner's deletion time, so nothing is stored for them.
+ * The fields of a `connect` response that are stored with the position. Older nodes send neither.
  * @param {import('./state.js').State} state @param {Start} start
  */
 export declare const loginOf: ({ position }: import('./state.js').State, { logout_key, previous_owner_deleted_at_ms }: Start) => {
@@ -34,8 +33,13 @@ export declare const loginOf: ({ position }: import('./state.js').State, { logou
     owner_since: number;
 } | undefined;
 /**
- * Fetches all conversations, and commits them together with the new queue position. Outbox entries fail if a restore
- * from backup or a change of user has made them unsafe to send.
+ * Adds the newest resume token, since a restore may lose a summary that is ahead of the applied items.
+ * @param {import('./types.js').Changes} changes @param {import('./state.js').State} state @param {string} [mark]
+ */
+export declare function withMark(changes: import('./types.js').Changes, state: import('./state.js').State, mark?: string): import("./types.js").Changes;
+/**
+ * Fetches all conversations, and commits them with the new queue position. Outbox entries fail if a restore
+ * or a new user has made them unsafe to send.
  * @param {import('./sync.js').Sync} sync @param {Connection} connection @param {Start} start
  * @param {() => void} onPreview called if a part of the list is on screen while the rest is read
  * @returns {Promise<{ reused: Set<string>, refusal?: Error }>} the conversation IDs that belong to different
