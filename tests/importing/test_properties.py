@@ -65,20 +65,25 @@ def candidate_operations(rng: Random, other: str, seq: int) -> list[tuple[str, J
     ]
 
 
+def create_random_group(node: SingleNode, rng: Random, number: int) -> None:
+    """Number 0 is a channel, and number 1 has expiring messages."""
+    owner, *members = rng.sample(USERS, 5)
+    retention = {"ttl_ms": 9 * DAY_MS} if number == 1 else "forever"
+    node.act(
+        owner,
+        "create_conversation",
+        kind="group" if number else "channel",
+        name=f"g{number}",
+        members=members,
+        terms=random_permissions(rng),
+        retention=retention,
+    )
+
+
 def run_random_operations(node: SingleNode, rng: Random) -> None:
     """Runs random operations as random users, until each kind has succeeded."""
     for number in range(4):
-        owner, *members = rng.sample(USERS, 5)
-        retention = {"ttl_ms": 9 * DAY_MS} if number == 1 else "forever"
-        node.act(
-            owner,
-            "create_conversation",
-            kind="group" if number else "channel",
-            name=f"g{number}",
-            members=members,
-            terms=random_permissions(rng),
-            retention=retention,
-        )
+        create_random_group(node, rng, number)
     untried = {name for name, _ in candidate_operations(rng, "", 0)} | {
         "file",
         "stream",
@@ -88,6 +93,9 @@ def run_random_operations(node: SingleNode, rng: Random) -> None:
     for step in range(20_000):
         if step > 500 and not untried:
             return
+        if step > 500 and step % 250 == 0:
+            # Groups shrink at random, until moderation almost never succeeds.
+            create_random_group(node, rng, step)
         user, other = rng.sample(USERS, 2)
         chats = node.listed(user)
         if not chats or rng.random() < 0.02:
