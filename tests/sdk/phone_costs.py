@@ -74,7 +74,8 @@ async def start(rig: Rig) -> Figures:
         before = rig.counter("io", "rchar")
         await rig.open(background=True)
         assert len((await rig.call("view", timelines=False))["conversations"]) == len(groups)
-        reads.append(max(1, rig.counter("io", "rchar") - before))
+        reads.append(rig.counter("io", "rchar") - before)
+        assert reads[-1], "the process read nothing: does a launcher run the adapter as its child?"
         memory.append(rig.counter("status", "VmHWM"))
         await rig.call("close")
     return {
