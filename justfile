@@ -84,7 +84,8 @@ trace DATA="../shared/data" TESTS="replay_chaos full_size::the_start":
 
 # Both traces whole and at full size, through kills, a backup and a restore. Reads back tens of gigabytes.
 whole-traces DATA="../shared/data":
-    ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored --nocapture full_size::both_whole
+    cargo build --release --locked
+    ROOST_TEST_BINARY=target/release/roost ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored --nocapture full_size::both_whole
 
 # Compare search on three nodes with a scan of history, through changes and faults. ARGS may name traces; `--help` lists the options.
 search-check *ARGS:

@@ -433,5 +433,10 @@ pub(crate) fn output_text(output: &Output) -> String {
 
 /// A command for the binary under test, without inherited `ROOST_` variables.
 pub(crate) fn roost() -> Command {
-    roost_launcher::command(env!("CARGO_BIN_EXE_roost"))
+    match std::env::var_os("ROOST_TEST_BINARY") {
+        Some(path) => {
+            roost_launcher::command(fs::canonicalize(path).expect("ROOST_TEST_BINARY names a file"))
+        }
+        None => roost_launcher::command(env!("CARGO_BIN_EXE_roost")),
+    }
 }

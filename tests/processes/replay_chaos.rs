@@ -56,10 +56,14 @@ fn the_real_trace_arrives_whole_while_nodes_are_killed() {
 /// Replays the file while killing nodes, and verifies the result.
 fn replay_under_kills(mut cluster: Cluster, file: &Path, messages: u64, extra_args: &[&str]) {
     let mut command = cluster.command("replay");
-    command.arg(file).args(extra_args).stdout(Stdio::piped()).stderr(Stdio::piped());
+    // The progress goes into a file: a pipe that nobody reads would fill.
+    let log = cluster.folder().join("replay.log");
+    command.arg(file).args(extra_args);
+    command.stdout(Stdio::piped()).stderr(fs::File::create(&log).unwrap());
     let mut replay = command.spawn().expect("the binary was built");
     let kills = kill_until_done(&mut cluster, &mut replay);
-    let output = replay.wait_with_output().unwrap();
+    let mut output = replay.wait_with_output().unwrap();
+    output.stderr = fs::read(log).unwrap();
     println!("{messages} messages; killed: {}", kills.join(", "));
     check_report(&output, messages);
     assert!(kills.iter().any(|kill| kill == "the leader"), "too fast for the test: {kills:?}");
@@ -85,7 +89,9 @@ fn kill_until_done(cluster: &mut Cluster, replay: &mut Child) -> Vec<String> {
         }
         if started.elapsed() > REPLAY_DEADLINE {
             signal(replay.id(), Signal::KILL).unwrap();
-            panic!("the replay did not end; killed: {}", kills.join(", "));
+            // The caller fails on the exit status, and shows how far the replay got.
+            println!("the replay did not end within {REPLAY_DEADLINE:?}");
+            return kills;
         }
         kills.push(kill(cluster, kills.len()));
         if kills.len() > RAPID_KILLS {
