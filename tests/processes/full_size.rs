@@ -3,14 +3,14 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 use std::thread;
 use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::harness::{Cluster, output_text};
+use crate::harness::{Cluster, output_text, run_during};
 use crate::programs::{restored, run_ok};
 use crate::trace::{self, Shape};
 
@@ -69,13 +69,8 @@ fn assert_survives(parts: &[TracePrefix]) {
         // Here every message is verified on every node.
         let mut command = replay(&cluster, part);
         command.args(["--verify-members", "1", "--verify-nodes", "all"]);
-        // The progress goes into a file: a pipe that nobody reads would fill.
-        let log = cluster.folder().join("replay.log");
-        command.stdout(Stdio::piped()).stderr(fs::File::create(&log).unwrap());
-        let mut replay_process = command.spawn().expect("the binary was built");
-        let in_time = kill_in_turn(&mut cluster, &mut replay_process, stored, part.messages);
-        let mut output = replay_process.wait_with_output().unwrap();
-        output.stderr = fs::read(log).unwrap();
+        let (output, in_time) =
+            run_during(command, |replay| kill_in_turn(&mut cluster, replay, stored, part.messages));
         assert!(output.status.success(), "{}", output_text(&output));
         check_report("under kills", &String::from_utf8(output.stdout).unwrap(), part);
         assert!(in_time >= 3, "only {in_time} kills came before the last message");

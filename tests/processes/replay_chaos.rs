@@ -4,14 +4,14 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Output, Stdio};
+use std::process::{Child, Output};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use flate2::read::GzDecoder;
 use roost_launcher::{Signal, signal};
 
-use crate::harness::{Cluster, output_text};
+use crate::harness::{Cluster, output_text, run_during};
 use crate::trace::{self, Shape};
 
 /// The time between two kills.
@@ -56,14 +56,8 @@ fn the_real_trace_arrives_whole_while_nodes_are_killed() {
 /// Replays the file while killing nodes, and verifies the result.
 fn replay_under_kills(mut cluster: Cluster, file: &Path, messages: u64, extra_args: &[&str]) {
     let mut command = cluster.command("replay");
-    // The progress goes into a file: a pipe that nobody reads would fill.
-    let log = cluster.folder().join("replay.log");
     command.arg(file).args(extra_args);
-    command.stdout(Stdio::piped()).stderr(fs::File::create(&log).unwrap());
-    let mut replay = command.spawn().expect("the binary was built");
-    let kills = kill_until_done(&mut cluster, &mut replay);
-    let mut output = replay.wait_with_output().unwrap();
-    output.stderr = fs::read(log).unwrap();
+    let (output, kills) = run_during(command, |replay| kill_until_done(&mut cluster, replay));
     println!("{messages} messages; killed: {}", kills.join(", "));
     check_report(&output, messages);
     assert!(kills.iter().any(|kill| kill == "the leader"), "too fast for the test: {kills:?}");
