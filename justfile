@@ -78,14 +78,14 @@ fix:
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
     cargo fmt --all
 
-# Replay parts of the real chat traces, plain and at full size; DATA is the folder that has them.
-trace DATA="../shared/data" TESTS="replay_chaos full_size::the_start":
+# Replay the start of the real chat traces at full size; DATA is the folder that has them.
+trace DATA="../shared/data" TESTS="full_size::the_start":
     ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored {{ TESTS }}
 
-# Both traces whole and at full size, through kills, a backup and a restore. Reads back tens of gigabytes.
+# Both traces whole and at full size, and the English one as it is, through kills, a backup and a restore. Reads back tens of gigabytes.
 whole-traces DATA="../shared/data":
     cargo build --release --locked
-    ROOST_TEST_BINARY=target/release/roost ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored --nocapture full_size::both_whole
+    ROOST_TEST_BINARY=target/release/roost ROOST_TRACE_DIR="{{ absolute_path(DATA) }}" cargo test --workspace --locked --test processes -- --ignored --nocapture --test-threads 1 replay_chaos full_size::both_whole
 
 # Compare search on three nodes with a scan of history, through changes and faults. ARGS may name traces; `--help` lists the options.
 search-check *ARGS:
