@@ -262,12 +262,16 @@ class Server:
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
         """Shuts the process down if it is running, and asserts a clean exit."""
+        # Cleared first, so that a watching thread does not take this exit for a crash.
+        process, self.process = self.process, None
         try:
-            if self.process:
-                self.process.send_signal(how)
-                code = self.process.wait(START_STOP_S)
+            if process:
+                process.send_signal(how)
+                code = process.wait(START_STOP_S)
                 assert code == 0, f"{self.data.name} exited with {code}:\n{self.tail()}"
         finally:
+            if process and process.poll() is None:
+                self.process = process
             self.kill()
 
     def kill(self) -> None:
