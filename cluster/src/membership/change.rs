@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use roost_raft::NodeId;
 use roost_raft::replica::MembershipError;
 use roost_storage::command::Command;
@@ -19,10 +20,12 @@ use crate::files::local::Files;
 use crate::files::members::check_leaving;
 use crate::group::Group;
 use crate::propose::Proposer;
-use crate::wire::{NodeChange, NodeChangeError, NodeChanged};
+use crate::wire::{Answer, Call, NodeChange, NodeChangeError, NodeChanged};
 
 /// Time for the leader to look for a node that moved.
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a node that is missing from its own copy of the membership waits before each announcement.
+const UNLISTED_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a change waits for an election that is under way.
 const ELECTION_WAIT: Duration = Duration::from_secs(3);
 
@@ -32,6 +35,8 @@ pub(crate) struct Membership {
     pub(crate) proposer: Proposer,
     pub(crate) files: Arc<Files>,
     pub(crate) handover: Handover,
+    /// When the current [`UNLISTED_INTERVAL`] began; `None` once a leader has confirmed this node's address.
+    pub(crate) unconfirmed_since: Mutex<Option<Instant>>,
 }
 
 impl Membership {
@@ -144,7 +149,9 @@ impl Membership {
                 let members = self.group.replica.members();
                 let member = members.get(&node).ok_or(NodeChangeError::NotFound(node))?;
                 let moved = find(&self.group, (node, member), peer_addr, deadline).await?;
-                self.group.replica.move_node(node, moved, deadline).await?;
+                if moved != *member {
+                    self.group.replica.move_node(node, moved, deadline).await?;
+                }
                 Ok(NodeChanged::Done)
             }
         }
@@ -157,8 +164,9 @@ impl Membership {
     pub(crate) async fn announce(&self, others: impl IntoIterator<Item = NodeId>) {
         let known = self.group.replica.members().remove(&self.group.node_id);
         let address = self.group.transport.address(self.group.node_id, None);
-        let (Some(known), Some(peer_addr)) = (known, address) else { return };
-        if known.peer_addr == peer_addr || is_wildcard(&peer_addr) {
+        let Some(peer_addr) = address.filter(|address| !is_wildcard(address)) else { return };
+        let Some(known) = known else { return self.announce_unlisted(peer_addr).await };
+        if known.peer_addr == peer_addr {
             return;
         }
         let change = NodeChange::Move { node: self.group.node_id, peer_addr: peer_addr.clone() };
@@ -181,6 +189,27 @@ impl Membership {
                 );
             }
         }
+    }
+
+    /// Announces the address of a node that has not received the entry that added it. If the node has moved since, the
+    /// leader sends that entry to the old address.
+    async fn announce_unlisted(&self, peer_addr: String) {
+        let group = &self.group;
+        let interval = group.timing().scale(UNLISTED_INTERVAL);
+        if self.unconfirmed_since.lock().is_none_or(|since| since.elapsed() < interval) {
+            return;
+        }
+        let change = &NodeChange::Move { node: group.node_id, peer_addr };
+        let deadline = group.deadline(ANNOUNCE_TIMEOUT);
+        let peers = group.transport.configured().filter(|id| *id != group.node_id);
+        let confirmed = join_all(peers.map(|id| async move {
+            // The first release sends no health report, and does not support address changes.
+            let call = Call::Health { shard: group.shard };
+            matches!(group.transport.call(id, None, &call, deadline).await, Ok(Answer::Health(_)))
+                && ask_leader(group, id, change.clone(), deadline).await.is_ok()
+        }))
+        .await;
+        *self.unconfirmed_since.lock() = (!confirmed.contains(&true)).then(Instant::now);
     }
 
     /// Logs that a node ID must never be reused, once all nodes support such entries.

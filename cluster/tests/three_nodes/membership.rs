@@ -26,12 +26,16 @@ pub(crate) struct Net {
     pub(crate) cut: Mutex<BTreeSet<Pair>>,
     /// A node whose forwarded batches are carried out, but get no response.
     unanswered: Mutex<Option<NodeId>>,
+    /// A node that receives no Raft messages.
+    without_raft: Mutex<Option<NodeId>>,
     /// Pairs that are cut as soon as anybody connects to this node.
     cut_on_connect: Mutex<Option<(NodeId, Vec<Pair>)>>,
 }
 
 /// The byte prefixes of requests that forward a batch.
 const FORWARD: [[u8; 2]; 2] = [[1, 2], [1, 29]];
+/// The byte prefix of Raft messages.
+const RAFT: [u8; 2] = [1, 1];
 
 type Pair = (NodeId, NodeId);
 
@@ -69,6 +73,9 @@ impl Link for TestLink {
 impl LinkConnection for Connection {
     async fn exchange(&self, request: Vec<Bytes>) -> Result<Bytes, TransportError> {
         let ((from, to), request) = (self.ends, Bytes::from(request.concat()));
+        if request.starts_with(&RAFT) && *self.net.without_raft.lock() == Some(to) {
+            return Err(TransportError::Unreachable("dropped".to_owned()));
+        }
         let is_open = !self.net.cut.lock().contains(&(from.min(to), from.max(to)))
             && self.net.servers.lock().contains_key(&to);
         let peer = self
@@ -166,6 +173,36 @@ async fn a_join_whose_leader_was_lost_before_it_committed_completes_at_the_next_
     four.submit(send("alice", "bob", "with its vote"), test_deadline()).await.unwrap();
     four.read_barrier(test_deadline()).await.unwrap();
     assert_eq!(four.store().counts().messages, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_node_that_moves_before_it_receives_the_membership_announces_its_address() {
+    let (mut harness, net) = (TestCluster::new(3), Arc::new(Net::default()));
+    let [one, _two, _three] = three(&harness, &net).await;
+    eventually("the newest version is active", async || {
+        one.store().active_version() == version::NEWEST
+    })
+    .await;
+    *net.without_raft.lock() = Some(4);
+    let (storage, link) = (NodeStorage::new(4), Arc::new(TestLink(net.clone(), 4)));
+    let peer_addr = free_address().to_string();
+    harness.peers.insert(4, peer_addr.clone());
+    let (four, _) = harness.start_on(4, &storage, Some(link.clone())).await;
+    eventually("it listens", async || net.servers.lock().contains_key(&4)).await;
+    let join = NodeChange::Join { node: 4, peer_addr, replica: true, replaces: None };
+    change(&one, join).await.unwrap();
+    four.shutdown(Duration::ZERO).await;
+
+    harness.peers.insert(4, free_address().to_string());
+    let (four, _) = harness.start_on(4, &storage, Some(link)).await;
+    eventually("the membership has its new address", async || {
+        one.status().nodes.get(&4).is_some_and(|node| node.peer_addr == harness.peers[&4])
+    })
+    .await;
+    assert!(four.status().nodes.is_empty());
+
+    *net.without_raft.lock() = None;
+    eventually("it catches up", async || four.store().counts().messages == 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
