@@ -55,7 +55,7 @@ async fn messages_delivered_to_all_devices_are_purged() {
         "the tablet may lose it yet"
     );
     tablet.ask(22, "ack", json!({ "seq": 2 })).await;
-    eventually("it is released", async || visible_bodies(&mut alice, 200, &group).await.is_empty())
+    eventually("it is released", async || visible_bodies(&mut phone, 200, &group).await.is_empty())
         .await;
     let listed = phone.ask(30, "conversations", json!({})).await["ok"]["conversations"][0].clone();
     assert_eq!((&listed["retention"], &listed["unread"]), (&json!("until_delivered"), &json!(0)));
