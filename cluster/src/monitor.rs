@@ -40,7 +40,7 @@ use crate::health::reachability::Reachability;
 use crate::legacy;
 use crate::membership::change::Membership;
 use crate::membership::handover::Handover;
-use crate::membership::roles;
+use crate::membership::{address, roles};
 use crate::wire::{Answer, Call, Health, millis};
 
 /// Health poll interval.
@@ -139,7 +139,7 @@ impl Monitor {
         let reports: BTreeMap<NodeId, Health> =
             answers.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?))).gather();
         // The first release sends no health report, and does not support address changes.
-        self.membership.announce(reports.keys().copied()).await;
+        address::announce(&self.membership, &reports.keys().copied().gather()).await;
         let scarce = self.check_disks(&reports).await;
         let pause = self.act_on_reports(&status, &voters, &reports, (clocks, began)).await;
         if in_doubt || scarce { pause.min(FAST_POLL_INTERVAL) } else { pause }

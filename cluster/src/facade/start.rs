@@ -292,7 +292,6 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
         proposer: proposer.clone(),
         files: files.clone(),
         handover: handover.clone(),
-        unconfirmed_since: Some(tokio::time::Instant::now()).into(),
     });
     Components {
         monitor: Monitor {

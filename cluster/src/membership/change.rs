@@ -4,15 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use parking_lot::Mutex;
 use roost_raft::NodeId;
 use roost_raft::replica::MembershipError;
 use roost_storage::command::Command;
 use roost_storage::version;
 use tokio::time::Instant;
 
-use super::checks::{check_remaining_quorum, find, highest_node_id, is_wildcard};
+use super::checks::{check_remaining_quorum, find, highest_node_id};
 use super::handover::Handover;
 use super::request::{ask_leader, await_leader};
 use super::roles;
@@ -20,12 +18,8 @@ use crate::files::local::Files;
 use crate::files::members::check_leaving;
 use crate::group::Group;
 use crate::propose::Proposer;
-use crate::wire::{Answer, Call, NodeChange, NodeChangeError, NodeChanged};
+use crate::wire::{NodeChange, NodeChangeError, NodeChanged};
 
-/// Time for the leader to look for a node that moved.
-const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a node that is missing from its own copy of the membership waits before each announcement.
-const UNLISTED_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a change waits for an election that is under way.
 const ELECTION_WAIT: Duration = Duration::from_secs(3);
 
@@ -35,8 +29,6 @@ pub(crate) struct Membership {
     pub(crate) proposer: Proposer,
     pub(crate) files: Arc<Files>,
     pub(crate) handover: Handover,
-    /// When the current [`UNLISTED_INTERVAL`] began; `None` once a leader has confirmed this node's address.
-    pub(crate) unconfirmed_since: Mutex<Option<Instant>>,
 }
 
 impl Membership {
@@ -155,61 +147,6 @@ impl Membership {
                 Ok(NodeChanged::Done)
             }
         }
-    }
-
-    /// Announces this node's address if it differs from the one in the membership.
-    ///
-    /// The leader records it. A new leader may have tried only the old address, so this node may not know who leads, and
-    /// notifies all of `others`. If there is no leader, the election may need this node's vote.
-    pub(crate) async fn announce(&self, others: impl IntoIterator<Item = NodeId>) {
-        let known = self.group.replica.members().remove(&self.group.node_id);
-        let address = self.group.transport.address(self.group.node_id, None);
-        let Some(peer_addr) = address.filter(|address| !is_wildcard(address)) else { return };
-        let Some(known) = known else { return self.announce_unlisted(peer_addr).await };
-        if known.peer_addr == peer_addr {
-            return;
-        }
-        let change = NodeChange::Move { node: self.group.node_id, peer_addr: peer_addr.clone() };
-        let deadline = self.group.deadline(ANNOUNCE_TIMEOUT);
-        let told = match self.group.is_leader() {
-            true => vec![self.execute(change, deadline).await],
-            false => {
-                let others = others.into_iter();
-                join_all(others.map(|id| ask_leader(&self.group, id, change.clone(), deadline)))
-                    .await
-            }
-        };
-        match told.iter().any(Result::is_ok) {
-            true => tracing::info!("peers now reach this node at {peer_addr}"),
-            false => {
-                tracing::debug!(
-                    ?told,
-                    "peers still use this node's old address {}",
-                    known.peer_addr
-                );
-            }
-        }
-    }
-
-    /// Announces the address of a node that has not received the entry that added it. If the node has moved since, the
-    /// leader sends that entry to the old address.
-    async fn announce_unlisted(&self, peer_addr: String) {
-        let group = &self.group;
-        let interval = group.timing().scale(UNLISTED_INTERVAL);
-        if self.unconfirmed_since.lock().is_none_or(|since| since.elapsed() < interval) {
-            return;
-        }
-        let change = &NodeChange::Move { node: group.node_id, peer_addr };
-        let deadline = group.deadline(ANNOUNCE_TIMEOUT);
-        let peers = group.transport.configured().filter(|id| *id != group.node_id);
-        let confirmed = join_all(peers.map(|id| async move {
-            // The first release sends no health report, and does not support address changes.
-            let call = Call::Health { shard: group.shard };
-            matches!(group.transport.call(id, None, &call, deadline).await, Ok(Answer::Health(_)))
-                && ask_leader(group, id, change.clone(), deadline).await.is_ok()
-        }))
-        .await;
-        *self.unconfirmed_since.lock() = (!confirmed.contains(&true)).then(Instant::now);
     }
 
     /// Logs that a node ID must never be reused, once all nodes support such entries.

@@ -1,6 +1,7 @@
 //! Cluster membership, roles and leadership transfer. Start with [`change`].
 
 pub(crate) mod change;
+pub(crate) mod address;
 mod request;
 mod checks;
 mod interrupted_join;

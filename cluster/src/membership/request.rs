@@ -1,6 +1,6 @@
 //! Sending a membership change to the leader.
 
-use roost_raft::{NodeId, TransportError};
+use roost_raft::{MemberNode, NodeId, TransportError};
 use tokio::time::Instant;
 
 use crate::group::Group;
@@ -16,14 +16,24 @@ pub(crate) async fn ask_leader(
     change: NodeChange,
     deadline: Instant,
 ) -> Result<NodeChanged, NodeChangeError> {
+    let member = group.replica.members().remove(&leader);
+    ask_member(group, (leader, member.as_ref()), change, deadline).await
+}
+
+/// Like [`ask_leader`], for a node that may be missing from the local membership.
+pub(super) async fn ask_member(
+    group: &Group,
+    (leader, member): (NodeId, Option<&MemberNode>),
+    change: NodeChange,
+    deadline: Instant,
+) -> Result<NodeChanged, NodeChangeError> {
     let successor = match change {
         NodeChange::Lead { node } => Some(node),
         _ => None,
     };
-    let member = group.replica.members().remove(&leader);
     let time = deadline.saturating_duration_since(Instant::now()) / 4 * LEADERS_QUARTERS;
     let call = Call::ChangeNodes { shard: group.shard, ttl_ms: millis(time), change };
-    match group.transport.call(leader, member.as_ref(), &call, deadline).await {
+    match group.transport.call(leader, member, &call, deadline).await {
         Ok(Answer::NodesChanged(outcome)) => {
             let changed = outcome?;
             if let Some(successor) = successor {

@@ -2,7 +2,7 @@
 
 mod probe;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -137,6 +137,15 @@ impl Transport {
     /// The nodes that this node's configuration names.
     pub(crate) fn configured(&self) -> impl Iterator<Item = NodeId> {
         self.inner.configured.keys().copied()
+    }
+
+    /// The peers with an open connection that speaks at least this protocol version.
+    pub(crate) fn connected(&self, version: u8) -> BTreeSet<NodeId> {
+        let peers = self.inner.peers.lock().clone();
+        let speaks = |peer: &Peer| {
+            peer.short.live().is_some_and(|live| live.connection.version() >= version)
+        };
+        peers.into_iter().filter(|(_, peer)| speaks(peer)).map(|(id, _)| id).collect()
     }
 
     /// What is known of this node's own removal, and of peers that were removed.

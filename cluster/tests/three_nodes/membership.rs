@@ -193,6 +193,9 @@ async fn a_new_node_that_moves_before_it_receives_the_membership_announces_its_a
     change(&one, join).await.unwrap();
     four.shutdown(Duration::ZERO).await;
 
+    // Its configuration does not name the leader.
+    change(&one, NodeChange::Lead { node: 1 }).await.unwrap();
+    harness.peers.remove(&1);
     harness.peers.insert(4, free_address().to_string());
     let (four, _) = harness.start_on(4, &storage, Some(link)).await;
     eventually("the membership has its new address", async || {
@@ -203,6 +206,35 @@ async fn a_new_node_that_moves_before_it_receives_the_membership_announces_its_a
 
     *net.without_raft.lock() = None;
     eventually("it catches up", async || four.store().counts().messages == 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_moves_announces_its_address_to_a_leader_that_joined_while_it_was_down() {
+    let (mut harness, net) = (TestCluster::new(3), Arc::new(Net::default()));
+    let (one, _two) = (start(&harness, &net, 1, 1).await, start(&harness, &net, 2, 2).await);
+    let (storage, link) = (NodeStorage::new(3), Arc::new(TestLink(net.clone(), 3)));
+    let (three, _) = harness.start_on(3, &storage, Some(link.clone())).await;
+    eventually("the newest version is active", async || {
+        three.store().active_version() == version::NEWEST
+    })
+    .await;
+    three.shutdown(Duration::ZERO).await;
+    *net.without_raft.lock() = Some(3);
+
+    let peer_addr = free_address().to_string();
+    harness.peers.insert(4, peer_addr.clone());
+    let four = start(&harness, &net, 4, 4).await;
+    change(&one, NodeChange::Add { node: 4, peer_addr }).await.unwrap();
+    change(&one, NodeChange::Lead { node: 4 }).await.unwrap();
+
+    harness.peers.remove(&4);
+    harness.peers.insert(3, free_address().to_string());
+    let (three, _) = harness.start_on(3, &storage, Some(link)).await;
+    eventually("the membership has its new address", async || {
+        four.status().nodes[&3].peer_addr == harness.peers[&3]
+    })
+    .await;
+    assert!(!three.status().nodes.contains_key(&4));
 }
 
 #[tokio::test(flavor = "multi_thread")]
