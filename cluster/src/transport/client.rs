@@ -1,5 +1,6 @@
 //! The client side of the peer transport, which connects on demand.
 
+mod connect;
 mod probe;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -9,19 +10,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use roost_raft::{MemberNode, NodeId, TransportError, host};
+use roost_raft::{MemberNode, NodeId, TransportError};
 use roost_storage::command::Command;
 use roost_storage::{Gather as _, codec};
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use super::greeting::{LocalIdentity, check_runs, check_store, greet};
+use super::greeting::LocalIdentity;
 use super::link::{Link, LinkConnection};
 use super::removal::Removal;
 use crate::wire::{self, Answer, Call, Hello, peer_version};
 
-/// How long a connection attempt may take.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Failed calls over this time, without any that succeeded, drop the connection.
 const FAILURE_TIMEOUT: Duration = Duration::from_millis(800);
 /// Calls of at least this size use a second connection, to avoid head-of-line blocking.
@@ -348,132 +347,6 @@ impl Transport {
             Answer::Refused(reason) => Err(TransportError::Unreachable(reason)),
             _ => Err(TransportError::Lost("unexpected response".to_owned())),
         }
-    }
-
-    /// Connects to a node that may be no member yet, and learns who it is.
-    pub(crate) async fn identify(
-        &self,
-        target: NodeId,
-        address: &str,
-        deadline: Instant,
-    ) -> Result<Hello, String> {
-        let peer = self.peer(target);
-        let _connect_guard = peer.short.connecting.lock().await;
-        let deadline = deadline.min(Instant::now() + self.scale(CONNECT_TIMEOUT));
-        let live = timeout_at(deadline, self.connect(target, None, address, false))
-            .await
-            .map_err(|_| "it does not respond".to_owned())??;
-        *peer.short.live.lock() = Some(live.clone());
-        Ok(live.hello.clone())
-    }
-
-    /// The connection for a call. With `node`, verifies the peer's data directory, since an existing connection may have
-    /// been opened without that check.
-    async fn connection(
-        &self,
-        target: NodeId,
-        node: Option<&MemberNode>,
-        lane: Lane,
-    ) -> Result<Arc<OpenConnection>, String> {
-        let live = self.any_connection(target, node, lane).await?;
-        check_store(node, &live.hello).inspect_err(|reason| self.log_refusal(target, reason))?;
-        Ok(live)
-    }
-
-    async fn any_connection(
-        &self,
-        target: NodeId,
-        node: Option<&MemberNode>,
-        lane: Lane,
-    ) -> Result<Arc<OpenConnection>, String> {
-        let peer = self.peer(target);
-        let slot = peer.slot(lane);
-        if let Some(live) = slot.live() {
-            return Ok(live);
-        }
-        let connect_guard = slot.connecting.clone().lock_owned().await;
-        if let Some(live) = slot.live() {
-            return Ok(live);
-        }
-        // Connecting takes three round trips and a heartbeat waits for one, so the attempt outlasts its caller.
-        let (transport, node) = (self.clone(), node.cloned());
-        let (done, created) = oneshot::channel();
-        host::spawn(async move {
-            let created = transport.open_connection(target, node.as_ref(), lane).await;
-            drop(connect_guard);
-            let _ = done.send(created);
-        });
-        created.await.unwrap_or_else(|_| Err("this node is shutting down".to_owned()))
-    }
-
-    /// Makes one of a peer's connections.
-    async fn open_connection(
-        &self,
-        target: NodeId,
-        node: Option<&MemberNode>,
-        lane: Lane,
-    ) -> Result<Arc<OpenConnection>, String> {
-        let peer = self.peer(target);
-        let slot = peer.slot(lane);
-        let attempt = peer.failed_connects.load(Ordering::Relaxed);
-        let address = self.address(target, node).ok_or("its address is not known")?;
-        let connecting = self.connect(target, node, &address, true);
-        let live = timeout_at(Instant::now() + self.scale(CONNECT_TIMEOUT), connecting)
-            .await
-            .unwrap_or_else(|_| Err(format!("{address} does not respond")))
-            .inspect_err(|_| {
-                // Advance once for all of the peer's connections: advancing twice may rotate back to the same address.
-                let relaxed = Ordering::Relaxed;
-                let _ =
-                    peer.failed_connects.compare_exchange(attempt, attempt + 1, relaxed, relaxed);
-            })?;
-        *slot.live.lock() = Some(live.clone());
-        Ok(live)
-    }
-
-    /// Only a peer that `is_known` to be of this cluster is believed if it says that this node has left.
-    async fn connect(
-        &self,
-        target: NodeId,
-        node: Option<&MemberNode>,
-        address: &str,
-        is_known: bool,
-    ) -> Result<Arc<OpenConnection>, String> {
-        let connection = self.inner.link.connect(target, address).await?;
-        let handshake = match greet(&*connection, &self.inner.own).await {
-            Ok(Answer::Hello(hello)) => Ok(hello),
-            Ok(Answer::Greeting(greeting)) => {
-                check_runs(&*connection, &self.inner.own, (target, &greeting))
-                    .await
-                    .map(|()| greeting.hello)
-            }
-            Ok(Answer::Outdated(reason)) => {
-                self.on_outdated_notice(target, &reason);
-                Err(reason)
-            }
-            Ok(Answer::Removed(_)) if !is_known => {
-                Err("it already belongs to a cluster of which this node is not a member".to_owned())
-            }
-            Ok(Answer::Removed(reason)) => {
-                self.inner.removal.on_notice(target, &reason);
-                Err(reason)
-            }
-            Ok(Answer::Refused(reason)) => {
-                self.log_refusal(target, &format!("node {target} refuses this node: {reason}"));
-                Err(reason)
-            }
-            Err(reason) => Err(reason),
-            Ok(_) => Err("unexpected response to the handshake".to_owned()),
-        };
-        let hello = handshake.inspect_err(|_| connection.close())?;
-        if let Err(reason) = check_store(node, &hello) {
-            connection.close();
-            self.log_refusal(target, &reason);
-            return Err(reason);
-        }
-        *self.peer(target).refusal.lock() = None;
-        let (address, last_answer) = (address.to_owned(), Mutex::new(Instant::now()));
-        Ok(Arc::new(OpenConnection { connection, address, hello, last_answer }))
     }
 
     /// Drops the connections to a peer that has restarted since they were made. Never waits: the peer
