@@ -29,19 +29,17 @@ use tokio::time::{Instant, sleep};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::JsonFields;
 
+use self::full_disk::{Backoff, FreeSpace};
 use super::join;
 use crate::log_lines::{Escaped, Journal, JsonLines, RateLimited};
 
 mod check;
+mod full_disk;
 
 /// An open file limit below this causes a warning.
 const LOW_FILE_LIMIT: usize = 16_384;
 /// Readiness poll interval at startup.
 const READY_INTERVAL: Duration = Duration::from_millis(20);
-/// Poll interval for free space after a full disk stopped the node.
-const DISK_FULL_DELAY: Duration = Duration::from_secs(5);
-/// Maximum restart delay while the disk is full.
-const MAX_DISK_FULL_DELAY: Duration = Duration::from_secs(60);
 /// Timeout of the readiness read barrier.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -111,7 +109,7 @@ impl Serve {
         refuse_cluster_folder(&config.data)?;
         let mut stop = std::pin::pin!(stop_requested(self.stop_on_stdin_eof)?);
         let limits = DiskLimits::from(&config);
-        let mut disk_full_delay = Duration::ZERO;
+        let mut backoff = Backoff::default();
         loop {
             let started = Instant::now();
             let failure = match run_node(&config, self.stop_on_stdin_eof, stop.as_mut()).await {
@@ -139,21 +137,11 @@ impl Serve {
             );
             notify_systemd(&[NotifyState::Status("waiting for disk space")]);
             node::release_quarantine(&limits, u64::MAX);
-            // What failed may need more than is free, so quick failures wait longer each time.
-            disk_full_delay = if started.elapsed() > MAX_DISK_FULL_DELAY {
-                DISK_FULL_DELAY
-            } else {
-                (2 * disk_full_delay).clamp(DISK_FULL_DELAY, MAX_DISK_FULL_DELAY)
-            };
+            let retry_at = backoff.after_failure(started.elapsed());
             let space_check = async {
                 let config = config.clone();
                 drop(host::run_blocking(move || node::remove_leftovers(&config)).await);
-                sleep(disk_full_delay).await;
-                // Start even above the disk limits, since only a running node can delete data.
-                // `room` is the disk space: `used` bytes of a limit of `most`.
-                while limits.room().is_full() && !limits.can_start() {
-                    sleep(DISK_FULL_DELAY).await;
-                }
+                full_disk::wait(retry_at, || FreeSpace::measure(&limits)).await;
             };
             tokio::select! {
                 () = space_check => tracing::info!("disk space is available again: starting the node"),
