@@ -99,7 +99,8 @@ export function withKept(server, device, user, mayKeep) {
     const kept = (device.find((one) => one.row.id === row.id)?.messages ?? []).filter(
       (message) => message.seq > (row.cleared_to ?? 0) && message.seq < first && mayKeep(message),
     )
-    const unread = kept.filter(({ seq, silent }) => seq > row.read && !silent)
+    // A restore can move the read marker back before the user's own messages.
+    const unread = kept.filter(({ seq, sender, silent }) => seq > row.read && sender !== user && !silent)
     const counts = {
       unread: row.unread + unread.length,
       mentions: (row.mentions ?? 0) + unread.filter(({ mentions }) => mentions?.includes(user)).length,
