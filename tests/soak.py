@@ -25,7 +25,7 @@ from size.disks import MIB, disk_usage_ratio, mounted, scratch
 from size.history import Client, History
 from size.ledger import LARGE_BYTES, Ledger, kept_from_ms
 from size.links import JoiningReplica, corrupt_store
-from size.nodes import Cluster, Connection
+from size.nodes import Cluster, Connection, Node
 
 #: The disk usage above which writes slow down. Eviction begins at 85.5 %.
 FULL_RATIO = 0.84
@@ -37,6 +37,12 @@ GROUPS = 8
 ROUND_S = 300
 #: A client's pause between calls.
 THINK_S = 0.4
+
+
+def keep_log(node: Node, folder: Path) -> None:
+    """Directs a node's log to a folder that outlasts the run."""
+    node.log = folder / node.log.name
+    node.log.unlink(missing_ok=True)
 
 
 class Soak:
@@ -100,6 +106,7 @@ class Soak:
     def recover(self) -> None:
         """Adds and removes a replica, and repairs a voter. Neither has space for two stores."""
         replica = JoiningReplica(self.cluster, 4 + self.counts["joins"])
+        keep_log(replica, self.options.out)
         with mounted(replica.data, self.options.mib * MIB):
             replica.join()
             replica.wait()
@@ -184,8 +191,7 @@ def main() -> None:
         Cluster(options.binary, folder, 3, *settings).running(options.mib * MIB) as cluster,
     ):
         for node in cluster.nodes:
-            node.log = options.out / node.log.name
-            node.log.unlink(missing_ok=True)
+            keep_log(node, options.out)
         cluster.start_upgraded()
         soak = Soak(cluster, options)
         soak.fill()
