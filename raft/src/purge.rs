@@ -12,7 +12,8 @@
 //! - afterwards at most twice what the follower still needs, so that it can catch up but not fall behind again;
 //! - never more than `log_limit_bytes`, or than fits on the disk.
 //!
-//! A non-voter has no allowance while the leader's disk is nearly full: it must not cause writes to be rejected.
+//! While the leader's disk is nearly full, a non-voter gets two log segments instead of `log_hold_bytes`. It keeps its
+//! allowance for a snapshot, since another transfer would pin more disk space than that log takes.
 //!
 //! Only the leader knows what followers need. A new leader has only what it kept as a follower.
 
@@ -96,11 +97,11 @@ pub(crate) struct Purge {
     source: SnapshotSource,
     options: ReplicaOptions,
     backup_cursor: BackupCursor,
-    /// Bytes of log files that are kept for each follower at most.
+    /// What remains of each follower's allowance for its last snapshot.
     allowances: BTreeMap<NodeId, u64>,
     /// While set, only what followers and backups need is kept: the disk is short of space.
     pub(crate) is_short: Arc<AtomicBool>,
-    /// While set, nothing is kept for non-voting members.
+    /// While set, less is kept for non-voting members.
     pub(crate) is_low_on_space: Arc<AtomicBool>,
     pub(crate) erasing: Arc<Mutex<ErasureRequest>>,
     /// See [`note_log_space`](crate::Replica::note_log_space).
@@ -163,9 +164,14 @@ impl Purge {
         beyond(log_keep_entries, log_keep_bytes).min(beyond(entries, bytes.min(spare)))
     }
 
+    /// The log size that any disk has space for.
+    fn min_bytes(&self) -> u64 {
+        2 * self.log.segment_bytes()
+    }
+
     /// Caps `bytes` of log at what fits on the disk.
     fn fitting(&self, bytes: u64) -> u64 {
-        bytes.min(self.space.lock().1.max(2 * self.log.segment_bytes()))
+        bytes.min(self.space.lock().1.max(self.min_bytes()))
     }
 
     /// The first entry that a backup lacks, if it may be kept for that.
@@ -190,27 +196,27 @@ impl Purge {
         let transfers =
             self.source.outgoing.expire(is_scarce || self.log.last_sealed().is_some(), is_past);
         for (node, matched) in metrics.replication.iter().flatten() {
-            if is_scarce && is_replica(metrics.membership_config.membership(), *node) {
-                continue;
-            }
             let after_log = matched.as_ref().map_or(0, |matched| matched.index + 1);
             let after_snapshot = transfers.get(node).copied();
             if after_snapshot.is_none() && !is_responsive(metrics, *node, self.options.timing) {
                 continue;
             }
-            let hold_bytes = self.options.log_hold_bytes;
+            let mut hold_bytes = self.options.log_hold_bytes;
+            if is_scarce && is_replica(metrics.membership_config.membership(), *node) {
+                hold_bytes = hold_bytes.min(self.min_bytes());
+            }
             let first = after_log.max(after_snapshot.unwrap_or(0));
             let is_gone = Some(first) <= purged(metrics);
-            let allowance = match first > after_log {
+            let for_snapshot = match first > after_log {
                 // It will need another snapshot, whatever is kept now.
                 true if is_gone => continue,
                 true => hold_bytes.saturating_add(self.store.tier_stats().cold_bytes),
-                false if is_gone => hold_bytes,
+                false if is_gone => 0,
                 false => self.shrunk(before.get(node).copied().unwrap_or(0), first),
             };
-            let allowance = self.fitting(allowance.min(self.options.log_limit_bytes));
-            self.allowances.insert(*node, allowance);
-            if !self.exceeds(first, allowance) {
+            self.allowances.insert(*node, for_snapshot);
+            let allowance = for_snapshot.max(hold_bytes).min(self.options.log_limit_bytes);
+            if !self.exceeds(first, self.fitting(allowance)) {
                 needed = needed.min(first);
             }
         }
@@ -219,10 +225,10 @@ impl Purge {
 
     /// Caps an allowance at twice the size of the log from `first`, which the follower still needs.
     fn shrunk(&self, mut allowance: u64, first: u64) -> u64 {
-        while allowance > self.options.log_hold_bytes && !self.exceeds(first, allowance / 2) {
+        while allowance > self.min_bytes() && !self.exceeds(first, allowance / 2) {
             allowance -= allowance / 4;
         }
-        allowance.max(self.options.log_hold_bytes)
+        allowance
     }
 
     /// Whether the log from `first` on takes more than the given size.

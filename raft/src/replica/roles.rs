@@ -45,7 +45,7 @@ impl Replica {
         VoteRequest { last_log_id: theirs.max(waived.await.ok().flatten()), ..rpc }
     }
 
-    /// Sets whether this node's disk is nearly full. It then keeps no extra log for non-voting members.
+    /// Sets whether this node's disk is nearly full. It then keeps less log for non-voting members.
     pub fn note_scarce_disk(&self, is_scarce: bool) {
         self.is_low_on_space.store(is_scarce, Ordering::Relaxed);
     }

@@ -109,6 +109,16 @@ impl Cluster {
         Self { net, leader, leaders_log, messages: 0, peak_bytes: 0 }
     }
 
+    /// Starts a cluster whose lagging node has no vote, and has just returned after the log was purged.
+    async fn short_of_space_with_an_outdated_replica() -> Self {
+        let mut cluster = Self::start(|options| options).await;
+        cluster.leader.demote(LAGGING, Instant::now() + Duration::from_secs(5)).await.unwrap();
+        cluster.leader.note_scarce_disk(true);
+        cluster.write_for(Duration::from_secs(5)).await;
+        cluster.net.offline.store(false, Ordering::Relaxed);
+        cluster
+    }
+
     /// Writes at the fixed rate for `time`.
     async fn write_for(&mut self, time: Duration) {
         let until = Instant::now() + time;
@@ -250,7 +260,7 @@ async fn a_follower_catches_up_under_load_though_its_snapshot_takes_longer_than_
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_leader_that_is_short_of_space_holds_no_log_for_a_non_voting_member() {
+async fn a_leader_that_is_short_of_space_does_not_wait_for_a_slow_non_voting_member() {
     let generous = |options| ReplicaOptions { log_hold_bytes: 100 * HOLD_BYTES, ..options };
     let mut cluster = Cluster::start(generous).await;
     cluster.leader.demote(LAGGING, Instant::now() + Duration::from_secs(5)).await.unwrap();
@@ -261,4 +271,24 @@ async fn a_leader_that_is_short_of_space_holds_no_log_for_a_non_voting_member() 
     cluster.leader.note_scarce_disk(true);
     cluster.write_for(Duration::from_secs(3)).await;
     assert!(cluster.transfers() > 0, "the log that it needed was purged");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_non_voting_member_needs_one_snapshot_from_a_leader_that_is_short_of_space() {
+    let mut cluster = Cluster::short_of_space_with_an_outdated_replica().await;
+    *cluster.net.install_time.lock() = Duration::from_secs(3);
+    *cluster.net.append_time.lock() = Duration::from_millis(150);
+    cluster.write_for(Duration::from_secs(12)).await;
+    assert_eq!(cluster.transfers(), 1);
+    assert!(cluster.behind() < 5, "{:?}", cluster.leader.status());
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_log_behind_a_non_voting_members_snapshot_fits_on_the_disk() {
+    let mut cluster = Cluster::short_of_space_with_an_outdated_replica().await;
+    cluster.leader.note_log_space(0, 2 * HOLD_BYTES);
+    *cluster.net.install_time.lock() = Duration::from_secs(600);
+    cluster.write_for(Duration::from_secs(8)).await;
+    let max = cluster.peak_bytes;
+    assert!((HOLD_BYTES * 3 / 2..=3 * HOLD_BYTES).contains(&max), "{} MiB", max / MIB);
 }
