@@ -149,11 +149,13 @@ impl Fitness {
             () = &mut timeout => return Some(Unfit::CutOff),
         };
         tokio::select! {
-                   biased;
-                   () = catch_up(&self.group, index) => {
-        self.group.replica.discard_partial_snapshot().await; None }
-                   () = timeout => Some(Unfit::Behind),
-               }
+            biased;
+            () = catch_up(&self.group, index) => {
+                self.group.replica.discard_partial_snapshot().await;
+                None
+            }
+            () = timeout => Some(Unfit::Behind),
+        }
     }
 
     /// Asks until a leader confirms a read index.

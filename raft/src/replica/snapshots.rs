@@ -21,7 +21,7 @@ impl Replica {
         &self.outgoing
     }
 
-    /// The leader's offer, while this node receives a snapshot.
+    /// The leader's offer, while this node receives a snapshot. `is_dispensable` is cleared before the installation begins.
     pub fn incoming(&self) -> Option<Offer> {
         self.receiver.offer()
     }

@@ -197,7 +197,7 @@ impl SnapshotReceiver {
         transfer: u64,
         len: u64,
     ) -> Result<ReceivedFile, ReceiveError> {
-        self.on_disk(move |mut it| {
+        let verify = self.on_disk(move |mut it| {
             if it.spool()?.position() != Some((transfer, len)) {
                 return Err(ReceiveError::OutOfOrder("the snapshot is not complete"));
             }
@@ -205,8 +205,14 @@ impl SnapshotReceiver {
             let state = checked.map_err(|fault| it.reject(fault, len + len / 8))?;
             it.required_bytes = 0;
             Ok(ReceivedFile { incoming: it, state })
-        })
-        .await
+        });
+        let file = verify.await?;
+        // The snapshot fits, and is about to become the store, which must not be deleted to make space for it.
+        self.pending.lock().is_dispensable = false;
+        if let Some((offer, _)) = &mut *self.offer.lock() {
+            offer.is_dispensable = false;
+        }
+        Ok(file)
     }
 
     /// Removes what has arrived of a transfer, or of any.

@@ -1,7 +1,9 @@
 //! Faults during snapshot transfer: a disk error stops the node, but a full disk or a corrupt or abandoned file does
 //! not.
 
+use std::future::poll_fn;
 use std::path::Path;
+use std::pin::pin;
 use std::sync::Arc;
 
 use crate::common::{NoopObserver, STATE};
@@ -198,4 +200,30 @@ async fn a_snapshot_of_a_deposed_leader_leaves_neither_state_nor_file() {
     }
     assert!(incoming(&disk).is_empty(), "{:?}", incoming(&disk));
     assert_eq!(replica.applied(), None);
+}
+
+#[tokio::test]
+async fn an_installed_snapshot_is_no_reason_to_delete_the_store() {
+    // The position query of a leader whose majority does not need this node.
+    let query = Bytes::from_static(&[1, 100, 0, 7, 1, 1]);
+    let replica = replica(&SimDisk::new()).await;
+    let may_delete = || replica.incoming().is_some_and(|offer| offer.is_dispensable);
+    replica.handle(&query).await;
+    send_chunk(&replica, 1, 0).await;
+    assert!(may_delete());
+
+    let whole = snapshot();
+    let mut sending = pin!(send(&replica, 2, 3, &whole));
+    let reply = poll_fn(|context| {
+        assert!(replica.store().applied_state().applied.is_none() || !may_delete());
+        sending.as_mut().poll(context)
+    })
+    .await;
+    assert!(matches!(reply, Reply::SnapshotInstall(_)), "{reply:?}");
+
+    send_chunk(&replica, 2, 4).await;
+    assert!(!may_delete(), "after a delayed chunk");
+    replica.handle(&query).await;
+    send_chunk(&replica, 3, 0).await;
+    assert!(may_delete(), "for the next snapshot");
 }

@@ -69,17 +69,15 @@ pub(crate) fn start(cluster: &Cluster, config: &NodeConfig, disk: &Arc<dyn Disk>
     cluster.jobs().spawn(job, context, |(cluster, config, disk, restart)| {
         async {
             while jobs::tick().await {
-                let offer = cluster
-                    .incoming()
-                    .0
-                    .filter(|it| it.is_dispensable && !cluster.store().is_being_replaced());
-                let Some(offer) = offer else { continue };
-                let (config, disk, files) =
-                    (config.clone(), disk.clone(), cluster.file_status().bytes);
+                let Some(offer) = cluster.incoming().0.filter(|it| it.is_dispensable) else {
+                    continue;
+                };
+                let (cluster, config, disk) = (cluster.clone(), config.clone(), disk.clone());
                 let write_marker = move || {
-                    needs_space(&config, offer, files)
-                        .then(|| replace(&*disk, MARKER, ""))
-                        .transpose()
+                    // If the installation has begun meanwhile, the measurement may have counted the new store.
+                    let is_needed = needs_space(&config, offer, cluster.file_status().bytes)
+                        && cluster.incoming().0 == Some(offer);
+                    is_needed.then(|| replace(&*disk, MARKER, "")).transpose()
                 };
                 if jobs::report(host::blocking(write_marker).await).flatten().is_some() {
                     tracing::warn!("{REASON}: restarting to replace it");
