@@ -1,4 +1,8 @@
-//! Mounts the tree through FUSE. The kernel keeps nothing cached, so files opened after a power cut reflect it.
+//! Mounts the tree through FUSE.
+//!
+//! Reads use the page cache, as on a real disk: sled starts with thousands of small ones, and the search index uses
+//! `mmap`. Writes reach the tree at once. The kernel drops a file's cached pages whenever it is opened, so files opened
+//! after a power cut reflect it.
 
 use std::ffi::OsStr;
 use std::path::Path;
@@ -22,8 +26,6 @@ const TTL: Duration = Duration::ZERO;
 const KEEP_SIZE: i32 = 1;
 /// The size that `statfs` reports for an unlimited disk.
 const UNLIMITED_SIZE: u64 = 1 << 40;
-/// The path of the search index, whose files a node maps into memory.
-const MMAP_FOLDER: [&str; 3] = ["shards", "0", "search"];
 
 struct FuseAdapter(Arc<Mutex<State>>);
 
@@ -197,24 +199,15 @@ impl Filesystem for FuseAdapter {
         });
         match opened {
             Ok(attributes) => {
-                let flags = FopenFlags::FOPEN_DIRECT_IO;
-                reply.created(&TTL, &attributes, Generation(0), FileHandle(0), flags);
+                reply.created(&TTL, &attributes, Generation(0), FileHandle(0), FopenFlags::empty());
             }
             Err(error) => reply.error(errno(error)),
         }
     }
 
     fn open(&self, _: &Request, ino: INodeNo, _: OpenFlags, reply: ReplyOpen) {
-        let tree = &mut self.0.lock().tree;
-        // Direct I/O rules out `mmap`. The kernel drops a file's cached pages whenever it is opened.
-        let mapped =
-            MMAP_FOLDER.iter().try_fold(ROOT, |folder, name| tree.lookup(folder, name.as_ref()));
-        let flags = match mapped {
-            Ok(folder) if tree.contains(folder, ino.0) => FopenFlags::empty(),
-            _ => FopenFlags::FOPEN_DIRECT_IO,
-        };
-        match tree.opened(ino.0) {
-            Ok(()) => reply.opened(FileHandle(0), flags),
+        match self.0.lock().tree.opened(ino.0) {
+            Ok(()) => reply.opened(FileHandle(0), FopenFlags::empty()),
             Err(error) => reply.error(errno(error)),
         }
     }

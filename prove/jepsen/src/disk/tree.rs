@@ -109,12 +109,6 @@ impl Tree {
         self.folder(folder)?.live.get(name).copied().ok_or(FsError::NotFound)
     }
 
-    /// Whether a file is in a folder, at any depth.
-    pub(super) fn contains(&self, folder: u64, file: u64) -> bool {
-        let mut entries = self.folder(folder).into_iter().flat_map(|folder| folder.live.values());
-        entries.any(|&entry| entry == file || self.contains(entry, file))
-    }
-
     /// A file's length; of a folder, one block.
     pub(super) fn len(&self, number: u64) -> Result<u64> {
         Ok(match self.node(number)? {
