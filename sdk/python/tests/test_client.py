@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cluster import DEADLINE_S, Cluster
+from cluster import DEADLINE_S, Cluster, eventually
 
 from roost_im import (
     AsyncClient,
@@ -46,12 +46,25 @@ async def texts(client: AsyncClient) -> AsyncIterator[str]:
             yield item.message.text
 
 
-async def kill_each_node(cluster: Cluster) -> None:
+async def wait_for_progress(sent: dict[str, list[str]]) -> None:
+    """Waits until every writer has sent four more messages."""
+    targets = {writer: len(messages) + 4 for writer, messages in sent.items()}
+
+    def reached() -> None:
+        for writer, target in targets.items():
+            assert len(sent[writer]) >= target, f"{writer} has stopped sending"
+
+    await eventually(reached)
+
+
+async def kill_each_node(cluster: Cluster, sent: dict[str, list[str]]) -> None:
     """The leader first, then the others; never two at a time."""
+    await wait_for_progress(sent)
     first = await asyncio.to_thread(cluster.leader)
     for step in range(3):
         await asyncio.to_thread(cluster.kill, (first + step) % 3)
-        await asyncio.sleep(0.3)
+        # The next victim may be the new leader, so let it serve first.
+        await wait_for_progress(sent)
         await asyncio.to_thread(cluster.wait_ready)
 
 
@@ -59,16 +72,16 @@ def test_nothing_is_lost_doubled_or_out_of_order_while_each_node_is_killed(
     cluster: Cluster, named: Named
 ) -> None:
     people = [named(name) for name in ("ann", "ben", "cleo")]
+    sent: dict[str, list[str]] = {me: [] for me in people}
 
-    async def talk(me: str, room: str, killing: asyncio.Task[None]) -> tuple[list[str], list[str]]:
+    async def talk(me: str, room: str, killing: asyncio.Task[None]) -> list[str]:
         """Sends until all nodes have been killed once, and reads everyone's messages."""
-        sent: list[str] = []
         async with AsyncClient(cluster.addresses, token=cluster.token_of(me)) as client:
 
             async def write() -> None:
                 while not killing.done():
-                    sent.append(f"{me} {len(sent)}")
-                    await client.send(sent[-1], conversation=room)
+                    sent[me].append(f"{me} {len(sent[me])}")
+                    await client.send(sent[me][-1], conversation=room)
                 await client.send(f"{me} ends", conversation=room)
 
             writing = asyncio.create_task(write())
@@ -80,17 +93,18 @@ def test_nothing_is_lost_doubled_or_out_of_order_while_each_node_is_killed(
                 if ended == len(people):
                     break
             await writing
-        return sent, seen
+        return seen
 
     async def run() -> None:
         room = cluster.backend.create_conversation(people)
-        killing = asyncio.create_task(kill_each_node(cluster))
-        results = await asyncio.gather(*(talk(me, room, killing) for me in people))
-        everything = results[0][1]
-        assert all(seen == everything for _, seen in results), "all see the same order"
-        for me, (sent, _) in zip(people, results, strict=True):
-            assert len(sent) > 10
-            assert [text for text in everything if text.startswith(f"{me} ")] == sent
+        killing = asyncio.create_task(kill_each_node(cluster, sent))
+        talking = asyncio.gather(*(talk(me, room, killing) for me in people))
+        results, _ = await asyncio.gather(talking, killing)
+        everything = results[0]
+        assert all(seen == everything for seen in results), "all see the same order"
+        for me in people:
+            assert len(sent[me]) > 10
+            assert [text for text in everything if text.startswith(f"{me} ")] == sent[me]
 
     asyncio.run(run())
 
