@@ -122,7 +122,7 @@ fn run_crash_cycles<S: Subject>(
             disk.lose_power(&mut rng);
             faults.push("power lost");
         }
-        subject.parse_output(seed, &fs::read_to_string(&output_path)?)?;
+        parse_writer_output(&mut subject, seed, &fs::read_to_string(&output_path)?)?;
         let mut reader = spawn(S::READER, &output_path)?;
         let hangs = !wait_or_kill(&mut reader)?;
         let output = reader.wait_with_output()?;
@@ -140,6 +140,13 @@ fn run_crash_cycles<S: Subject>(
         }
     }
     Ok(None)
+}
+
+/// Processes the complete lines of a killed writer's output.
+///
+/// SIGKILL can end a write to a file at a page boundary. The writer never got past that line, so it counts as not printed.
+fn parse_writer_output(subject: &mut impl Subject, seed: u64, output: &str) -> anyhow::Result<()> {
+    subject.parse_output(seed, output.trim_end_matches(|character| character != '\n'))
 }
 
 /// Waits until a process ends, and kills one that does not.
@@ -173,4 +180,31 @@ fn spawn_child(
         .stderr(Stdio::piped())
         .spawn()
         .context("cannot start this program again")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::stores::Reported;
+
+    #[test]
+    fn a_line_truncated_by_the_kill_is_ignored() {
+        let first = "durable 120\n";
+        let output = format!("{first}put 047cb715 1f2e\nflushed\ndurable 345\n");
+        for length in 0..=output.len() {
+            let mut subject = Reported::default();
+            parse_writer_output(&mut subject, 1, &output[..length]).unwrap();
+            let durable = match length {
+                _ if length < first.len() => 0,
+                _ if length < output.len() => 120,
+                _ => 345,
+            };
+            assert_eq!(subject.next(), durable, "after {length} bytes");
+        }
+    }
+
+    #[test]
+    fn a_complete_but_malformed_line_is_an_error() {
+        assert!(parse_writer_output(&mut Reported::default(), 1, "put 047cb715\n").is_err());
+    }
 }
