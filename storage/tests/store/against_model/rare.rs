@@ -2,16 +2,18 @@
 
 use roost_storage::command::{Actor, Command, Outcome, Rejection, Reply};
 use roost_storage::imports::{
-    self, Details, Import, ImportedMember, ImportedMessage, Position, Source,
+    self, Details, FormerMember, Import, ImportedMember, ImportedMessage, Position, Source,
 };
 use roost_storage::limits::RELEASE_STEP;
 use roost_storage::model::ConversationId;
+use roost_storage::note::Kept;
 use roost_storage::reports::MessageReport;
-use roost_storage::store::Thresholds;
+use roost_storage::store::{MetadataKey, Thresholds};
 use roost_storage::version::CHECKED_DISCARDS;
 
+use super::jobs::Job;
 use super::rig::{Harness, Medium, Setup, Step};
-use crate::support::{activate_version, add, client_id, remove, user};
+use crate::support::{activate_version, add, client_id, group, remove, send, user};
 
 fn start() -> Harness {
     let mut harness = Harness::new(&Setup {
@@ -77,4 +79,59 @@ fn a_held_direct_conversation_cannot_be_reported() {
         let outcome = run(&mut harness, Command::ReportMessage(report.into()));
         assert_eq!(outcome, Err(Rejection::NotAMember));
     }
+}
+
+#[test]
+fn a_purged_message_is_as_old_as_a_later_one_after_the_clock_was_set_back() {
+    const HOUR_MS: i64 = 3_600_000;
+    let mut harness = start();
+    // No majority confirms this jump, so the clock can be set back.
+    harness.take(&Step::Apply { later_ms: 1_000 * HOUR_MS, commands: Vec::new() });
+    let Ok(Reply::Created { conversation: id, .. }) = run(&mut harness, group("a", &["b"], "g"))
+    else {
+        panic!("the group was not created");
+    };
+    run(&mut harness, send("a", id.as_str(), "1", "first")).unwrap();
+    let item = harness.node().store.queue_bounds(&user("b")).unwrap().tail;
+    run(&mut harness, remove(Actor::Admin, id.as_str(), &["b"])).unwrap();
+    harness.take(&Step::Apply { later_ms: -12 * HOUR_MS, commands: Vec::new() });
+    for name in ["2", "3"] {
+        run(&mut harness, send("a", id.as_str(), name, "later")).unwrap();
+    }
+    run(&mut harness, Command::Release { conversation: id, to: 2 }).unwrap();
+    let value = Some(Kept { items: None, ms: Some(2 * HOUR_MS as u64) }.note());
+    run(&mut harness, Command::Note { about: MetadataKey::Queue(user("b")), value }).unwrap();
+    for (hours, trimmed) in [(1, 0), (2, item)] {
+        let commands = vec![Command::Clock { shared: true, ran_ms: 0 }];
+        harness.take(&Step::Apply { later_ms: hours * HOUR_MS, commands });
+        assert_eq!(harness.model.deletion_limits().items[&user("b")], trimmed);
+        harness.take(&Step::Search(Job::Trimming));
+        harness.take(&Step::Propose(Job::Trimming, 100));
+        assert_eq!(harness.node().store.queue_bounds(&user("b")).unwrap().head, trimmed + 1);
+    }
+}
+
+#[test]
+fn a_former_members_cleared_position_survives_being_imported_as_a_member() {
+    let (mut harness, source) = (start(), Source::Group("k".into()));
+    let id = adopt(&mut harness, &source);
+    let messages = vec![ImportedMessage::new(user("a"), client_id("1"), 1, "old".into())];
+    run(&mut harness, first_step(&source, imports::Step::Messages { messages, hash: 0 })).unwrap();
+    let members = |name| vec![ImportedMember::new(user(name), 1)];
+    let description = imports::Description::default();
+    let mut with_former = Details::default();
+    with_former.former = vec![FormerMember::new(user("b"), 0, 1)];
+    for (step, details) in [
+        (imports::Step::Open { description, members: members("a"), is_last: false }, with_former),
+        (imports::Step::Members { members: members("b"), is_last: true }, Details::default()),
+    ] {
+        let (source, at) = (source.clone(), Position::new(1, 0));
+        let import = Import::ContinueWith { source, at, step, details };
+        run(&mut harness, Command::Import(import.into())).unwrap();
+    }
+    for change in [remove, add] {
+        run(&mut harness, change(Actor::Admin, id.as_str(), &["b"])).unwrap();
+    }
+    assert_eq!(harness.model.preferences_for(&user("b"), &id).cleared_to, 1);
+    harness.finish();
 }

@@ -24,6 +24,9 @@ pub(crate) struct DeletionLimits {
     pub(crate) kept_reports: Vec<u64>,
 }
 
+/// For each conversation, the latest time at which each of its purged messages can have been sent.
+type PurgedSendTimes<'a> = BTreeMap<&'a ConversationId, Vec<u64>>;
+
 impl Model {
     pub(crate) fn deletion_limits(&self) -> DeletionLimits {
         let evicted_before_ms = self.evicted_before_ms();
@@ -47,8 +50,10 @@ impl Model {
                 known.messages[known.soft_deleted_seq..].iter().take_while(has_cause).count();
             causes.messages.insert(id.clone(), (known.soft_deleted_seq + more) as u64);
         }
+        let purged = self.purged_send_times();
         for (id, user) in &self.users {
-            causes.items.insert(id.clone(), self.trimmable(id, user, evicted_before_ms) as u64);
+            let count = self.trimmable(id, user, evicted_before_ms, &purged);
+            causes.items.insert(id.clone(), count as u64);
         }
         let kept = self.reports().filter(|report| {
             self.settled_ms() < report.at_ms + REPORT_KEPT_MS
@@ -104,8 +109,35 @@ impl Model {
         first
     }
 
+    /// A message is no younger than a later one of its conversation, even if the clock was set back between them. The times
+    /// come from the queues, since an imported message's timestamp proves nothing about earlier messages.
+    fn purged_send_times(&self) -> PurgedSendTimes<'_> {
+        let mut all = PurgedSendTimes::new();
+        for (item, at_ms) in self.users.values().flat_map(|it| it.queue.iter().zip(&it.times)) {
+            if let Reference::Message(id, index) = item
+                && let purged @ 1.. = self.conversations[id].soft_deleted_seq
+            {
+                let times = all.entry(id).or_insert_with(|| vec![u64::MAX; purged]);
+                let bound_ms = &mut times[(*index).min(purged - 1)];
+                *bound_ms = (*at_ms).min(*bound_ms);
+            }
+        }
+        for times in all.values_mut() {
+            for index in (1..times.len()).rev() {
+                times[index - 1] = times[index - 1].min(times[index]);
+            }
+        }
+        all
+    }
+
     /// How many items of a queue may be trimmed.
-    fn trimmable(&self, id: &UserId, user: &User, evicted_before_ms: u64) -> usize {
+    fn trimmable(
+        &self,
+        id: &UserId,
+        user: &User,
+        evicted_before_ms: u64,
+        purged: &PurgedSendTimes<'_>,
+    ) -> usize {
         if self.check_exist([id]).is_err() {
             return usize::MAX;
         }
@@ -119,8 +151,14 @@ impl Model {
             *at_ms < evicted_before_ms
                 || ms.is_some_and(|ms| at_ms.saturating_add(ms) <= self.settled_ms())
         };
+        let mut times = user.queue.iter().zip(&user.times).map(|(item, at_ms)| match item {
+            Reference::Message(id, index) => {
+                purged.get(id).and_then(|times| times.get(*index)).unwrap_or(at_ms)
+            }
+            _ => at_ms,
+        });
         // Items before an expired one are expired too, regardless of their timestamps.
-        let by_age = user.times.iter().rposition(is_old).map_or(0, |index| index + 1);
+        let by_age = times.rposition(is_old).map_or(0, |index| index + 1);
         user.trimmed.max(by_count).max(by_age)
     }
 }

@@ -19,7 +19,8 @@ impl Conversation {
 
     /// Removes a departing member's preferences. Keeps the cleared position if the version requires it.
     pub(super) fn forget_preferences(&mut self, user: &UserId, keeps_cleared: bool) {
-        let preferences = self.preferences.remove(user).filter(|_| keeps_cleared);
+        let preferences =
+            self.preferences.remove(user).filter(|it| keeps_cleared && it.cleared_to > 0);
         self.cleared.extend(preferences.map(|preferences| (user.clone(), preferences.cleared_to)));
     }
 }
