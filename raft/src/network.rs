@@ -28,7 +28,7 @@ use roost_storage::store::Store;
 use tokio::time::Instant;
 
 use self::appends::{Appended, Kind};
-use crate::pacing::Pacing;
+use crate::pacing::Window;
 use crate::precedence::Precedence;
 use crate::purge::LogStart;
 use crate::snapshot::SnapshotData;
@@ -84,7 +84,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             target,
             node: node.clone(),
             network: self.clone(),
-            pacing: Mutex::new(Pacing::window(self.timing)),
+            window: Mutex::new(Window::new(self.timing)),
         }
     }
 }
@@ -94,7 +94,7 @@ pub struct Peer {
     target: NodeId,
     node: MemberNode,
     network: Network,
-    pacing: Mutex<Pacing>,
+    window: Mutex<Window>,
 }
 
 impl Peer {

@@ -142,7 +142,7 @@ impl Appends<'_> {
         if self.calls.len() >= MAX_CALLS || (self.bytes_in_flight > 0 && !self.may_pipeline) {
             return 0;
         }
-        self.peer.pacing.lock().bytes().saturating_sub(self.bytes_in_flight)
+        self.peer.window.lock().bytes().saturating_sub(self.bytes_in_flight)
     }
 
     /// Sends what fits into the window, and at least one entry.
@@ -166,7 +166,8 @@ impl Appends<'_> {
             match peer.rpc(RPCTypes::AppendEntries, call, ttl).await? {
                 Reply::Append(AppendReply::Success) => {
                     if count > 0 {
-                        peer.pacing.lock().took(queued, started.elapsed());
+                        let is_lone_entry = count == 1 && queued == bytes;
+                        peer.window.lock().acknowledged(queued, is_lone_entry, started.elapsed());
                     }
                     Ok(Ok(last))
                 }

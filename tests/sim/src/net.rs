@@ -80,6 +80,24 @@ struct Call {
     reply: oneshot::Sender<Option<Bytes>>,
 }
 
+/// A link of limited bandwidth, in whose one queue all peer requests wait.
+struct Bottleneck {
+    megabits: u64,
+    /// When its queue will be empty, in microseconds.
+    free_at_us: u64,
+    longest_delay_ms: u64,
+}
+
+impl Bottleneck {
+    /// Queues a request, and returns the milliseconds until it has been transmitted.
+    fn enqueue(&mut self, now_ms: u64, bytes: usize) -> u64 {
+        self.free_at_us = self.free_at_us.max(now_ms * 1_000) + bytes as u64 * 8 / self.megabits;
+        let delay_ms = self.free_at_us / 1_000 - now_ms;
+        self.longest_delay_ms = self.longest_delay_ms.max(delay_ms);
+        delay_ms
+    }
+}
+
 struct State {
     now_ms: u64,
     next: u64,
@@ -88,6 +106,7 @@ struct State {
     is_fault_free: bool,
     /// Added to every round trip between nodes, in milliseconds.
     round_trip_ms: u64,
+    bottleneck: Option<Bottleneck>,
     in_flight: BTreeMap<(u64, u64), Envelope>,
     held: Vec<Envelope>,
     cut: BTreeSet<(Host, Host)>,
@@ -128,6 +147,7 @@ impl Net {
             conditions,
             is_fault_free: true,
             round_trip_ms: 0,
+            bottleneck: None,
             in_flight: BTreeMap::new(),
             held: Vec::new(),
             cut: BTreeSet::new(),
@@ -154,6 +174,19 @@ impl Net {
     /// Adds `round_trip_ms` to every round trip between nodes.
     pub(crate) fn set_round_trip(&self, round_trip_ms: u64) {
         self.state.lock().round_trip_ms = round_trip_ms;
+    }
+
+    /// Limits all peer requests together to this many Mbit/s.
+    #[cfg(test)]
+    pub(crate) fn set_bandwidth(&self, megabits: u64) {
+        self.state.lock().bottleneck =
+            Some(Bottleneck { megabits, free_at_us: 0, longest_delay_ms: 0 });
+    }
+
+    /// The longest delay that the bandwidth limit has caused, in milliseconds.
+    #[cfg(test)]
+    pub(crate) fn longest_queue_ms(&self) -> u64 {
+        self.state.lock().bottleneck.as_ref().map_or(0, |link| link.longest_delay_ms)
     }
 
     /// Whether messages may be lost or far later than usual just now.
@@ -380,6 +413,11 @@ impl State {
                 return self.lose(&envelope);
             }
             None => at += self.round_trip_ms / 2,
+        }
+        if let (Some(link), Payload::Request { bytes, .. }) =
+            (&mut self.bottleneck, &envelope.payload)
+        {
+            at += link.enqueue(self.now_ms, bytes.len());
         }
         let is_duplicated = matches!(envelope.payload, Payload::Request { .. })
             && !self.is_fault_free

@@ -1,5 +1,6 @@
 //! Slow links and disks in virtual time, where a limit on the duration of a failover is exact.
 
+mod narrow_link;
 mod pipeline;
 
 use std::sync::Arc;
@@ -22,22 +23,25 @@ const FAULT_FREE: NetworkConditions = NetworkConditions {
 
 /// Three nodes without faults, after 15 s.
 fn world(slowness: Slowness, clients: u64) -> World {
-    world_in(FAULT_FREE, slowness, clients)
+    start(plan(slowness, clients))
 }
 
-fn world_in(conditions: NetworkConditions, slowness: Slowness, clients: u64) -> World {
-    let plan = Plan {
+fn plan(slowness: Slowness, clients: u64) -> Plan {
+    Plan {
         nodes: 3,
         newcomers: 0,
         clients,
         tick_ms: 5,
         sync_ms: 0,
-        conditions,
+        conditions: FAULT_FREE,
         slowness,
         work: Workload::default(),
         faults: Vec::new(),
         ..Plan::new(1, false)
-    };
+    }
+}
+
+fn start(plan: Plan) -> World {
     let mut world = World::new(1, plan, Trace::new(false), Arc::default()).unwrap();
     world.advance(15_000);
     world

@@ -13,12 +13,21 @@ const PLANTED: &str = "ROOST_TEST_PLANTED";
 
 /// Submits a message to a node's own conversation. The task gives its sequence, and the time that it took.
 fn send(world: &World, node: Host, number: u64) -> JoinHandle<(u64, Duration)> {
+    send_text(world, node, number, "hi".to_owned())
+}
+
+pub(super) fn send_text(
+    world: &World,
+    node: Host,
+    number: u64,
+    text: String,
+) -> JoinHandle<(u64, Duration)> {
     let command = Command::Send {
         sender: format!("sender{node}").parse().unwrap(),
         target: Target::User("reader".parse().unwrap()),
         client_id: number.to_string().parse().unwrap(),
         attempt: Attempt(number),
-        body: "hi".into(),
+        body: text.into(),
         content_type: None,
         ttl_ms: None,
     };
@@ -31,7 +40,7 @@ fn send(world: &World, node: Host, number: u64) -> JoinHandle<(u64, Duration)> {
     })
 }
 
-fn results<T>(world: &mut World, tasks: Vec<JoinHandle<T>>) -> Vec<T> {
+pub(super) fn results<T>(world: &mut World, tasks: Vec<JoinHandle<T>>) -> Vec<T> {
     while !tasks.iter().all(JoinHandle::is_finished) {
         world.turn();
     }
@@ -72,7 +81,7 @@ fn batches_keep_their_order_when_they_are_lost_repeated_and_reordered_across_ele
         lost_permille: 10,
         duplicated_permille: 100,
     };
-    let mut world = world_in(conditions, Slowness::matched(100, 5), 0);
+    let mut world = start(Plan { conditions, ..plan(Slowness::matched(100, 5), 0) });
     world.net.set_fault_free(false);
     let mut sends = Vec::new();
     for number in 1..=1_500 {
