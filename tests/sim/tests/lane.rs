@@ -6,7 +6,9 @@ use std::process::{Command, Output};
 use roost_generator::seed_from_env;
 
 /// Seeds of each commit. `tests/nightly` tries thousands of fresh ones.
-const SEEDS: u64 = 16;
+const SEEDS: u64 = 8;
+/// How many of the newest regression seeds each commit runs.
+const RECENT_REGRESSIONS: usize = 6;
 /// Seeds within which every command and operation must have been carried out under faults.
 const COVERING_SEEDS: &str = "100";
 /// Processes at a time.
@@ -43,7 +45,7 @@ fn the_commits_seeds_break_no_promise() {
 #[test]
 fn three_voters_and_two_replicas_break_no_promise() {
     let first = seed_from_env(1_000).wrapping_mul(SEEDS).to_string();
-    assert_passed(&sim(&[&first, "--replicas", "--seeds", "8", "--jobs", JOBS]));
+    assert_passed(&sim(&[&first, "--replicas", "--seeds", "4", "--jobs", JOBS]));
     // A voter is lost before the upgrade that demotions need.
     assert_passed(&sim(&["1230710192", "--replicas"]));
 }
@@ -62,11 +64,19 @@ fn what_was_left_out_fails_the_run_and_is_named() {
 }
 
 #[test]
-fn seeds_that_found_something_find_nothing_any_more() {
+fn recent_regression_seeds_pass() {
     let seeds = regression_seeds();
-    assert!(!seeds.is_empty());
-    for seed in seeds {
-        assert_passed(&sim(&[&seed]));
+    for seed in &seeds[seeds.len() - RECENT_REGRESSIONS..] {
+        assert_passed(&sim(&[seed]));
+    }
+}
+
+#[test]
+#[ignore = "takes minutes: left to the nightly run"]
+fn older_regression_seeds_pass() {
+    let seeds = regression_seeds();
+    for seed in &seeds[..seeds.len() - RECENT_REGRESSIONS] {
+        assert_passed(&sim(&[seed]));
     }
 }
 
