@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::timing::Timing;
 use crate::wire::SNAPSHOT_CHUNK_BYTES;
 
-const MIN_BYTES: usize = 32 * 1024;
+pub(crate) const MIN_BYTES: usize = 32 * 1024;
 const MAX_BYTES: usize = SNAPSHOT_CHUNK_BYTES;
 const MAX_WINDOW_BYTES: usize = 4 * MAX_BYTES;
 
@@ -79,9 +79,10 @@ impl Window {
     }
 
     /// Records that an append was acknowledged after `time`; `bytes` includes those in flight ahead of it.
-    pub(crate) fn acknowledged(&mut self, bytes: usize, is_lone_entry: bool, time: Duration) {
+    /// `is_smallest` says that it travelled alone, and that no window would have made it smaller.
+    pub(crate) fn acknowledged(&mut self, bytes: usize, is_smallest: bool, time: Duration) {
         // If even the smallest possible appends are slow, the link or the disk has become slower.
-        let previous = self.baseline.filter(|_| bytes > MIN_BYTES && !is_lone_entry);
+        let previous = self.baseline.filter(|_| bytes > MIN_BYTES && !is_smallest);
         let target = *self.baseline.insert(previous.unwrap_or(time).min(time)) + self.budget;
         if bytes < self.bytes / 2 {
             return;

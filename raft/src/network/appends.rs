@@ -17,6 +17,7 @@ use roost_storage::version;
 use tokio::time::{Instant, timeout};
 
 use super::{Peer, TransportError, unexpected};
+use crate::pacing::MIN_BYTES;
 use crate::timing::Timing;
 use crate::types::{Entry, TypeConfig};
 use crate::wire::{self, AppendReply, Reply};
@@ -147,7 +148,13 @@ impl Appends<'_> {
 
     /// Sends what fits into the window, and at least one entry.
     fn send(&mut self, mut request: Request) {
-        let (count, bytes) = fitting(&request.entries, self.space());
+        let space = self.space();
+        let (mut count, mut bytes) = fitting(&request.entries, space);
+        // The window grows only when it is filled. With pipelining, the next call does that.
+        if self.has_sent && !self.may_pipeline && count < request.entries.len() && bytes < space {
+            (count, bytes) = fitting(&request.entries[..=count], usize::MAX);
+        }
+        let is_smallest = self.bytes_in_flight == 0 && (count == 1 || space <= MIN_BYTES);
         let entries = request.entries.split_off(count);
         let (prev, last) = (request.prev_log_id, request.last_log_id());
         self.rest =
@@ -166,8 +173,7 @@ impl Appends<'_> {
             match peer.rpc(RPCTypes::AppendEntries, call, ttl).await? {
                 Reply::Append(AppendReply::Success) => {
                     if count > 0 {
-                        let is_lone_entry = count == 1 && queued == bytes;
-                        peer.window.lock().acknowledged(queued, is_lone_entry, started.elapsed());
+                        peer.window.lock().acknowledged(queued, is_smallest, started.elapsed());
                     }
                     Ok(Ok(last))
                 }

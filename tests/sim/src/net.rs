@@ -3,6 +3,8 @@
 //! Peer messages may be delayed, lost, duplicated and reordered. A client connection is an ordered stream that either
 //! works or is closed. A cut direction drops messages, or holds some until it heals, like a sender's retransmissions.
 
+mod bottleneck;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,6 +16,7 @@ use roost_protocol::Encoding;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
+use self::bottleneck::Bottleneck;
 use crate::late::PendingResponseFault;
 use crate::plan::NetworkConditions;
 use crate::random::Random;
@@ -78,24 +81,6 @@ struct Call {
     target: Host,
     conn: u64,
     reply: oneshot::Sender<Option<Bytes>>,
-}
-
-/// A link of limited bandwidth, in whose one queue all peer requests wait.
-struct Bottleneck {
-    megabits: u64,
-    /// When its queue will be empty, in microseconds.
-    free_at_us: u64,
-    longest_delay_ms: u64,
-}
-
-impl Bottleneck {
-    /// Queues a request, and returns the milliseconds until it has been transmitted.
-    fn enqueue(&mut self, now_ms: u64, bytes: usize) -> u64 {
-        self.free_at_us = self.free_at_us.max(now_ms * 1_000) + bytes as u64 * 8 / self.megabits;
-        let delay_ms = self.free_at_us / 1_000 - now_ms;
-        self.longest_delay_ms = self.longest_delay_ms.max(delay_ms);
-        delay_ms
-    }
 }
 
 struct State {
@@ -174,19 +159,6 @@ impl Net {
     /// Adds `round_trip_ms` to every round trip between nodes.
     pub(crate) fn set_round_trip(&self, round_trip_ms: u64) {
         self.state.lock().round_trip_ms = round_trip_ms;
-    }
-
-    /// Limits all peer requests together to this many Mbit/s.
-    #[cfg(test)]
-    pub(crate) fn set_bandwidth(&self, megabits: u64) {
-        self.state.lock().bottleneck =
-            Some(Bottleneck { megabits, free_at_us: 0, longest_delay_ms: 0 });
-    }
-
-    /// The longest delay that the bandwidth limit has caused, in milliseconds.
-    #[cfg(test)]
-    pub(crate) fn longest_queue_ms(&self) -> u64 {
-        self.state.lock().bottleneck.as_ref().map_or(0, |link| link.longest_delay_ms)
     }
 
     /// Whether messages may be lost or far later than usual just now.
