@@ -172,7 +172,9 @@ fn mismatched_settings_are_reported_and_a_first_node_that_avoids_leading_hands_o
         let is_led = |node: &Value| node["leader"].as_u64() > Some(1);
         nodes.iter().all(|node| is_reported(node) && is_led(node)).then(|| output_text(&output))
     });
-    assert!(status.contains("nodes disagree") && status.contains("300ms on node 1"), "{status}");
+    // Node 1's warning. On a busy machine, the others warn about the measured latency instead.
+    let warning = "nodes disagree on the expected latency (300ms here, 70ms on node";
+    assert!(status.contains(warning), "{status}");
     let url = format!("http://{}/metrics", cluster.address(1));
     let metrics = cluster.run(async { reqwest::get(url).await?.text().await }).unwrap();
     for sample in [
