@@ -286,7 +286,7 @@ nightly('a recording has its duration, seeks by a range, and plays on when its r
 })
 
 test('uploaded HTML and SVG run no script, even when their URL is opened', async () => {
-  const [ada] = await open()
+  const [ada, bo] = await open()
   const script = "<script>localStorage.setItem('ran', 'yes')</script>"
   const svg = `<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9">${script}</svg>`
   const files = [
@@ -297,8 +297,9 @@ test('uploaded HTML and SVG run no script, even when their URL is opened', async
   await ada.send(...files)
   for (const { name, buffer } of files) {
     // A picture that does not load becomes a link.
-    const url = await hrefOf(ada.message(/3 files/).getByRole('link', { name }))
-    assert.equal(new URL(url).origin, new URL(page.url()).origin)
+    const link = new URL(await hrefOf(bo.message(/3 files/).getByRole('link', { name })))
+    // The link may name any node, but only a script from the page's origin would share its storage.
+    const url = new URL(link.pathname + link.search, page.url()).href
     const tab = await page.context().newPage()
     const [download] = await Promise.all([tab.waitForEvent('download'), tab.goto(url).catch(() => {})])
     assert.deepEqual(readFileSync(await download.path()), buffer)
