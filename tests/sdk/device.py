@@ -38,7 +38,7 @@ class Device:
         self.seen: list[Json] = []
         self.crashed = False
         self._command = command
-        self._name = name
+        self.name = name
         self.token = token
         self._numbers = itertools.count(1)
         self._responses: dict[int, asyncio.Future[Json]] = {}
@@ -58,7 +58,7 @@ class Device:
     async def start(self, *, wait: bool = True, **options: Any) -> None:
         """Starts the program, and by default waits until it is connected."""
         await self.launch()
-        fields = {"nodes": self.wire.addresses, "user": self.user, "device": self._name}
+        fields = {"nodes": self.wire.addresses, "user": self.user, "device": self.name}
         self._write_line(start=fields | options)
         if not wait:
             return

@@ -21,8 +21,8 @@ def invent(seed: int) -> list[Json]:
         {"write": devices, "to": "lunch"},
         {"write": users[0], "to": users[1]},
         {"write": users[1], "to": users[0], "count": rng.randint(1, 100), "at_once": True},
-        # Each device acknowledges something before it may crash.
         {"kill": "follower"},
+        {"acknowledged": devices},
     ]
     recovery_steps: dict[str, str] = {}
     for _ in range(rng.randint(4, 12)):

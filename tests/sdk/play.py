@@ -8,6 +8,7 @@ exactly once and in stored order.
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, field
@@ -104,6 +105,17 @@ class ScriptRunner:
             token = self.cluster.token_of(user)
             self.devices[name] = Device(self.command, user, device, token, wire)
         return self.devices[name]
+
+    async def do_acknowledged(self, name: str) -> None:
+        """Waits for a device's first acknowledgement. Until then, it would restart at the tail."""
+        device_id = self.devices[name].name
+        deadline = time.monotonic() + TIMEOUT_S
+        while True:
+            devices = await asyncio.to_thread(self.cluster.backend.devices, self.user(name))
+            if any(device.id == device_id and device.cursor > 0 for device in devices):
+                return
+            assert time.monotonic() < deadline, f"{name} has acknowledged nothing: {devices}"
+            await asyncio.sleep(0.1)
 
     async def do_crash(self, name: str) -> None:
         """A device's program is killed."""
