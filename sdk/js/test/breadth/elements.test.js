@@ -36,7 +36,7 @@ test('moving, removing and changing attributes keep drafts and leave no connecti
   await until('it disconnects', () => sockets.size === 0)
   await page.evaluate('document.body.append(chat)')
   await message(/for hal/).waitFor()
-  assert.equal(await field.inputValue(), 'draft')
+  await until('the draft is loaded', async () => (await field.inputValue()) === 'draft')
   await page.evaluate(`chat.setAttribute('token', '${cluster.token('ivy')}')`)
   await page.getByText('Nothing here yet').waitFor()
   assert.deepEqual([await field.inputValue(), sockets.size], ['', 1])
