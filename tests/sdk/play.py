@@ -8,13 +8,12 @@ exactly once and in stored order.
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from typing import Any
 
-from cluster import Cluster
+from cluster import Cluster, eventually
 from device import AdapterExited, Device, Json
 from wire import TcpProxy
 
@@ -109,13 +108,14 @@ class ScriptRunner:
     async def do_acknowledged(self, name: str) -> None:
         """Waits for a device's first acknowledgement. Until then, it would restart at the tail."""
         device_id = self.devices[name].name
-        deadline = time.monotonic() + TIMEOUT_S
-        while True:
+
+        async def check() -> None:
             devices = await asyncio.to_thread(self.cluster.backend.devices, self.user(name))
-            if any(device.id == device_id and device.cursor > 0 for device in devices):
-                return
-            assert time.monotonic() < deadline, f"{name} has acknowledged nothing: {devices}"
-            await asyncio.sleep(0.1)
+            assert any(device.id == device_id and device.cursor > 0 for device in devices), (
+                f"{name} has acknowledged nothing: {devices}"
+            )
+
+        await eventually(check, TIMEOUT_S)
 
     async def do_crash(self, name: str) -> None:
         """A device's program is killed."""
