@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from operator import itemgetter
 from typing import Any
@@ -52,6 +53,23 @@ async def case_timeline_around(rig: Rig) -> None:
     assert not (await expect_timeline(rig, "hit", range(326, 401), newer=50))["has_newer"]
     await rig.fill([group], 20)
     await expect_timeline(rig, "hit", range(341, 421))
+    await eventually(rig.compare)
+
+
+async def case_extended_retention(rig: Rig) -> None:
+    """A timeline keeps refetched messages when their stored copies reach an outdated expiry."""
+    [group] = await rig.groups(1)
+    await rig.open()
+    await rig.call("sync")
+    await rig.act(rig.peer, "set_retention", conversation=group, retention={"ttl_ms": 6_000})
+    await rig.fill([group], 20)
+    await rig.call("sync")
+    await rig.act(rig.peer, "set_retention", conversation=group, retention="forever")
+    await rig.call("sync")
+    await expect_timeline(rig, "hit", range(2, 8), conversation=group, around=5, max_length=6)
+    await asyncio.sleep(7)
+    await rig.call("sync")
+    await expect_timeline(rig, "hit", range(2, 8))
     await eventually(rig.compare)
 
 

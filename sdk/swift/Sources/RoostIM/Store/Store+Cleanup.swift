@@ -40,7 +40,11 @@ extension Store {
             for message in batch {
                 after = message.seq
                 let expiry = conv.expiry(of: message)
-                if expiry <= nodeTime {
+                if expiry <= nodeTime, after < conv.validFrom, after != conv.summary?.last?.seq {
+                    // This copy is outdated. A window may have a current one with a later expiry, and purges its own.
+                    conv.bytes -= try database.delete(conv.key, from: after, to: after)
+                    if message.thread != nil { invalidate(&conv, below: after) }
+                } else if expiry <= nodeTime {
                     try removeMessage(after, mayBeReply: message.thread != nil, in: &conv)
                 } else {
                     next = min(next, expiry)
