@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep};
 use crate::bounded;
 use crate::client::{Client, any_is_streaming, find_corrupt_stream};
 use crate::feed;
+use crate::generated::erasure_request;
 use crate::links::{self, Cut};
 use crate::net::Host;
 use crate::plan::Step;
@@ -102,19 +103,10 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
         });
         settle_files(world);
     }
-    if world.trace.violation().is_none() {
-        wait(world, ERASURE_MS, "an erasure did not finish", |world| {
-            let mut nodes = world.intact_nodes().into_iter().filter_map(|id| world.running(id));
-            nodes.all(|node| {
-                let status = node.cluster.erasure();
-                // A scheduled pass keeps the log for days while a member is lost.
-                let waits_for_peer = status.obstacle == Some(Obstacle::Log)
-                    && status.setting.requested_ms <= status.erased_before_ms
-                    && node.cluster.status().nodes.len() > world.intact_nodes().len();
-                // Expiry takes a minute, and up to a day while no majority confirms the leader's clock.
-                !status.is_running || waits_for_peer || status.obstacle == Some(Obstacle::Deletions)
-            })
-        });
+    if world.trace.violation().is_none()
+        && let Err(why) = finish_erasure(world)
+    {
+        world.trace.violate("liveness", why.to_string());
     }
     if world.trace.violation().is_none() {
         wait(world, CONVERGE_MS, "nodes did not agree", World::nodes_agree);
@@ -127,6 +119,30 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
         read_everything(world, &random);
     }
     world.record_clocks();
+}
+
+/// Every erasure pass must end. While a member is lost, only a requested pass must: the others keep the log for days.
+fn finish_erasure(world: &mut World) -> anyhow::Result<()> {
+    let has_ended = |world: &World, may_keep_log: bool| {
+        let intact = world.intact_nodes();
+        intact.iter().filter_map(|id| world.running(*id)).all(|node| {
+            let status = node.cluster.erasure();
+            match status.obstacle {
+                // Expiry takes a minute, and up to a day while no majority confirms the leader's clock.
+                Some(Obstacle::Deletions) => true,
+                Some(Obstacle::Log) => {
+                    may_keep_log && node.cluster.status().nodes.len() > intact.len()
+                }
+                _ => !status.is_running,
+            }
+        })
+    };
+    world.until(ERASURE_MS, "an erasure did not finish", |world| has_ended(world, true))?;
+    if !has_ended(world, false) {
+        // A request must differ from the previous one, even if the store's time has not advanced.
+        world.commit(erasure_request(world.reference.store.now_ms() + 1))?;
+    }
+    world.until(ERASURE_MS, "a requested erasure did not finish", |world| has_ended(world, false))
 }
 
 /// No message may stream for ever, and each must end with its sender's text, or the start of it.

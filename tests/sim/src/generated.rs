@@ -107,15 +107,7 @@ impl Generated {
                 generator.begin(burst, burst.past_step().min(max));
                 // Request an erasure, which runs concurrently with the burst and the faults.
                 if backend.store.active_version() >= version::ERASURE {
-                    let request = format!(r#"{{"requested_ms":{}}}"#, backend.store.now_ms());
-                    drop(
-                        backend
-                            .submit(Command::Note {
-                                about: Setting::key(),
-                                value: Some(request.into()),
-                            })
-                            .await,
-                    );
+                    drop(backend.submit(erasure_request(backend.store.now_ms())).await);
                 }
             }
             generator.observe(&backend.store).expect("the reference store meets no fault");
@@ -177,4 +169,10 @@ fn follow_up(
         }
         _ => Vec::new(),
     }
+}
+
+/// An operator's request for an erasure pass on all nodes.
+pub(crate) fn erasure_request(at_ms: u64) -> Command {
+    let setting = format!(r#"{{"requested_ms":{at_ms}}}"#);
+    Command::Note { about: Setting::key(), value: Some(setting.into()) }
 }
