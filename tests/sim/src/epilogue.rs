@@ -1,5 +1,5 @@
-//! An extra phase for some seeds, on the cluster that the faults have left: a [lasting fault](crate::lasting) or a
-//! [restore]. Both are scripts whose steps advance the simulation until they finish.
+//! An extra phase for some seeds, on the cluster that the faults have left: a [lasting fault](crate::lasting), a
+//! [restore] or an [interrupted write](interrupted). These are scripts whose steps advance the simulation until they finish.
 //!
 //! Terminology: `Command::Note` sets a metadata record.
 
@@ -15,7 +15,7 @@ use crate::net::Host;
 use crate::plan::Step;
 use crate::random::Random;
 use crate::world::World;
-use crate::{finale, lasting, restore};
+use crate::{finale, interrupted, lasting, restore};
 
 /// How long a step may take on a cluster without faults, in milliseconds.
 pub(crate) const STEP_MS: u64 = 60_000;
@@ -27,15 +27,18 @@ pub(crate) enum Epilogue {
     Lasting(lasting::Kind),
     /// A restore from a backup.
     Restore { from_replica: bool },
+    /// The leader's disk fails while a write awaits its commit.
+    InterruptedWrite,
 }
 
 impl Epilogue {
-    /// Draws a seed's epilogue; most have none.
+    /// Draws a seed's epilogue; half have none.
     pub(crate) fn draw(seed: u64) -> Option<Self> {
         let mut random = Random::new(seed).fork("epilogue");
         match random.within(0, 99) {
             0..25 => Some(Self::Lasting(*random.pick(&lasting::Kind::ALL))),
             25..40 => Some(Self::Restore { from_replica: random.percent(50) }),
+            40..50 => Some(Self::InterruptedWrite),
             _ => None,
         }
     }
@@ -52,6 +55,9 @@ impl Epilogue {
             }
             Self::Restore { from_replica } => {
                 ("restore", prepared.and_then(|_| restore::run(world, from_replica)))
+            }
+            Self::InterruptedWrite => {
+                ("interrupted write", prepared.and_then(|_| interrupted::run(world)).map(drop))
             }
         };
         if let Err(what) = result {

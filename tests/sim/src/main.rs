@@ -55,6 +55,7 @@ mod tokens;
 mod links;
 mod finale;
 mod epilogue;
+mod interrupted;
 mod lasting;
 mod restore;
 mod run;

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use roost_cluster::SubmitError;
 use roost_storage::command::Command;
 use roost_storage::store::FIRST_VERSION;
 
@@ -15,7 +16,7 @@ use crate::slowness::Slowness;
 use crate::trace::Trace;
 use crate::workload::Workload;
 use crate::world::World;
-use crate::{finale, lasting};
+use crate::{finale, interrupted, lasting};
 
 pub(crate) const FAULT_FREE: NetworkConditions = NetworkConditions {
     delay_ms: (1, 1),
@@ -105,6 +106,16 @@ fn every_lasting_fault_and_both_restores_keep_the_guarantees() {
         epilogue.run(&mut world);
         assert!(world.trace.violation().is_none(), "{epilogue:?}: {:?}", world.trace.violation());
     }
+}
+
+#[test]
+fn a_write_that_outlives_its_leader_is_reported_as_unknown() {
+    let mut world = quiet(3);
+    world.advance(3_000);
+    let outcome = interrupted::run(&mut world).unwrap();
+    assert_eq!(outcome.answer, Some(Err(SubmitError::DeadlineExceeded)));
+    assert!(outcome.is_stored);
+    assert!(world.trace.violation().is_none(), "{:?}", world.trace.violation());
 }
 
 #[test]
