@@ -16,7 +16,7 @@ fn id(number: u32) -> FileId {
     FileId(u128::from(number).to_be_bytes())
 }
 
-fn upload(number: u32) -> Box<Upload> {
+pub(crate) fn upload(number: u32) -> Box<Upload> {
     let (name, content_type, dimensions, duration_ms, thumbnail) = Default::default();
     let file = Attachment {
         id: id(number),

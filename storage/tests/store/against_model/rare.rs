@@ -1,11 +1,12 @@
 //! Fixed runs for states that generated ones rarely reach.
 
-use roost_storage::command::{Actor, Command, Outcome, Rejection, Reply};
+use roost_storage::command::{Actor, Attempt, Command, Outcome, Rejection, Reply, Target};
 use roost_storage::imports::{
     self, Details, FormerMember, Import, ImportedMember, ImportedMessage, Position, Source,
 };
 use roost_storage::limits::RELEASE_STEP;
-use roost_storage::model::ConversationId;
+use roost_storage::messages::PostRequest;
+use roost_storage::model::{ConversationId, Extras, FileRef, Files, Part, Retention};
 use roost_storage::note::Kept;
 use roost_storage::reports::MessageReport;
 use roost_storage::store::{MetadataKey, Thresholds};
@@ -13,6 +14,7 @@ use roost_storage::version::CHECKED_DISCARDS;
 
 use super::jobs::Job;
 use super::rig::{Harness, Medium, Setup, Step};
+use crate::files::upload;
 use crate::support::{activate_version, add, client_id, group, remove, send, user};
 
 fn start() -> Harness {
@@ -133,5 +135,51 @@ fn a_former_members_cleared_position_survives_being_imported_as_a_member() {
         run(&mut harness, change(Actor::Admin, id.as_str(), &["b"])).unwrap();
     }
     assert_eq!(harness.model.preferences_for(&user("b"), &id).cleared_to, 1);
+    harness.finish();
+}
+
+#[test]
+fn a_delivered_file_matches_the_model_at_each_step_of_its_senders_deletion() {
+    let mut harness = start();
+    let Ok(Reply::Created { conversation: id, .. }) = run(&mut harness, group("b", &["a"], "g"))
+    else {
+        panic!("the group was not created");
+    };
+    let post = |sender, number| {
+        let (user, upload, client_id) = (user(sender), upload(number), client_id("1"));
+        let file = upload.file.id;
+        let files = Files::Asked(vec![FileRef { id: file, from: None }]);
+        let wanted = PostRequest::Message {
+            target: Target::Conversation(id.clone()),
+            body: "file".into(),
+            content_type: None,
+            ttl_ms: None,
+            extras: Extras { files, ..Extras::default() },
+        };
+        [
+            Command::BeginFile { owner: user.clone(), upload, quota: u64::MAX },
+            Command::AddParts { id: file, offset: 0, first: 0, parts: vec![Part::of(b"a", 0)] },
+            Command::Post { user, client_id, attempt: Attempt(0), asked: None, wanted },
+        ]
+    };
+    let retention = Retention::UntilDelivered { ttl_ms: 3_600_000 };
+    // The newest message keeps its slot when it is purged, so the deletion still visits it.
+    for command in post("b", 1).into_iter().chain(post("a", 2)).chain([
+        Command::Retain { actor: Actor::Admin, conversation: id.clone(), retention },
+        Command::Release { conversation: id.clone(), to: 2 },
+        Command::DeleteUser { user: user("a"), keeps_messages: false },
+    ]) {
+        run(&mut harness, command).unwrap();
+    }
+    let messages_with_files = |harness: &Harness| {
+        let page = harness.node().store.view(|view| view.files_in(&id, 0, 9, harness.model.now_ms));
+        Vec::from_iter(page.unwrap().files.iter().map(|(seq, _)| *seq))
+    };
+    assert_eq!(messages_with_files(&harness), [1, 2]);
+    assert!((0..100).any(|_| {
+        harness.take(&Step::Check);
+        run(&mut harness, Command::Erase { user: user("a") }) == Ok(Reply::Deleted)
+    }));
+    assert_eq!(messages_with_files(&harness), [1]);
     harness.finish();
 }

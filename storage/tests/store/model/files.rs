@@ -77,13 +77,14 @@ impl Model {
     pub(crate) fn file_references(&self) -> Vec<(Holder, FileId)> {
         let mut all = Vec::new();
         for (id, conversation) in &self.conversations {
-            for message in &conversation.messages {
-                all.extend(
-                    message
-                        .files()
-                        .iter()
-                        .map(|it| (Holder::Message(id.clone(), message.seq), it.id)),
-                );
+            for (index, message) in conversation.messages.iter().enumerate() {
+                // A user's deletion empties its messages some steps before it releases their delivered files.
+                let files = match self.uploads.delivered.get(&(id.clone(), index)) {
+                    Some(delivered) => delivered.files.clone(),
+                    None => message.files().iter().map(|it| it.id).collect(),
+                };
+                let holder = Holder::Message(id.clone(), message.seq);
+                all.extend(files.into_iter().map(|file| (holder.clone(), file)));
             }
         }
         all.extend(
@@ -125,12 +126,14 @@ impl Model {
                 let key = (id.clone(), index);
                 let is_shown = index >= conversation.soft_deleted_seq
                     && self.uploads.messages.contains(&key)
-                    && is_visible(&with_retention(message, conversation.lifetimes()), now_ms);
-                let is_kept =
-                    self.uploads.delivered.get(&key).is_some_and(|it| now_ms < it.until_ms);
-                user.is_none_or(|user| *seq > self.hidden_to(user, id))
                     && message.files().iter().any(|it| it.id == file)
-                    && (is_shown || is_kept)
+                    && is_visible(&with_retention(message, conversation.lifetimes()), now_ms);
+                let is_kept = self
+                    .uploads
+                    .delivered
+                    .get(&key)
+                    .is_some_and(|it| now_ms < it.until_ms && it.files.contains(&file));
+                user.is_none_or(|user| *seq > self.hidden_to(user, id)) && (is_shown || is_kept)
             }
         }
     }
