@@ -62,7 +62,7 @@ impl Rng {
     }
 }
 
-/// The seed in `ROOST_TEST_SEED`, which CI derives from the commit, or else `default`.
+/// The seed in `ROOST_TEST_SEED`, or else `default`.
 ///
 /// # Panics
 /// If the variable is set to anything but a number.
