@@ -12,8 +12,6 @@ import itertools
 import json
 import random
 import shutil
-import subprocess
-import sys
 import tempfile
 from collections import Counter
 from collections.abc import Awaitable, Callable, Sequence
@@ -23,7 +21,7 @@ from pathlib import Path
 from time import monotonic
 
 from benchmark import percentile_ms, table_header, table_row
-from launcher import HOST, Cluster, Node, free_port
+from launcher import HOST, Cluster, Node, Relay
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed
 
@@ -192,20 +190,16 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         latency = f"--peer-latency={max(70, rtt_ms + sync_ms)}ms"
         nodes = [Node(options.binary, Path(folder, f"node-{n}"), latency) for n in (1, 2, 3)]
-        cluster, ports = Cluster(Path(folder), nodes), {node.peer: free_port() for node in nodes}
-        cluster.configure(lambda peer: f"{HOST}:{ports[peer]}" if rtt_ms else peer)
-        routes = [f"{port}:{peer.split(':')[1]}" for peer, port in ports.items()]
-        relays = [sys.executable, str(Path(__file__).with_name("lag.py"))]
-        with subprocess.Popen(
-            [*relays, f"{rtt_ms / 2},{rtt_ms / 2}", *routes], stdin=subprocess.PIPE
-        ):
-            try:
-                for node in nodes:
-                    node.emulator = slow_syncs if sync_ms else ()
-                cluster.start()
-                asyncio.run(measure(cluster, rtt_ms / 1000, sync_ms / 1000, options.seconds))
-            finally:
-                cluster.kill()
+        cluster = Cluster(Path(folder), nodes)
+        link = {"delay_s": [rtt_ms / 2_000] * 2, "window": 100_000}
+        cluster.configure(lambda peer: Relay([peer], **link).addresses[0] if rtt_ms else peer)
+        try:
+            for node in nodes:
+                node.emulator = slow_syncs if sync_ms else ()
+            cluster.start()
+            asyncio.run(measure(cluster, rtt_ms / 1000, sync_ms / 1000, options.seconds))
+        finally:
+            cluster.kill()
 
 
 if __name__ == "__main__":

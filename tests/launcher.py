@@ -1,13 +1,9 @@
-"""Starts real nodes on loopback for all Python tests, with the standard library alone.
+"""Drives the program of `tests/launcher` for all Python tests, with the standard library alone.
 
 A `Cluster` is made of `roost serve` processes, which stay down until a test starts them. A
-`RestartingCluster` restarts a killed node. All end with this program.
+`RestartingCluster` restarts a killed node. Nodes, relays and reserved ports end with this program.
 
-Each program reserves a block of 100 ports, as sdk/js/test/ports.js does. Run as a script, this
-prints the first port of a block, and holds the block until standard input is closed.
-
-ROOST_TEST_LAG_MS keeps followers that far behind, so that a test fails if it reads there without
-waiting.
+Run as a script, this prints the first of 100 ports, and holds them until standard input is closed.
 """
 
 from __future__ import annotations
@@ -16,20 +12,18 @@ import asyncio
 import atexit
 import functools
 import http.client
-import itertools
 import json
 import os
 import signal
-import socket
 import subprocess
 import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, closing, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from pathlib import Path
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 T = TypeVar("T")
 
@@ -39,14 +33,35 @@ NETWORK_ERRORS = (OSError, http.client.HTTPException)
 DEADLINE_S = float(os.environ.get("ROOST_TEST_PATIENCE", "60"))
 #: How long a node may take to start or stop, with much data or under emulation.
 START_STOP_S = 3 * DEADLINE_S
-LAG_MS = int(os.environ.get("ROOST_TEST_LAG_MS", "0"))
-#: For tests that are not about timers. With the default, a busy machine causes elections.
-LONG_TIMEOUTS = {"ROOST_PEER_LATENCY": f"{200 + LAG_MS}ms"}
 
-#: Below the ephemeral port range, since a restarted node must bind the same ports again.
-BLOCKS = range(30_000, 32_700, 100)
-#: Offsets in a block: for nodes, for the socket that reserves the block, and for other servers.
-NODE_PORTS, RESERVATION, OTHER_PORTS = range(29), 29, range(30, 100)
+_CALLING = threading.Lock()
+
+
+@functools.cache
+def _launcher() -> subprocess.Popen[bytes]:
+    """The program that ROOST_TEST_LAUNCHER names, or else this checkout's."""
+    path = os.environ.get("ROOST_TEST_LAUNCHER")
+    command = [path] if path else ["cargo", "run", "--quiet", "-p", "roost-launcher"]
+    folder = None if path else Path(__file__).parent
+    process = subprocess.Popen(command, cwd=folder, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    atexit.register(process.communicate)
+    return process
+
+
+def _call(op: str, **fields: object) -> Any:
+    """The result of a request of `tests/launcher/src/program.rs`."""
+    with _CALLING:
+        process = _launcher()
+        assert process.stdin
+        line = json.dumps({"id": (number := time.monotonic_ns()), "op": op, **fields}, default=str)
+        process.stdin.write(f"{line}\n".encode())
+        process.stdin.flush()
+        # An interrupted call leaves its response behind.
+        for response in map(json.loads, process.stdout or ()):
+            if response["id"] == number:
+                assert "ok" in response, response["error"]
+                return response["ok"]
+    raise AssertionError("the launcher has exited")
 
 
 def until(what: str, probe: Callable[[], T | None], seconds: float = DEADLINE_S) -> T:
@@ -80,16 +95,7 @@ async def eventually(
 
 def suspend(pid: int) -> None:
     """Sends SIGSTOP, and waits until all threads have stopped, which happens asynchronously."""
-
-    def is_stopped() -> bool:
-        # A thread may end meanwhile.
-        with suppress(FileNotFoundError, ProcessLookupError):
-            threads = Path(f"/proc/{pid}/task").iterdir()
-            return all(b"\nState:\tT" in (thread / "status").read_bytes() for thread in threads)
-        return False
-
-    os.kill(pid, signal.SIGSTOP)
-    until(f"process {pid} has stopped", is_stopped)
+    _call("signal", pid=pid, signal=signal.SIGSTOP)
 
 
 def resume(pid: int) -> None:
@@ -110,39 +116,14 @@ def suspended(*pids: int) -> Iterator[None]:
                 resume(pid)
 
 
-def _is_free(port: int) -> bool:
-    with (
-        suppress(OSError),
-        socket.create_server((HOST, port)),
-        socket.socket(type=socket.SOCK_DGRAM) as quic,
-    ):
-        quic.bind((HOST, port))
-        return True
-    return False
+def reserve_ports(count: int) -> int:
+    """The first of `count` consecutive ports, at most 199, which no other test gets."""
+    return int(_call("ports", count=count))
 
 
-@functools.cache
-def _block() -> int:
-    for first in BLOCKS:
-        with suppress(OSError):
-            reservation = socket.create_server((HOST, first + RESERVATION))
-            if all(_is_free(first + offset) for offset in NODE_PORTS):
-                atexit.register(reservation.close)
-                return first
-            reservation.close()
-    raise AssertionError(f"no free block of ports from {BLOCKS.start}")
-
-
-@functools.cache
-def _ports(offsets: range) -> Iterator[int]:
-    return itertools.cycle([_block() + offset for offset in offsets])
-
-
-def free_port(offsets: range = OTHER_PORTS) -> int:
-    """The next port of this program's block on which nothing listens."""
-    port = next(filter(_is_free, itertools.islice(_ports(offsets), len(offsets))), None)
-    assert port, "no free port"
-    return port
+def free_port() -> int:
+    """A port on which nothing listens, unless the caller does."""
+    return reserve_ports(1)
 
 
 def default_binary() -> Path:
@@ -202,14 +183,85 @@ def _probe(address: str, path: str, token: str | None = None) -> bytes | None:
     return None
 
 
-def _delay(peers: list[str]) -> list[str]:
-    """Starts a delaying relay for each peer address, and returns the relays' addresses."""
-    ports = [free_port() for _ in peers]
-    routes = [f"{port}:{peer.split(':')[1]}" for port, peer in zip(ports, peers, strict=True)]
-    script = Path(__file__).with_name("lag.py")
-    relays = subprocess.Popen([sys.executable, script, str(LAG_MS), *routes], stdin=subprocess.PIPE)
-    atexit.register(relays.communicate)
-    return [f"{HOST}:{port}" for port in ports]
+class Field(Generic[T]):
+    """An attribute of a relay that is a field of its `Link`, in `tests/launcher/src/relay.rs`."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __get__(self, relay: Relay, _: type) -> T:
+        value: T = relay.update()[self._name]
+        return value
+
+    def __set__(self, relay: Relay, value: T) -> None:
+        relay.update(**{self._name: value})
+
+
+class Relay:
+    """A simulated link for TCP and UDP, with an address for each target. `Link` explains it."""
+
+    targets = Field[list[str]]("targets")
+    bytes_per_s = Field[int]("bytes_per_s")
+    is_offline = Field[bool]("offline")
+    received = Field[int]("received")
+    receive_limit = Field[int | None]("receive_limit")
+    attempts = Field[list[int]]("attempts")
+    newest = Field[int]("newest")
+
+    def __init__(self, targets: Sequence[str] = (), **link: object) -> None:
+        started = _call("relay", targets=targets, link=link)
+        self._number: int = started["relay"]
+        self.addresses: list[str] = started["addresses"]
+
+    def update(self, **fields: object) -> Any:
+        """Sets some fields of the link at once, and returns all."""
+        return _call("link", relay=self._number, set=fields)
+
+    def offline(self) -> None:
+        """Holds back all traffic, and forgets the attempts so far."""
+        self.update(offline=True, attempts=[])
+
+    def online(self) -> None:
+        """Resumes forwarding, including the data that was held back."""
+        self.update(offline=False)
+
+    def switch_network(self) -> None:
+        """Changes to another network: the earlier sockets stay silent for good."""
+        self.update(network=self.update()["network"] + 1, offline=False, attempts=[])
+
+    def cut(self) -> None:
+        """Closes the current connections. New ones still work."""
+        self.update(cuts=self.update()["cuts"] + 1)
+
+    def close(self) -> None:
+        """Stops listening, and closes all connections."""
+        self.update(closed=True)
+
+
+class Process:
+    """A process that the launcher has started. The methods are those of `subprocess.Popen`."""
+
+    def __init__(self, pid: int) -> None:
+        self.pid = pid
+
+    def poll(self) -> int | None:
+        """Its exit code, or `None` while it runs."""
+        code: int | None = _call("poll", pid=self.pid)
+        return code
+
+    def wait(self, timeout: float | None = None) -> int:
+        """Waits until it has exited, and returns its exit code."""
+        until("the process exits", lambda: self.poll() is not None, timeout or START_STOP_S)
+        return self.poll() or 0
+
+    def send_signal(self, how: signal.Signals) -> None:
+        """Sends a signal, unless it has exited."""
+        _call("signal", pid=self.pid, signal=how)
+
+    def kill(self) -> None:
+        """Kills it, and waits until it has exited."""
+        self.send_signal(signal.SIGKILL)
+        self.wait()
 
 
 class Server:
@@ -222,9 +274,10 @@ class Server:
         self.emulator: Sequence[str] = ()
         #: Variables for its next start. Flags take precedence.
         self.env: dict[str, str] = {}
-        self.process: subprocess.Popen[bytes] | None = None
+        #: For tests that are not about timers. With the default, a busy machine causes elections.
+        self.long_timeouts = False
+        self.process: Process | None = None
         self.data.parent.mkdir(parents=True, exist_ok=True)
-        atexit.register(self.kill)
 
     def run(self, *arguments: str | Path, binary: Path | None = None) -> str:
         """Runs a `roost` command on this server's data directory, and returns its stdout."""
@@ -240,46 +293,39 @@ class Server:
     def spawn(self, *arguments: str | Path) -> None:
         """Starts the process."""
         assert not self.process, f"{self.data.name} was started already"
-        with self.log.open("ab") as log:
-            self.process = subprocess.Popen(
-                [*self.emulator, self.binary, *arguments, "--data", self.data],
-                cwd=self.data.parent,
-                env=_environment() | self.env,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-            )
+        pid = _call(
+            "start",
+            command=[*self.emulator, self.binary, *arguments, "--data", self.data],
+            folder=self.data.parent,
+            env=_environment() | self.env,
+            log=self.log.resolve(),
+            long_timeouts=self.long_timeouts,
+        )
+        self.process = Process(pid)
 
     def wait(self) -> None:
         """Waits until the server is ready and has applied all acknowledged writes."""
-
-        def is_ready() -> bool:
-            assert self.process, f"{self.data.name} was not started"
-            assert self.process.poll() is None, f"{self.data.name} has exited:\n{self.tail()}"
-            return all(_probe(address, "/readyz") is not None for address in self.addresses)
-
-        until(f"{self.data.name} is ready", is_ready, START_STOP_S)
+        assert self.process, f"{self.data.name} was not started"
+        probe = functools.partial(_call, "ready", pid=self.process.pid, addresses=self.addresses)
+        until(f"{self.data.name} is ready", probe, START_STOP_S)
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
         """Shuts the process down if it is running, and asserts a clean exit."""
         # Cleared first, so that a watching thread does not take this exit for a crash.
         process, self.process = self.process, None
-        try:
+        with ExitStack() as stack:
+            stack.callback(self.kill)
             if process:
+                stack.callback(process.kill)
                 process.send_signal(how)
-                code = process.wait(START_STOP_S)
+                code = process.wait()
                 assert code == 0, f"{self.data.name} exited with {code}:\n{self.tail()}"
-        finally:
-            if process and process.poll() is None:
-                self.process = process
-            self.kill()
 
     def kill(self) -> None:
         """Kills the process if it is running."""
         process, self.process = self.process, None
         if process:
             process.kill()
-            process.wait()
 
     def tail(self) -> str:
         """The last 30 lines of the server's log."""
@@ -293,8 +339,8 @@ class Node(Server):
     def __init__(
         self, binary: Path, data: Path, *settings: str | Path, address: str = "", peer: str = ""
     ) -> None:
-        self.address = address or f"{HOST}:{free_port(NODE_PORTS)}"
-        self.peer = peer or f"{HOST}:{free_port(NODE_PORTS)}"
+        self.address = address or f"{HOST}:{free_port()}"
+        self.peer = peer or f"{HOST}:{free_port()}"
         self.port = int(self.address.rpartition(":")[2])
         #: Flags for the node's addresses and cluster membership.
         self.identity: list[str | Path] = ["--listen", self.address, "--peer-listen", self.peer]
@@ -318,18 +364,12 @@ class Cluster(Generic[N]):
 
     def configure(self, relay: Callable[[str], str] = str) -> None:
         """Makes the nodes the members of a new cluster, and creates its keys if there are none."""
-        peer_addresses = [relay(node.peer) for node in self.nodes]
-        if LAG_MS and len(peer_addresses) > 1:
-            peer_addresses = _delay(peer_addresses)
-            for node in self.nodes:
-                node.env |= LONG_TIMEOUTS
-            # Most tests read at the first node.
-            self.nodes[0].env["ROOST_AVOID_LEADING"] = "true"
-        peers = ",".join(f"{number}={peer}" for number, peer in enumerate(peer_addresses, 1))
-        if not self.keys.exists():
-            self.nodes[0].run("keys", "init", "--out", self.keys, "--nodes", peers)
-        for number, node in enumerate(self.nodes, 1):
-            node.identity += ["--node-id", str(number), "--peers", peers, "--keys", self.keys]
+        roost = [*self.nodes[0].emulator, self.nodes[0].binary]
+        peers = [relay(node.peer) for node in self.nodes]
+        members = _call("form", roost=roost, keys=self.keys, peers=peers)
+        for node, member in zip(self.nodes, members, strict=True):
+            node.identity += member["flags"]
+            node.env |= member["env"]
 
     def start(self) -> None:
         """Starts the nodes that are down, if any, and waits until all serve."""
@@ -371,8 +411,8 @@ class RestartingCluster:
     def __init__(self, binary: Path, folder: Path, *, long_timeouts: bool = True) -> None:
         self.folder = folder / "nodes"
         self._nodes = [Node(binary, self.folder / f"node-{number}") for number in (1, 2, 3)]
-        for node in self._nodes if long_timeouts else ():
-            node.env |= LONG_TIMEOUTS
+        for node in self._nodes:
+            node.long_timeouts = long_timeouts
         self._cluster = Cluster(self.folder, self._nodes)
         self._cluster.configure()
         self._restarts: dict[int, threading.Timer] = {}
@@ -434,5 +474,5 @@ class RestartingCluster:
 
 
 if __name__ == "__main__":
-    print(_block(), flush=True)
+    print(reserve_ports(100), flush=True)
     sys.stdin.read()

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::bail;
 use roost_launcher::{Process, log_tail};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
@@ -139,18 +139,9 @@ impl Processes {
 
     /// Kills them, parents first, and waits until they have released their files and ports.
     pub(crate) fn kill(self) {
-        for pid in self.0.iter().filter_map(|pid| Pid::from_raw(i32::try_from(*pid).ok()?)) {
+        for pid in self.0 {
             // It may have ended already.
-            let _ = kill_process(pid, Signal::KILL);
-        }
-        // An ended process that its parent has not reaped keeps one thread.
-        let has_threads = |pid: &u32| stat(*pid).is_some_and(|fields| fields.get(17) > Some(&1.0));
-        let started = Instant::now();
-        loop {
-            std::thread::sleep(INTERVAL / 2);
-            if !self.0.iter().any(has_threads) || started.elapsed() > START_TIMEOUT {
-                return;
-            }
+            let _ = roost_launcher::signal(pid, Signal::KILL);
         }
     }
 

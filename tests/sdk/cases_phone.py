@@ -95,9 +95,9 @@ async def case_expired_upload(rig: Rig) -> None:
 
 async def case_discard_during_upload(rig: Rig) -> None:
     """Discarding a message during its upload unblocks the next message."""
-    wire = await rig.use_tcp_proxy()
+    wire = rig.use_tcp_proxy()
     await rig.begin()
-    wire.bytes_per_s, wire.attempts = 100_000, 0
+    wire.bytes_per_s, wire.attempts = 100_000, []
     entry = await rig.call("accept", to=rig.peer, paths=[create_file(rig, 30_000_000)])
     await rig.call("accept", to=rig.peer, body="next")
     await rig.until(lambda: wire.attempts)
@@ -137,7 +137,7 @@ async def case_repeated_leave(rig: Rig) -> None:
 
 async def case_killed_download(rig: Rig) -> None:
     """A download resumes after a kill and a network change, and leaves no partial file."""
-    wire, target = await rig.use_tcp_proxy(), rig.store.with_name("copy")
+    wire, target = rig.use_tcp_proxy(), rig.store.with_name("copy")
     await rig.open()
     sent = await rig.call("send", to=rig.peer, paths=[create_file(rig, 3_000_000, "video")])
     [file] = (await rig.history(sent["conversation"]))[0]["files"]
@@ -167,7 +167,7 @@ async def case_killed_download(rig: Rig) -> None:
 
 async def case_network_changes(rig: Rig) -> None:
     """Network changes are not mistaken for a slow link, which would raise timeouts to 400 s."""
-    wire = await rig.use_tcp_proxy()
+    wire = rig.use_tcp_proxy()
     await rig.begin()
     await rig.call("close")
     await rig.fill(await rig.groups(1), 900, 1_000)
@@ -182,7 +182,7 @@ async def case_network_changes(rig: Rig) -> None:
 
 async def case_turns(rig: Rig) -> None:
     """A push handler in another process and the application never lock each other out."""
-    wire = await rig.use_tcp_proxy()
+    wire = rig.use_tcp_proxy()
     await rig.begin()
     await rig.expect_view(bodies, ["first"])
     async with running_adapter(rig.adapter) as other:
@@ -255,7 +255,7 @@ async def case_background_acknowledges_nothing(rig: Rig) -> None:
 
 async def case_login_after_logout(rig: Rig) -> None:
     """An offline logout ends its device, but not a new login with the same device ID."""
-    await rig.use_tcp_proxy()
+    rig.use_tcp_proxy()
     await rig.begin(device="old")
     for device in ("old", "new"):
         await rig.reopen(offline=True)

@@ -194,7 +194,7 @@ async def case_unknown_outcome(rig: Rig) -> None:
 
 async def case_logout(rig: Rig) -> None:
     """A logout removes the device and the store. Offline, it reports that the device remains."""
-    await rig.use_tcp_proxy()
+    rig.use_tcp_proxy()
     await rig.begin()
     await rig.call("set_push", token="push-token", service="fcm")  # noqa: S106 - made up
     route = f"/v1/users/{rig.user}/devices"

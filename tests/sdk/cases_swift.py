@@ -63,7 +63,7 @@ async def case_golden_store(rig: Rig) -> None:
 async def case_no_lock_while_suspended(rig: Rig) -> None:
     """A background client holds file locks only while the system grants it time."""
     state = itemgetter("status", "activities")
-    wire = await rig.use_tcp_proxy()
+    wire = rig.use_tcp_proxy()
     await rig.begin()
     await rig.expect_view(state, ("online", 0))
     assert locks(rig)

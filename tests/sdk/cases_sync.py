@@ -10,8 +10,7 @@ from operator import itemgetter
 
 from cluster import eventually
 from device import AdapterExited, Json
-from launcher import request
-from relay import Relay
+from launcher import Relay, request
 from rig import Rig, errors, expect_error
 from run import SDK
 from stored import bodies
@@ -300,8 +299,7 @@ async def case_files(rig: Rig) -> None:
     """An upload resumes after a kill, and both directions after their node was killed."""
     source, target = rig.store.with_name("照片 1.bin"), rig.store.with_name("copy")
     source.write_bytes(content := os.urandom(3_000_000))
-    relay = Relay([rig.cluster.addresses[2]] * 3)
-    relay.limit(8_000)
+    relay = Relay([rig.cluster.addresses[2]] * 3, bytes_per_s=1_000_000, buffer_bytes=8_192)
     rig.nodes = relay.addresses
     await rig.open()
     upload = asyncio.create_task(rig.call("upload", path=str(source), client_id="photo"))
@@ -337,7 +335,7 @@ async def case_files(rig: Rig) -> None:
         await rig.call("upload", path=str(source), client_id="large")
     os.truncate(source, 0)
     assert (await rig.call("upload", path=str(source), client_id="empty"))["size"] == 0
-    await relay.close()
+    relay.close()
     rig.cluster.wait_ready()
 
 

@@ -11,7 +11,7 @@ import signal
 from collections.abc import Callable
 from typing import Any
 
-from wire import TcpProxy
+from launcher import Relay
 
 Json = dict[str, Any]
 # The limit on one line of the adapter's output, far above any real one.
@@ -30,7 +30,7 @@ class Device:
     """One device ID, used by successive adapter processes."""
 
     def __init__(
-        self, command: list[str], user: str, name: str, token: Callable[[], str], wire: TcpProxy
+        self, command: list[str], user: str, name: str, token: Callable[[], str], wire: Relay
     ) -> None:
         self.user = user
         self.wire = wire
@@ -145,4 +145,4 @@ class Device:
                 raise AssertionError(f"{self.user}'s adapter did not end") from None
             assert status == 0, f"{self.user}'s adapter ended with {status}"
             await self._reading
-        await self.wire.close()
+        self.wire.close()

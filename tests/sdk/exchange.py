@@ -17,8 +17,8 @@ from run import command_of
 # isort: split
 from cluster import DEADLINE_S, Cluster
 from device import Device, Json
+from launcher import Relay
 from stored import on_cluster
-from wire import TcpProxy
 
 EDGE_CASES = [
     "😀" * 16_384,
@@ -56,7 +56,7 @@ async def transfer(sender: Device, receiver: Device, groups: list[str], texts: l
 
 async def main(cluster: Cluster, folder: Path) -> None:
     """Tests the adapters in turn."""
-    direct = TcpProxy()
+    direct = Relay()
     direct.addresses = cluster.addresses
     for number, adapter in enumerate(sys.argv[2:]):
         tested, reference = (

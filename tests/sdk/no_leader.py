@@ -21,7 +21,7 @@ from run import HERE, command_of
 # isort: split
 from cluster import Cluster, eventually
 from device import Device, Json
-from relay import Relay
+from launcher import Relay
 
 from roost_im import Backend
 
@@ -77,9 +77,7 @@ class Outage:
         """Waits until every client's connection attempts satisfy `predicate`."""
 
         def check() -> None:
-            late = [
-                name for name, relay in self.relays.items() if not predicate(relay.connected_nodes)
-            ]
+            late = [name for name, relay in self.relays.items() if not predicate(relay.attempts)]
             assert not late, f"{late} did not {what}"
 
         await eventually(check, FAILOVER_TIMEOUT_S)
@@ -104,7 +102,7 @@ class Outage:
 
         with cluster.frozen(1), cluster.frozen(2):
             for relay in self.relays.values():
-                relay.connected_nodes.clear()
+                relay.attempts = []
             sends = send(BODIES[0]) + send(BODIES[1])
             await self.until_all(
                 "try the other nodes", lambda connected_nodes: len(set(connected_nodes)) >= 2
@@ -112,9 +110,9 @@ class Outage:
             sends += send(BODIES[2])
             await asyncio.sleep(OUTAGE_S)
             for name, relay in self.relays.items():
-                print(f"{name}: {len(relay.connected_nodes)} connections without a leader")
-                assert len(relay.connected_nodes) <= MAX_CONNECTIONS, f"{name} does not back off"
-                relay.nodes = cluster.addresses
+                print(f"{name}: {len(relay.attempts)} connections without a leader")
+                assert len(relay.attempts) <= MAX_CONNECTIONS, f"{name} does not back off"
+                relay.targets = cluster.addresses
 
         sent = await asyncio.wait_for(asyncio.gather(*sends), TIMEOUT_S)
         assert [message["seq"] for message in sent] == [seq for seq in (1, 2, 3) for _ in pairs], (
@@ -136,7 +134,6 @@ async def main(adapters: list[str]) -> None:
             await outage.run(adapters)
         finally:
             await asyncio.gather(*(device.crash() for device in outage.devices))
-            await asyncio.gather(*(relay.close() for relay in outage.relays.values()))
             outage.cluster.close()
     print("passed")
 

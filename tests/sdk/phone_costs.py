@@ -28,7 +28,7 @@ Figures = dict[str, tuple[float, float]]
 
 async def newest_first(rig: Rig) -> Figures:
     """A direct message behind 20,000 others, at 1 Mbit/s."""
-    wire = await rig.use_tcp_proxy()
+    wire = rig.use_tcp_proxy()
     await rig.begin()
     groups = await rig.groups(1)
     await rig.call("sync")
@@ -43,7 +43,7 @@ async def newest_first(rig: Rig) -> Figures:
 
 async def new_device(rig: Rig) -> Figures:
     """300 groups with 100 unread messages each, until the client is quiet for three seconds."""
-    wire, before = await rig.use_tcp_proxy(), 0
+    wire, before = rig.use_tcp_proxy(), 0
     await rig.fill(await rig.groups(300), 100)
     await rig.open()
     await rig.call("sync")
@@ -56,7 +56,7 @@ async def new_device(rig: Rig) -> Figures:
 
 async def start(rig: Rig) -> Figures:
     """Opening after 5,000 and 50,000 received messages, in a process that has opened a store."""
-    await rig.use_tcp_proxy()
+    rig.use_tcp_proxy()
     groups, reads, memory = await rig.groups(20), [], []
     for rounds in (10, 90):
         await rig.open()
@@ -86,7 +86,7 @@ async def start(rig: Rig) -> Figures:
 
 async def scrolled_back(rig: Rig) -> Figures:
     """The median of three rounds of 150 messages, each with a `sync`."""
-    await rig.use_tcp_proxy()
+    rig.use_tcp_proxy()
     [group] = await rig.groups(1)
     await rig.fill([group], 3_100)
     costs: dict[int, list[float]] = {0: [], 3_000: []}

@@ -15,7 +15,7 @@ from typing import Any
 
 from cluster import Cluster, eventually
 from device import AdapterExited, Device, Json
-from wire import TcpProxy
+from launcher import Relay
 
 from roost_im import MessageItem
 
@@ -99,7 +99,7 @@ class ScriptRunner:
         """The device with this name, created on first use."""
         if name not in self.devices:
             user = self.user(name)
-            wire = await TcpProxy.to(self.cluster.addresses)
+            wire = Relay(self.cluster.addresses)
             device = name.partition("/")[2] or "phone"
             token = self.cluster.token_of(user)
             self.devices[name] = Device(self.command, user, device, token, wire)

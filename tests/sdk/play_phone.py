@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import math
 import os
 from contextlib import AsyncExitStack, suppress
 from pathlib import Path
@@ -54,7 +53,7 @@ class PhoneScriptRunner(ScriptRunner):
         """A device starts with its store, and knows this many nodes."""
         device = await self.device(name)
         started = device.start(
-            wait=device.wire.is_online and not background,
+            wait=not (device.wire.is_offline or background),
             store=str(self.folder / device.user),
             background=background,
             nodes=device.wire.addresses[:nodes],
@@ -124,13 +123,13 @@ class PhoneScriptRunner(ScriptRunner):
     async def do_allow(self, name: str, **limit: int) -> None:
         """Lets a device receive only this many more `bytes`. Without `bytes`, lifts the limit."""
         wire = self.devices[name].wire
-        wire.receive_limit = wire.received + limit.get("bytes", math.inf)
+        wire.receive_limit = wire.received + limit["bytes"] if limit else None
 
     async def do_attempts(self, name: str, count: int, seconds: float = 4 * TIMEOUT_S) -> None:
         """Waits until a device has opened this many sockets since its network last changed."""
 
         def check() -> None:
-            assert self.devices[name].wire.attempts >= count, "it does not connect"
+            assert len(self.devices[name].wire.attempts) >= count, "it does not connect"
 
         await eventually(check, seconds)
 

@@ -14,13 +14,13 @@ from typing import Any
 
 from cluster import HOST, Cluster, eventually, free_port
 from device import Json, Refused
+from launcher import Relay
 from load import messages, request_many
 from run import command_of
 from stored import Client, adapter_process
 from websockets import ConnectionClosed, Subprotocol
 from websockets.asyncio.client import connect
 from websockets.asyncio.server import ServerConnection, serve
-from wire import TcpProxy
 
 
 class Rig(Client):
@@ -32,7 +32,7 @@ class Rig(Client):
         super().__init__(host, cluster.backend, [f"{HOST}:{port}"], store)
         self.cluster, self.adapter, self.peer = cluster, adapter, f"{self.user}-peer"
         self.pid = 0
-        self.wire = TcpProxy()
+        self.wire = Relay()
         self.requests: Counter[str] = Counter()
         #: The frames that the client gets in place of a node's.
         self.rewrite: Callable[[Json], list[Json]] = lambda frame: [frame]
@@ -66,9 +66,9 @@ class Rig(Client):
         """The peer sends a message."""
         return await self.act(self.peer, "send", to=self.user, body=body, **fields)
 
-    async def use_tcp_proxy(self) -> TcpProxy:
+    def use_tcp_proxy(self) -> Relay:
         """Replaces the proxy with a network that also carries HTTP."""
-        self.wire = await TcpProxy.to(self.cluster.addresses[:1])
+        self.wire = Relay(self.cluster.addresses[:1])
         self.nodes = self.wire.addresses
         return self.wire
 
@@ -134,7 +134,7 @@ async def running_rig(cluster: Cluster, adapter: str, store: Path) -> AsyncItera
             yield rig
         finally:
             await rig.host.close()
-            await rig.wire.close()
+            rig.wire.close()
 
 
 @contextmanager

@@ -18,6 +18,7 @@ import sys
 import tempfile
 import time
 import traceback
+from contextlib import closing
 from pathlib import Path
 
 HERE = Path(__file__).parent
@@ -69,13 +70,9 @@ def main() -> int:
         if adapter in PHONES or args.rules or not name.startswith("rule")
     ]
     failed = 0
-    with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(Path(folder))
-        try:
-            for number, (adapter, name) in enumerate(plays):
-                failed += not run_and_report(cluster, adapter, name, scripts[name], number)
-        finally:
-            cluster.close()
+    with tempfile.TemporaryDirectory() as folder, closing(Cluster(Path(folder))) as cluster:
+        for number, (adapter, name) in enumerate(plays):
+            failed += not run_and_report(cluster, adapter, name, scripts[name], number)
     print(f"{len(plays) - failed} passed, {failed} failed")
     return 1 if failed or not plays else 0
 

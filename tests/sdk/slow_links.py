@@ -12,6 +12,7 @@ import itertools
 import sys
 import tempfile
 import time
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,8 +22,11 @@ from run import command_of
 # isort: split
 from cluster import Cluster
 from device import Device, Json
-from relay import BUFFER_BYTES, PACKET_BYTES, Relay
+from launcher import Relay
 
+# The packets and buffers of a real link, not those of loopback.
+PACKET_BYTES = 1_400
+BUFFER_BYTES = 8_192
 MAX_BODY = 65_536
 # The size of an item without its body.
 ITEM_BYTES = 200
@@ -65,8 +69,9 @@ class Trial:
 
     def __init__(self, cluster: Cluster, adapter: str, case: Case, user: str) -> None:
         self.case, self.backend, self.peer = case, cluster.backend, f"friend-of-{user}"
-        self.relay = Relay(cluster.addresses)
-        self.relay.chunk_bytes, self.relay.buffer_bytes = case.chunk_bytes, case.buffer_bytes
+        self.relay = Relay(
+            cluster.addresses, record_bytes=case.chunk_bytes, buffer_bytes=case.buffer_bytes
+        )
         self.device = Device(command_of(adapter), user, "phone", cluster.token_of(user), self.relay)
         self.bodies = [f"{number} ".ljust(case.size, "x") for number in range(case.count)]
 
@@ -80,7 +85,7 @@ class Trial:
         """The device was offline, and sends a message while its backlog arrives."""
         self.relay.offline()
         await asyncio.to_thread(self._send_from_peer)
-        self.relay.limit(self.case.kbit)
+        self.relay.bytes_per_s = self.case.kbit * 125
         self.relay.online()
         # Unlike real TLS records, large chunks hide socket-level progress from the Rust client, so
         # its call might time out while it adapts.
@@ -92,13 +97,13 @@ class Trial:
         """The device reads all messages in one response."""
         await asyncio.to_thread(self._send_from_peer)
         await self._wait_received()
-        self.relay.limit(self.case.kbit)
+        self.relay.bytes_per_s = self.case.kbit * 125
         page = await self.device.call("history", conversation=self.conversation)
         assert page["count"] == 1 + self.case.count, page
 
     async def sends(self) -> None:
         """Each message is stored once."""
-        self.relay.limit(self.case.kbit)
+        self.relay.bytes_per_s = self.case.kbit * 125
         for seq, body in enumerate(self.bodies, start=2):
             sent = await self.device.call("send", to=self.peer, body=body)
             assert sent["seq"] == seq, sent
@@ -123,11 +128,11 @@ async def run_and_report(name: str, trial: Trial, start_slots: asyncio.Semaphore
         async with start_slots:
             await asyncio.wait_for(trial.prepare(), 60)
         started = time.monotonic()
-        trial.relay.connected_nodes.clear()
+        trial.relay.attempts = []
         await asyncio.wait_for(getattr(trial, trial.case.kind)(), trial.case.timeout_s())
     except Exception as error:  # noqa: BLE001 - the other cases still run
         outcome = f"FAILED after {len(trial.device.seen)} items: {repr(error)[-200:]}"
-    elapsed, reconnects = time.monotonic() - started, len(trial.relay.connected_nodes)
+    elapsed, reconnects = time.monotonic() - started, len(trial.relay.attempts)
     print(f"{name}: {outcome}, {elapsed:.0f} s, {reconnects} reconnects", flush=True)
     await trial.device.crash()
     await trial.device.close()
@@ -155,12 +160,8 @@ def main() -> int:
     args = options.parse_args()
     available = CASES | LONG_CASES if args.all else CASES
     cases = {name: case for name, case in available.items() if args.only in name}
-    with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(Path(folder))
-        try:
-            results = asyncio.run(run(cluster, args.adapters, cases))
-        finally:
-            cluster.close()
+    with tempfile.TemporaryDirectory() as folder, closing(Cluster(Path(folder))) as cluster:
+        results = asyncio.run(run(cluster, args.adapters, cases))
     print(f"{results.count(True)} passed, {results.count(False)} failed")
     return 0 if results and all(results) else 1
 

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import functools
 import os
-import socket
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
@@ -16,9 +14,9 @@ from typing import Any
 from run import command_of
 
 # isort: split
-from cluster import DEADLINE_S, HOST, Cluster, eventually
+from cluster import DEADLINE_S, HOST, Cluster, eventually, free_port
 from device import Device, Json
-from wire import TcpProxy
+from launcher import Relay
 
 from roost_im import Backend
 
@@ -48,17 +46,9 @@ def on_cluster(main: Callable[[Cluster, Path], Awaitable[None]]) -> None:
     asyncio.run(run())
 
 
-@functools.cache
-def unreachable() -> socket.socket:
-    """Holds a port without listening on it."""
-    reserved = socket.socket()
-    reserved.bind((HOST, 0))
-    return reserved
-
-
 def adapter_process(adapter: str) -> Device:
     """An adapter's process for clients that bring their own nodes and tokens."""
-    return Device(command_of(adapter), adapter, "", str, TcpProxy())
+    return Device(command_of(adapter), adapter, "", str, Relay())
 
 
 @asynccontextmanager
@@ -91,7 +81,7 @@ class Client:
 
     async def open(self, *, offline: bool = False, **options: Any) -> None:
         """Opens the store. Offline, its only node refuses connections."""
-        nodes = [f"{HOST}:{unreachable().getsockname()[1]}"] if offline else self.nodes
+        nodes = [f"{HOST}:{free_port()}"] if offline else self.nodes
         fields = {"nodes": nodes, "user": self.user, "token": self.token, "store": str(self.store)}
         await self.call("open", **fields | self.options | options)
 

@@ -1,61 +1,27 @@
-"""A TCP relay that counts bytes, throttles and drops connections, and nodes behind it."""
+"""Links that count bytes, throttle and drop connections, and nodes behind them."""
 
 from __future__ import annotations
 
-import socket
-import threading
-import time
-from contextlib import suppress
-
-from launcher import HOST, execute, free_port, until
+from launcher import Field, Relay, execute, until
 
 from size.nodes import Cluster, Connection, Node
 
 
-class Link:
-    """Relays connections to a port on loopback."""
+class Link(Relay):
+    """A relay to one address."""
+
+    bytes = Field[int]("bytes")
+    disconnects = Field[int]("disconnects")
+    rate = Field[int]("bytes_per_s")
 
     def __init__(self, target: str) -> None:
-        self.bytes, self.disconnects = 0, 0
-        #: Bytes a second on each connection.
-        self.rate = float("inf")
-        #: The counts of `bytes` at which the busy connection is dropped.
-        self.disconnect_at: list[int] = []
-        self._target = (HOST, int(target.rpartition(":")[2]))
-        self._listener = socket.create_server((HOST, port := free_port()))
-        self.address = f"{HOST}:{port}"
-        threading.Thread(target=self._accept, daemon=True).start()
+        super().__init__([target])
+        [self.address] = self.addresses
 
     def schedule_disconnects(self, total: int, times: int) -> None:
         """Resets the byte count, and schedules `times` disconnects within `total` bytes."""
-        self.bytes, self.disconnects = 0, 0
-        self.disconnect_at = [total * n // (times + 1) for n in range(1, times + 1)]
-
-    def _accept(self) -> None:
-        while True:
-            threading.Thread(
-                target=self._relay, args=self._listener.accept()[:1], daemon=True
-            ).start()
-
-    def _relay(self, client: socket.socket) -> None:
-        with client, suppress(OSError), socket.create_connection(self._target) as upstream:
-            threading.Thread(target=self._copy, args=(client, upstream), daemon=True).start()
-            self._copy(upstream, client)
-
-    def _copy(self, source: socket.socket, sink: socket.socket) -> None:
-        with suppress(OSError):
-            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(1 << 16):
-                self.bytes += len(data)
-                if self.disconnect_at and self.bytes > self.disconnect_at[0] and len(data) > 4_096:
-                    del self.disconnect_at[0]
-                    self.disconnects += 1
-                    break
-                time.sleep(len(data) / self.rate)
-                sink.sendall(data)
-        for end in source, sink:
-            with suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
+        counts = [total * n // (times + 1) for n in range(1, times + 1)]
+        self.update(bytes=0, disconnects=0, disconnect_at=counts)
 
 
 class JoiningReplica(Node):

@@ -156,10 +156,7 @@ class Cluster(launcher.Cluster[Node]):
     def start_upgraded(self) -> None:
         """Starts the nodes, and waits for their newest state machine version."""
         self.start()
-        until(
-            "the newest version is active",
-            lambda: all(it["rules"] == it["knows_rules"] for it in map(Node.status, self.nodes)),
-        )
+        self.wait_upgraded(self.nodes[0].admin_token)
 
     def assert_equal_states(self) -> None:
         """Compares the nodes' digests, once they are at the same log position."""

@@ -13,7 +13,7 @@ from typing import Protocol
 
 import launcher
 import urllib3
-from launcher import DEADLINE_S, LONG_TIMEOUTS, Node, default_binary, execute
+from launcher import DEADLINE_S, Node, default_binary, execute
 
 from loopback import Authority, Json, Response
 from roost_im import Backend
@@ -56,7 +56,7 @@ class Cluster:
         self.nodes = range(1 if backup else nodes)
         self._nodes = [Node(default_binary(), folder / f"node{node}") for node in self.nodes]
         for node in self._nodes:
-            node.env |= LONG_TIMEOUTS
+            node.long_timeouts = True
         self._cluster = launcher.Cluster(folder, self._nodes)
         self.ports = [node.port for node in self._nodes]
         self.addresses = [node.address for node in self._nodes]

@@ -1,8 +1,8 @@
-// A real browser for the tests, with pages that have the SDK and a network that can be cut.
+// A real browser for the tests, with pages that have the SDK.
 
 import { existsSync, readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { connect, createServer as createProxy } from 'node:net'
+import { connect } from 'node:net'
 import { chromium } from 'playwright-core'
 
 const CHROMIUM = process.env.CHROMIUM ?? '/usr/bin/chromium'
@@ -46,52 +46,4 @@ export async function serve(port, pages = {}, node = '') {
   })
   await new Promise((resolve) => server.listen(port, '127.0.0.1', () => resolve(undefined)))
   return server
-}
-
-/** The way to one node: it can be cut, and counts who goes there. */
-export class Network {
-  /** @type {Set<import('node:net').Socket>} */
-  #sockets = new Set()
-  #cut = false
-
-  /** @param {number} port @param {string} target */
-  constructor(port, target) {
-    const [host, to] = target.split(':')
-    this.address = `127.0.0.1:${port}`
-    this.server = createProxy((near) => {
-      if (this.#cut) return near.destroy()
-      const far = connect(Number(to), host)
-      for (const [socket, other] of [
-        [near, far],
-        [far, near],
-      ]) {
-        this.#sockets.add(socket)
-        socket.on('error', () => {})
-        socket.on('close', () => {
-          this.#sockets.delete(socket)
-          other.destroy()
-        })
-        socket.pipe(other)
-      }
-    }).listen(port, '127.0.0.1')
-  }
-
-  /** How many connections there are. */
-  get connections() {
-    return this.#sockets.size / 2
-  }
-
-  cut() {
-    this.#cut = true
-    for (const socket of this.#sockets) socket.destroy()
-  }
-
-  mend() {
-    this.#cut = false
-  }
-
-  close() {
-    this.cut()
-    this.server.close()
-  }
 }

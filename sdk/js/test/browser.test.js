@@ -10,8 +10,9 @@ import { Connection } from '../src/connection.js'
 import { Roost } from '../src/node.js'
 import { NodeWebSocket } from '../src/node-websocket.js'
 import { web } from '../src/platform.js'
-import { launch, Network, PLAIN, serve } from './browser.js'
+import { launch, PLAIN, serve } from './browser.js'
 import { ALL, Cluster, DEADLINE_MS, freePort, nightly, until, variants } from './cluster.js'
+import { relayTo } from './launcher.js'
 
 const PAGES = freePort()
 const LOCAL = `http://127.0.0.1:${PAGES}`
@@ -27,17 +28,16 @@ let cluster
 let browser
 /** @type {import('node:http').Server} */
 let server
-/** @type {Network} */
+/** @type {Awaited<ReturnType<typeof relayTo>>} */
 let network
 before(async () => {
   cluster = await Cluster.start(3, ['--allowed-origins', `${LOCAL},http://${PLAIN}:${PAGES}`])
   server = await serve(PAGES, { '/worker.js': WORKER })
-  network = new Network(freePort(), cluster.addresses[0])
+  network = await relayTo(cluster.addresses[0])
   browser = await launch()
 })
 after(async () => {
   await browser?.close()
-  network?.close()
   server?.close()
   await cluster?.stop()
 })
@@ -103,14 +103,14 @@ for (const [kind, origin] of variants('origins', origins)) {
     await send(page, `${user}-friend`, ['one', 'two'])
     await shows(other, user, ['one', 'two'])
 
-    network.cut()
+    await network.cut()
     await send(page, `${user}-friend`, ['three', 'four'])
     await until('them on the screen', async () => (await shown(page, `${user}-friend`)).length === 4)
     assert.deepEqual((await shown(page, `${user}-friend`)).slice(2), ['three …', 'four …'])
     await send(other, user, ['meanwhile'])
     // A page that is closed meanwhile, as a laptop.
     await page.close()
-    network.mend()
+    await network.mend()
     const again = await open(ours, user, { origin })
     await shows(again, `${user}-friend`, ['one', 'two', 'meanwhile', 'three', 'four'])
     await shows(other, user, ['one', 'two', 'meanwhile', 'three', 'four'])
@@ -121,7 +121,7 @@ for (const [kind, origin] of origins) {
   test(`on ${kind}, two tabs share one connection, and either goes on without the other`, async (test) => {
     const context = await person(test)
     const user = `tabs-${kind.replace(/ /g, '-')}`
-    await until('no connection', () => network.connections === 0)
+    await until('no connection', async () => (await network.connections()) === 0)
     const first = await open(context, user, { origin })
     await online(first)
     const second = await open(context, user, { origin })
@@ -130,7 +130,7 @@ for (const [kind, origin] of origins) {
     await send(second, 'tom', ['from the second'])
     await shows(first, 'tom', ['from the first', 'from the second'])
     await shows(second, 'tom', ['from the first', 'from the second'])
-    assert.equal(network.connections, 1)
+    assert.equal(await network.connections(), 1)
 
     const third = await open(context, user, { origin })
     await first.close()
@@ -139,7 +139,7 @@ for (const [kind, origin] of origins) {
       await shows(tab, 'tom', ['from the first', 'from the second', 'alone'])
       await online(tab)
     }
-    assert.equal(network.connections, 1)
+    assert.equal(await network.connections(), 1)
   })
 }
 
@@ -162,7 +162,7 @@ for (const [kind, origin] of origins) {
       await send(sleeper, 'yara', ['three'])
       await shows(sleeper, 'yara', ['one', 'two', 'three'])
       await shows(awake, 'yara', ['one', 'two', 'three'])
-      assert.equal(network.connections, 1)
+      assert.equal(await network.connections(), 1)
     },
   )
 }
@@ -206,7 +206,7 @@ nightly('a worker sends, over the connection that the page has', async (test) =>
   })`)
   assert.equal(sent, 1)
   await shows(page, 'will', ['from a worker'])
-  assert.equal(network.connections, 1)
+  assert.equal(await network.connections(), 1)
 })
 
 test('a browser that keeps nothing sends and shows messages all the same', async (test) => {
@@ -329,7 +329,7 @@ nightly(
   },
 )
 
-for (const release of variants('releases', ['ede8f65', '40f098e', 'ffa86b3'])) {
+for (const release of variants('releases', ['3e61fdae', 'ede8f65', '40f098e', 'ffa86b3'])) {
   test(`the history and outbox that release ${release} stored show without a network, and go on`, async (test) => {
     const [olga, pete] = [`olga-${release}`, `pete-${release}`]
     const context = await person(test)
@@ -343,7 +343,7 @@ for (const release of variants('releases', ['ede8f65', '40f098e', 'ffa86b3'])) {
     assert.equal(await old.evaluate('globalThis.release'), release)
     await send(old, pete, ['one'])
     await shows(old, pete, ['one'])
-    network.cut()
+    await network.cut()
     test.after(() => network.mend())
     await old.evaluate(`void roost.send({ to: '${pete}', body: 'two', reply_to: 1 })`)
     await until('it is in the outbox', async () => (await shown(old, pete)).length === 2)
@@ -354,7 +354,7 @@ for (const release of variants('releases', ['ede8f65', '40f098e', 'ffa86b3'])) {
     const page = await open(context, olga)
     assert.equal(await page.evaluate('globalThis.release'), undefined)
     await until('what was stored', async () => (await shown(page, pete)).join() === 'one,two …')
-    network.mend()
+    await network.mend()
     await shows(page, pete, ['one', 'meanwhile', 'two'])
     assert.equal((await cluster.call('GET', `/v1/users/${olga}/devices`)).devices.length, 1)
   })
@@ -398,7 +398,7 @@ test(`${MANY} messages arrive in order, and are all there without a network`, as
 
   // All of it is there without a node.
   await page.close()
-  network.cut()
+  await network.cut()
   test.after(() => network.mend())
   const again = await open(context, 'wes')
   const ready = await again.evaluate(`(async () => {
@@ -427,14 +427,14 @@ nightly(
     canvas.getContext('2d')
     window.file = await roost.files.upload(await canvas.convertToBlob(), { name: 'strip.png' })
   })()`)
-    network.cut()
+    await network.cut()
     test.after(() => network.mend())
     await page.evaluate("void roost.send({ to: 'quin', files: [file] })")
     const first = "window.roost?.history({ to: 'quin' }).value[0]"
     await page.waitForFunction(first)
     await page.reload()
     await page.waitForFunction(`${first}?.files[0].name === 'strip.png' && !${first}.seq`)
-    network.mend()
+    await network.mend()
     await page.waitForFunction(`${first}.seq && !${first}.place`)
     await page.reload()
     await page.waitForFunction(first)

@@ -1,31 +1,27 @@
-// Starts real nodes on loopback for all JavaScript tests. They end with this program at the latest.
+// Real nodes on loopback for all JavaScript tests, from the launcher.
 //
 // ROOST_BINARY names the program, by default this repository's release build. ROOST_TEST_LAG_MS keeps the
 // followers of a `Cluster` that far behind, so that a test fails if it reads there without waiting.
 
-import { execFile, execFileSync, spawn } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { closeSync, existsSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { request } from 'node:http'
-import { tmpdir } from 'node:os'
+import { constants, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { DEV_PORTS, freePort } from './ports.js'
+import { freePort, request as launcher } from './launcher.js'
 
 export { freePort }
 
 /** How long a condition may take. A slow machine must pass. */
 export const DEADLINE_MS = 1_000 * Number(process.env.ROOST_TEST_PATIENCE ?? 60)
 
-const LAG_MS = Number(process.env.ROOST_TEST_LAG_MS ?? 0)
-/** With the default, a busy machine causes elections. */
-const PEER_LATENCY = `${200 + LAG_MS}ms`
-
-/** Whether tests have their full size and all variants, as in `tests/sdk/check --all`. */
+/** Whether tests have their full size and all variants, as in the long checks. */
 export const ALL = Boolean(process.env.ROOST_TEST_ALL)
 
 const NIGHTLY = { skip: !ALL && 'left to the nightly run' }
@@ -55,17 +51,6 @@ export async function kill(child, signal = 'SIGKILL') {
   if (child?.kill(signal)) await once(child, 'exit')
 }
 
-/** Whether all threads of a process have stopped: they go on for a while after the signal. @param {number | undefined} pid */
-function isStopped(pid) {
-  try {
-    const threads = readdirSync(`/proc/${pid}/task`)
-    return threads.every((id) => readFileSync(`/proc/${pid}/task/${id}/stat`, 'utf8').includes(') T '))
-  } catch {
-    // A thread ended meanwhile.
-    return false
-  }
-}
-
 /** A node says so once it has applied all that any node has acknowledged. @param {string} address */
 const isReady = (address) =>
   fetch(`http://${address}/readyz`).then(
@@ -76,38 +61,40 @@ const isReady = (address) =>
 /** Processes of the server, with their data and logs in a temporary folder. */
 class Processes {
   folder = mkdtempSync(join(tmpdir(), 'roost-js-'))
-  /** @protected @type {Map<number, import('node:child_process').ChildProcess>} */
+  /** Their process IDs. @protected @type {Map<number, Promise<number>>} */
   running = new Map()
 
-  /** @param {number} id */
-  #log(id) {
-    return join(this.folder, `${id}.log`)
-  }
-
-  /** @protected @param {number} id @param {string[]} command */
-  spawn(id, command) {
-    const log = openSync(this.#log(id), 'a')
-    const env = { ...process.env, ROOST_PEER_LATENCY: PEER_LATENCY }
-    const child = spawn(BINARY, command, { cwd: this.folder, env, stdio: ['pipe', log, log] })
-    closeSync(log)
-    const end = () => child.kill('SIGKILL')
-    process.once('exit', end)
-    child.once('exit', () => process.off('exit', end))
-    this.running.set(id, child)
-  }
-
-  /** Adds a process's log to a failure to start. @protected @param {number} id @param {Promise<unknown>} ready */
-  async started(id, ready) {
-    await ready.catch((cause) => {
-      throw new Error(`the server did not start: ${readFileSync(this.#log(id), 'utf8')}`, { cause })
+  /** @protected @param {number} id @param {string[]} command @param {Record<string, string>} [env] */
+  spawn(id, command, env) {
+    const started = launcher('start', {
+      command: [BINARY, ...command],
+      folder: this.folder,
+      env: { ...process.env, ...env },
+      log: join(this.folder, `${id}.log`),
+      long_timeouts: true,
     })
+    this.running.set(id, started)
+  }
+
+  /** Waits until a process serves at these addresses. @protected @param {number} id @param {string[]} addresses */
+  async serves(id, addresses) {
+    const pid = await this.running.get(id)
+    await until(`${addresses} serves`, () => launcher('ready', { pid, addresses }))
+  }
+
+  /** Signals a process if it runs, waits for the effect, and returns its ID. @protected @param {number} id @param {NodeJS.Signals} name */
+  async signal(id, name) {
+    const pid = await this.running.get(id)
+    if (pid) await launcher('signal', { pid, signal: constants.signals[name] })
+    return pid
   }
 
   /** Ends a process, and waits until it has exited. @param {number} id @param {NodeJS.Signals} [signal] */
   async kill(id, signal = 'SIGKILL') {
-    const child = this.running.get(id)
+    const signalled = this.signal(id, signal)
     this.running.delete(id)
-    await kill(child, signal)
+    const pid = await signalled
+    if (pid) await until(`process ${pid} exits`, async () => (await launcher('poll', { pid })) !== null)
   }
 
   async stop() {
@@ -116,7 +103,7 @@ class Processes {
   }
 }
 
-/** One `roost dev`, which restarts a killed node and serves the demo. A program runs one at a time. */
+/** One `roost dev`, which restarts a killed node and serves the demo. */
 export class DevCluster extends Processes {
   /** @type {string[]} */
   addresses = []
@@ -124,11 +111,12 @@ export class DevCluster extends Processes {
 
   /** Starts it, and waits until it serves. @param {number} size */
   async start(size) {
-    const ports = DEV_PORTS.slice(0, size)
-    this.addresses = ports.map((port) => `127.0.0.1:${port}`)
-    this.spawn(0, ['dev', '--nodes', String(size), '--port', String(ports[0]), ...this.#data])
+    const port = await launcher('ports', { count: 10 * size })
+    this.addresses = Array.from({ length: size }, (_, index) => `127.0.0.1:${port + 10 * index}`)
+    this.spawn(0, ['dev', '--nodes', String(size), '--port', String(port), ...this.#data])
     try {
-      await this.started(0, this.run('wait', '--timeout', '60s'))
+      await this.serves(0, this.addresses)
+      await this.run('wait', '--timeout', '60s')
     } catch (error) {
       await this.stop()
       throw error
@@ -156,8 +144,9 @@ export class DevCluster extends Processes {
 
 /** `roost serve` processes, numbered from 1, which are started, killed and frozen one by one. */
 export class Cluster extends Processes {
-  #peerPorts
-  #relays
+  #peers
+  /** @type {{ flags: string[], env: Record<string, string> }[]} */
+  #members = []
   /** @type {Set<number>} */
   #frozen = new Set()
 
@@ -166,17 +155,7 @@ export class Cluster extends Processes {
     super()
     this.ids = Array.from({ length: size }, (_, index) => index + 1)
     this.addresses = this.ids.map(() => `127.0.0.1:${freePort()}`)
-    this.#peerPorts = this.ids.map(freePort)
-    let dialled = this.#peerPorts
-    if (LAG_MS && size > 1) {
-      dialled = this.ids.map(freePort)
-      const script = fileURLToPath(new URL('../../../tests/lag.py', import.meta.url))
-      const routes = dialled.map((port, index) => `${port}:${this.#peerPorts[index]}`)
-      this.#relays = spawn('python3', [script, String(LAG_MS), ...routes], {
-        stdio: ['pipe', 'ignore', 'inherit'],
-      })
-    }
-    this.peers = dialled.map((port, index) => `${index + 1}=127.0.0.1:${port}`).join()
+    this.#peers = this.ids.map(() => `127.0.0.1:${freePort()}`)
     this.keys = join(this.folder, 'keys')
   }
 
@@ -184,7 +163,7 @@ export class Cluster extends Processes {
   static async start(size = 3, flags = []) {
     const cluster = new Cluster(size)
     cluster.flags = flags
-    execFileSync(BINARY, ['keys', 'init', '--out', cluster.keys, '--nodes', cluster.peers])
+    cluster.#members = await launcher('form', { roost: [BINARY], keys: cluster.keys, peers: cluster.#peers })
     for (const id of cluster.ids) cluster.run(id)
     await cluster.ready()
     return cluster
@@ -202,56 +181,36 @@ export class Cluster extends Processes {
 
   /** @param {number} id */
   #settings(id) {
-    const settings = {
-      data: this.#data(id),
-      keys: this.keys,
-      'node-id': id,
-      listen: this.addresses[id - 1],
-      'peer-listen': `127.0.0.1:${this.#peerPorts[id - 1]}`,
-      peers: this.peers,
-      // Most tests read at the first node.
-      ...(this.#relays && { 'avoid-leading': id === 1 }),
-    }
-    return Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)])
+    const addresses = ['--listen', this.addresses[id - 1], '--peer-listen', this.#peers[id - 1]]
+    return ['--data', this.#data(id), ...addresses, ...this.#members[id - 1].flags]
   }
 
   /** Starts a node. @param {number} id */
   run(id) {
-    this.spawn(id, ['serve', '--stop-on-stdin-eof', ...this.#settings(id), ...this.flags])
+    this.spawn(id, ['serve', ...this.#settings(id), ...this.flags], this.#members[id - 1].env)
   }
 
   /** Has a node stop in the middle of everything: it keeps its connections, and says nothing. @param {number} id */
   async freeze(id) {
-    const node = this.running.get(id)
-    node?.kill('SIGSTOP')
     this.#frozen.add(id)
-    await until(`node ${id} has stopped`, () => isStopped(node?.pid))
+    await this.signal(id, 'SIGSTOP')
   }
 
   /** @param {number} id */
-  thaw(id) {
-    this.running.get(id)?.kill('SIGCONT')
+  async thaw(id) {
     this.#frozen.delete(id)
+    await this.signal(id, 'SIGCONT')
   }
 
   /** Waits until all nodes that run serve. */
   async ready() {
-    for (const id of this.running.keys()) {
-      const serves = () => isReady(this.addresses[id - 1])
-      await this.started(id, until(`node ${id} serves`, serves))
-    }
+    for (const id of this.running.keys()) await this.serves(id, [this.addresses[id - 1]])
   }
 
   /** Waits until the nodes that serve have all acknowledged writes. */
   async catchUp() {
     const ids = [...this.running.keys()].filter((id) => !this.#frozen.has(id))
     await Promise.all(ids.map((id) => isReady(this.addresses[id - 1])))
-  }
-
-  /** @override */
-  async stop() {
-    await super.stop()
-    await kill(this.#relays)
   }
 
   /** The number of the node that leads; 0 for none. */

@@ -1,6 +1,6 @@
-//! Backups in a real S3 server, SeaweedFS, behind a slow [relay] that breaks connections.
+//! Backups in a real S3 server, SeaweedFS, behind a slow [proxy](faults) that breaks connections.
 
-mod relay;
+mod faults;
 
 use std::fs;
 use std::path::Path;
@@ -12,7 +12,7 @@ use roost_launcher::{Process, Signal, free_ports};
 use serde_json::json;
 use tempfile::TempDir;
 
-use self::relay::{Fault, Relay};
+use self::faults::{Fault, Proxy};
 use crate::backup::read;
 use crate::chains::{http, next_file};
 use crate::node::Node;
@@ -25,7 +25,7 @@ struct Server {
     _process: Process,
     _folder: TempDir,
     port: u16,
-    relay: Relay,
+    proxy: Proxy,
 }
 
 impl Server {
@@ -53,8 +53,8 @@ impl Server {
         let process =
             Process::start(weed.current_dir(folder.path()).stdout(Stdio::null()).stderr(log))
                 .unwrap();
-        let (port, relay) = (ports[0], Relay::start(ports[0]));
-        let server = Self { _process: process, _folder: folder, port, relay };
+        let (port, proxy) = (ports[0], Proxy::start(ports[0]));
+        let server = Self { _process: process, _folder: folder, port, proxy };
         eventually("there is a bucket", || server.ask(&["-X", "PUT"], "").is_some());
         // A new server holds up writes for 15 s while it creates volumes; only a small or a first one gets through.
         let body = "x".repeat(100_000);
@@ -82,7 +82,7 @@ impl Server {
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("AWS_")) {
             command.env_remove(name);
         }
-        command.env("AWS_ENDPOINT", format!("http://127.0.0.1:{}", self.relay.port));
+        command.env("AWS_ENDPOINT", format!("http://127.0.0.1:{}", self.proxy.port));
         command.envs([("AWS_ACCESS_KEY_ID", "roost"), ("AWS_SECRET_ACCESS_KEY", "secret")]);
         command.envs([("AWS_ALLOW_HTTP", "true"), ("AWS_TIMEOUT", "2s"), ("NO_PROXY", "*")]);
         command
@@ -118,10 +118,10 @@ pub(crate) fn fill(node: &Node, messages: usize, prefix: &str) {
 fn transfers_survive_a_bad_network_and_leave_no_unfinished_upload() {
     let (server, folder) = (Server::start(), TempDir::new().unwrap());
     let node = Node::start_with_command(server.roost(folder.path()), folder, &[]);
-    let (here, relay) = (node.folder.path(), &server.relay);
+    let (here, proxy) = (node.folder.path(), &server.proxy);
     fill(&node, MESSAGES, "");
 
-    relay.inject(&[
+    proxy.inject(&[
         ("?uploads", Fault::LoseResponse),
         ("partNumber=1", Fault::Drop),
         ("partNumber=1", Fault::Answer(500)),
@@ -133,26 +133,26 @@ fn transfers_survive_a_bad_network_and_leave_no_unfinished_upload() {
     assert_eq!(server.unfinished_uploads(), 0);
 
     // Only a download that resumes gets past all of these.
-    relay.inject(&[Fault::Drop, Fault::Hang, Fault::Drop, Fault::Drop].map(|it| (".backup", it)));
+    proxy.inject(&[Fault::Drop, Fault::Hang, Fault::Drop, Fault::Drop].map(|it| (".backup", it)));
     let new = TempDir::new().unwrap();
     server.stdout(new.path(), &["restore", "s3://chat/p"]);
     assert_eq!(read(&Node::start_in(new)).len(), MESSAGES);
 
-    relay.inject(&[("partNumber=2", Fault::Answer(403))]);
+    proxy.inject(&[("partNumber=2", Fault::Answer(403))]);
     let why = failure(&server.run(here, &["backup", "s3://chat/p"]));
     assert!(why.contains("permission denied"), "{why}");
     assert_eq!(server.unfinished_uploads(), 0);
 
-    relay.inject(&[("partNumber=1", Fault::Hang)]);
+    proxy.inject(&[("partNumber=1", Fault::Hang)]);
     let mut backup = Process::start(server.roost(here).args(["backup", "s3://chat/p"])).unwrap();
-    eventually("it uploads", || relay.is_done());
+    eventually("it uploads", || proxy.is_done());
     assert_eq!(server.unfinished_uploads(), 1);
     assert_eq!(backup.stop(Signal::INT).unwrap().code(), Some(130));
     assert_eq!(server.unfinished_uploads(), 0);
 
-    relay.inject(&[("partNumber=1", Fault::Hang)]);
+    proxy.inject(&[("partNumber=1", Fault::Hang)]);
     node.lines(&["backup", "schedule", "to=s3://chat/p"]);
-    eventually("the node uploads", || relay.is_done());
+    eventually("the node uploads", || proxy.is_done());
     let folder = node.stop();
     assert_eq!(server.unfinished_uploads(), 0);
     assert_eq!(server.stdout(folder.path(), &["backup", "list", "s3://chat/p"]).lines().count(), 2);

@@ -84,8 +84,16 @@ impl Process {
 
 /// A node's response with its headers, if the status is 200.
 pub fn get(address: SocketAddr, path: &str) -> anyhow::Result<String> {
+    get_within(address, path, DEADLINE / 2)
+}
+
+pub(crate) fn get_within(
+    address: SocketAddr,
+    path: &str,
+    limit: Duration,
+) -> anyhow::Result<String> {
     let mut stream = TcpStream::connect(address)?;
-    stream.set_read_timeout(Some(DEADLINE / 2))?;
+    stream.set_read_timeout(Some(limit))?;
     stream.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes())?;
     let text = std::io::read_to_string(stream)?;
     ensure!(text.split(' ').nth(1) == Some("200"), "{address} refuses {path}");

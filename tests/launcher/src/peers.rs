@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::narrow_link::NarrowLink;
 use crate::ports::free_address;
+use crate::relay::Relay;
 
 /// A leader survives a stall of about a second. More would prolong every test with a failover.
 const PEER_LATENCY: Duration = Duration::from_millis(200);
 
-static LAG: LazyLock<Duration> = LazyLock::new(|| {
+pub(crate) static LAG: LazyLock<Duration> = LazyLock::new(|| {
     let text = std::env::var("ROOST_TEST_LAG_MS");
     Duration::from_millis(text.map_or(0, |ms| ms.parse().expect("ROOST_TEST_LAG_MS is a number")))
 });
@@ -40,7 +40,13 @@ pub fn peer_listen(advertised: SocketAddr) -> SocketAddr {
     }
     *RELAYED.lock().entry(advertised).or_insert_with(|| {
         let listen = free_address();
-        NarrowLink::delaying_requests(*LAG).forward(advertised, listen);
+        lagging_relay().listen(advertised, listen).expect("the port is reserved");
         listen
     })
+}
+
+pub(crate) fn lagging_relay() -> Relay {
+    let relay = Relay::default();
+    relay.update(|link| link.delay_s[0] = LAG.as_secs_f64());
+    relay
 }

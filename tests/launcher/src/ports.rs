@@ -7,8 +7,8 @@ use std::ops::Range;
 
 use parking_lot::Mutex;
 
-/// Below the system's ephemeral range, and below the ports of the tests in other languages.
-const PORTS: Range<u16> = 10_000..20_000;
+/// Below the system's ephemeral range and the fixed ports of some scripts, and above 10,080, which browsers refuse.
+const PORTS: Range<u16> = 10_200..27_000;
 const BLOCK: u16 = 200;
 
 pub fn loopback(port: u16) -> SocketAddr {
