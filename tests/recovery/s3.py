@@ -12,6 +12,7 @@ from launcher import HOST, free_port
 
 Response = tuple[int, bytes]
 PAGE = 20
+ETAG = {"etag": '"1"'}
 
 
 @dataclass
@@ -30,33 +31,16 @@ def error(status: int, code: str, message: str = "") -> Response:
     return status, f"<Error><Code>{code}</Code><Message>{message}</Message></Error>".encode()
 
 
-class Service(ThreadingHTTPServer):
-    """The mock server. Like some providers, it ends listings with an empty continuation token."""
-
-    request_queue_size = 256
+class Store:
+    """All buckets. Like some providers, it ends listings with an empty continuation token."""
 
     def __init__(self) -> None:
-        super().__init__((HOST, free_port()), Handler)
         self.objects: dict[str, bytes] = {}
         self.archived: set[str] = set()
         self.requests: list[Request] = []
         #: A hook that can replace the response to any request.
         self.fault: Callable[[Request], Response | None] = lambda _: None
         self._parts: dict[str, dict[int, bytes]] = {}
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def handle_error(self, *_: object) -> None:
-        """Ignores errors, since killed nodes drop their connections."""
-
-    def variables(self, prefix: str = "") -> dict[str, str]:
-        """The environment variables that point a client at this mock."""
-        values = {
-            "ENDPOINT": f"http://{HOST}:{self.server_port}",
-            "ALLOW_HTTP": "true",
-            "ACCESS_KEY_ID": f"{prefix}key",
-            "SECRET_ACCESS_KEY": "secret",
-        }
-        return {f"{prefix}AWS_{name}": value for name, value in values.items()}
 
     def keys(self, prefix: str) -> list[str]:
         """The objects below a prefix."""
@@ -71,7 +55,24 @@ class Service(ThreadingHTTPServer):
             for it in self.requests
         )
 
-    def respond(self, request: Request) -> Response:
+    def serve(
+        self, method: str, target: str, headers: dict[str, str], body: bytes
+    ) -> tuple[int, bytes, dict[str, str]]:
+        """The status, body and headers of a response. Header names are in lower case."""
+        url = urlsplit(target)
+        query = dict(parse_qsl(url.query, keep_blank_values=True))
+        method = "LIST" if "list-type" in query else method
+        request = Request(method, unquote(url.path).strip("/"), query, headers, body)
+        self.requests.append(request)
+        status, body = self.fault(request) or self._respond(request)
+        if status != 200 or "range" not in headers:
+            return status, body, ETAG
+        first, last = headers["range"].removeprefix("bytes=").split("-")
+        end = int(last or len(body) - 1)
+        span = {"content-range": f"bytes {first}-{end}/{len(body)}"}
+        return 206, body[int(first) : end + 1], ETAG | span
+
+    def _respond(self, request: Request) -> Response:
         """The response without a fault."""
         key = request.key
         if request.method == "LIST":
@@ -110,6 +111,30 @@ class Service(ThreadingHTTPServer):
         return f"<Result>{items}<NextContinuationToken>{token}</NextContinuationToken></Result>"
 
 
+class Service(Store, ThreadingHTTPServer):
+    """The mock on a port of its own."""
+
+    request_queue_size = 256
+
+    def __init__(self) -> None:
+        Store.__init__(self)
+        ThreadingHTTPServer.__init__(self, (HOST, free_port()), Handler)
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def handle_error(self, *_: object) -> None:
+        """Ignores errors, since killed nodes drop their connections."""
+
+    def variables(self, prefix: str = "") -> dict[str, str]:
+        """The environment variables that point a client at this mock."""
+        values = {
+            "ENDPOINT": f"http://{HOST}:{self.server_port}",
+            "ALLOW_HTTP": "true",
+            "ACCESS_KEY_ID": f"{prefix}key",
+            "SECRET_ACCESS_KEY": "secret",
+        }
+        return {f"{prefix}AWS_{name}": value for name, value in values.items()}
+
+
 class Handler(BaseHTTPRequestHandler):
     """One connection."""
 
@@ -121,23 +146,14 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         """Serves any method."""
-        url, headers = urlsplit(self.path), {k.lower(): v for k, v in self.headers.items()}
-        query = dict(parse_qsl(url.query, keep_blank_values=True))
-        method = "LIST" if "list-type" in query else self.command
+        headers = {name.lower(): value for name, value in self.headers.items()}
         body = self.rfile.read(int(headers.get("content-length", 0)))
-        request = Request(method, unquote(url.path).strip("/"), query, headers, body)
-        self.server.requests.append(request)
-        status, body = self.server.fault(request) or self.server.respond(request)
-        is_range = status == 200 and "range" in headers
-        self.send_response(206 if is_range else status)
-        if is_range:
-            first, last = headers["range"].removeprefix("bytes=").split("-")
-            end = int(last or len(body) - 1)
-            self.send_header("Content-Range", f"bytes {first}-{end}/{len(body)}")
-            body = body[int(first) : end + 1]
-        self.send_header("ETag", '"1"')
+        status, body, headers = self.server.serve(self.command, self.path, headers, body)
+        self.send_response(status)
+        for name, value in headers.items():
+            self.send_header(name, value)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
-        self.wfile.write(b"" if method == "HEAD" else body)
+        self.wfile.write(b"" if self.command == "HEAD" else body)
 
     do_PUT = do_POST = do_HEAD = do_DELETE = do_GET  # noqa: N815

@@ -10,6 +10,7 @@ import jwt
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+from recovery.s3 import Store
 
 from loopback import Authority, Json, Request, Response, Server
 
@@ -43,41 +44,17 @@ class Provider(Server):
 
 
 class Bucket(Server):
-    """The subset of S3 that small backups need."""
+    """The S3 mock, over TLS."""
 
     def __init__(self, authority: Authority) -> None:
         super().__init__(authority.context("http/1.1"))
-        self.objects: dict[str, bytes] = {}
-
-    @staticmethod
-    def _read(request: Request, data: bytes | None) -> Response:
-        if data is None:
-            return Response(404, b"<Error><Code>NoSuchKey</Code></Error>")
-        headers = {"etag": '"1"', "last-modified": "Thu, 01 Jan 2026 00:00:00 GMT"}
-        if "range" not in request.headers:
-            return Response(200, data, headers=headers)
-        # The objects are smaller than any range that a node asks for.
-        whole = f"bytes 0-{len(data) - 1}/{len(data)}"
-        return Response(206, data, headers=headers | {"content-range": whole})
+        self._store = Store()
+        self.objects = self._store.objects
 
     async def handle(self, request: Request) -> Response:
         """Stores, removes, reads or lists."""
-        key, prefix = request.path.removeprefix("/chat/"), request.query.get("prefix", "")
-        if request.method == "PUT":
-            self.objects[key] = request.body
-            return Response(200, headers={"etag": '"1"'})
-        if request.method == "DELETE":
-            self.objects.pop(key, None)
-            return Response(200)
-        if "list-type" not in request.query:
-            return self._read(request, self.objects.get(key))
-        rows = "".join(
-            f"<Contents><Key>{name}</Key><Size>{len(data)}</Size>"
-            "<LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"
-            for name, data in self.objects.items()
-            if name.startswith(prefix) and "/" not in name.removeprefix(prefix)
-        )
-        return Response(200, f"<ListBucketResult>{rows}</ListBucketResult>".encode())
+        method = request.method
+        return Response(*self._store.serve(method, request.target, request.headers, request.body))
 
 
 class Acme(Server):
