@@ -11,10 +11,11 @@ use roost_backups::{Location, Name, Scratch, Source, Unsaved, save_files};
 use serde_json::{Value, json};
 
 use crate::files::{
-    MIB, await_on_disk, content, file_id, header, nested_files, node_command, parts, recall,
-    request, run_ok, send_file, start,
+    MIB, await_on_disk, content, file_id, header, nested_files, parts, recall, request, send_file,
+    start,
 };
 use crate::harness::{Cluster, eventually, output_text, roost, within_deadline};
+use crate::programs::{node_command, run_ok};
 
 fn offline(cluster: &Cluster, words: &str, saved: &Path) -> Command {
     let mut command = roost();

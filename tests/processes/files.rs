@@ -4,7 +4,6 @@ use std::fs;
 use std::io::Write as _;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use reqwest::{Method, RequestBuilder};
 use roost_storage::parts::FOLDER;
@@ -12,6 +11,7 @@ use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 
 use crate::harness::{Cluster, DEADLINE, eventually, output_text, roost};
+use crate::programs::{node_command, run_ok};
 
 pub(crate) const MIB: usize = 1 << 20;
 
@@ -25,20 +25,6 @@ pub(crate) fn start(nodes: usize, settings: &[&str]) -> Cluster {
 
 pub(crate) fn content(len: usize) -> Vec<u8> {
     (0..len).map(|at| (at % 251) as u8).collect()
-}
-
-pub(crate) fn run_ok(command: &mut Command) -> String {
-    let output = command.output().unwrap();
-    assert!(output.status.success(), "{}", output_text(&output));
-    String::from_utf8(output.stdout).unwrap()
-}
-
-/// A command that speaks to one node.
-pub(crate) fn node_command(cluster: &Cluster, node: usize, words: &str) -> Command {
-    let mut command = roost();
-    command.args(words.split(' ')).arg("--keys").arg(cluster.keys());
-    command.args(["--addr", &cluster.address(node).to_string()]);
-    command
 }
 
 /// Begins an administrator's request.

@@ -1,4 +1,4 @@
-//! Tests with real `roost serve` processes, which are killed and restarted.
+//! Tests with real `roost` processes: commands, and nodes that are killed and restarted.
 //!
 //! One binary, so that the harness is compiled and linked once. Each test has its own cluster, and only a few run at a
 //! time.
@@ -11,10 +11,13 @@
 )]
 
 mod harness;
+mod node;
 mod programs;
 mod trace;
 
+mod cli;
 mod backups;
+mod import;
 mod refusals;
 mod reconnect;
 mod catch_up;

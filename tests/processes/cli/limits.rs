@@ -13,7 +13,7 @@ use roost_tools::limits::{MAX_RESPONSE_BYTES, MAX_TRACE_BYTES};
 use tempfile::TempDir;
 
 use crate::node::{Node, SETTINGS};
-use crate::process::{failure, roost, run};
+use crate::programs::{failure, roost_in, run};
 
 /// Starts a server whose responses never end, and returns its address.
 fn endless_server() -> String {
@@ -97,7 +97,7 @@ fn an_endless_listing_ends_the_command() {
 #[test]
 fn an_endless_trace_ends_the_command() {
     let folder = TempDir::new().unwrap();
-    let mut replay = roost(folder.path());
+    let mut replay = roost_in(folder.path());
     replay.args(["replay", "-", "--addr", &endless_server(), "--token", "t"]);
     let mut replay = replay.stdin(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut input = replay.stdin.take().unwrap();
@@ -115,7 +115,7 @@ fn an_endless_trace_ends_the_command() {
 /// Why `roost backup list` fails with the bucket at this address.
 fn failed_listing(address: &str) -> String {
     let folder = TempDir::new().unwrap();
-    let mut list = roost(folder.path());
+    let mut list = roost_in(folder.path());
     list.args(["backup", "list", "s3://chat"]).envs([
         ("AWS_ENDPOINT", format!("http://{address}").as_str()),
         ("AWS_REGION", "test"),
@@ -130,7 +130,7 @@ fn failed_listing(address: &str) -> String {
 fn a_name_cannot_forge_a_line_of_the_audit_log() {
     let folder = TempDir::new().unwrap();
     let path = folder.path().join("log");
-    let mut command = roost(folder.path());
+    let mut command = roost_in(folder.path());
     command.stderr(File::create(&path).unwrap());
     let node = Node::start_logging(command, folder, "info", &[]);
     let token = node.lines(&["token", "--admin", "ann\nINFO forged\u{1b}[2J\u{202e}"]).remove(0);

@@ -6,8 +6,9 @@ use std::process::Stdio;
 use roost_launcher::Process;
 use serde_json::{Value, json};
 
+use crate::harness::eventually;
 use crate::node::Node;
-use crate::process::{eventually, roost};
+use crate::programs::roost_in;
 
 fn fields(lines: &[String], field: &str) -> Value {
     lines.iter().map(|line| serde_json::from_str::<Value>(line).unwrap()[field].take()).collect()
@@ -47,7 +48,7 @@ fn an_order_has_one_open_chat_with_system_messages_and_threads_across_a_restart(
 fn stdin_is_streamed_as_one_message_even_if_a_character_is_split() {
     let node = Node::start();
     let id = node.lines(&["group", "create", "--as", "bot", "ann"]).remove(0);
-    let mut send = roost(node.folder.path());
+    let mut send = roost_in(node.folder.path());
     send.args(["send", "--as", "bot", "--conversation", &id, "--stream"]).stdin(Stdio::piped());
     let mut send = Process::start(send.stdout(Stdio::null())).unwrap();
     let (mut stdin, text) = (send.stdin.take().unwrap(), "so far 好".as_bytes());

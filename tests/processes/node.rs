@@ -1,11 +1,13 @@
 //! A single-node fixture for command-line tests.
 
+use std::io::Write as _;
+use std::net::TcpStream;
 use std::process::{Command, Output};
 
 use roost_launcher::{Launcher, Load, Process, Signal, long_timeouts, loopback, take_turn};
 use tempfile::TempDir;
 
-use crate::process::{failure, roost, run, stdout};
+use crate::programs::{failure, roost_in, run, stdout};
 
 /// Settings for a node on free ports that logs only problems.
 pub(crate) const SETTINGS: [&str; 6] =
@@ -34,7 +36,7 @@ impl Node {
 
     /// Starts a node with extra settings.
     pub(crate) fn start_with(folder: TempDir, settings: &[&str]) -> Self {
-        Self::start_with_command(roost(folder.path()), folder, settings)
+        Self::start_with_command(roost_in(folder.path()), folder, settings)
     }
 
     /// Starts a node from a command, which may set environment variables.
@@ -81,4 +83,22 @@ impl Node {
         assert!(self.process.stop(Signal::TERM).unwrap().success());
         self.folder
     }
+}
+
+/// Sends a text from alice to bob.
+pub(crate) fn send(node: &Node, text: &str) {
+    node.lines(&["send", "--as", "alice", "--to", "bob", text]);
+}
+
+/// Makes an HTTP request, and returns the raw response.
+pub(crate) fn http(node: &Node, request: &str, token: &str, body: &str) -> String {
+    let address = node.address();
+    let mut stream = TcpStream::connect(address).unwrap();
+    let request = format!(
+        "{request} HTTP/1.0\r\nHost: {address}\r\nAuthorization: Bearer {token}\r\n\
+         Content-Length: {}\r\nContent-Type: application/json\r\n\r\n{body}",
+        body.len()
+    );
+    stream.write_all(request.as_bytes()).unwrap();
+    std::io::read_to_string(stream).unwrap()
 }

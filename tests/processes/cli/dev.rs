@@ -10,7 +10,8 @@ use roost_launcher::{
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::process::{eventually, failure, roost, run, stdout};
+use crate::harness::eventually;
+use crate::programs::{failure, roost_in, run, stdout};
 
 /// The ports of three nodes.
 const PORTS: u16 = 30;
@@ -25,7 +26,7 @@ struct Dev {
 impl Dev {
     fn start(folder: TempDir, port: u16) -> Self {
         take_turn(Load::Heavy);
-        let mut launcher = Launcher::dev(roost(folder.path()), 3, port);
+        let mut launcher = Launcher::dev(roost_in(folder.path()), 3, port);
         long_timeouts(&mut launcher.command).args(["--log", "error,openraft=off"]);
         let (process, _) = launcher.start_with_message().unwrap();
         Self { process, folder, port }
@@ -133,7 +134,7 @@ fn a_cluster_that_cannot_start_reports_it_and_ends() {
 fn settings_of_the_whole_cluster_reach_its_nodes() {
     let folder = TempDir::new().unwrap();
     let port = free_ports(PORTS).to_string();
-    let mut dev = roost(folder.path());
+    let mut dev = roost_in(folder.path());
     dev.args(["dev", "--nodes", "1", "--port", &port]).env("ROOST_TOKEN_SECRETS", "nowhere");
     assert!(String::from_utf8(dev.output().unwrap().stderr).unwrap().contains("nowhere"));
     std::fs::write(folder.path().join("roost.toml"), "token_secrets = ['not-there']\n").unwrap();

@@ -14,16 +14,10 @@ use roost_storage::fs::real::RealDisk;
 use roost_storage::store::{Store, StoreOptions};
 use tempfile::TempDir;
 
-use crate::node::Node;
-use crate::process::{eventually, failure, roost, run, stdout};
-
-pub(crate) fn send(node: &Node, text: &str) {
-    node.lines(&["send", "--as", "alice", "--to", "bob", text]);
-}
-
-pub(crate) fn read(node: &Node) -> Vec<String> {
-    node.lines(&["tail", "--as", "bob", "--device", "reader", "--after", "0", "--once"])
-}
+use super::{names, read, restore};
+use crate::harness::eventually;
+use crate::node::{Node, send};
+use crate::programs::{failure, roost_in, run, stdout};
 
 /// The one file of a folder.
 fn only_file(folder: &TempDir) -> PathBuf {
@@ -134,18 +128,11 @@ fn a_restore_reaches_any_saved_point_in_time() {
     assert_eq!(fs::read_dir(new.path()).unwrap().count(), 0, "nothing was written");
 }
 
-/// Restores a new cluster from a backup file or folder.
-pub(crate) fn restore(from: &Path) -> Node {
-    let new = TempDir::new().unwrap();
-    stdout(new.path(), &["restore", from.to_str().unwrap()]);
-    Node::start_in(new)
-}
-
 /// Asserts that `verify` and `restore` both reject the backup with `reason`, and leave nothing behind.
 fn assert_refused(what: &Path, reason: &str) {
     for command in [&["backup", "verify"][..], &["restore"]] {
         let folder = TempDir::new().unwrap();
-        let mut roost = roost(folder.path());
+        let mut roost = roost_in(folder.path());
         let why =
             failure(&roost.args(command).arg(what).env("TMPDIR", folder.path()).output().unwrap());
         assert!(why.contains(reason), "{command:?}: {why}");
@@ -211,15 +198,6 @@ fn verify_rejects_a_missing_record_despite_valid_checksums() {
     assert_refused(&file, "can't be restored");
 }
 
-/// The names in a folder, sorted.
-pub(crate) fn names(folder: &Path) -> Vec<String> {
-    let files = fs::read_dir(folder).unwrap();
-    let mut names: Vec<_> =
-        files.map(|file| file.unwrap().file_name().into_string().unwrap()).collect();
-    names.sort_unstable();
-    names
-}
-
 #[test]
 fn an_encrypted_backup_needs_only_its_key_and_restores_the_cluster_keys() {
     let node = Node::start();
@@ -269,8 +247,8 @@ fn an_encrypted_backup_never_writes_plaintext() {
     for flags in
         [&["--encrypt", "--with-keys"][..], &["--encrypt", "--since-last"], &["--since-last"]]
     {
-        crate::bucket::fill(&node, 10, secret);
-        let mut command = roost(node.folder.path());
+        super::bucket::fill(&node, 10, secret);
+        let mut command = roost_in(node.folder.path());
         command.arg("backup").args(flags).arg(location.path());
         let mut backup =
             Process::start(command.env("TMPDIR", location.path()).stdout(Stdio::null())).unwrap();

@@ -8,8 +8,9 @@ use std::process::Command;
 use roost_launcher::{DEADLINE, within};
 use tempfile::TempDir;
 
+use crate::harness::eventually;
 use crate::node::Node;
-use crate::process::{eventually, stdout};
+use crate::programs::stdout;
 
 #[test]
 fn a_node_without_space_refuses_sends_and_says_why() {

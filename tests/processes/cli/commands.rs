@@ -9,8 +9,9 @@ use roost_launcher::{Process, Signal};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::harness::eventually;
 use crate::node::Node;
-use crate::process::{eventually, failure, roost, run};
+use crate::programs::{failure, roost_in, run};
 
 /// Writes a two-day trace, and returns its path.
 fn trace(folder: &Path) -> String {
@@ -73,7 +74,7 @@ fn a_message_is_sent_once_and_read_from_the_queue_until_acknowledged() {
 #[test]
 fn a_text_can_come_from_stdin() {
     let node = Node::start();
-    let mut send = roost(node.folder.path());
+    let mut send = roost_in(node.folder.path());
     send.args(["send", "--as", "alice", "--to", "bob", "-"])
         .stdin(Stdio::piped())
         .stdout(Stdio::null());
@@ -90,7 +91,7 @@ fn a_text_can_come_from_stdin() {
 #[test]
 fn a_live_tail_prints_new_messages_and_exits_cleanly_when_interrupted() {
     let node = Node::start();
-    let mut tail = roost(node.folder.path());
+    let mut tail = roost_in(node.folder.path());
     let mut process =
         Process::start(tail.args(["tail", "--as", "bob"]).stdout(Stdio::piped())).unwrap();
     let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
@@ -144,7 +145,7 @@ fn an_unexpanded_tilde_means_the_home_directory() {
     let folder = TempDir::new().unwrap();
     let check = |data: &str| {
         let data = format!("--data={data}");
-        roost(folder.path()).env("HOME", "/home/ann").args(["serve", "--check", &data]).output()
+        roost_in(folder.path()).env("HOME", "/home/ann").args(["serve", "--check", &data]).output()
     };
     let good = check("~/roost").unwrap();
     assert!(String::from_utf8(good.stdout).unwrap().contains("/home/ann/roost/keys"));
@@ -236,7 +237,7 @@ fn a_replay_stores_everything_once_and_reports_it() {
     assert_eq!((&second["played"]["known"], &second["queues"]["items"]), (&40.into(), &210.into()));
     assert_eq!(report(&["--verify-only"])["ok"], true);
     assert_eq!(report(&["--prefix", "anew"])["played"]["known"], 0);
-    let mut piped = roost(node.folder.path());
+    let mut piped = roost_in(node.folder.path());
     piped.args(["replay", "-", "--verify-only"]).stdin(Stdio::piped()).stdout(Stdio::null());
     let mut piped = Process::start(&mut piped).unwrap();
     piped.stdin.take().unwrap().write_all(&fs::read(&file).unwrap()).unwrap();
@@ -281,7 +282,7 @@ fn pregenerated_keys_are_kept_and_used() {
     let folder = TempDir::new().unwrap();
     let init = || {
         let arguments = ["keys", "init", "--data", "roost-data", "--nodes", "1=10.0.0.1:7071"];
-        let output = roost(folder.path()).args(arguments).output().unwrap();
+        let output = roost_in(folder.path()).args(arguments).output().unwrap();
         assert!(output.status.success());
         output.stdout
     };

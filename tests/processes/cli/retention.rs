@@ -1,7 +1,7 @@
 //! Retention commands: dry runs, duration parsing and client-side safeguards.
 
+use crate::harness::eventually;
 use crate::node::Node;
-use crate::process::eventually;
 
 /// A group of alice and bob with three messages.
 fn group(node: &Node) -> String {

@@ -1,17 +1,16 @@
 //! Tests of scheduled backups: pruning, the start of a new backup chain, and failure reporting.
 
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::backup::{names, read, restore, send};
-use crate::node::Node;
-use crate::process::{eventually, failure, run, stdout};
+use super::{invite, names, read, restore};
+use crate::harness::eventually;
+use crate::node::{Node, http, send};
+use crate::programs::{failure, run, stdout};
 
 fn schedule(node: &Node, changes: &[&str]) -> String {
     node.lines(&[&["backup", "schedule"], changes].concat()).join("\n")
@@ -38,27 +37,6 @@ pub(crate) fn next_file(node: &Node, label: &str, changes: &[&str]) -> String {
 fn list(node: &Node, location: &Path) -> Vec<Value> {
     let listed = node.lines(&["backup", "list", location.to_str().unwrap(), "--json"]);
     serde_json::from_str(&listed.join("\n")).unwrap()
-}
-
-/// Creates an invitation, replacing port 0 with the node's actual port.
-pub(crate) fn invite(node: &Node) -> String {
-    let command = node.lines(&["node", "invite"]).remove(0);
-    format!("{}/{}", node.address(), command.split_once('/').unwrap().1)
-}
-
-/// Makes an HTTP request, and returns the raw response.
-pub(crate) fn http(node: &Node, request: &str, token: &str, body: &str) -> String {
-    let address = node.address();
-    let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), String::new());
-    let head = format!(
-        "Host: {address}\r\nAuthorization: Bearer {token}\r\nContent-Length: {}",
-        body.len()
-    );
-    let request =
-        format!("{request} HTTP/1.0\r\n{head}\r\nContent-Type: application/json\r\n\r\n{body}");
-    stream.write_all(request.as_bytes()).unwrap();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
 }
 
 fn metric(node: &Node, name: &str) -> u64 {

@@ -1,5 +1,5 @@
-//! CLI tests of `roost import` and `roost export`. `tests/import_check.py` covers three nodes, real
-//! data and crashes.
+//! `roost import` and `roost export`. Corrections are in `tests/importing`, and real data with crashes in
+//! `tests/import_check.py`.
 
 mod failover;
 mod input;
@@ -12,7 +12,7 @@ use std::time::UNIX_EPOCH;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::node::Node;
+use crate::node::{Node, http};
 
 const HISTORY: &str = include_str!("history.jsonl");
 
@@ -39,11 +39,10 @@ fn assert_contains(output: &str, part: &str) {
 
 /// Sends a request on behalf of `user`.
 fn ask(node: &Node, user: &str, request: &Value) -> Value {
-    let url = format!("http://{}/v1/users/{user}/requests", node.address());
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
-    let request = client.post(url).bearer_auth(&node.lines(&["token", "--admin"])[0]).json(request);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async { request.send().await.unwrap().json().await.unwrap() })
+    let token = node.lines(&["token", "--admin"]).remove(0);
+    let route = format!("POST /v1/users/{user}/requests");
+    let response = http(node, &route, &token, &request.to_string());
+    serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap()
 }
 
 fn list(node: &Node, user: &str) -> Value {
@@ -230,7 +229,7 @@ fn quotas_disk_space_and_retention_are_checked_beforehand() {
     cat.set_len(1 << 29).unwrap();
     let output = import(&node, HISTORY, &["--skip-invalid"]).unwrap_err();
     assert_contains(&output, "raise the setting file_quota");
-    crate::process::eventually("the node has measured its disk", || {
+    crate::harness::eventually("the node has measured its disk", || {
         import(&node, HISTORY, &["--check"]).unwrap_err().contains("lacks the disk space")
     });
     cat.set_len(0).unwrap();

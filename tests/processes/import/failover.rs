@@ -10,7 +10,7 @@ use roost_launcher::{
 use tempfile::TempDir;
 
 use super::HISTORY;
-use crate::process::{roost, stdout};
+use crate::programs::{roost_in, stdout};
 
 #[test]
 fn an_import_fails_over_to_another_node() {
@@ -23,7 +23,7 @@ fn an_import_fails_over_to_another_node() {
     stdout(folder, &["keys", "init", "--out", "keys", "--nodes", &peers]);
     let mut nodes = [1, 2, 3].map(|n| {
         let peer = peer_listen(loopback(port + 3 + n));
-        let mut command = Launcher::serve(roost(folder), loopback(port + n), peer).command;
+        let mut command = Launcher::serve(roost_in(folder), loopback(port + n), peer).command;
         long_timeouts(&mut command).args(
             format!("--data {n} --node-id {n} --peers {peers} --keys keys --log off").split(' '),
         );
@@ -33,7 +33,7 @@ fn an_import_fails_over_to_another_node() {
         node.await_ready(loopback(port + n), 3 * DEADLINE).unwrap();
     }
     let mut tool =
-        Process::start(roost(folder).args(["import", "--data", "1"]).stdin(Stdio::piped()))
+        Process::start(roost_in(folder).args(["import", "--data", "1"]).stdin(Stdio::piped()))
             .unwrap();
     let mut input = tool.stdin.take().unwrap();
     // More than a pipe holds, so the tool has begun to read.

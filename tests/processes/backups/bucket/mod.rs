@@ -13,10 +13,11 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use self::faults::{Fault, Proxy};
-use crate::backup::read;
-use crate::chains::{http, next_file};
-use crate::node::Node;
-use crate::process::{eventually, failure, roost};
+use super::chains::next_file;
+use super::read;
+use crate::harness::eventually;
+use crate::node::{Node, http};
+use crate::programs::{failure, roost_in};
 
 /// Messages of 60 kB: an upload then has two parts, and takes longer than the stall limit.
 const MESSAGES: usize = 140;
@@ -78,7 +79,7 @@ impl Server {
 
     /// A `roost` command with only this server's `AWS_*` variables, so that the S3 library contacts no other host.
     fn roost(&self, folder: &Path) -> Command {
-        let mut command = roost(folder);
+        let mut command = roost_in(folder);
         for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("AWS_")) {
             command.env_remove(name);
         }

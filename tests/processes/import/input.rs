@@ -5,7 +5,7 @@ use std::fs::File;
 use serde_json::json;
 
 use super::{HISTORY, assert_contains, import, list, start};
-use crate::process::roost;
+use crate::programs::roost_in;
 
 #[test]
 fn other_spellings_and_orders_read_like_the_clean_form() {
@@ -36,7 +36,7 @@ fn other_spellings_and_orders_read_like_the_clean_form() {
         assert_contains(&import(&node, bytes, &["--verify"]).unwrap(), "5 members, 5 messages");
     }
     let piped = File::open(node.folder.path().join("in.jsonl")).unwrap();
-    let output = roost(node.folder.path()).arg("import").stdin(piped).output().unwrap();
+    let output = roost_in(node.folder.path()).arg("import").stdin(piped).output().unwrap();
     assert_contains(&String::from_utf8_lossy(&output.stdout), "2 conversations were there already");
 }
 
@@ -120,7 +120,7 @@ fn the_documented_lines_pass_a_check_without_a_cluster() {
     )
     .unwrap();
     assert_contains(
-        &crate::process::stdout(folder.path(), &["import", "in", "--check"]),
+        &crate::programs::stdout(folder.path(), &["import", "in", "--check"]),
         "2 conversations",
     );
 }

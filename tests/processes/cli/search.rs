@@ -6,9 +6,9 @@ use roost_launcher::Signal;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::backup::send;
-use crate::node::Node;
-use crate::process::{eventually, roost, stdout};
+use crate::harness::eventually;
+use crate::node::{Node, send};
+use crate::programs::{roost_in, stdout};
 
 /// The texts that a search of the complete index prints.
 fn search_texts(node: &Node, arguments: &[&str]) -> Vec<String> {
@@ -26,7 +26,7 @@ fn search_texts(node: &Node, arguments: &[&str]) -> Vec<String> {
 #[test]
 fn messages_are_found_after_a_kill_and_no_query_is_logged() {
     let folder = TempDir::new().unwrap();
-    let (log, mut command) = (folder.path().join("log"), roost(folder.path()));
+    let (log, mut command) = (folder.path().join("log"), roost_in(folder.path()));
     command.stderr(File::create(&log).unwrap());
     let node = Node::start_logging(command, folder, "debug", &[]);
     send(&node, "去北京 plan");

@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
-use crate::backup::{read, send};
-use crate::chains::invite;
-use crate::node::Node;
-use crate::process::stdout;
+use super::{invite, read};
+use crate::node::{Node, send};
+use crate::programs::stdout;
 
 const SERVICE_UID: u32 = 65_534;
 

@@ -8,7 +8,7 @@ use roost_storage::engine::{self, Change, EngineKind};
 use tempfile::TempDir;
 
 use crate::node::{Node, SETTINGS};
-use crate::process::{failure, run};
+use crate::programs::{failure, run};
 
 fn write_config(folder: &TempDir, settings: &str) {
     fs::write(folder.path().join("roost.toml"), settings).unwrap();

@@ -7,7 +7,7 @@ use roost_launcher::{Process, Signal};
 use tempfile::TempDir;
 
 use crate::node::Node;
-use crate::process::{failure, roost, run};
+use crate::programs::{failure, roost_in, run};
 
 fn send(node: &Node, sender: &str, texts: &[&str]) {
     for text in texts {
@@ -61,7 +61,7 @@ fn a_tail_that_is_still_connecting_stops_on_a_signal() {
     let node = Node::start();
     let folder = node.stop();
     for (name, code) in [(Signal::INT, 130), (Signal::TERM, 143)] {
-        let mut tail = roost(folder.path());
+        let mut tail = roost_in(folder.path());
         tail.args(["tail", "--as", "bob"]).stderr(Stdio::piped());
         let mut process = Process::start(&mut tail).unwrap();
         // Once it reports a retry, its signal handlers are installed.
