@@ -27,7 +27,7 @@ fn start() -> Cluster {
     cluster.launch(None)
 }
 
-fn key_file(cluster: &Cluster, node: usize, name: &str) -> Option<String> {
+pub(crate) fn key_file(cluster: &Cluster, node: usize, name: &str) -> Option<String> {
     fs::read_to_string(cluster.data(node).join("keys").join(name)).ok()
 }
 
@@ -51,7 +51,7 @@ fn ask(cluster: &Cluster, method: &str, path: &str) -> Value {
     })
 }
 
-fn pinned_options(cluster: &Cluster, node: usize, pem: &str) -> ConnectOptions {
+pub(crate) fn pinned_options(cluster: &Cluster, node: usize, pem: &str) -> ConnectOptions {
     let trust = Trust::Authority(pem.as_bytes().into());
     ConnectOptions { trust, transport: Transport::Quic, ..cluster.options(node, "bob", "phone") }
 }
@@ -113,45 +113,4 @@ fn every_member_gets_the_key_and_a_rotation_waits_for_one_that_is_down() {
     cluster.restart(2);
     cluster.await_ready(2);
     assert_eq!(cluster.await_equal_states()["counts"]["messages"], 1);
-}
-
-#[test]
-fn keys_without_the_authority_restore_to_a_node_that_takes_old_tokens_until_they_are_retired() {
-    let mut cluster = Cluster::start(1, &[]);
-    let tokens = |cluster: &Cluster| cluster.ask(0, "GET", "/v1/token-keys", &Value::Null);
-    eventually("its keys are published", || tokens(&cluster)?.1["keys"].get(1).map(drop));
-    let minted = cluster.ask(0, "POST", "/v1/tokens", &json!({ "user": "bob" })).unwrap().1;
-    let token = minted["token"].as_str().unwrap().to_owned();
-    // As an earlier release left the keys of a node that joined.
-    for name in ["ca.key", "node-1.crt", "node-1.key"] {
-        fs::remove_file(cluster.keys().join(name)).unwrap();
-    }
-    let location = cluster.folder().join("backups");
-    let saved = cluster.command("backup --encrypt --with-keys").arg(&location).output().unwrap();
-    assert!(saved.status.success(), "{}", output_text(&saved));
-    cluster.kill(0);
-    fs::remove_dir_all(cluster.data(0)).unwrap();
-
-    let mut restore = roost();
-    restore.arg("restore").arg(&location).arg("--with-keys").arg("--data").arg(cluster.data(0));
-    let restored = restore.arg("--backup-key").arg(cluster.keys().join("backup.key")).output();
-    let restored = output_text(&restored.unwrap());
-    assert!(restored.contains("the cluster has a new CA"), "{restored}");
-    cluster.restart(0);
-    cluster.await_ready(0);
-    let ca = key_file(&cluster, 0, "ca.crt").unwrap();
-    let options = ConnectOptions { token: token.into(), ..pinned_options(&cluster, 0, &ca) };
-    cluster.run(connected(&options));
-
-    eventually("its new key is published", || tokens(&cluster)?.1["keys"].get(2).map(drop));
-    let lines = restored.lines().filter(|line| line.starts_with("  roost keys retire"));
-    assert_eq!(lines.clone().count(), 2, "{restored}");
-    for line in lines {
-        // The command signs with the key folder's key, until it hears that this is retired.
-        eventually(line, || {
-            let retired = roost().args(line.split_whitespace().skip(1)).output().unwrap();
-            retired.status.success().then_some(())
-        });
-    }
-    assert!(cluster.run(Connection::open(&options)).is_err());
 }

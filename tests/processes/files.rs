@@ -1,16 +1,17 @@
-//! Files in a cluster of real nodes: through kills, corruption, the replacement of every node, backups and exports.
+//! Files in a cluster of real nodes: through kills, corruption, the replacement of every node, and full disks.
 
 use std::fs;
 use std::io::Write as _;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use reqwest::{Method, RequestBuilder};
 use roost_storage::parts::FOLDER;
 use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, DEADLINE, eventually, output_text, roost};
+use crate::harness::{Cluster, DEADLINE, eventually, output_text};
 use crate::programs::{node_command, run_ok};
 
 pub(crate) const MIB: usize = 1 << 20;
@@ -109,7 +110,7 @@ pub(crate) fn await_on_disk(cluster: &Cluster, node: usize, bytes: &[u8]) {
 }
 
 #[test]
-fn an_upload_continues_at_another_node_after_its_own_was_killed() {
+fn an_upload_continues_at_another_node_after_a_kill_and_needs_a_majority() {
     let (mut cluster, bytes) = (start(3, &[]), content(9 * MIB + 5));
     let create =
         request(&cluster, 0, Method::POST, "/v1/uploads").header("upload-length", bytes.len());
@@ -155,6 +156,11 @@ fn an_upload_continues_at_another_node_after_its_own_was_killed() {
         })
         .sum();
     assert_eq!(log, 0, "the file's bytes are in the log");
+
+    // Without a majority, the refusal is retryable.
+    (1..3).for_each(|node| cluster.kill(node));
+    let upload = request(&cluster, 0, Method::POST, "/v1/files?user=alice").body("hi");
+    assert_eq!(cluster.run(async { upload.send().await }).unwrap().status(), 503);
 }
 
 #[test]
@@ -199,67 +205,36 @@ fn a_file_survives_corruption_and_the_replacement_of_every_node() {
 }
 
 #[test]
-fn an_upload_without_a_majority_is_refused_as_retryable() {
-    let mut cluster = start(3, &[]);
-    (1..3).for_each(|node| cluster.kill(node));
-    let upload = request(&cluster, 0, Method::POST, "/v1/files?user=alice").body("hi");
-    assert_eq!(cluster.run(async { upload.send().await }).unwrap().status(), 503);
-}
-
-#[test]
-fn backups_and_exports_have_the_files() {
-    let mut cluster = start(1, &[]);
-    let (saved, exported) = (cluster.folder().join("saved"), cluster.folder().join("exported"));
-    let (first, second) = (content(MIB + 5), content(700));
-    let early = send_file(&cluster, 0, &first);
-    for _ in 0..2 {
-        run_ok(node_command(&cluster, 0, "backup --encrypt").arg(&saved));
-    }
-    let late = send_file(&cluster, 0, &second);
-    // Its part outlasts the recall under this hold, and is not restored.
-    cluster.admin_request(0, "PUT", "/v1/backup/holds/7", &json!({}));
-    recall(&cluster, 0, &send_file(&cluster, 0, &content(900)));
-    run_ok(node_command(&cluster, 0, "backup --since-last").arg(&saved));
-    let copies = nested_files(&saved);
-    assert_eq!(copies.len(), 4, "each part is saved once: {copies:?}");
-    assert!(
-        copies
-            .iter()
-            .all(|copy| !fs::read(copy).unwrap().windows(200).any(|it| it == &first[..200]))
+fn declared_lengths_reserve_nothing_and_unsent_files_evict_nothing() {
+    let cluster = start(1, &["--max-disk", "512MiB"]);
+    cluster.admin_request(
+        0,
+        "PUT",
+        "/v1/disk",
+        &json!({ "when_full": "evict", "min_age_ms": 1_000 }),
     );
-
-    run_ok(node_command(&cluster, 0, "user export alice").arg("--files").arg(&exported));
-    assert!(fs::read(exported.join(format!("{}-计划 1.pdf", file_id(&early)))).unwrap() == first);
-
-    let keys = cluster.keys();
-    let offline = |words: &str| {
-        let mut command = roost();
-        command.args(words.split(' ')).arg(&saved).arg("--keys").arg(&keys);
-        command
+    assert!(run_ok(&mut node_command(&cluster, 0, "file quota eve 2GiB")).contains("this user's"));
+    let declare = |metadata: &str| {
+        let create =
+            request(&cluster, 0, Method::POST, "/v1/uploads").header("upload-length", 100 * MIB);
+        header(
+            &cluster,
+            create.header("upload-metadata", format!("user ZXZl{metadata}")),
+            "location",
+        )
     };
-    assert!(run_ok(&mut offline("backup verify")).contains("with 2 files"));
-    cluster.kill(0);
-    fs::remove_dir_all(cluster.data(0)).unwrap();
-    run_ok(
-        offline("restore")
-            .arg("--data")
-            .arg(cluster.data(0))
-            .args(["--peer-listen", &cluster.peer_address(0).to_string()]),
-    );
-    cluster.restart(0);
-    cluster.await_ready(0);
-    assert!(download(&cluster, 0, file_id(&early)) == Some(first));
-    assert!(download(&cluster, 0, file_id(&late)) == Some(second));
-
-    run_ok(&mut node_command(&cluster, 0, "check"));
-
-    let is_early = |copy: &&PathBuf| copy.to_str().unwrap().contains(file_id(&early));
-    let copy = copies.iter().find(is_early).unwrap();
-    fs::write(copy, "corrupt").unwrap();
-    let verified = offline("backup verify").output().unwrap();
+    let resumable = declare(",client_id aw==");
+    assert!((0..10).all(|_| declare("").is_some()));
+    let (message, chunk) = (send_file(&cluster, 0, &content(50 * MIB)), content(8 * MIB));
+    let upload = || request(&cluster, 0, Method::POST, "/v1/files?user=eve").body(chunk.clone());
     assert!(
-        !verified.status.success() && output_text(&verified).contains(file_id(&early)),
-        "{}",
-        output_text(&verified)
+        (0..200).any(|_| header(&cluster, upload(), "content-type").is_none()),
+        "the disk never fills"
     );
+    assert_eq!(declare(",client_id aw=="), resumable);
+    // A node measures its disk every few seconds.
+    std::thread::sleep(Duration::from_secs(8));
+    let list = format!("/v1/files?conversation={}", message["conversation"].as_str().unwrap());
+    let listed = cluster.admin_request(0, "GET", &list, &Value::Null);
+    assert_eq!(listed["files"][0]["file"]["id"], file_id(&message));
 }

@@ -29,7 +29,6 @@ mod folders;
 #[cfg(test)]
 mod erasure;
 mod files;
-mod file_lifecycle;
 mod authority;
 mod hooks;
 mod otlp;

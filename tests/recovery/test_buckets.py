@@ -12,7 +12,6 @@ import time
 from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import closing
-from datetime import datetime, timezone
 from pathlib import Path
 from unittest.mock import patch
 
@@ -176,29 +175,6 @@ def test_a_failed_copy_reports_its_cause_and_resumes(
     old.run("backup", tmp_path / "saved", "--since-last")
     assert s3.count("GET", "chat/") <= 16
     assert "with 30 files" in old.run("backup", "verify", tmp_path / "saved")
-
-
-def test_a_recalled_file_leaves_no_gap_and_a_gap_is_refused(
-    old: SingleNode, new: SingleNode, tmp_path: Path
-) -> None:
-    def timestamp() -> str:
-        time.sleep(2)
-        now = datetime.now(timezone.utc).strftime("%FT%TZ")
-        time.sleep(1)
-        return now
-
-    old.run("backup", saved := tmp_path / "saved")
-    sent = old.send_picture()
-    old.api.act("ann", "recall", client_id="r", conversation=sent["conversation"], seq=sent["seq"])
-    until("it is deleted", lambda: not old.store()["disk_bytes"])
-    old.send(body="before")
-    covered = timestamp()
-    assert ".log" in old.run("backup", saved, "--since-last")
-    old.send(body="in no log")
-    gap = timestamp()
-    old.run("backup", saved)
-    assert "no saved log reaches" in new.run_failing("restore", saved, "--until", gap)
-    assert "has 2 messages" in new.run("restore", saved, "--until", covered)
 
 
 def test_a_restore_serves_first_and_then_needs_no_backup(
@@ -367,19 +343,6 @@ def test_a_second_restore_reads_the_first_clusters_files(
     shutil.rmtree(new.data)
     new.run("restore", "s3://saved/r")
     assert new.serve().serves_files(old.files)
-
-
-def test_a_repair_fills_the_disk_and_names_a_wrong_key(old: SingleNode, tmp_path: Path) -> None:
-    old.send_picture()
-    old.run("backup", saved := tmp_path / "saved", "--encrypt")
-    next(old.data.glob("files/*/*/*")).unlink()
-    assert not old.serves_files(old.files)
-    right = (key := next(old.data.rglob("backup.key"))).rename(tmp_path / "key")
-    old.run_failing("backup", tmp_path / "other", "--encrypt")
-    assert "another key" in old.run_failing("files", "repair", saved)
-    right.rename(key)
-    assert "1 repaired" in old.run("files", "repair", saved)
-    assert old.serves_files(old.files)
 
 
 def test_an_unfinished_restore_is_not_mistaken_or_removed(

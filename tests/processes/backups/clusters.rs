@@ -1,37 +1,30 @@
-//! Restores with folders mixed from different backups, and adding nodes to a restored cluster.
+//! A restored cluster's nodes, identifiers and keys, and data folders mixed from different backups.
 
 use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use roost_client::{ConnectOptions, Connection};
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, Sender, eventually, output_text, roost};
+use super::restore_in_place;
+use crate::authority::{key_file, pinned_options};
+use crate::harness::{Cluster, Sender, connected, eventually, roost};
+use crate::programs::{node_command, run_ok};
 
 fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let target = to.join(entry.file_name());
-        match entry.file_type().unwrap().is_dir() {
-            true => copy(&entry.path(), &target),
-            false => drop(fs::copy(entry.path(), target).unwrap()),
-        }
-    }
+    run_ok(Command::new("cp").arg("-a").args([from, to]));
 }
 
 #[test]
 fn a_node_from_a_later_backup_refuses_its_peers_and_keeps_its_messages() {
     let mut cluster = Cluster::start(3, &[]);
-    let folder = |cluster: &Cluster, node: usize| cluster.folder().join(format!("node-{node}"));
     let mut alice = Sender::new(&cluster, "alice");
     alice.send(&cluster, "bob", "in both backups");
     cluster.await_equal_states();
     (0..3).for_each(|node| cluster.kill(node));
-    let backup = cluster.folder().join("backup");
-    (1..=2).for_each(|node| {
-        copy(&folder(&cluster, node), &backup.join(node.to_string()));
-    });
+    let backups = [0, 1].map(|node| cluster.data(node).with_extension("backup"));
+    (0..2).for_each(|node| copy(&cluster.data(node), &backups[node]));
 
     (0..3).for_each(|node| cluster.restart(node));
     for n in 0..20 {
@@ -42,10 +35,10 @@ fn a_node_from_a_later_backup_refuses_its_peers_and_keeps_its_messages() {
     let reached = eventually("the third node's status", || index(cluster.status(2)?));
     (0..3).for_each(|node| cluster.kill(node));
 
-    for node in 1..=2 {
-        fs::remove_dir_all(folder(&cluster, node)).unwrap();
-        copy(&backup.join(node.to_string()), &folder(&cluster, node));
-        cluster.restart(node - 1);
+    for (node, backup) in backups.iter().enumerate() {
+        fs::remove_dir_all(cluster.data(node)).unwrap();
+        copy(backup, &cluster.data(node));
+        cluster.restart(node);
     }
     let mut carol = Sender::new(&cluster, "carol");
     for n in 0..30 {
@@ -71,37 +64,23 @@ fn a_node_from_a_later_backup_refuses_its_peers_and_keeps_its_messages() {
 #[test]
 fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
     let mut cluster = Cluster::start(3, &[]);
-    let run_ok = |command: &mut Command| {
-        let output = command.output().unwrap();
-        assert!(output.status.success(), "{}", output_text(&output));
-    };
-    let at = |cluster: &Cluster, node: usize, words: &str| {
-        let mut command = roost();
-        command.args(words.split(' ')).arg("--keys").arg(cluster.keys());
-        command.args(["--addr", &cluster.address(node).to_string()]);
-        command
-    };
     Sender::new(&cluster, "alice").send(&cluster, "bob", "before");
     eventually("numbers are retired", || (cluster.status(1)?["rules"].as_u64()? > 1).then_some(()));
     for words in ["node lead 2", "node remove 1", "node remove 3"] {
-        run_ok(&mut at(&cluster, 1, words));
+        run_ok(&mut node_command(&cluster, 1, words));
     }
     let saved = cluster.folder().join("saved");
-    run_ok(at(&cluster, 1, "backup").arg(&saved));
-    for node in 0..3 {
+    run_ok(node_command(&cluster, 1, "backup").arg(&saved));
+    for node in 1..3 {
         cluster.kill(node);
         fs::remove_dir_all(cluster.data(node)).unwrap();
     }
 
-    let mut restore = roost();
-    restore.arg("restore").arg(&saved).arg("--data").arg(cluster.data(0));
-    run_ok(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
-    cluster.restart(0);
-    cluster.await_ready(0);
+    restore_in_place(&mut cluster, &saved, &[]);
     for node in 1..3 {
         cluster.restart(node);
         eventually("it answers", || cluster.status(node));
-        run_ok(&mut at(
+        run_ok(&mut node_command(
             &cluster,
             0,
             &format!("node add {} {}", node + 1, cluster.peer_address(node)),
@@ -115,10 +94,6 @@ fn a_restored_cluster_grows_whichever_nodes_the_old_one_had_removed() {
 #[test]
 fn identifiers_from_a_lost_history_stay_invalid_across_repeated_restores() {
     let mut cluster = Cluster::start(1, &[]);
-    let run_ok = |command: &mut Command| {
-        let output = command.output().unwrap();
-        assert!(output.status.success(), "{}", output_text(&output));
-    };
     let hook = json!({ "url": "http://127.0.0.1:1/", "paused": true });
     cluster.admin_request(0, "PUT", "/v1/webhooks/archive", &hook);
     let saved = cluster.folder().join("saved");
@@ -160,12 +135,40 @@ fn identifiers_from_a_lost_history_stay_invalid_across_repeated_restores() {
         for (method, path, body) in &lost[lost.len() - 3..] {
             cluster.admin_request(0, method, path, body);
         }
-        cluster.kill(0);
-        fs::remove_dir_all(cluster.data(0)).unwrap();
-        let mut restore = roost();
-        restore.arg("restore").arg(&saved).arg("--data").arg(cluster.data(0));
-        run_ok(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
-        cluster.restart(0);
-        cluster.await_ready(0);
+        restore_in_place(&mut cluster, &saved, &[]);
     }
+}
+
+#[test]
+fn keys_without_the_authority_restore_to_a_node_that_takes_old_tokens_until_they_are_retired() {
+    let mut cluster = Cluster::start(1, &[]);
+    let tokens = |cluster: &Cluster| cluster.ask(0, "GET", "/v1/token-keys", &Value::Null);
+    eventually("its keys are published", || tokens(&cluster)?.1["keys"].get(1).map(drop));
+    let minted = cluster.ask(0, "POST", "/v1/tokens", &json!({ "user": "bob" })).unwrap().1;
+    let token = minted["token"].as_str().unwrap().to_owned();
+    // As an earlier release left the keys of a node that joined.
+    for name in ["ca.key", "node-1.crt", "node-1.key"] {
+        fs::remove_file(cluster.keys().join(name)).unwrap();
+    }
+    let location = cluster.folder().join("backups");
+    run_ok(cluster.command("backup --encrypt --with-keys").arg(&location));
+    let key = cluster.keys().join("backup.key");
+    let flags = ["--with-keys", "--backup-key", key.to_str().unwrap()];
+    let restored = restore_in_place(&mut cluster, &location, &flags);
+    assert!(restored.contains("the cluster has a new CA"), "{restored}");
+    let ca = key_file(&cluster, 0, "ca.crt").unwrap();
+    let options = ConnectOptions { token: token.into(), ..pinned_options(&cluster, 0, &ca) };
+    cluster.run(connected(&options));
+
+    eventually("its new key is published", || tokens(&cluster)?.1["keys"].get(2).map(drop));
+    let lines = restored.lines().filter(|line| line.starts_with("  roost keys retire"));
+    assert_eq!(lines.clone().count(), 2, "{restored}");
+    for line in lines {
+        // The command signs with the key folder's key, until it hears that this is retired.
+        eventually(line, || {
+            let retired = roost().args(line.split_whitespace().skip(1)).output().unwrap();
+            retired.status.success().then_some(())
+        });
+    }
+    assert!(cluster.run(Connection::open(&options)).is_err());
 }

@@ -3,15 +3,18 @@
 mod restore;
 mod chains;
 mod clusters;
+mod files;
 mod bucket;
 #[cfg(target_os = "linux")]
 mod owner;
 
 use std::fs;
 use std::path::Path;
+use std::time::SystemTime;
 
 use tempfile::TempDir;
 
+use crate::harness::{Cluster, eventually, output_text, roost};
 use crate::node::Node;
 use crate::programs::stdout;
 
@@ -40,4 +43,28 @@ fn restore(from: &Path) -> Node {
 fn invite(node: &Node) -> String {
     let command = node.lines(&["node", "invite"]).remove(0);
     format!("{}/{}", node.address(), command.split_once('/').unwrap().1)
+}
+
+/// Replaces the first node's data with a backup, and starts it. Returns what the restore printed.
+fn restore_in_place(cluster: &mut Cluster, saved: &Path, flags: &[&str]) -> String {
+    cluster.kill(0);
+    fs::remove_dir_all(cluster.data(0)).unwrap();
+    let mut restore = roost();
+    restore.arg("restore").arg(saved).args(flags).arg("--data").arg(cluster.data(0));
+    restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]);
+    let output = restore.output().unwrap();
+    assert!(output.status.success(), "{}", output_text(&output));
+    cluster.restart(0);
+    cluster.await_ready(0);
+    output_text(&output)
+}
+
+/// A time for `--until` between past and future writes. It is after the time in a backup's name, which is rounded up.
+fn timestamp_after(backup: &str) -> String {
+    let now = || humantime::format_rfc3339_millis(SystemTime::now()).to_string();
+    let (second, _) = backup.rsplit_once("roost-").unwrap().1.split_once('Z').unwrap();
+    eventually("the backup's time is over", || now().replace(':', "") > format!("{second}.000Z"));
+    let moment = now();
+    eventually("the moment is over", || now() > moment);
+    moment
 }

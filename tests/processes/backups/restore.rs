@@ -5,7 +5,6 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
-use std::time::SystemTime;
 
 use roost_launcher::Process;
 use roost_storage::engine::memory::MemoryEngine;
@@ -14,7 +13,8 @@ use roost_storage::fs::real::RealDisk;
 use roost_storage::store::{Store, StoreOptions};
 use tempfile::TempDir;
 
-use super::{names, read, restore};
+use super::{names, read, restore, timestamp_after};
+use crate::cli::search::search_texts;
 use crate::harness::eventually;
 use crate::node::{Node, send};
 use crate::programs::{failure, roost_in, run, stdout};
@@ -58,38 +58,6 @@ fn all_that_was_acknowledged_before_a_backup_is_in_the_new_cluster() {
     let hooks = restored.lines(&["webhook", "status"]).join("\n");
     assert!(hooks.contains("restored from a backup"), "{hooks}");
     restored.lines(&["check"]);
-}
-
-#[test]
-fn a_backup_that_was_truncated_or_modified_is_refused_before_anything_is_written() {
-    let node = Node::start();
-    send(&node, "hi");
-    let backups = TempDir::new().unwrap();
-    node.lines(&["backup", backups.path().to_str().unwrap()]);
-    let file = only_file(&backups);
-    let intact = fs::read(&file).unwrap();
-    let path = file.to_str().unwrap();
-    let mut changed = intact.clone();
-    changed[intact.len() / 2] ^= 1;
-    for broken in [&intact[..intact.len() - 1], &intact[..10], &changed[..], &b"no backup"[..]] {
-        fs::write(&file, broken).unwrap();
-        for command in [&["backup", "verify", path][..], &["restore", path]] {
-            let folder = TempDir::new().unwrap();
-            let why = failure(&run(folder.path(), command));
-            assert!(why.contains("can't be restored"), "{why}");
-            assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
-        }
-    }
-}
-
-/// A time for `--until` between past and future writes. It is not before this backup's timestamp, which is rounded up.
-fn timestamp_after(backup: &str) -> String {
-    let now = || humantime::format_rfc3339_millis(SystemTime::now()).to_string();
-    let (second, _) = backup.strip_prefix("roost-").unwrap().split_once('Z').unwrap();
-    eventually("the backup's second has come", || now().replace(':', "").as_str() >= second);
-    let moment = now();
-    eventually("the moment is over", || now() > moment);
-    moment
 }
 
 #[test]
@@ -174,15 +142,22 @@ fn files_of_two_histories_are_never_spliced() {
     assert_refused(apart.path(), "another history");
 }
 
-/// Its checksums are right, but it was written from a store that had lost a record.
 #[test]
-fn verify_rejects_a_missing_record_despite_valid_checksums() {
+fn a_damaged_backup_is_refused_before_anything_is_written() {
     let node = Node::start();
     send(&node, "hi");
     let backups = TempDir::new().unwrap();
     node.lines(&["backup", backups.path().to_str().unwrap()]);
     let file = only_file(&backups);
+    let intact = fs::read(&file).unwrap();
+    let mut changed = intact.clone();
+    changed[intact.len() / 2] ^= 1;
+    for broken in [&intact[..intact.len() - 1], &intact[..10], &changed[..], &b"no backup"[..]] {
+        fs::write(&file, broken).unwrap();
+        assert_refused(&file, "can't be restored");
+    }
 
+    // Its checksums are right, but it was written from a store that had lost a record.
     let folder = TempDir::new().unwrap();
     let (disk, engine) =
         (RealDisk::open(folder.path().to_owned()).unwrap(), Arc::new(MemoryEngine::new()));
@@ -190,46 +165,12 @@ fn verify_rejects_a_missing_record_despite_valid_checksums() {
         Store::open(Arc::new(disk), Path::new("state"), engine.clone(), StoreOptions::default())
             .unwrap();
     let incoming = store.incoming_snapshot_path();
-    fs::copy(&file, folder.path().join(&incoming)).unwrap();
+    fs::write(folder.path().join(&incoming), intact).unwrap();
     store.import_snapshot(&incoming).unwrap();
     let (key, _) = engine.scan(&[], &[0xff; 3], 2).unwrap().pop().unwrap();
     engine.write(vec![Change::Delete(key)]).unwrap();
     fs::copy(folder.path().join(store.export_snapshot().unwrap().path), &file).unwrap();
     assert_refused(&file, "can't be restored");
-}
-
-#[test]
-fn an_encrypted_backup_needs_only_its_key_and_restores_the_cluster_keys() {
-    let node = Node::start();
-    send(&node, "one");
-    let backups = TempDir::new().unwrap();
-    node.lines(&["backup", backups.path().to_str().unwrap(), "--encrypt", "--with-keys"]);
-    let files = names(backups.path());
-    assert!(
-        files[0].ends_with(".backup.sealed") && files[1].ends_with(".keys.sealed"),
-        "{files:?}"
-    );
-    let path = backups.path().join(&files[0]);
-    let path = path.to_str().unwrap();
-    node.lines(&["backup", "verify", path]);
-
-    let keys = node.folder.path().join("roost-data/keys");
-    let key = keys.join("backup.key");
-    let new = TempDir::new().unwrap();
-    let without = failure(&run(new.path(), &["restore", path]));
-    assert!(without.contains("backup.key can't be read"), "{without}");
-    let other = new.path().join("other.key");
-    fs::write(&other, "0".repeat(64)).unwrap();
-    let wrong = ["restore", path, "--backup-key", other.to_str().unwrap()];
-    let wrong = failure(&run(new.path(), &wrong));
-    assert!(wrong.contains("wrong key"), "{wrong}");
-    fs::remove_file(other).unwrap();
-    assert_eq!(names(new.path()), [""; 0], "nothing was written");
-
-    stdout(new.path(), &["restore", path, "--backup-key", key.to_str().unwrap(), "--with-keys"]);
-    let authority = |keys: &Path| fs::read(keys.join("ca.crt")).unwrap();
-    assert_eq!(authority(&new.path().join("roost-data/keys")), authority(&keys));
-    assert_eq!(read(&Node::start_in(new)).len(), 1);
 }
 
 /// Whether any file under this path contains the text.
@@ -240,7 +181,7 @@ fn has_text(path: &Path, text: &str) -> bool {
 }
 
 #[test]
-fn an_encrypted_backup_never_writes_plaintext() {
+fn an_encrypted_backup_writes_no_plaintext_and_needs_only_its_key() {
     let (node, location) = (Node::start(), TempDir::new().unwrap());
     let secret = "a private sentence";
     // An incremental backup in an encrypted chain is encrypted even without the flag.
@@ -262,6 +203,31 @@ fn an_encrypted_backup_never_writes_plaintext() {
     assert_eq!(names(location.path()).len(), 4);
     let verified = node.lines(&["backup", "verify", location.path().to_str().unwrap()]);
     assert!(verified[0].contains("2 log parts"), "{verified:?}");
+
+    let files = names(location.path());
+    assert!(files.iter().any(|name| name.ends_with(".keys.sealed")), "{files:?}");
+    let full = files.iter().find(|name| name.ends_with(".backup.sealed")).unwrap();
+    let path = location.path().join(full);
+    let path = path.to_str().unwrap();
+    node.lines(&["backup", "verify", path]);
+
+    let keys = node.folder.path().join("roost-data/keys");
+    let key = keys.join("backup.key");
+    let new = TempDir::new().unwrap();
+    let without = failure(&run(new.path(), &["restore", path]));
+    assert!(without.contains("backup.key can't be read"), "{without}");
+    let other = new.path().join("other.key");
+    fs::write(&other, "0".repeat(64)).unwrap();
+    let wrong = ["restore", path, "--backup-key", other.to_str().unwrap()];
+    let wrong = failure(&run(new.path(), &wrong));
+    assert!(wrong.contains("wrong key"), "{wrong}");
+    fs::remove_file(other).unwrap();
+    assert_eq!(names(new.path()), [""; 0], "nothing was written");
+
+    stdout(new.path(), &["restore", path, "--backup-key", key.to_str().unwrap(), "--with-keys"]);
+    let authority = |keys: &Path| fs::read(keys.join("ca.crt")).unwrap();
+    assert_eq!(authority(&new.path().join("roost-data/keys")), authority(&keys));
+    assert_eq!(read(&Node::start_in(new)).len(), 10);
 }
 
 #[test]
@@ -279,4 +245,29 @@ fn empty_incrementals_continue_a_chain_and_an_unreadable_one_ends_it() {
     fs::write(parts[2].split(" (").next().unwrap(), "").unwrap();
     assert!(save().contains(".backup ("));
     assert_eq!(read(&restore(location.path())).len(), 2);
+}
+
+#[test]
+fn a_restored_cluster_finds_its_own_messages_even_with_the_lost_clusters_index() {
+    let (node, backups) = (Node::start(), TempDir::new().unwrap());
+    node.lines(&["search", "enable", "--wait"]);
+    send(&node, "word saved");
+    node.lines(&["backup", backups.path().to_str().unwrap()]);
+    send(&node, "word lost");
+    let (lost, new) = (node.stop(), TempDir::new().unwrap());
+    stdout(new.path(), &["restore", only_file(&backups).to_str().unwrap()]);
+    let index = |folder: &TempDir| folder.path().join("roost-data").join(roost_search::FOLDER);
+    assert!(!index(&new).exists());
+
+    let node = Node::start_in(new);
+    // It gets the lost message's sequence.
+    send(&node, "word new");
+    assert_eq!(search_texts(&node, &["word"]), ["word new", "word saved"]);
+
+    let new = node.stop();
+    fs::remove_dir_all(index(&new)).unwrap();
+    fs::rename(index(&lost), index(&new)).unwrap();
+    let node = Node::start_in(new);
+    assert_eq!(search_texts(&node, &["word"]), ["word new", "word saved"]);
+    assert!(!roost_search::stored_terms(&index(&node.stop())).unwrap().contains("lost"));
 }

@@ -1,4 +1,4 @@
-//! Tests of `roost search`, including after a crash and a restore.
+//! Tests of `roost search`, including after a crash.
 
 use std::fs::{self, File};
 
@@ -8,10 +8,10 @@ use tempfile::TempDir;
 
 use crate::harness::eventually;
 use crate::node::{Node, send};
-use crate::programs::{roost_in, stdout};
+use crate::programs::roost_in;
 
 /// The texts that a search of the complete index prints.
-fn search_texts(node: &Node, arguments: &[&str]) -> Vec<String> {
+pub(crate) fn search_texts(node: &Node, arguments: &[&str]) -> Vec<String> {
     let mut printed = String::new();
     eventually("the result is complete", || {
         let output = node.run(&[&["search"], arguments].concat());
@@ -57,30 +57,4 @@ fn messages_are_found_after_a_kill_and_no_query_is_logged() {
     assert_eq!(search_texts(&node, &["plan"]), ["plan b", "去北京 plan"]);
     assert!(node.lines(&["search", "rebuild", "--wait"])[1].contains("ready"));
     assert!(node.lines(&["search", "disable", "--wait"])[1].contains("off"));
-}
-
-#[test]
-fn a_restored_cluster_finds_its_own_messages_even_with_the_lost_clusters_index() {
-    let (node, backups) = (Node::start(), TempDir::new().unwrap());
-    node.lines(&["search", "enable", "--wait"]);
-    send(&node, "word saved");
-    node.lines(&["backup", backups.path().to_str().unwrap()]);
-    send(&node, "word lost");
-    let (lost, new) = (node.stop(), TempDir::new().unwrap());
-    let backup = fs::read_dir(backups.path()).unwrap().next().unwrap().unwrap().path();
-    stdout(new.path(), &["restore", backup.to_str().unwrap()]);
-    let index = |folder: &TempDir| folder.path().join("roost-data").join(roost_search::FOLDER);
-    assert!(!index(&new).exists());
-
-    let node = Node::start_in(new);
-    // It gets the lost message's sequence.
-    send(&node, "word new");
-    assert_eq!(search_texts(&node, &["word"]), ["word new", "word saved"]);
-
-    let new = node.stop();
-    fs::remove_dir_all(index(&new)).unwrap();
-    fs::rename(index(&lost), index(&new)).unwrap();
-    let node = Node::start_in(new);
-    assert_eq!(search_texts(&node, &["word"]), ["word new", "word saved"]);
-    assert!(!roost_search::stored_terms(&index(&node.stop())).unwrap().contains("lost"));
 }

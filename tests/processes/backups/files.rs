@@ -1,21 +1,23 @@
-//! The effects of backups and low disk space on files, on real nodes.
+//! Uploaded files in backups, and deleted ones that wait for a backup.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use reqwest::Method;
 use roost_backups::{Location, Name, Scratch, Source, Unsaved, save_files};
+use roost_launcher::within;
 use serde_json::{Value, json};
 
+use super::{names, restore_in_place, timestamp_after};
 use crate::files::{
-    MIB, await_on_disk, content, file_id, header, nested_files, parts, recall, request, send_file,
-    start,
+    MIB, await_on_disk, content, download, file_id, header, nested_files, parts, recall, request,
+    send_file, start,
 };
-use crate::harness::{Cluster, eventually, output_text, roost, within_deadline};
-use crate::programs::{node_command, run_ok};
+use crate::harness::{Cluster, DEADLINE, eventually, output_text, roost, within_deadline};
+use crate::programs::{failure, node_command, run, run_ok, stdout};
 
 fn offline(cluster: &Cluster, words: &str, saved: &Path) -> Command {
     let mut command = roost();
@@ -23,27 +25,115 @@ fn offline(cluster: &Cluster, words: &str, saved: &Path) -> Command {
     command
 }
 
-fn get(cluster: &Cluster, node: usize, path: &str) -> Value {
-    cluster.ask(node, "GET", path, &Value::Null).map_or(Value::Null, |(_, answer)| answer)
+/// Runs a command that must fail, and print this text.
+fn refused(command: &mut Command, text: &str) {
+    let output = command.output().unwrap();
+    assert!(
+        !output.status.success() && output_text(&output).contains(text),
+        "{}",
+        output_text(&output)
+    );
+}
+
+/// Sets a daily schedule with this interval for the log, and waits until all nodes know of its first backup.
+fn schedule(cluster: &Cluster, log: &str) -> PathBuf {
+    let saved = cluster.folder().join("saved");
+    let words = format!("backup schedule every=1d log={log}");
+    run_ok(node_command(cluster, 0, &words).arg(format!("to={}", saved.display())));
+    for node in 0..cluster.len() {
+        eventually("the first backup", || {
+            cluster.ask(node, "GET", "/v1/backups", &Value::Null)?.1["last"]["name"]
+                .as_str()
+                .map(drop)
+        });
+    }
+    saved
+}
+
+#[test]
+fn backups_and_exports_have_the_files() {
+    let mut cluster = start(1, &[]);
+    let (saved, exported) = (cluster.folder().join("saved"), cluster.folder().join("exported"));
+    let (first, second) = (content(MIB + 5), content(700));
+    let early = send_file(&cluster, 0, &first);
+    for _ in 0..2 {
+        run_ok(node_command(&cluster, 0, "backup --encrypt").arg(&saved));
+    }
+    let late = send_file(&cluster, 0, &second);
+    // Its part outlasts the recall under this hold, and is not restored.
+    cluster.admin_request(0, "PUT", "/v1/backup/holds/7", &json!({}));
+    recall(&cluster, 0, &send_file(&cluster, 0, &content(900)));
+    run_ok(node_command(&cluster, 0, "backup --since-last").arg(&saved));
+    let copies = nested_files(&saved);
+    assert_eq!(copies.len(), 4, "each part is saved once: {copies:?}");
+    assert!(
+        copies
+            .iter()
+            .all(|copy| !fs::read(copy).unwrap().windows(200).any(|it| it == &first[..200]))
+    );
+
+    run_ok(node_command(&cluster, 0, "user export alice").arg("--files").arg(&exported));
+    assert!(fs::read(exported.join(format!("{}-计划 1.pdf", file_id(&early)))).unwrap() == first);
+
+    assert!(run_ok(&mut offline(&cluster, "backup verify", &saved)).contains("with 2 files"));
+
+    // A lost part is repaired from the backup, but only with its key.
+    let is_early = |part: &&PathBuf| part.to_str().unwrap().contains(file_id(&early));
+    fs::remove_file(parts(&cluster, 0).iter().find(is_early).unwrap()).unwrap();
+    assert_eq!(download(&cluster, 0, file_id(&early)), None);
+    let keys = cluster.keys();
+    let key = fs::read(keys.join("backup.key")).unwrap();
+    fs::remove_file(keys.join("backup.key")).unwrap();
+    let other = cluster.folder().join("other");
+    refused(node_command(&cluster, 0, "backup --encrypt").arg(other), file_id(&early));
+    refused(node_command(&cluster, 0, "files repair").arg(&saved), "another key");
+    fs::write(keys.join("backup.key"), key).unwrap();
+    assert!(run_ok(node_command(&cluster, 0, "files repair").arg(&saved)).contains("1 repaired"));
+    assert!(download(&cluster, 0, file_id(&early)).as_ref() == Some(&first));
+
+    restore_in_place(&mut cluster, &saved, &["--keys", keys.to_str().unwrap()]);
+    assert!(download(&cluster, 0, file_id(&early)) == Some(first));
+    assert!(download(&cluster, 0, file_id(&late)) == Some(second));
+
+    run_ok(&mut node_command(&cluster, 0, "check"));
+
+    fs::write(copies.iter().find(is_early).unwrap(), "corrupt").unwrap();
+    refused(&mut offline(&cluster, "backup verify", &saved), file_id(&early));
+}
+
+#[test]
+fn a_recalled_file_leaves_no_gap_and_a_gap_is_refused() {
+    let cluster = start(1, &[]);
+    let saved = cluster.folder().join("saved");
+    let backup = |words: &str| run_ok(node_command(&cluster, 0, words).arg(&saved));
+    let send = |text| run_ok(node_command(&cluster, 0, "send --as alice --to bob").arg(text));
+    let full = backup("backup");
+    recall(&cluster, 0, &send_file(&cluster, 0, &content(700)));
+    await_on_disk(&cluster, 0, &[]);
+    send("before");
+    let covered = timestamp_after(&full);
+    let log = backup("backup --since-last");
+    assert!(log.contains(".log"), "{log}");
+    send("in no log");
+    let gap = timestamp_after(&log);
+    backup("backup");
+    let restore = ["restore", "saved", "--until"];
+    let why = failure(&run(cluster.folder(), &[&restore[..], &[&gap]].concat()));
+    assert!(why.contains("no saved log reaches"), "{why}");
+    let printed = stdout(cluster.folder(), &[&restore[..], &[&covered]].concat());
+    assert!(printed.contains("has 2 messages"), "{printed}");
 }
 
 #[test]
 fn a_deleted_file_waits_for_its_log_backup_through_a_restart_and_a_new_leader() {
     let mut cluster = start(3, &[]);
-    let (saved, leader) = (cluster.folder().join("saved"), cluster.leader());
-    let (other, old) = ((leader + 1) % 3, send_file(&cluster, 0, &content(500)));
-    run_ok(
-        node_command(&cluster, leader, "backup schedule every=1d log=1h")
-            .arg(format!("to={}", saved.display())),
-    );
-    eventually("the first backup", || {
-        get(&cluster, other, "/v1/backups")["last"]["name"].as_str().map(drop)
-    });
+    let leader = cluster.leader();
+    let other = (leader + 1) % 3;
+    let old = send_file(&cluster, 0, &content(500));
+    let saved = schedule(&cluster, "1h");
     let new = send_file(&cluster, other, &content(700));
-    // The time of a backup is rounded up to the second.
-    std::thread::sleep(Duration::from_millis(1_100));
-    let moment = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
-    std::thread::sleep(Duration::from_millis(100));
+    let full = names(&saved).into_iter().find(|name| name.ends_with(".backup")).unwrap();
+    let moment = timestamp_after(&full);
     recall(&cluster, other, &new);
     recall(&cluster, other, &old);
     eventually("the saved file waits for nothing", || {
@@ -62,14 +152,7 @@ fn a_deleted_file_waits_for_its_log_backup_through_a_restart_and_a_new_leader() 
 #[test]
 fn deleted_files_that_pile_up_bring_the_log_backup_forward() {
     let cluster = start(1, &[]);
-    let saved = cluster.folder().join("saved");
-    run_ok(
-        node_command(&cluster, 0, "backup schedule every=1d log=1h")
-            .arg(format!("to={}", saved.display())),
-    );
-    eventually("the first backup", || {
-        get(&cluster, 0, "/v1/backups")["last"]["name"].as_str().map(drop)
-    });
+    let saved = schedule(&cluster, "1h");
     let message = send_file(&cluster, 0, &vec![7; 65 * MIB]);
     run_ok(node_command(&cluster, 0, "file remove").arg(file_id(&message)));
     eventually("the parts leave the node", || parts(&cluster, 0).is_empty().then_some(()));
@@ -79,21 +162,15 @@ fn deleted_files_that_pile_up_bring_the_log_backup_forward() {
 #[test]
 fn a_failing_schedule_does_not_fill_the_disk_with_deleted_files() {
     let cluster = start(1, &[]);
-    let [saved, away] = ["saved", "away"].map(|name| cluster.folder().join(name));
-    run_ok(
-        node_command(&cluster, 0, "backup schedule every=1d log=10s")
-            .arg(format!("to={}", saved.display())),
-    );
-    eventually("the first backup", || {
-        get(&cluster, 0, "/v1/backups")["last"]["name"].as_str().map(drop)
-    });
+    let saved = schedule(&cluster, "10s");
+    let away = cluster.folder().join("away");
     fs::rename(&saved, &away).unwrap();
     fs::write(&saved, "not a directory").unwrap();
     let message = send_file(&cluster, 0, &vec![7; 65 * MIB]);
     run_ok(node_command(&cluster, 0, "file remove").arg(file_id(&message)));
-    // The schedule has this long to recover.
-    std::thread::sleep(Duration::from_secs(30));
-    eventually("the parts leave the node", || parts(&cluster, 0).is_empty().then_some(()));
+    // The schedule has half a minute to recover.
+    let limit = Duration::from_secs(30) + DEADLINE;
+    within(limit, "the parts leave the node", || parts(&cluster, 0).is_empty());
 
     fs::remove_file(&saved).unwrap();
     fs::rename(&away, &saved).unwrap();
@@ -163,53 +240,10 @@ fn a_backup_is_complete_or_fails() {
     eventually("the alert's metric and the status", || {
         (cluster.status(0)?["backups"]["state"] == "failing").then_some(())
     });
-    for command in [
-        node_command(&cluster, 0, "backup --since-last").arg(&saved),
-        &mut node_command(&cluster, 0, "status"),
-    ] {
-        let output = command.output().unwrap();
-        assert!(
-            !output.status.success() && output_text(&output).contains(file_id(&lost)),
-            "{}",
-            output_text(&output)
-        );
-    }
+    refused(node_command(&cluster, 0, "backup --since-last").arg(&saved), file_id(&lost));
+    refused(&mut node_command(&cluster, 0, "status"), file_id(&lost));
     run_ok(node_command(&cluster, 0, "file remove").arg(file_id(&lost)));
     backup("backup");
-}
-
-#[test]
-fn declared_lengths_reserve_nothing_and_unsent_files_evict_nothing() {
-    let cluster = start(1, &["--max-disk", "512MiB"]);
-    cluster.admin_request(
-        0,
-        "PUT",
-        "/v1/disk",
-        &json!({ "when_full": "evict", "min_age_ms": 1_000 }),
-    );
-    assert!(run_ok(&mut node_command(&cluster, 0, "file quota eve 2GiB")).contains("this user's"));
-    let declare = |metadata: &str| {
-        let create =
-            request(&cluster, 0, Method::POST, "/v1/uploads").header("upload-length", 100 * MIB);
-        header(
-            &cluster,
-            create.header("upload-metadata", format!("user ZXZl{metadata}")),
-            "location",
-        )
-    };
-    let resumable = declare(",client_id aw==");
-    assert!((0..10).all(|_| declare("").is_some()));
-    let (message, chunk) = (send_file(&cluster, 0, &content(50 * MIB)), content(8 * MIB));
-    let upload = || request(&cluster, 0, Method::POST, "/v1/files?user=eve").body(chunk.clone());
-    assert!(
-        (0..200).any(|_| header(&cluster, upload(), "content-type").is_none()),
-        "the disk never fills"
-    );
-    assert_eq!(declare(",client_id aw=="), resumable);
-    // A node measures its disk every few seconds.
-    std::thread::sleep(Duration::from_secs(8));
-    let list = format!("/v1/files?conversation={}", message["conversation"].as_str().unwrap());
-    assert_eq!(get(&cluster, 0, &list)["files"][0]["file"]["id"], file_id(&message));
 }
 
 #[test]
