@@ -1,7 +1,6 @@
 """Tests the data kept and the diagnostics printed by cutovers, reloads, skips and exports."""
 
 import json
-import zipfile
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -230,17 +229,6 @@ def test_shared_files_and_merged_deleted_users_can_be_exported_again(start: Node
     assert all(
         "error" in third.act("desk", "send", to=it["with"], body="x") for it in third.listed("desk")
     )
-
-
-def test_the_creator_reads_an_archived_slack_channel(node: SingleNode) -> None:
-    with zipfile.ZipFile(node.folder / "slack.zip", "w") as export:
-        channel = {"id": "C1", "name": "old", "creator": "U1", "is_archived": True, "members": []}
-        export.writestr("channels.json", json.dumps([channel]))
-        export.writestr(
-            "old/2020-09-13.json", json.dumps([{"user": "U2", "ts": "1600000000.1", "text": "hi"}])
-        )
-    node.run("import", "slack", "slack.zip")
-    assert node.texts("U1") == ["hi"]
 
 
 def test_a_typo_or_a_skipped_message_gives_no_more_access(node: SingleNode) -> None:

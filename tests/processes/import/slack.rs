@@ -16,7 +16,8 @@ fn export() -> Value {
     let broadcast = json!({ "subtype": "thread_broadcast", "user": "U2", "ts": "1600000000.000200", "thread_ts": root, "text": "yes" });
     json!({
         "users.json": [{ "id": "U1", "name": "ann" }, { "id": "U2", "name": "bob", "profile": { "display_name": "Bob" } }],
-        "channels.json": [{ "id": "C1", "name": "午饭", "created": created, "creator": "U1", "members": ["U1", "U2"] }],
+        "channels.json": [{ "id": "C1", "name": "午饭", "created": created, "creator": "U1", "members": ["U1", "U2"] },
+            { "id": "C2", "name": "old", "creator": "U4", "is_archived": true, "members": [] }],
         "groups.json": [{ "id": "G1", "name": "secr\u{e8}te", "created": created, "members": ["U1"] }],
         "mpims.json": [{ "id": "G2", "name": "mpdm-ann--bob--cy-1", "created": created, "members": ["U1", "U2", "U3"] }],
         "dms.json": [{ "id": "D1", "created": created, "members": ["U1", "U2"] }],
@@ -38,6 +39,7 @@ fn export() -> Value {
         "secre\u{300}te/2020-09-13.json": output("U1", "1600000001.000000"),
         "__MACOSX/secre\u{300}te/._2020-09-13.json": "attributes",
         "mpdm-ann--bob--cy-1/2020-09-13.json": output("U3", "1600000002.000000"),
+        "old/2020-09-13.json": output("U2", "1600000000.1"),
         "D1/2020-09-13.json": output("U2", "1600000003.000000"),
     })
 }
@@ -55,7 +57,7 @@ fn every_entry_is_imported_or_accounted_for() {
     assert_contains(&node.failure(&["import", "slack", "a"]), "is a directory");
     let output = node.lines(&["import", "slack", "slack.zip"]).join("\n");
     for part in
-        ["entries: 10", "are messages: 7", "system messages: 1", "deletion: 1", "repetitions: 1"]
+        ["entries: 11", "are messages: 8", "system messages: 1", "deletion: 1", "repetitions: 1"]
     {
         assert_contains(&output, part);
     }
@@ -78,4 +80,9 @@ fn every_entry_is_imported_or_accounted_for() {
     assert_eq!(column(&messages, "thread"), json!([null, 1, 1, null, null]));
     assert_eq!(messages[0]["edited_at_ms"], 1_600_000_005_000_u64);
     assert_contains(&messages[0]["reactions"].to_string(), "👍");
+
+    // An archived channel lists no members, and its creator reads it.
+    let archived = list(&node, "U4");
+    assert_eq!(column(&archived, "name"), json!(["old"]));
+    assert_eq!(column(&history(&node, "U4", &archived[0]), "body"), json!(["hi"]));
 }

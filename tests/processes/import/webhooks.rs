@@ -7,15 +7,8 @@ use serde_json::{Value, json};
 
 use super::{HISTORY, ask, column, import, list, start};
 
-/// The kinds of events in a webhook's first call, if an import is followed by a message to Ann.
-fn first_call(flags: &[&str]) -> Value {
-    let (node, listener) = (start(&[]), TcpListener::bind("127.0.0.1:0").unwrap());
-    let url = format!("http://{}/", listener.local_addr().unwrap());
-    node.lines(&[&["webhook", "set", "hook", &url], flags].concat());
-    import(&node, HISTORY, &[]).unwrap();
-    let id = list(&node, "bob")[0]["id"].take();
-    ask(&node, "bob", &json!({ "send": { "conversation": id, "client_id": "new", "body": "hi" } }));
-
+/// The kinds of events in the first call that a listener gets.
+fn first_call(listener: &TcpListener) -> Value {
     listener.set_nonblocking(true).unwrap();
     let (stream, _) = roost_launcher::eventually("a call", || listener.accept().ok());
     stream.set_nonblocking(false).unwrap();
@@ -26,12 +19,18 @@ fn first_call(flags: &[&str]) -> Value {
     column(&body["events"], "kind")
 }
 
+/// The feed gets none for the owners of files, and a bot none for its conversations and relations.
 #[test]
-fn the_feed_gets_no_event_even_for_the_owners_of_files() {
-    assert_eq!(first_call(&[]), json!(["message"]));
-}
-
-#[test]
-fn a_bot_gets_no_event_for_its_conversations_and_relations() {
-    assert_eq!(first_call(&["--user", "ann"]), json!(["message"]));
+fn the_feed_and_a_bot_get_no_event_from_an_import() {
+    let node = start(&[]);
+    let listeners = [&["feed"][..], &["bot", "--user", "ann"]].map(|webhook| {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        node.lines(&[&["webhook", "set"], webhook, &[&url]].concat());
+        listener
+    });
+    import(&node, HISTORY, &[]).unwrap();
+    let id = list(&node, "bob")[0]["id"].take();
+    ask(&node, "bob", &json!({ "send": { "conversation": id, "client_id": "new", "body": "hi" } }));
+    assert_eq!(listeners.each_ref().map(first_call), [json!(["message"]), json!(["message"])]);
 }
