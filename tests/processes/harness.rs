@@ -403,6 +403,23 @@ pub(crate) fn body_of(item: &Item) -> Option<String> {
     }
 }
 
+/// All messages in bob's queue, as one node has them.
+pub(crate) fn bobs_messages(cluster: &Cluster, node: usize) -> Vec<String> {
+    let mut options = cluster.options(node, "bob", "reader");
+    options.window = Some(0);
+    cluster.run(async {
+        let (bob, _pushes) = connected(&options).await;
+        let mut items = Vec::new();
+        loop {
+            let page = bob.pull(items.len() as u64, Some(100)).await.unwrap();
+            items.extend(page.items);
+            if !page.more {
+                return items.iter().filter_map(body_of).collect();
+            }
+        }
+    })
+}
+
 /// Awaits a future, and panics at the deadline.
 pub(crate) async fn within_deadline<T>(what: &str, future: impl Future<Output = T>) -> T {
     match tokio::time::timeout(DEADLINE, future).await {

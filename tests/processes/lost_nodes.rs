@@ -3,28 +3,16 @@
 use std::fs;
 use std::process::Output;
 
-use roost_client::Calls as _;
 use roost_client::protocol::CloseCode;
 use roost_cluster::SubmitError;
 use serde_json::{Value, json};
 
-use crate::harness::{Cluster, Sender, body_of, connected, eventually, output_text, roost};
+use crate::harness::{Cluster, Sender, bobs_messages, connected, eventually, output_text, roost};
 
 fn recover(cluster: &Cluster, node: usize, arguments: &[&str]) -> Output {
     let mut command = roost();
     command.arg("recover").arg("--data").arg(cluster.data(node)).args(arguments);
     command.output().unwrap()
-}
-
-/// All messages in bob's queue, as one node has them.
-fn bobs_messages(cluster: &Cluster, node: usize) -> Vec<String> {
-    let mut options = cluster.options(node, "bob", "reader");
-    options.window = Some(0);
-    cluster.run(async {
-        let (bob, _pushes) = connected(&options).await;
-        let page = bob.pull(0, Some(100)).await.unwrap();
-        page.items.iter().filter_map(body_of).collect()
-    })
 }
 
 /// Waits until a node reports its removal, and so stops serving.

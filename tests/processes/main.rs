@@ -20,7 +20,6 @@ mod backups;
 mod import;
 mod refusals;
 mod reconnect;
-mod catch_up;
 mod clocks;
 mod repair;
 mod replicas;

@@ -1,4 +1,4 @@
-//! Self-repair: a node with a corrupt store installs a peer's state, and one with a corrupt log rejoins under a new ID.
+//! A node that is far behind or has a corrupt store installs a peer's state, and one with a corrupt log rejoins under a new ID.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use serde_json::Value;
 
-use crate::harness::{Cluster, Sender, eventually};
+use crate::harness::{Cluster, Sender, bobs_messages, eventually};
 
 /// Minimal log retention and dirty memory, so that the log's start is soon purged.
 const SETTINGS: [&str; 4] = ["--log-keep-entries", "50", "--dirty-bytes", "16MiB"];
@@ -65,16 +65,35 @@ fn await_check_passes(cluster: &Cluster, node: usize) {
 }
 
 #[test]
-fn a_damaged_store_is_replaced_by_a_peers() {
+fn a_store_that_is_behind_the_purged_log_or_damaged_is_replaced_by_a_peers() {
     let mut cluster = Cluster::start(3, &SETTINGS);
     let mut alice = Sender::new(&cluster, "alice");
+    let mut sent = vec!["before".to_owned()];
+    alice.send(&cluster, "bob", "before");
+    let leader = cluster.leader();
+    let [victim, lagging] = [1, 2].map(|step| (leader + step) % 3);
+    let last_index = cluster.status(lagging).unwrap()["last_log"].as_u64().unwrap_or(0);
+    cluster.kill(lagging);
+
     let body = "x".repeat(BODY_BYTES);
-    eventually("every log is purged", || {
-        (0..20).for_each(|_| alice.send(&cluster, "bob", &body));
-        let purged = |node| cluster.status(node)?["purged"].as_u64().filter(|purged| *purged > 0);
-        (0..3).map(purged).collect::<Option<Vec<_>>>()
+    let is_purged = |cluster: &Cluster, node| {
+        cluster.status(node).and_then(|status| status["purged"].as_u64()) > Some(last_index + 1)
+    };
+    eventually("the logs are purged past what the follower holds", || {
+        for _ in 0..20 {
+            alice.send(&cluster, "bob", &body);
+            sent.push(body.clone());
+        }
+        is_purged(&cluster, leader) && is_purged(&cluster, victim)
     });
-    let victim = (cluster.leader() + 1) % 3;
+    cluster.restart(lagging);
+    cluster.await_ready(lagging);
+    alice.send(&cluster, "bob", "after");
+    sent.push("after".to_owned());
+    cluster.await_equal_states();
+    assert!(bobs_messages(&cluster, lagging) == sent, "the follower has other messages");
+    eventually("its log is purged too", || is_purged(&cluster, lagging));
+
     let engine = cluster.data(victim).join("shards/0/engine");
     let damages: [fn(&Path); 4] =
         [delete_largest_file, delete_engine_marker, delete_engine, flip_a_bit];

@@ -2,18 +2,16 @@
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Output;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use roost_client::Calls as _;
 use roost_storage::store::NEWEST_VERSION;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
 use crate::files::content;
 use crate::harness::{
-    Cluster, DEADLINE, Sender, StopGuard, body_of, connected, eventually, output_text,
+    Cluster, DEADLINE, Sender, StopGuard, bobs_messages, eventually, output_text,
 };
 use crate::programs::run_ok;
 use crate::released_data::messages;
@@ -28,24 +26,13 @@ fn released() -> PathBuf {
     PathBuf::from(path)
 }
 
-fn check(cluster: &Cluster) -> Output {
-    cluster.command("upgrade check").output().unwrap()
-}
-
 /// Waits until it is safe to stop another node.
 fn await_next(cluster: &Cluster) -> String {
-    let deadline = Instant::now() + DEADLINE;
-    loop {
-        let output = check(cluster);
-        if output.status.success() {
-            return output_text(&output);
-        }
-        assert!(
-            Instant::now() < deadline,
-            "no other node may be stopped: {}",
-            output_text(&output)
-        );
-    }
+    eventually("another node may be stopped", || {
+        let output = cluster.command("upgrade check").output().unwrap();
+        let text = output_text(&output);
+        if output.status.success() { Ok(text) } else { Err(text) }
+    })
 }
 
 /// Restarts a node with another build. `sent` counts acknowledged messages.
@@ -65,20 +52,6 @@ fn await_newest_version(cluster: &Cluster) {
         let is_active = |node| cluster.status(node).is_some_and(|it| it["rules"] == NEWEST_VERSION);
         (0..cluster.len()).all(is_active).then_some(())
     });
-}
-
-/// Bob's messages, read from one node.
-async fn bobs_messages(options: &roost_client::ConnectOptions) -> Vec<String> {
-    let (bob, _pushes) = connected(options).await;
-    let (mut after, mut all) = (0, Vec::new());
-    loop {
-        let page = bob.pull(after, Some(500)).await.unwrap();
-        all.extend(page.items.iter().filter_map(body_of));
-        match page.items.last() {
-            Some(last) if page.more => after = last.seq,
-            _ => return all,
-        }
-    }
 }
 
 #[test]
@@ -129,8 +102,7 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
     let expected: Vec<String> = (0..times.len()).map(|n| n.to_string()).collect();
     cluster.await_equal_states();
     for node in 0..3 {
-        let options = cluster.options(node, "bob", "reader");
-        assert!(cluster.run(bobs_messages(&options)) == expected, "node {node} has other messages");
+        assert!(bobs_messages(&cluster, node) == expected, "node {node} has other messages");
     }
     times.sort();
     let at = |share: usize| times[(times.len() - 1) * share / 1_000];
