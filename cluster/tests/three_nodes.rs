@@ -5,8 +5,6 @@
 
 #![expect(clippy::unwrap_used, reason = "a failed helper is a failed test")]
 
-#[path = "three_nodes/bucket.rs"]
-mod bucket;
 mod common;
 #[path = "three_nodes/eviction.rs"]
 mod eviction;

@@ -16,7 +16,9 @@ from pathlib import Path
 from unittest.mock import patch
 
 import pytest
+from buckets.files import send, status, upload
 from launcher import default_binary, execute, until
+from search.nodes import Cluster
 from search.wire import Json
 from size.disks import MIB, mounted
 from size.ledger import Ledger
@@ -256,6 +258,28 @@ def test_files_move_to_another_provider(s3: Service, new: SingleNode) -> None:
         assert not any(PNG in it for it in list(other_provider.objects.values()))
         assert all("FAR_key" in it.headers["authorization"] for it in other_provider.requests)
         other_provider.shutdown()
+
+
+def test_a_refused_file_holds_up_no_other_and_is_verified_again(
+    s3: Service, tmp_path: Path
+) -> None:
+    with Cluster(default_binary(), tmp_path, 3).running() as cluster:
+        cluster.bootstrap()
+        node = cluster.nodes[0]
+        # Files move in the order of their IDs. Each has three parts.
+        files = sorted(upload(node, bytes(2 * MIB + 1)) for _ in range(2))
+        second, last = (f"{files[0]}-00000001-{part:08x}" for part in (1, 2))
+        s3.fault = lambda it: DENIED if it.method == "PUT" and it.key.endswith(last) else None
+        node.run("files", "store", "to=s3://chat/files", "after=0s")
+        for file in files:
+            send(node, file)
+        until("the other file moves", lambda: status(node)["bucket_files"] == 1)
+        assert status(node)["waiting_files"] == 1
+        (copied,) = (key for key in s3.keys("chat/") if key.endswith(second))
+        del s3.objects[copied]
+        s3.fault = lambda _: None
+        until("it moves", lambda: status(node)["bucket_files"] == 2)
+        node.run("files", "check", "--read")
 
 
 def test_a_wrong_endpoint_is_reported_and_gets_nothing(s3: Service, old: SingleNode) -> None:
