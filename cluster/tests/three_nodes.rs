@@ -10,6 +10,8 @@ mod common;
 mod eviction;
 #[path = "three_nodes/folders.rs"]
 mod folders;
+#[path = "three_nodes/handover.rs"]
+mod handover;
 #[path = "three_nodes/membership.rs"]
 mod membership;
 #[path = "three_nodes/replicas.rs"]

@@ -1,11 +1,13 @@
 //! Leadership transfer: choosing a successor, transferring at shutdown, and stepping down on a node that avoids leading.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use roost_raft::jobs::{self, Job};
 use roost_raft::{NodeId, ReplicaStatus, Role};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::checks::check_remaining_quorum;
 use super::request::await_leader;
@@ -13,7 +15,7 @@ use crate::group::Group;
 use crate::latency::{self, Latencies};
 use crate::wire::NodeChangeError;
 
-/// Interval at which a node that avoids leading checks whether it must hand over, and to whom.
+/// Interval at which a node that avoids leading checks whether it must hand over, and a stopping one whether its peers run.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Timeout for a successor to confirm that it can lead.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -108,15 +110,59 @@ impl Handover {
         await_leader(&self.group, successor, deadline).await.map(|()| successor)
     }
 
-    /// Transfers leadership if this node has it, and waits about `grace` for the successor.
+    /// Transfers leadership if this node has it, and waits about `grace` for the successor, but only while that can win.
     pub(crate) async fn before_shutdown(&self, grace: Duration) {
-        let status = self.group.replica.status();
-        let successor = self.successor(&status, status.voters.clone());
-        if let (Role::Leader, Some(successor)) = (status.role, successor) {
-            self.group.replica.transfer_leader(successor).await;
-            let other = |leader| leader != self.group.node_id;
-            self.group.replica.wait_leader(other, self.group.deadline(grace)).await;
+        let deadline = self.group.deadline(grace);
+        let Some(successor) = self.running_successor(deadline).await else { return };
+        self.group.replica.transfer_leader(successor).await;
+        let other = |leader| leader != self.group.node_id;
+        tokio::select! {
+            biased;
+            _ = self.group.replica.wait_leader(other, deadline) => {}
+            () = self.until_it_cannot_win(successor, deadline) => {}
         }
+    }
+
+    /// The best successor that responds, if this node leads. A voter that has just stopped still has the longest log.
+    async fn running_successor(&self, deadline: Instant) -> Option<NodeId> {
+        let mut candidates = BTreeSet::from_iter(self.group.replica.status().voters);
+        loop {
+            let status = self.group.replica.status();
+            if status.role != Role::Leader {
+                return None;
+            }
+            let successor = self.successor(&status, candidates.iter().copied())?;
+            if self.responds(successor, deadline).await {
+                return Some(successor);
+            }
+            candidates.remove(&successor);
+        }
+    }
+
+    /// Returns once the successor has stopped, or so many voters that the rest are no majority.
+    async fn until_it_cannot_win(&self, successor: NodeId, deadline: Instant) {
+        let voters = self.group.replica.status().voters;
+        let until_stopped = |peer: NodeId| async move {
+            loop {
+                sleep(CHECK_INTERVAL).await;
+                if !self.responds(peer, deadline).await {
+                    return peer;
+                }
+            }
+        };
+        let peers = voters.iter().copied().filter(|id| *id != self.group.node_id);
+        let mut stopped: FuturesUnordered<_> = peers.map(until_stopped).collect();
+        while let Some(peer) = stopped.next().await {
+            let running = stopped.len() + 1;
+            if peer == successor || running * 2 <= voters.len() {
+                return;
+            }
+        }
+    }
+
+    async fn responds(&self, peer: NodeId, deadline: Instant) -> bool {
+        let member = self.group.replica.members().remove(&peer);
+        self.group.transport.greet(peer, member.as_ref(), deadline).await.is_ok()
     }
 }
 
