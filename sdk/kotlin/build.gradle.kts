@@ -8,7 +8,7 @@ plugins {
 }
 
 group = "im.roost"
-version = "0.1.4"
+version = "0.1.5"
 
 repositories {
     mavenCentral()

@@ -1,7 +1,7 @@
 //! How fast the apply path is, by size of the conversations and engine.
 //!
 //! ```sh
-//! cargo run --release -p roost-storage --example apply_bench -- [SECONDS] [BODY_BYTES]
+//! cargo bench -p roost-storage --bench apply -- [SECONDS] [BODY_BYTES]
 //! ```
 //!
 //! `ENGINES=fjall,sled` in the environment picks among `memory`, `sled` and `fjall`, `SIZES=2,10`
@@ -259,8 +259,8 @@ fn peak_memory_mib() -> u64 {
 }
 
 fn main() {
-    let mut arguments =
-        std::env::args().skip(1).map(|text| text.parse::<usize>().expect("a number"));
+    let arguments = std::env::args().skip(1).filter(|text| text != "--bench");
+    let mut arguments = arguments.map(|text| text.parse::<usize>().expect("a number"));
     let time = Duration::from_secs(arguments.next().unwrap_or(10) as u64);
     let body = arguments.next().unwrap_or(200);
     let sizes = std::env::var("SIZES").unwrap_or_else(|_| "2,10,100".to_owned());

@@ -1,7 +1,7 @@
 //! Measures the cost of a large channel's log entries, and of reading a backlog from streams.
 //!
 //! ```sh
-//! cargo run --release -p roost-storage --example large_channel -- [MEMBERS]
+//! cargo bench -p roost-storage --bench large_channel -- [MEMBERS]
 //! ```
 //!
 //! The store is on fjall. It is checkpointed and opened again before each step, so that the step finds nothing in
@@ -164,7 +164,8 @@ fn backlog(folder: &Path, version: u32) -> f64 {
 }
 
 fn main() {
-    let members = std::env::args().nth(1).map_or(100_000, |text| text.parse().expect("a number"));
+    let argument = std::env::args().skip(1).find(|text| text != "--bench");
+    let members = argument.map_or(100_000, |text| text.parse().expect("a number"));
     let folder = || tempfile::tempdir().expect("a temporary folder");
     entries(folder().path(), members);
     let [written, streams] = [7, 8].map(|version| backlog(folder().path(), version));

@@ -3,9 +3,7 @@
 //! A rule that the code does not meet yet is a ratchet: the list of exceptions may shrink, and an
 //! exception that is no longer needed fails the test.
 
-mod sources;
-
-use sources::{code_only, rust_files};
+use crate::sources::{code_only, rust_files};
 
 /// Most lines of a file. Past it there is a second idea inside.
 const MAX_LINES: usize = 500;
@@ -78,7 +76,7 @@ fn each_rule_is_noticed_when_broken() {
 #[test]
 fn what_cargo_run_hands_on_looks_like_no_setting() {
     let named: Vec<&str> =
-        include_str!("../src/config/build.rs").split("rustc-env=").skip(1).collect();
+        include_str!("../../../../src/config/build.rs").split("rustc-env=").skip(1).collect();
     assert!(!named.is_empty() && named.iter().all(|name| !name.starts_with("ROOST_")), "{named:?}");
 }
 

@@ -4,15 +4,10 @@
 //! Both the manifests and the sources are read: a manifest shows what a crate could use, a source
 //! which file really does. The last tests show that a breach of each kind is noticed.
 
-mod boundary;
-mod cycles;
-mod names;
-mod sources;
-
 use std::fs;
 
-use names::{names_crate, words};
-use sources::{code_only, root, rust_files};
+use crate::names::{names_crate, words};
+use crate::sources::{code_only, root, rust_files};
 
 /// A package of the workspace, and the packages of the workspace that it may name.
 struct Package {
@@ -26,7 +21,10 @@ struct Package {
     must_not_use: &'static [&'static str],
 }
 
-const PACKAGES: [Package; 23] = [
+/// The package whose dependencies only select features, and on which all tests depend.
+const FEATURES: &str = "roost-workspace";
+
+const PACKAGES: [Package; 24] = [
     Package {
         name: "roost-storage",
         folder: "storage/",
@@ -171,6 +169,7 @@ const PACKAGES: [Package; 23] = [
         may_import: &[],
         must_not_use: &[],
     },
+    Package { name: FEATURES, folder: "tests/workspace/", may_import: &[], must_not_use: &[] },
     Package {
         name: "roost-checker",
         folder: "prove/checker/",
@@ -310,6 +309,7 @@ fn dependencies(manifest: &toml::Table) -> Vec<String> {
             names.extend(dependencies(target));
         }
     }
+    names.retain(|name| name != FEATURES);
     names
 }
 
@@ -352,7 +352,7 @@ fn source_breaches(path: &str, text: &str) -> Vec<String> {
 #[test]
 fn manifests_name_only_what_stands_to_their_left() {
     let mut breaches = Vec::new();
-    for package in &PACKAGES {
+    for package in PACKAGES.iter().filter(|package| package.name != FEATURES) {
         let path = root().join(package.folder).join("Cargo.toml");
         let manifest = fs::read_to_string(path).expect("every package has a manifest");
         breaches.extend(manifest_breaches(package, &manifest));
@@ -404,7 +404,7 @@ fn the_program_takes_nothing_from_tests() {
 fn every_dependency_is_used() {
     let files = rust_files();
     let mut idle = Vec::new();
-    for package in &PACKAGES {
+    for package in PACKAGES.iter().filter(|package| package.name != FEATURES) {
         let path = root().join(package.folder).join("Cargo.toml");
         let manifest = fs::read_to_string(path).expect("every package has a manifest");
         let manifest: toml::Table = manifest.parse().expect("a manifest is TOML");
