@@ -2,8 +2,6 @@
 
 A `Cluster` is made of `roost serve` processes, which stay down until a test starts them. A
 `RestartingCluster` restarts a killed node. Nodes, relays and reserved ports end with this program.
-
-Run as a script, this prints the first of 100 ports, and holds them until standard input is closed.
 """
 
 from __future__ import annotations
@@ -16,7 +14,6 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
@@ -471,8 +468,3 @@ class RestartingCluster:
         if restart:
             restart.join()
         return self._nodes[node]
-
-
-if __name__ == "__main__":
-    print(reserve_ports(100), flush=True)
-    sys.stdin.read()

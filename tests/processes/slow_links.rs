@@ -1,4 +1,4 @@
-//! Nodes at several sites, with all peer traffic crossing one [`NarrowLink`].
+//! Nodes at several sites, with all peer traffic crossing one [`Relay`].
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use rand::SeedableRng as _;
 use rand::distr::{Alphanumeric, SampleString as _};
 use rand::rngs::StdRng;
-use roost_launcher::NarrowLink;
+use roost_launcher::Relay;
 use serde_json::Value;
 
 use crate::harness::{Cluster, Sender, StopGuard, eventually, output_text, roost};
@@ -17,13 +17,13 @@ const BODY_BYTES: usize = 60 * 1024;
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Three nodes that do not run yet.
-fn sites(link: &NarrowLink, settings: &[&str]) -> Cluster {
+fn sites(link: &Relay, settings: &[&str]) -> Cluster {
     let mut cluster = Cluster::stopped(3, settings).with_default_timeouts();
     (0..3).for_each(|node| put_behind(&mut cluster, node, link));
     cluster
 }
 
-fn put_behind(cluster: &mut Cluster, node: usize, link: &NarrowLink) {
+fn put_behind(cluster: &mut Cluster, node: usize, link: &Relay) {
     let relay = link.to(cluster.peer_address(node));
     cluster.route_through(node, relay);
 }
@@ -50,7 +50,7 @@ fn transfer(cluster: &Cluster, what: &str, mut is_done: impl FnMut() -> bool) {
 
 /// Runs with a store of at least `mebibytes` MiB.
 fn catch_up_join_and_back_up(mebibytes: usize) {
-    let link = NarrowLink::default();
+    let link = Relay::default();
     let settings = ["--peer-latency=100ms", "--log-keep-entries=5", "--dirty-bytes=16MiB"];
     let mut rng = StdRng::seed_from_u64(1);
     let mut cluster = sites(&link, &settings).launch(None);
@@ -66,7 +66,7 @@ fn catch_up_join_and_back_up(mebibytes: usize) {
     }
     eprintln!("{} MiB of messages", bytes >> 20);
     let (term, stored) = (of(&cluster, leader, "term"), of(&cluster, leader, "applied"));
-    let narrow = |link: &NarrowLink| link.set(Duration::from_millis(100), 20);
+    let narrow = |link: &Relay| link.set(Duration::from_millis(100), 20);
     narrow(&link);
 
     let (keep_running, runtime) = (AtomicBool::new(true), tokio::runtime::Runtime::new().unwrap());
@@ -82,7 +82,7 @@ fn catch_up_join_and_back_up(mebibytes: usize) {
         transfer(&cluster, "the snapshot", || of(&cluster, lagging, "applied") >= stored);
 
         // Commands come from a site of their own.
-        let inviter = NarrowLink::default();
+        let inviter = Relay::default();
         narrow(&inviter);
         let remote = inviter.to(cluster.address(leader)).to_string();
         let new = join(&mut cluster, &link, leader, &remote);
@@ -102,7 +102,7 @@ fn catch_up_join_and_back_up(mebibytes: usize) {
 }
 
 /// Starts a fourth node behind the link, which joins through the leader at `remote`.
-fn join(cluster: &mut Cluster, link: &NarrowLink, leader: usize, remote: &str) -> usize {
+fn join(cluster: &mut Cluster, link: &Relay, leader: usize, remote: &str) -> usize {
     let printed = run(roost()
         .args(["node", "invite", "--data"])
         .arg(cluster.data(leader))
@@ -130,7 +130,7 @@ fn long_transfers_cross_a_narrow_link() {
 
 #[test]
 fn a_cluster_that_cannot_elect_a_leader_names_the_latency_with_which_it_can() {
-    let link = NarrowLink::default();
+    let link = Relay::default();
     link.set(Duration::from_millis(400), 20);
     let mut cluster = sites(&link, &[]);
     (0..3).for_each(|node| cluster.restart(node));

@@ -17,7 +17,7 @@ pub use peers::{long_timeouts, peer_latency, peer_listen};
 pub use ports::{free_address, free_ports, loopback};
 pub use process::{Process, log_tail, signal};
 pub use program::serve_requests;
-pub use relay::{Link, Relay, Relay as NarrowLink};
+pub use relay::{Link, Relay};
 pub use rustix::process::Signal;
 pub use turn::{Load, take_turn};
 pub use wait::{DEADLINE, Outcome, POLL, eventually, nonblocking, within};
