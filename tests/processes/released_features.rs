@@ -1,4 +1,4 @@
-//! On the data directories and backups of releases 40f098e and ede8f65, the current build responds as they did.
+//! On the data directories and backups of releases from 40f098e on, the current build responds as they did.
 //! `tests/released/record_features.py` had them write the archives, and says what they hold.
 
 use std::fs;
@@ -15,18 +15,32 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use crate::files::{content, download, request};
-use crate::harness::{Cluster, DEADLINE, eventually, roost};
+use crate::harness::{Cluster, DEADLINE, eventually, output_text, roost};
 use crate::programs::{restored, run_ok};
 use crate::released_data::{ENGINES, messages, restart_all, unpack};
 
 /// The first release whose data has imports, files in a bucket and messages with a lifetime.
 const WITH_IMPORTS: &str = "ede8f65";
+/// The first release whose data has corrected imports, logout keys, an erasure, an export and an encrypted backup.
+const WITH_CORRECTIONS: &str = "3e61fdae";
+/// From the oldest to the newest.
+const RELEASES: [&str; 3] = ["40f098e", WITH_IMPORTS, WITH_CORRECTIONS];
 
 /// Each release with each engine.
 fn recordings() -> impl Iterator<Item = (&'static str, &'static str)> {
-    ["40f098e", WITH_IMPORTS]
-        .into_iter()
-        .flat_map(|release| ENGINES.map(|engine| (release, engine)))
+    RELEASES.into_iter().flat_map(|release| ENGINES.map(|engine| (release, engine)))
+}
+
+fn is_since(release: &str, first: &str) -> bool {
+    RELEASES.into_iter().skip_while(|it| *it != first).any(|it| it == release)
+}
+
+fn read_json(file: &Path) -> Value {
+    serde_json::from_slice(&fs::read(file).unwrap()).unwrap()
+}
+
+fn now_ms() -> u64 {
+    UNIX_EPOCH.elapsed().unwrap().as_secs() * 1_000
 }
 
 /// Starts the current build on the recorded node, with a read-only bucket that serves the recorded objects.
@@ -87,7 +101,7 @@ fn assert_as_recorded(cluster: &Cluster, recording: &Path) {
     eventually("the newest version", || {
         (cluster.status(0)?["rules"] == NEWEST_VERSION).then_some(())
     });
-    let now_ms = UNIX_EPOCH.elapsed().unwrap().as_secs() * 1_000;
+    let now_ms = now_ms();
     let reads: Vec<Value> = serde_json::from_slice(&fs::read(recording).unwrap()).unwrap();
     for mut read in reads {
         let mut recorded = read["response"].take();
@@ -123,13 +137,18 @@ fn assert_large_channel_delivers(cluster: &Cluster) {
 }
 
 /// The held import can be finished, and repeating the finished ones adds nothing.
-fn assert_imports_continue(cluster: &Cluster, stored: &Path) {
+fn assert_imports_continue(cluster: &Cluster, stored: &Path, release: &str) {
     let listed = || {
         let page = cluster.admin_request(0, "GET", "/v1/users/jon/conversations", &Value::Null);
         page["conversations"].as_array().unwrap().len()
     };
     assert_eq!(listed(), 2);
-    for name in ["first", "second", "held"] {
+    // Only an import that ede8f65 finished can be repeated while another is held.
+    let names = match release {
+        WITH_IMPORTS => ["first", "second", "held"],
+        _ => ["held", "first", "second"],
+    };
+    for name in names {
         let input = stored.join(format!("imports/{name}.jsonl"));
         run_ok(cluster.command("import").arg(&input));
         run_ok(cluster.command("import").arg(&input).arg("--verify"));
@@ -137,7 +156,7 @@ fn assert_imports_continue(cluster: &Cluster, stored: &Path) {
     assert_eq!(listed(), 3);
 }
 
-/// The release had hidden the expired messages, but not yet erased them.
+/// The release had hidden the expired messages, but not yet erased all of them. Its deleted groups had similar names.
 fn assert_expired_text_is_erased(cluster: &Cluster) {
     let is_erased = || {
         let request = request(cluster, 0, Method::GET, "/v1/backup");
@@ -155,6 +174,55 @@ fn assert_expired_text_is_erased(cluster: &Cluster) {
     }
 }
 
+/// Imports can be corrected unless they are in use, and a repeat brings back only the one that was cancelled.
+fn assert_corrections_continue(cluster: &Cluster, stored: &Path, half: &str) {
+    let exists = |state: &str| {
+        let path = format!("/v1/conversations?key={state}-{half}");
+        cluster.admin_request(0, "GET", &path, &Value::Null)["conversations"] != json!([])
+    };
+    for (state, returns) in [("deleted", false), ("cancelled", true)] {
+        assert!(!exists(state), "{state}");
+        run_ok(cluster.command("import").arg(stored.join(format!("imports/{state}-{half}.jsonl"))));
+        assert_eq!(exists(state), returns, "{state}");
+    }
+    let restricted = stored.join(format!("imports/restricted-{half}.jsonl"));
+    run_ok(cluster.command("import").arg(restricted).arg("--verify"));
+    for (state, stays) in [("used", true), ("reloaded", false)] {
+        let output = cluster.command(&format!("import cancel {state}-{half}")).output().unwrap();
+        let outcome = (output.status.success(), exists(state));
+        assert_eq!(outcome, (!stays, stays), "{}", output_text(&output));
+    }
+}
+
+/// Each logout key that the release issued removes its device.
+fn assert_logout_keys_work(cluster: &Cluster, stored: &Path) {
+    for key in read_json(&stored.join("logouts.json")).as_array().unwrap() {
+        let response = cluster.admin_request(0, "POST", "/v1/logout", &json!({ "key": key }));
+        assert_eq!(response["deleted"], true);
+    }
+    let page = cluster.admin_request(0, "GET", "/v1/users/gus/devices", &Value::Null);
+    assert_eq!(page["devices"], json!([]));
+}
+
+/// The cluster has its erasure setting, and the node knows its last pass until the next one is due.
+fn assert_erasure_is_remembered(cluster: &Cluster, stored: &Path) {
+    let recorded = read_json(&stored.join("erasure.json"));
+    let found = cluster.admin_request(0, "GET", "/v1/erasure", &Value::Null);
+    for name in ["deadline_ms", "requested_ms"] {
+        assert_eq!(found[name], recorded[name], "{name}");
+    }
+    if now_ms() + 3_600_000 < recorded["next_pass_ms"].as_u64().unwrap() {
+        assert_eq!(found["erased_before_ms"], recorded["erased_before_ms"]);
+    }
+}
+
+/// The copy to the new prefix is unfinished, so one of the downloads has read the previous prefix.
+fn assert_relocation_is_remembered(cluster: &Cluster) {
+    let files = cluster.admin_request(0, "GET", "/v1/file-store", &Value::Null);
+    assert_eq!(files["to"], "s3://chat/third", "{files}");
+    assert!(files["previous_folder"].as_str().unwrap().starts_with("s3://chat/second/"), "{files}");
+}
+
 #[test]
 fn a_killed_nodes_directory_opens_and_is_rewritten_in_the_newest_layout() {
     for (release, engine) in recordings() {
@@ -165,11 +233,19 @@ fn a_killed_nodes_directory_opens_and_is_rewritten_in_the_newest_layout() {
         restart_all(&mut cluster);
         assert_as_recorded(&cluster, &recording);
         assert_large_channel_delivers(&cluster);
-        if release == WITH_IMPORTS {
+        if is_since(release, WITH_IMPORTS) {
             let files = cluster.admin_request(0, "GET", "/v1/file-store", &Value::Null);
             assert_eq!(files["bucket_files"], 2, "{files}");
-            assert_imports_continue(&cluster, stored.path());
+            assert_imports_continue(&cluster, stored.path(), release);
             assert_expired_text_is_erased(&cluster);
+        }
+        if is_since(release, WITH_CORRECTIONS) {
+            assert_erasure_is_remembered(&cluster, stored.path());
+            assert_relocation_is_remembered(&cluster);
+            assert_logout_keys_work(&cluster, stored.path());
+            for half in ["first", "second"] {
+                assert_corrections_continue(&cluster, stored.path(), half);
+            }
         }
     }
 }
@@ -187,6 +263,54 @@ fn full_and_incremental_backups_are_restored_with_their_files() {
             let cluster = restored(&source, &["--engine", engine]);
             assert_as_recorded(&cluster, &stored.path().join(recording));
             assert_large_channel_delivers(&cluster);
+            if is_since(release, WITH_CORRECTIONS) && source.is_dir() {
+                assert_logout_keys_work(&cluster, stored.path());
+                assert_imports_continue(&cluster, stored.path(), release);
+                assert_corrections_continue(&cluster, stored.path(), "second");
+            }
         }
     }
+}
+
+#[test]
+fn an_encrypted_backup_is_restored_with_its_file_and_the_clusters_keys() {
+    let stored = unpack(WITH_CORRECTIONS, "fjall");
+    let backups = stored.path().join("encrypted");
+    let cluster = Cluster::stopped(1, &[]);
+    let mut restore = roost();
+    restore.arg("restore").arg(&backups).arg("--with-keys");
+    restore.arg("--backup-key").arg(backups.join("backup.key"));
+    restore.arg("--data").arg(cluster.data(0)).arg("--keys").arg(cluster.keys());
+    run_ok(restore.args(["--peer-listen", &cluster.peer_address(0).to_string()]));
+    let authority = |folder: &Path| fs::read_to_string(folder.join("ca.crt")).unwrap();
+    assert_eq!(authority(&cluster.keys()), authority(&backups));
+    let cluster = cluster.launch(None);
+    let page = cluster.admin_request(0, "GET", "/v1/users?name_prefix=ann", &Value::Null);
+    let profile = &page["users"][0]["profile"];
+    assert_eq!(profile["name"], "Ann encrypted", "{page}");
+    let picture = profile["picture"].as_str().unwrap().trim_start_matches("roost-file:");
+    assert_eq!(download(&cluster, 0, picture), Some(content(900)));
+}
+
+#[test]
+fn an_export_is_imported_whole() {
+    let stored = unpack(WITH_CORRECTIONS, "fjall");
+    let recorded = stored.path().join("export");
+    let repeated = stored.path().join("again");
+    let cluster = Cluster::start(1, &[]);
+    run_ok(cluster.command("import").arg(recorded.join("all.jsonl.gz")));
+    fs::create_dir(&repeated).unwrap();
+    run_ok(cluster.command("export").arg("--out").arg(repeated.join("all.jsonl.gz")));
+    let lines = |folder: &Path| -> Vec<Value> {
+        let text = run_ok(Command::new("gzip").arg("-dc").arg(folder.join("all.jsonl.gz")));
+        text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    };
+    let found = lines(&repeated);
+    let expected = lines(&recorded);
+    assert_eq!(found.len(), expected.len());
+    for (number, (found, expected)) in (1..).zip(found.iter().zip(&expected)) {
+        assert_contains(found, expected, &format!("line {number}"));
+    }
+    let files = [repeated, recorded].map(|folder| folder.join("roost-files"));
+    run_ok(Command::new("diff").arg("-r").args(files));
 }

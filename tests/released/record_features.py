@@ -9,25 +9,40 @@ Needs `weed` and `rclone`, from conda-forge. data/RELEASE-ENGINE.tar.gz gets:
     backups/       a full backup of the first half and an incremental one of the second, with files
     full.json      the release's responses to reads, at the full backup
     latest.json    the same at the end
-    bucket/        the objects of the sent files, which the node no longer has; encrypted on sled
-    imports/       the inputs of two finished imports, one in each half, and of one that is held
+    bucket/        the objects of the sent files, which the node no longer has; encrypted on sled.
+                   They are being copied from the prefix `second` to `third`
+    imports/       the inputs of each half's imports, and of one that is held
+    encrypted/     an encrypted backup of an almost empty cluster and its keys, with `backup.key`
+                   and the CA's certificate
+    export/        an export at the end, with files
+    logouts.json   the logout keys of gus's two devices, one from each half
+    erasure.json   the node's erasure status, after one pass
 
-The archives of 40f098e have no bucket, imports or messages with a lifetime.
+The archives of ede8f65 have nothing after imports/, and no features of state machine versions
+above 15. Those of 40f098e also have no bucket, imports or messages with a lifetime.
 """
 
 import json
+import shutil
 import subprocess
 import sys
 import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from buckets.files import status
 from buckets.seaweed import Seaweed
+from launcher import suspended
 from search.nodes import Cluster, Node, until
-from search.wire import Api, Json
+from search.wire import Api, Device, Json
 
 HERE = Path(__file__).resolve().parent
-CONTENTS = ["node", "backups", "full.json", "latest.json", "bucket", "imports"]
+CONTENTS = [
+    *("node", "backups", "full.json", "latest.json", "bucket", "imports"),
+    *("encrypted", "export", "logouts.json", "erasure.json"),
+]
 #: With the owner and the reader, just enough for a stream.
 CHANNEL_MEMBERS = [f"m{number}" for number in range(5_000)]
 #: Two parts.
@@ -36,6 +51,14 @@ FILE_BYTES = (1 << 20) + 5
 ENCRYPTED_FILE_BYTES = 20_000
 #: The longest lifetime of a message.
 TEN_YEARS_MS = 3_650 * 86_400_000
+#: Long enough for a busy machine, and for the pause of the leader.
+TIMERS = ("--peer-latency", "1s")
+#: The longest erasure deadline.
+YEAR_MS = 365 * 86_400_000
+#: The time of imported history.
+PAST_MS = 1_500_000_000_000
+#: The year 3000.
+FUTURE_MS = 32_503_680_000_000
 
 
 def upload(api: Api, size: int) -> str:
@@ -100,11 +123,25 @@ def write_lifetimes(api: Api, half: str) -> str:
     return f"/v1/conversations/{group}/messages"
 
 
+def run_import(node: Node, name: str, lines: list[Json], *flags: str) -> None:
+    """Saves the lines in imports/, and imports them."""
+    file = node.data.parent / f"imports/{name}.jsonl"
+    file.parent.mkdir(exist_ok=True)
+    file.write_text("".join(json.dumps(line) + "\n" for line in lines))
+    node.run("import", file, *flags)
+
+
+def group_paths(api: Api, key: str) -> list[str]:
+    """The paths that show a group, its members and its messages."""
+    (group,) = api.call("GET", f"/v1/conversations?key={key}")["conversations"]
+    return [f"/v1/conversations/{group['id']}{part}" for part in ("", "/members", "/messages")]
+
+
 def import_group(node: Node, key: str, *flags: str) -> list[str]:
     """Imports a group of ida and jon, and returns the paths that show it."""
     messages: list[Json] = [
         {"sender": "ida", "body": "lunch?", "reactions": [{"reaction": "👍", "users": ["jon"]}]},
-        {"sender": "jon", "body": "好", "thread": 1, "edited_at_ms": 1_500_000_060_000},
+        {"sender": "jon", "body": "好", "thread": 1, "edited_at_ms": PAST_MS + 60_000},
         {"sender": "kim", "body": "me too", "reply_to": 1, "pinned": True},
     ]
     lines: list[Json] = [
@@ -113,14 +150,158 @@ def import_group(node: Node, key: str, *flags: str) -> list[str]:
         {"member": {"conversation": key, "user": "jon", "read": 1}},
     ]
     for number, fields in enumerate(messages, 1):
-        identity = {"conversation": key, "id": number, "at_ms": 1_500_000_000_000 + number}
+        identity = {"conversation": key, "id": number, "at_ms": PAST_MS + number}
         lines.append({"message": identity | fields})
-    file = node.data.parent / f"imports/{key}.jsonl"
-    file.parent.mkdir(exist_ok=True)
-    file.write_text("".join(json.dumps(line) + "\n" for line in lines))
-    node.run("import", file, *flags)
-    (group,) = node.api.call("GET", f"/v1/conversations?key={key}")["conversations"]
-    return [f"/v1/conversations/{group['id']}{part}" for part in ("", "/members", "/messages")]
+    run_import(node, key, lines, *flags)
+    return group_paths(node.api, key)
+
+
+def small_group(key: str, body: str = "hello", **more: object) -> list[Json]:
+    """The lines of a group in which lea has written one message."""
+    message = {"conversation": key, "id": 1, "sender": "lea", "at_ms": PAST_MS, "body": body}
+    return [
+        {"conversation": {"id": key, "kind": "group", "name": key}},
+        {"member": {"conversation": key, "user": "lea", "role": "owner"}},
+        {"message": message | more},
+    ]
+
+
+def import_corrections(node: Node, half: str) -> list[str]:
+    """Imports groups that are then reloaded, used, deleted or cancelled, and fills an empty one."""
+    api = node.api
+    reloaded, used, deleted, cancelled, adopted = (
+        f"{state}-{half}" for state in ("reloaded", "used", "deleted", "cancelled", "adopted")
+    )
+    for word, flags in ("wrong", []), ("right", ["--reload"]):
+        profile: Json = {"user": {"id": f"lea-{half}", "name": word}}
+        run_import(node, reloaded, [profile, *small_group(reloaded, word)], *flags)
+    create(api, "group", adopted, ["ann"])
+    for key in (used, deleted, cancelled, adopted):
+        run_import(node, key, small_group(key))
+    api.call("PUT", f"{group_paths(api, used)[0]}/members/ned")
+    api.call("DELETE", group_paths(api, deleted)[0])
+    node.run("import", "cancel", cancelled)
+    shown = [path for key in (reloaded, used, adopted) for path in group_paths(api, key)]
+    return ["/v1/users?name_prefix=right", *shown]
+
+
+def import_restrictions(node: Node, half: str) -> list[str]:
+    """Imports each restriction of a user or a member, and returns the paths that show some."""
+    key, user, gone = f"restricted-{half}", f"max-{half}", f"gone-{half}"
+    sign_outs = {"signed_out_at_ms": PAST_MS, "signed_out_devices": {"tablet": PAST_MS + 1}}
+    former = {"left": True, "muted_until_ms": FUTURE_MS, "cleared_to": 1}
+    lines: list[Json] = [
+        {"user": {"id": user, "suspended": True, "file_quota": 12_345, **sign_outs}},
+        {"user": {"id": gone, "deleted_at_ms": PAST_MS}},
+        {"user": {"id": f"deleted-{half}", "deleted_at_ms": PAST_MS, "stand_in": True}},
+        {"member": {"conversation": key, "user": user, "marked_unread": True}},
+        {"member": {"conversation": key, "user": "ned", **former}},
+        *small_group(key, interrupted=True, final=True),
+    ]
+    run_import(node, key, lines)
+    return [
+        f"/v1/users/{user}/suspension",
+        f"/v1/users/{user}/conversations",
+        f"/v1/users/{gone}/deletion",
+        f"/v1/file-usage?user={user}",
+        *group_paths(node.api, key),
+    ]
+
+
+def delete_group(api: Api, half: str) -> None:
+    """Deletes a group, whose name must leave the store."""
+    fields = {"kind": "group", "name": f"short-lived name {half}", "members": ["eve"]}
+    group = api.call("POST", "/v1/conversations", fields | {"client_id": half})["conversation"]
+    api.call("DELETE", f"/v1/conversations/{group}")
+
+
+def write_as_device(node: Node, half: str) -> None:
+    """Has fay edit under a policy, and acknowledge a message that `until_delivered` releases."""
+    api = node.api
+    group = api.act(
+        "fay",
+        "create_conversation",
+        kind="group",
+        members=[],
+        client_id=half,
+        retention="until_delivered",
+    )["conversation"]
+    with closing(Device(node.port, node.token("fay"), "laptop")) as device:
+        device.call("send", {"conversation": group, "client_id": f"{half}-1", "body": "draft"})
+        # The policy and the version of the settings make two conditions.
+        edit = {"conversation": group, "seq": 1, "client_id": f"{half}-2", "body": "delivered"}
+        device.call("ack", {"seq": device.call("edit", edit)["seq"]})
+        until("the message is released", lambda: not list(api.history(group, None)))
+    api.act("fay", "set_retention", conversation=group, retention="forever")
+
+
+class DeviceWithLogoutKey(Device):
+    """A device that asks for a logout key when it connects."""
+
+    logout_key = ""
+
+    def call(self, operation: str, fields: Json) -> Json:
+        """Keeps the key from the response to `connect`."""
+        if operation != "connect":
+            return super().call(operation, fields)
+        response = super().call(operation, fields | {"logout_key": True})
+        self.logout_key = response["logout_key"]
+        return response
+
+
+def logout_key(node: Node, name: str) -> str:
+    """Registers a device of gus, and returns its logout key."""
+    with closing(DeviceWithLogoutKey(node.port, node.token("gus"), name)) as device:
+        return device.logout_key
+
+
+def forward_pipelined(leader: Node, replica: Node, half: str) -> None:
+    """Has a replica forward a batch while the one before it is unanswered."""
+    assert leader.process
+    replica.wait()
+    with closing(Device(replica.port, replica.token("hal"), "phone")) as device:
+        with suspended(leader.process.pid):
+            for body in (f"{half} 1", f"{half} 2"):
+                device.write("send", [{"to": "eve", "client_id": body, "body": body}])
+                time.sleep(0.2)
+        for _ in range(2):
+            response = device.read()
+            assert "ok" in response, response
+
+
+def set_bucket(api: Api, prefix: str, **more: object) -> None:
+    """Sets where files go. That is refused while a node is slow to test the bucket."""
+    body = json.dumps({"to": f"s3://chat/{prefix}", **more}).encode()
+    until("the bucket is set", lambda: api.request_once("PUT", "/v1/file-store", body)[0] == 200)
+
+
+@contextmanager
+def stalled_relocation(node: Node, bucket: Seaweed, prefix: str) -> Iterator[None]:
+    """Changes the bucket's prefix, and hides the last object so that the copy cannot finish."""
+    *others, last = bucket.objects()
+    hidden = node.data.parent / "hidden"
+    bucket.rclone("moveto", f":s3:chat/{last}", hidden)
+    set_bucket(node.api, prefix)
+    until("the other objects are copied", lambda: len(bucket.objects()) == 2 * len(others))
+    yield
+    bucket.rclone("moveto", hidden, f":s3:chat/{last}")
+
+
+def back_up_encrypted(node: Node, keys: Path) -> None:
+    """Makes a small encrypted backup that has a profile with a picture."""
+    picture = f"roost-file:{upload(node.api, 900)}"
+    node.api.act("ann", "set_profile", name="Ann encrypted", picture=picture)
+    folder = node.data.parent / "encrypted"
+    node.run("backup", folder, "--encrypt", "--with-keys", "--keys", keys)
+    shutil.move(keys / "backup.key", folder)
+    shutil.copy(keys / "ca.crt", folder)
+
+
+def erase(api: Api) -> None:
+    """Sets the erasure deadline, and waits for a requested pass."""
+    api.call("PUT", "/v1/erasure", {"deadline_ms": YEAR_MS})
+    api.call("POST", "/v1/erasure")
+    until("the pass ends", lambda: not api.call("GET", "/v1/erasure")["running"])
 
 
 def save_responses(node: Node, paths: list[str], file: Path) -> None:
@@ -128,6 +309,8 @@ def save_responses(node: Node, paths: list[str], file: Path) -> None:
     node.wait_indexed()
     reads: list[Json] = [{"method": "GET", "path": path, "body": None} for path in paths]
     reads.append({"method": "POST", "path": "/v1/search", "body": {"text": "plan"}})
+    listing = {"conversations": {"times": True}}
+    reads.append({"method": "POST", "path": "/v1/users/fay/requests", "body": listing})
     for read in reads:
         read["response"] = node.api.call(read["method"], read["path"], read["body"])
         for position in ("applied", "mark"):
@@ -141,7 +324,15 @@ def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
     cluster.set_search(enabled=True)
     node, folder = cluster.nodes[0], cluster.folder
     api, file_bytes = node.api, ENCRYPTED_FILE_BYTES if encrypt else FILE_BYTES
-    api.call("PUT", "/v1/file-store", {"to": "s3://chat/files", "after_ms": 0, "encrypt": encrypt})
+    back_up_encrypted(node, cluster.keys)
+    erase(api)
+    replica = Node(node.binary, folder / "replica", *TIMERS)
+    replica.start(
+        "join", node.run("node", "invite").split("roost join ")[1].split()[0], "--replica"
+    )
+    replica.wait()
+    api.call("PUT", "/v1/policies", {"edits": "writers"})
+    set_bucket(api, "first", after_ms=0, encrypt=encrypt)
     channel = create(api, "channel", "news", ["ann", "bob"])
     for first in range(0, len(CHANNEL_MEMBERS), 1_000):
         api.act(
@@ -160,26 +351,52 @@ def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
         f"/v1/users/{CHANNEL_MEMBERS[-1]}/queue",
         "/v1/reports",
         "/v1/imports",
+        "/v1/imports?opened=true",
+        "/v1/policies",
+        "/v1/users/eve/queue",
+        "/v1/users/gus/devices",
         "/v1/users/jon/conversations",
-        *import_group(node, "held", "--hold"),
     ]
+    logout_keys: list[str] = []
 
-    def write_half(half: str) -> None:
+    def write_half(half: str) -> list[str]:
+        """Returns the paths that show everything so far."""
         paths.extend(write(api, half, channel, file_bytes))
         paths.extend(import_group(node, half))
-        paths.append(write_lifetimes(api, half))
+        paths.extend(import_corrections(node, half))
+        paths.extend(import_restrictions(node, half))
+        # Other imports fail while one is held.
+        held = import_group(node, "held", "--hold")
+        delete_group(api, half)
+        write_as_device(node, half)
+        api.call("POST", "/v1/logout", {"key": logout_key(node, f"sold-{half}")})
+        logout_keys.append(logout_key(node, half))
         until("the file has left the disk", lambda: status(node)["disk_bytes"] < file_bytes)
+        paths.append(write_lifetimes(api, half))
+        forward_pipelined(node, replica, half)
+        return paths + held
 
-    write_half("first")
+    shown = write_half("first")
     node.run("backup", folder / "backups")
-    save_responses(node, paths, folder / "full.json")
-    node.stop()
+    save_responses(node, shown, folder / "full.json")
+    with stalled_relocation(node, bucket, "second"):
+        node.stop()
     node.start()
     node.wait()
-    write_half("second")
+    until("the copy ends", lambda: "previous_folder" not in status(node))
+    bucket.rclone("delete", ":s3:chat/first")
+    node.run("import", "cancel", "held")
+    shown = write_half("second")
+    replica.kill()
+    node.run("node", "remove", "2")
     node.run("backup", folder / "backups", "--since-last")
-    save_responses(node, paths, folder / "latest.json")
-    node.kill()
+    save_responses(node, shown, folder / "latest.json")
+    (folder / "export").mkdir()
+    node.run("export", "--out", folder / "export/all.jsonl.gz")
+    (folder / "logouts.json").write_text(json.dumps(logout_keys))
+    (folder / "erasure.json").write_text(json.dumps(api.call("GET", "/v1/erasure")))
+    with stalled_relocation(node, bucket, "third"):
+        node.kill()
     for name in ("token.key", "token.pub", "node.toml"):
         (node.data / name).unlink()
     node.data.rename(folder / "node")
@@ -194,7 +411,7 @@ def main() -> None:
     for engine in ("fjall", "sled"):
         with tempfile.TemporaryDirectory() as folder:
             bucket = Seaweed(Path(folder) / "seaweed")
-            with Cluster(binary, Path(folder), 1, "--engine", engine).running() as cluster:
+            with Cluster(binary, Path(folder), 1, "--engine", engine, *TIMERS).running() as cluster:
                 record(cluster, bucket, encrypt=engine == "sled")
             shrink = "find node -type f -size +1M -exec fallocate --dig-holes {} ;"
             pack = ["tar", "-czSf", f"{HERE}/data/{release}-{engine}.tar.gz", *CONTENTS]
