@@ -1,4 +1,4 @@
-# Each alert fires where it should, and none where all is well. Checked by `just alerts`.
+# Each alert fires where it should, and none where all is well. Checked by `.ci/run alerts`.
 rule_files: [alerts.yml]
 evaluation_interval: 30s
 tests:

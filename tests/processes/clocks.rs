@@ -44,7 +44,7 @@ fn skew(cluster: &mut Cluster, ahead_s: i64) {
 }
 
 #[test]
-#[ignore = "needs Debian's libfaketime: just clocks"]
+#[ignore = "needs Debian's libfaketime"]
 fn lifetimes_and_tokens_end_by_the_clusters_time() {
     let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(None);
     let group = json!({ "kind": "group", "key": "codes", "members": ["ann", "bob"] });

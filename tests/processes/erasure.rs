@@ -122,7 +122,7 @@ fn erasure_triggers_an_early_log_backup_and_erases_the_names_of_files() {
 }
 
 #[test]
-#[ignore = "needs Debian's libfaketime: just clocks"]
+#[ignore = "needs Debian's libfaketime"]
 fn once_the_clocks_pass_half_the_deadline_expired_text_is_erased_unasked() {
     use std::os::unix::fs::PermissionsExt as _;
     let mut cluster = Cluster::start(1, &[]);

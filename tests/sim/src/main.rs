@@ -82,6 +82,9 @@ struct Arguments {
     /// Runs so many seeds, each in a process of its own, and stops at the first violation.
     #[arg(long)]
     seeds: Option<u64>,
+    /// With `--seeds`: starts no seed after so many seconds.
+    #[arg(long)]
+    seconds: Option<u64>,
     /// Processes at a time, with `--seeds`.
     #[arg(long, default_value_t = 2)]
     jobs: usize,

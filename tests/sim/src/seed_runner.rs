@@ -22,7 +22,9 @@ pub(crate) fn run(arguments: &Arguments, first: u64, seeds: u64) -> anyhow::Resu
     let (mut passed, mut failed, mut simulated_s) = (0_u64, Vec::new(), 0.0);
     let mut uncovered = coverage::everything();
     loop {
+        let elapsed_s = real_time().saturating_sub(began).as_secs();
         let stopping = !failed.is_empty() && !arguments.go_on
+            || arguments.seconds.is_some_and(|seconds| elapsed_s >= seconds)
             || arguments.until_covered && uncovered.is_empty();
         while !stopping && running.len() < arguments.jobs && begun < seeds {
             let seed = first.wrapping_add(begun);

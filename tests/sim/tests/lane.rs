@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use roost_generator::seed_from_env;
 
-/// Seeds of each commit. `tests/nightly` tries thousands of fresh ones.
+/// Seeds of each commit. The long checks try thousands of fresh ones.
 const SEEDS: u64 = 8;
 /// How many of the newest regression seeds each commit runs.
 const RECENT_REGRESSIONS: usize = 6;

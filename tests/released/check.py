@@ -1,0 +1,231 @@
+"""Checks that what a release promised still holds. Needs root, and `.ci/run releases` runs it.
+
+Its clients read a queue with every kind of item that today's nodes write, and a long backlog of a
+large channel. Its SDKs play a script while nodes are killed. Its nodes are upgraded under load,
+and again while nodes are killed. From 40f098e on, its SDKs also pass their own tests of threads,
+files and search, and the upgrades include uploads and a replica.
+
+What releases stored is opened by `cargo test` (tests/processes/released_*.rs).
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+HERE = Path(__file__).resolve().parent
+sys.path.append(str(HERE.parent))
+
+from launcher import Node, default_binary, request, reserve_ports, until  # noqa: E402
+
+CLIENT_S = 300
+BACKLOG = 15_000
+
+
+def run(*command: object, cwd: Path | None = None) -> None:
+    """Runs a command that must succeed."""
+    print("---", *(str(word)[:60] for word in command), flush=True)
+    subprocess.run([str(word) for word in command], cwd=cwd, check=True)
+
+
+class Today(ExitStack):
+    """One node of today's program, and the clients that read from it in the background."""
+
+    def __init__(self, data: Path) -> None:
+        super().__init__()
+        self.node = Node(default_binary(), data)
+        self.callback(self.node.kill)
+        self.node.start()
+        self.node.wait()
+        self.backend = self.node.token("shop", "--backend")
+        self.readers: list[subprocess.Popen[str]] = []
+
+    def call(self, method: str, path: str, body: object = None) -> Any:
+        """Calls the HTTP API as a backend. A new cluster first activates its newest version."""
+
+        def attempt() -> bytes | None:
+            status, answer = request(self.node.address, method, path, body, self.backend)
+            assert status < 400 or status >= 500, f"{path} {body}: {answer!r}"
+            return answer if status < 400 else None
+
+        return json.loads(until(f"{path} {body}", attempt))
+
+    def act(self, user: str, operation: str, **fields: object) -> Any:
+        """Carries out an operation in a user's name."""
+        return self.call("POST", f"/v1/users/{user}/requests", {operation: fields})
+
+    def create(self, kind: str, *members: str) -> str:
+        """The ID of a new conversation of Ann's."""
+        answer = self.act("ann", "create_conversation", kind=kind, members=members, client_id="g")
+        return str(re.findall(r'"conversation": "([^"]*)"', json.dumps(answer))[0])
+
+    def login(self, user: str) -> list[str]:
+        """The first arguments of every client."""
+        return [self.node.address, self.node.token(user)]
+
+    def tail(self, user: str) -> int:
+        """The last sequence in a user's queue."""
+        return int(self.call("GET", f"/v1/users/{user}/queue")["tail"])
+
+    def read(self, *command: object, first_line: str = "") -> None:
+        """Starts a client, and waits until it prints `first_line`, if there is one."""
+        words = ["timeout", "--foreground", str(CLIENT_S), *map(str, command)]
+        reader = subprocess.Popen(words, stdout=subprocess.PIPE, text=True)
+        self.callback(reader.terminate)
+        self.readers.append(reader)
+        assert reader.stdout
+        assert not first_line or first_line in reader.stdout.readline()
+
+    def await_readers(self) -> None:
+        """Waits until all clients have succeeded."""
+        for reader in self.readers:
+            print(reader.communicate()[0], end="", flush=True)
+            assert reader.returncode == 0, f"a client exited with {reader.returncode}"
+
+
+def fill_queue(today: Today, group: str) -> None:
+    """Fills the queue of `old` with every kind of item. "the end" is the last one."""
+
+    def act(user: str, operation: str, **fields: object) -> None:
+        today.act(user, operation, conversation=group, **fields)
+
+    act("ann", "send", client_id="1", body="hi")
+    extras = {"reply_to": 1, "mentions": ["old"], "data": {"color": "0" * 2043}, "silent": True}
+    act("ben", "send", client_id="2", body="ho", **extras)
+    act("ann", "react", seq=2, reaction="👍")
+    act("old", "react", seq=2, reaction="👍")
+    act("ben", "edit", seq=2, client_id="3", body="hey")
+    act("ann", "recall", seq=1, client_id="4")
+    details = {"data": {"color": "red"}, "terms": {"add": "admins", "history": "joined"}}
+    act("ann", "change_conversation", name="Lunch", picture="https://a/b", **details)
+    act("ann", "set_role", user="ben", role="admin")
+    act("ann", "pin", seq=2)
+    act("ann", "mute", user="old", until_ms=32_503_680_000_000)
+    act("ann", "read", seq=2)
+    today.act("ben", "set_relation", user="old", contact=True, text="It is me")
+    today.act("old", "set_relation", user="ben", remark="Benny", blocked=True)
+    act("old", "arrange", pinned=True, unread=True)
+    act("old", "set_notifications", on=False)
+    act("cat", "send", client_id="5", body="bye")
+    today.call("DELETE", "/v1/users/cat?messages=remove")
+    until("the deletion", lambda: today.call("GET", "/v1/users/cat/deletion")["done"])
+    act("ann", "send", client_id="6", body="the end")
+
+
+def read_queue(today: Today, release: Path) -> None:
+    """The SDKs are online meanwhile: a new JavaScript device begins at the end of its queue."""
+    group = today.create("group", "old", "ben", "cat")
+    sdk = release / "sdk/js/src"
+    if sdk.exists():
+        arguments = [*today.login("old"), group]
+        today.read(sys.executable, HERE / "reader.py", *arguments)
+        today.read("node", HERE / "reader.mjs", sdk / "node.js", *arguments, first_line="online")
+    fill_queue(today, group)
+    today.await_readers()
+    run(release / "bin/client", *today.login("old"), group, today.tail("old"))
+    if (sdk / "react-native.js").exists():
+        run(
+            "timeout",
+            "--foreground",
+            CLIENT_S,
+            "node",
+            HERE / "store.mjs",
+            sdk,
+            *today.login("olga"),
+        )
+    today.node.stop()
+
+
+def read_backlog(today: Today, release: Path) -> None:
+    """The reader joins a channel before that gets its stream, and then stays offline."""
+    # Streams need the state machine version that also brings profiles.
+    today.act("ann", "set_profile", name="Ann")
+    channel = today.create("channel", "reader")
+    sdk = release / "sdk/js/src/node.js"
+    reader = today.login("reader")
+    filled = today.node.data.with_suffix(".filled")
+    if sdk.exists():
+        command = ["node", HERE / "backlog/read.mjs", sdk, *reader, BACKLOG, filled]
+        today.read(*command, first_line="offline")
+    run(sys.executable, HERE / "backlog/fill.py", *today.login("ann"), channel, BACKLOG)
+    filled.touch()
+    if sdk.exists():
+        today.read(sys.executable, HERE / "backlog/read.py", *reader, BACKLOG)
+    run(release / "bin/client", *reader, channel, today.tail("reader"), BACKLOG)
+    today.await_readers()
+    today.node.stop()
+
+
+def run_own_tests(release: Path) -> None:
+    """Runs the tests of a release's SDKs, which this changes, on today's nodes."""
+
+    def patch(test: str, old: str, new: str) -> None:
+        path = release / f"sdk/js/test/{test}.test.js"
+        path.write_text(path.read_text().replace(old, new))
+
+    if release.name == "40f098e":
+        # One test shortens the life of signed URLs, so it has to change them too.
+        renewed = '(await response.text()).replaceAll("?grant", `?at=${Date.now()}&grant`)'
+        patch("files", "(await response.json()), valid_ms", f"JSON.parse({renewed}), valid_ms")
+    if release.name in ("40f098e", "ede8f65"):
+        # These SDKs can lose a reply that arrives together with a thread's first page.
+        history = "bob.roost.history(conversation)"
+        shown = f"await shows({history}, ['root', 'one', 'beside'])"
+        patch("applications", "body: 'beside' })\n", f"body: 'beside' }}); {shown}\n")
+        sent = f"await until('sent', () => {history}.value[0]?.reply_count === 2)"
+        patch("applications", "const [again, whole]", f"{sent}; const [again, whole]")
+    flags = ["--test", "--test-reporter=spec", "--test-force-exit", "--test-concurrency=1"]
+    run("node", *flags, *sorted(release.glob("sdk/js/test/*.test.js")), cwd=release / "sdk/js")
+    # That test of 40f098e expects the refusal of a ninth download, which is now served.
+    chosen = "not test_transfers_past_a_users_limit_wait_for_their_turn"
+    run(sys.executable, "-m", "pytest", "--quiet", "-k", chosen, cwd=release / "sdk/python")
+
+
+def upgrade(release: Path, *, has_replicas: bool) -> None:
+    """Replaces a release's nodes by today's."""
+    os.environ["ROOST_RELEASED"] = str(release / "bin/roost")
+    tests = "upgrade::" if has_replicas else "upgrade::nodes_of_a_release"
+    command = [os.environ["PROCESS_TESTS"], "--ignored", "--test-threads=1", "--show-output", tests]
+    done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
+    print(done.stdout, flush=True)
+    assert re.search(r"test result: ok\. [1-9]", done.stdout), "the upgrade tests failed"
+    nodes = ["--nodes=4", "--replicas=1"] if has_replicas else []
+    faults = ["--faults=upgrade,kill", "--time=20s", "--seed", os.environ["SEED"]]
+    programs = ["--binary", default_binary(), "--before", release / "bin/roost"]
+    run(os.environ["JEPSEN"], "run", *programs, *nodes, *faults, "--out", os.environ["OUT"])
+
+
+def main() -> None:
+    """Works on a copy of the release, which its tests write to."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("release", type=Path, help="the folder that tests/released/build made")
+    parser.add_argument("--quick", action="store_true", help="without its SDKs' own tests")
+    options = parser.parse_args()
+    has_replicas = options.release.name not in ("26d5d2e", "ffa86b3")
+    with tempfile.TemporaryDirectory() as folder:
+        release = shutil.copytree(options.release, Path(folder) / options.release.name)
+        os.environ["PYTHONPATH"] = str(release / "sdk/python/src")
+        # For the releases' own harnesses.
+        os.environ["ROOST_TEST_PORT"] = str(reserve_ports(100))
+        for step in read_queue, read_backlog:
+            with Today(Path(folder) / step.__name__) as today:
+                step(today, release)
+        if (release / "sdk").exists():
+            script = release / "tests/sdk/run.py"
+            run(sys.executable, script, "python", "javascript", "--only", "all-at-once")
+        if has_replicas and not options.quick:
+            run_own_tests(release)
+        upgrade(release, has_replicas=has_replicas)
+
+
+if __name__ == "__main__":
+    main()
