@@ -12,6 +12,7 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
+from typing import NoReturn
 
 from runner import report, schedule
 from runner.cache import Cache
@@ -74,11 +75,11 @@ def _list(rows: list[Row], cache: Cache) -> None:
         print(f"{row.tier:8}{row.name:34}{result if last.ended else 'no result'}")
 
 
-def _shell(command: str, rows: list[Row], executor: Executor) -> int:
+def _shell(command: str, rows: list[Row], executor: Executor) -> NoReturn:
     tools = [SYSTEM, *(name for row in rows for name in row.tools)]
     row = Row(name="shell", tier="shell", inputs=[], tools=tools, limit=0, workspace=True)
     if not schedule.Queue(executor, reuse=False).provide(row):
-        return 1
+        sys.exit(1)
     os.chdir(executor.cache.workspace)
     # The command takes this process's place, with its signals and its lock on the cache.
     os.execvpe("bash", ["bash", "-c", command], executor.environment(row))  # noqa: S606
@@ -145,7 +146,7 @@ def main() -> int:
         for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, interrupt)
         if arguments.shell is not None:
-            return _shell(arguments.shell, rows, executor)
+            _shell(arguments.shell, rows, executor)
         if budget:
             checks = _within_budget(rows, budget, executor)
         else:

@@ -34,7 +34,12 @@ def row(name: str, run: str = "true", **fields: object) -> str:
 
 CHECKS = [
     row("ci.readme", always=True, workspace=True, inputs=["*", "server/", ".ci/"]),
-    row("ci.sdk", 'cat sdk/* >/dev/null; [ ! -e "$JOURNAL.flaky" ]', inputs=["sdk/"], tools=["compiler"]),
+    row(
+        "ci.sdk",
+        'cat sdk/* >/dev/null; [ ! -e "$JOURNAL.flaky" ]',
+        inputs=["sdk/"],
+        tools=["compiler"],
+    ),
     row("ci.manual", inputs=["docs/", "*.md"], tools=["server"]),
     row("release.files"),
 ]

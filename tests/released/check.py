@@ -20,12 +20,12 @@ import sys
 import tempfile
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any
 
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent))
 
-from launcher import Node, default_binary, request, reserve_ports, until  # noqa: E402
+from launcher import Node, default_binary, reserve_ports, until  # noqa: E402
+from search.wire import Api, Json  # noqa: E402
 
 CLIENT_S = 300
 BACKLOG = 15_000
@@ -46,20 +46,10 @@ class Today(ExitStack):
         self.callback(self.node.kill)
         self.node.start()
         self.node.wait()
-        self.backend = self.node.token("shop", "--backend")
+        self.call = Api(self.node.port, self.node.token("shop", "--backend")).call
         self.readers: list[subprocess.Popen[str]] = []
 
-    def call(self, method: str, path: str, body: object = None) -> Any:
-        """Calls the HTTP API as a backend. A new cluster first activates its newest version."""
-
-        def attempt() -> bytes | None:
-            status, answer = request(self.node.address, method, path, body, self.backend)
-            assert status < 400 or status >= 500, f"{path} {body}: {answer!r}"
-            return answer if status < 400 else None
-
-        return json.loads(until(f"{path} {body}", attempt))
-
-    def act(self, user: str, operation: str, **fields: object) -> Any:
+    def act(self, user: str, operation: str, /, **fields: object) -> Json:
         """Carries out an operation in a user's name."""
         return self.call("POST", f"/v1/users/{user}/requests", {operation: fields})
 
@@ -95,7 +85,7 @@ class Today(ExitStack):
 def fill_queue(today: Today, group: str) -> None:
     """Fills the queue of `old` with every kind of item. "the end" is the last one."""
 
-    def act(user: str, operation: str, **fields: object) -> None:
+    def act(user: str, operation: str, /, **fields: object) -> None:
         today.act(user, operation, conversation=group, **fields)
 
     act("ann", "send", client_id="1", body="hi")
