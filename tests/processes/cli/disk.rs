@@ -1,7 +1,7 @@
 //! The command line's behaviour on full disks.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -44,6 +44,19 @@ impl Drop for SmallDisk {
     }
 }
 
+/// Fills the disk by extending a file, if that still exists, and has the node write a checkpoint.
+///
+/// The disk can have space again by then, so repeat this until it has an effect.
+fn checkpoint_on_a_full_disk(node: &Node, filler: &Path) {
+    let Ok(mut file) = File::options().append(true).open(filler) else { return };
+    let full = io::copy(&mut io::repeat(7), &mut file).unwrap_err();
+    assert_eq!(full.kind(), io::ErrorKind::StorageFull);
+    drop(file);
+    // A checkpoint needs a change to write, and a full disk does not refuse this one.
+    node.run(&["user", "sign-out", "carol"]);
+    node.run(&["check"]);
+}
+
 #[test]
 #[ignore = "needs root, for a small disk"]
 fn others_fill_the_disk_and_the_node_comes_back_by_itself() {
@@ -54,18 +67,11 @@ fn others_fill_the_disk_and_the_node_comes_back_by_itself() {
     let send = |node: &Node, text: &str| node.run(&["send", "--as", "alice", "--to", "bob", text]);
     assert!(send(&node, "before").status.success());
     let others = location.join("others");
-    let mut file = File::create(&others).unwrap();
-    let full = loop {
-        if let Err(error) = file.write_all(&[7; 1 << 16]) {
-            break error;
-        }
-    };
-    assert_eq!(full.kind(), io::ErrorKind::StorageFull);
-    drop(file);
-    // It writes a checkpoint, which runs out of space.
-    node.run(&["check"]);
-    let is_up = |node: &Node| node.run(&["health"]).status.success();
-    within(3 * DEADLINE, "it stops serving", || !is_up(&node));
+    File::create(&others).unwrap();
+    within(3 * DEADLINE, "it stops serving", || {
+        checkpoint_on_a_full_disk(&node, &others);
+        !node.run(&["health"]).status.success()
+    });
     assert!(node.process.try_wait().unwrap().is_none(), "the process lives");
     fs::remove_file(others).unwrap();
     eventually("it serves again", || send(&node, "after").status.success());
@@ -87,9 +93,12 @@ fn leftovers_fill_the_disk_and_the_node_removes_them() {
     assert!(send("before"));
     // The output of a compaction that never finished.
     let leftover = tables.join("999");
-    io::copy(&mut io::repeat(7), &mut File::create(&leftover).unwrap()).unwrap_err();
-    node.run(&["check"]);
-    eventually("it serves again", || !leftover.exists() && send("after"));
+    File::create(&leftover).unwrap();
+    within(3 * DEADLINE, "it removes the leftover", || {
+        checkpoint_on_a_full_disk(&node, &leftover);
+        !leftover.exists()
+    });
+    eventually("it serves again", || send("after"));
     assert!(
         node.lines(&["tail", "--as", "bob", "--once"]).iter().any(|line| line.ends_with("before"))
     );
