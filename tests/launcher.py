@@ -18,7 +18,7 @@ import threading
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
@@ -310,13 +310,15 @@ class Server:
         """Shuts the process down if it is running, and asserts a clean exit."""
         # Cleared first, so that a watching thread does not take this exit for a crash.
         process, self.process = self.process, None
-        with ExitStack() as stack:
-            stack.callback(self.kill)
+        try:
             if process:
-                stack.callback(process.kill)
                 process.send_signal(how)
                 code = process.wait()
                 assert code == 0, f"{self.data.name} exited with {code}:\n{self.tail()}"
+        finally:
+            if process and process.poll() is None:
+                self.process = process
+            self.kill()
 
     def kill(self) -> None:
         """Kills the process if it is running."""
