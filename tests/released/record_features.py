@@ -1,7 +1,7 @@
 """Records the fixtures of tests/processes/released_features.rs with a released binary.
 
-    tests/released/build RELEASE
-    PYTHONPATH=tests python3 -B tests/released/record_features.py RELEASE [PROGRAM]
+    tests/released/build RELEASE FOLDER
+    PYTHONPATH=tests python3 -B tests/released/record_features.py RELEASE FOLDER/bin/roost
 
 Needs `weed` and `rclone`, from conda-forge. data/RELEASE-ENGINE.tar.gz gets:
 
@@ -406,8 +406,8 @@ def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
 
 def main() -> None:
     """Writes an archive for each engine."""
-    release, *program = sys.argv[1:]
-    binary = Path(*program) if program else HERE.parent.parent / f"target/debug/roost-{release}"
+    release, program = sys.argv[1:]
+    binary = Path(program)
     for engine in ("fjall", "sled"):
         with tempfile.TemporaryDirectory() as folder:
             bucket = Seaweed(Path(folder) / "seaweed")
