@@ -203,6 +203,8 @@ def main() -> None:
     has_replicas = options.release.name not in ("26d5d2e", "ffa86b3")
     with tempfile.TemporaryDirectory() as folder:
         release = shutil.copytree(options.release, Path(folder) / options.release.name)
+        # As at the root of its checkout, for the adapter of its scripts.
+        (release / "package.json").write_text('{"type": "module"}')
         os.environ["PYTHONPATH"] = str(release / "sdk/python/src")
         # For the releases' own harnesses.
         os.environ["ROOST_TEST_PORT"] = str(reserve_ports(100))
