@@ -59,6 +59,7 @@ fn await_newest_version(cluster: &Cluster) {
 fn nodes_of_a_release_are_upgraded_while_people_talk() {
     let old = released();
     let mut cluster = Cluster::stopped(3, &[]).with_default_timeouts().launch(Some(&old));
+    let is_same_version = cluster.status(0).unwrap()["knows_rules"] == NEWEST_VERSION;
     let mut alice = Sender::new(&cluster, "alice");
     let (keep_running, sent) = (AtomicBool::new(true), AtomicUsize::new(0));
     let runtime = Runtime::new().unwrap();
@@ -114,11 +115,18 @@ fn nodes_of_a_release_are_upgraded_while_people_talk() {
         at(1_000)
     );
 
-    // It reports the reason, and leaves the data intact.
     cluster.stop(0);
     cluster.restart_program(0, Some(&old));
-    let refused = cluster.await_exit(0);
-    assert!(refused.contains("version"), "{refused}");
+    if is_same_version {
+        // Nothing newer was activated, so a rollback stays possible.
+        cluster.await_ready(0);
+        assert!(bobs_messages(&cluster, 0) == expected, "the release has other messages");
+        cluster.stop(0);
+    } else {
+        // It reports the reason, and leaves the data intact.
+        let refused = cluster.await_exit(0);
+        assert!(refused.contains("version"), "{refused}");
+    }
     cluster.restart_program(0, None);
     cluster.await_ready(0);
     assert_eq!(cluster.status(0).unwrap()["alarm"], Value::Null);

@@ -95,6 +95,12 @@ fn lagging_nodes(answers: &[Answer]) -> Vec<String> {
         .collect()
 }
 
+/// The numbers of a node's release, which tell builds of one state machine version apart.
+fn release(status: &NodeStatus) -> Vec<u32> {
+    let numbers = status.build.as_deref().unwrap_or_default().split(['.', ' ', '+', '-']);
+    numbers.take(3).map_while(|number| number.parse().ok()).collect()
+}
+
 /// The next upgrade steps, if nothing blocks them.
 fn advice(answers: &[Answer]) -> Vec<String> {
     let supported = |status: &NodeStatus| status.knows_rules.unwrap_or(version::INITIAL);
@@ -111,15 +117,19 @@ fn advice(answers: &[Answer]) -> Vec<String> {
         _ => vec!["One node may be stopped. Check again before you stop the next.".to_owned()],
     };
     // The leader goes last, so that leadership moves only once. Replicas go first: nobody waits for them.
+    let age = |status: &NodeStatus| (supported(status), release(status));
+    let latest = statuses(answers).map(age).max().unwrap_or_default();
     let mut old: Vec<&NodeStatus> =
-        statuses(answers).filter(|status| supported(status) < newest).collect();
+        statuses(answers).filter(|status| age(status) < latest).collect();
     old.sort_by_key(|status| (status.role != "replica", status.role == "leader", status.node));
     if let Some(next) = old.first() {
         lines.push(format!("Next is node {}: it runs an older build than others.", next.node));
-        lines.push(format!(
-            "Until the last voter is upgraded, each can be rolled back to its previous build. \
-             Then state machine version {newest} takes effect automatically."
-        ));
+        if old.iter().any(|status| supported(status) < newest) {
+            lines.push(format!(
+                "Until the last voter is upgraded, each can be rolled back to its previous build. \
+                 Then state machine version {newest} takes effect automatically."
+            ));
+        }
     } else {
         lines.push(format!(
             "Builds that do not support state machine version {active_version} can no longer join."
@@ -155,6 +165,15 @@ mod tests {
         assert!(of([node(1, Some(5), 9), node(2, None, 9), replica]).contains("node 3"));
         let done = of([1, 2, 3].map(|id| node(id, Some(5), 9)));
         assert!(done.contains("can no longer join"), "{done}");
+    }
+
+    #[test]
+    fn an_older_release_of_the_same_state_machine_version_is_next() {
+        let mut answers = [1, 2, 3].map(|id| node(id, Some(5), 9));
+        for (answer, build) in answers.iter_mut().zip(["0.1.10", "0.1.9 (abc)", "0.1.10 (12)"]) {
+            answer.status.as_mut().unwrap().build = Some(build.to_owned());
+        }
+        assert_eq!(advice(&answers)[1..], ["Next is node 2: it runs an older build than others."]);
     }
 
     #[test]
