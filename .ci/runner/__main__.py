@@ -25,6 +25,7 @@ DESCRIPTION = """\
 Runs the checks of .ci/checks.toml: by default those of the tier `ci`, which a change must pass.
 A check of that tier reuses a pass with the same inputs, tools and seed on this machine, except the
 README's tests. The long checks draw fresh seeds, and ROOST_TEST_SEED replays one.
+ROOST_BINARY names a server to test in place of this checkout's.
 Output is kept in target/ci. Tools, builds and results are kept in ~/.cache/roost (XDG_CACHE_HOME),
 which is safe to delete."""
 
@@ -133,6 +134,8 @@ def main() -> int:
     budget = None if arguments.budget is None else seconds(arguments.budget)
     default = [] if arguments.shell is not None else ["long" if budget else "ci"]
     rows = _select(table, arguments.names or default)
+    if given := os.environ.get("ROOST_BINARY"):
+        print(f"ROOST_BINARY is set: checks other than Cargo's run {given}")
     with cache.locked():
         executor = Executor(ROOT, table, cache)
         executor.update_workspace()

@@ -160,6 +160,8 @@ class Executor:
             values = env | {"PREFIX": str(prefix)}
             env |= {name: Template(text).substitute(values) for name, text in tool.env.items()}
             env |= {name: str(prefix / path) for name, path in tool.programs.items()}
+            if given := os.environ.get("ROOST_BINARY"):
+                env["ROOST_BINARY"] = given
         return env
 
     def _inputs(self, row: Row) -> tree.Files:
@@ -208,8 +210,8 @@ class Executor:
         if row.version:
             command = ["bash", "-euo", "pipefail", "-c", row.version]
             versions.append(subprocess.check_output(command, env=env, text=True))
-        for path in row.programs.values():
-            with (prefix / path).open("rb") as program:
+        for name in row.programs:
+            with Path(env[name]).open("rb") as program:
                 versions.append(hashlib.file_digest(program, "sha256").hexdigest())
         job.key = tree.digest(*versions)
 

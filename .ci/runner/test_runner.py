@@ -19,7 +19,7 @@ run = 'echo compiler >>$JOURNAL; echo 1 >version; [ ! -e "$JOURNAL.broken" ]'
 [tool.server]
 run = "mkdir -p target; tr -d ' ' <server/source >target/server"
 workspace = true
-programs.SERVER = "target/server"
+programs.ROOST_BINARY = "target/server"
 """
 
 
@@ -40,7 +40,7 @@ CHECKS = [
         inputs=["sdk/"],
         tools=["compiler"],
     ),
-    row("ci.manual", inputs=["docs/", "*.md"], tools=["server"]),
+    row("ci.manual", 'cat "$ROOST_BINARY" >"$OUT"', inputs=["docs/", "*.md"], tools=["server"]),
     row("release.files"),
 ]
 EVERYTHING = ["manual", "readme", "sdk"]
@@ -134,6 +134,16 @@ def test_a_check_depends_on_a_program_and_not_on_its_source(passed: Checkout) ->
     assert passed.run() == ["readme"]
     passed.write("server/source", "d")
     assert passed.run() == ["manual", "readme"]
+
+
+def test_a_given_program_is_tested_and_counts_by_its_content(passed: Checkout) -> None:
+    program = passed.root.with_name("program")
+    passed.env["ROOST_BINARY"] = str(program)
+    assert passed.run(status=1) == []
+    for content in "one", "another":
+        program.write_text(content)
+        assert passed.run("manual") == ["manual"]
+        assert (passed.root / "target/ci/manual").read_text() == content
 
 
 def test_another_tool_or_command_repeats_its_checks(passed: Checkout) -> None:
