@@ -3,40 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use async_trait::async_trait;
-use bytes::Bytes;
 use openraft::EntryPayload;
 use openraft::entry::RaftEntry as _;
 use openraft::raft::{AppendEntriesRequest, VoteRequest};
-use parking_lot::Mutex;
 use roost_launcher::DEADLINE;
 use roost_launcher::nonblocking::eventually;
 use roost_raft::types::{Entry, LogId, Membership, NodeId, Vote, log_id};
 use roost_raft::wire::{MAX_MESSAGE_BYTES, Reply, Request, encode_request};
-use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, TransportError};
+use roost_raft::{MemberNode, Replica, ReplicaOptions};
 use roost_storage::codec;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::model::LogPosition;
 use tokio::time::Instant;
 
-/// The replicas that can be reached.
-#[derive(Default)]
-struct Net(Mutex<BTreeMap<NodeId, Replica>>);
-
-#[async_trait]
-impl PeerTransport for Net {
-    async fn call(
-        &self,
-        target: NodeId,
-        _node: &MemberNode,
-        request: Vec<Bytes>,
-        _deadline: Instant,
-    ) -> Result<Bytes, TransportError> {
-        let replica = self.0.lock().get(&target).cloned();
-        let replica = replica.ok_or_else(|| TransportError::Unreachable("down".to_owned()))?;
-        Ok(replica.handle(&request.concat().into()).await.into())
-    }
-}
+use crate::common::net::Net;
 
 fn at(term: u64, index: u64) -> LogId {
     log_id(LogPosition { term, index })
@@ -67,7 +47,7 @@ async fn with_log(id: NodeId, net: &Arc<Net>, entries: Vec<Entry>) -> Replica {
     assert!(
         matches!(call_replica(&replica, Request::Append(append)).await, Reply::Append(it) if it.is_success())
     );
-    net.0.lock().insert(id, replica.clone());
+    net.replicas.lock().insert(id, replica.clone());
     replica
 }
 

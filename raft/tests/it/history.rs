@@ -4,44 +4,22 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use async_trait::async_trait;
 use bytes::Bytes;
 use openraft::storage::RaftLogStorage;
 use roost_raft::log_store::LogStore;
 use roost_raft::recovery::take_over;
-use roost_raft::state_machine::ApplyObserver;
-use roost_raft::types::{NodeId, Vote, log_id};
-use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, TransportError};
+use roost_raft::types::{Vote, log_id};
+use roost_raft::{Replica, ReplicaOptions};
 use roost_storage::codec;
-use roost_storage::command::Effect;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::log::{Log, LogEntry, LogOptions};
 use roost_storage::model::LogPosition;
 use roost_storage::store::{Payload, Store, StoreOptions};
-use tokio::time::Instant;
 
-/// A transport whose peers never respond.
-struct UnreachablePeers;
-
-impl ApplyObserver for UnreachablePeers {
-    fn applied(&self, _index: u64, _effects: &[Effect]) {}
-    fn state_replaced(&self) {}
-}
-
-#[async_trait]
-impl PeerTransport for UnreachablePeers {
-    async fn call(
-        &self,
-        _target: NodeId,
-        _node: &MemberNode,
-        _request: Vec<Bytes>,
-        _deadline: Instant,
-    ) -> Result<Bytes, TransportError> {
-        Err(TransportError::Unreachable("nobody".to_owned()))
-    }
-}
+use crate::common::NoopObserver;
+use crate::common::net::Net;
 
 /// The contents of a node's data folder.
 struct Folder {
@@ -76,11 +54,11 @@ impl Folder {
 
     /// Starts a node on this folder. Returns the startup error, if any.
     async fn start(&self) -> Option<String> {
-        let (log, store, peers) =
-            (self.log.clone(), self.store.clone(), Arc::new(UnreachablePeers));
+        let (log, store, peers) = (self.log.clone(), self.store.clone(), Arc::new(Net::default()));
         let options = ReplicaOptions::new(2);
         let disk = self.disk.clone();
-        let started = Replica::start(options, log, store, disk, peers.clone(), peers).await;
+        let started =
+            Replica::start(options, log, store, disk, peers, Arc::new(NoopObserver)).await;
         started.err()
     }
 

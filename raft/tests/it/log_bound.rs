@@ -4,15 +4,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use async_trait::async_trait;
-use bytes::Bytes;
-use parking_lot::Mutex;
 use roost_raft::types::NodeId;
-use roost_raft::wire::{Request, decode_request};
-use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, TransportError, host};
+use roost_raft::{Replica, ReplicaOptions, host};
 use roost_storage::command::{Attempt, Command, Target};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
@@ -20,9 +16,10 @@ use roost_storage::fs::sim::SimDisk;
 use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::{Store, StoreOptions};
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 
-use crate::common::{NoopObserver, three_voters};
+use crate::common::NoopObserver;
+use crate::common::net::{LAGGING, Net};
 
 const MIB: u64 = 1024 * 1024;
 /// Log that is kept for a follower.
@@ -31,55 +28,6 @@ const HOLD_BYTES: u64 = 4 * MIB;
 const ENTRY_BODIES: usize = 8;
 const BODY_BYTES: usize = 32 * 1024;
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
-/// The follower.
-const LAGGING: NodeId = 3;
-
-/// An in-process network that delays or drops calls to node 3.
-#[derive(Default)]
-struct Net {
-    replicas: Mutex<BTreeMap<NodeId, Replica>>,
-    offline: AtomicBool,
-    /// The latency of a non-empty append, which carries at most 1 MiB.
-    append_time: Mutex<Duration>,
-    /// How long it takes to install a snapshot.
-    install_time: Mutex<Duration>,
-    /// The number of snapshot transfers started.
-    transfers: AtomicU32,
-}
-
-#[async_trait]
-impl PeerTransport for Net {
-    async fn call(
-        &self,
-        target: NodeId,
-        _node: &MemberNode,
-        request: Vec<Bytes>,
-        deadline: Instant,
-    ) -> Result<Bytes, TransportError> {
-        let offline = || TransportError::Unreachable("away".to_owned());
-        let replica = self.replicas.lock().get(&target).cloned().ok_or_else(offline)?;
-        let request = Bytes::from(request.concat());
-        if target == LAGGING {
-            if self.offline.load(Ordering::Relaxed) {
-                return Err(offline());
-            }
-            let delay = match decode_request(&request).ok() {
-                Some(Request::Append(append)) if !append.entries.is_empty() => {
-                    *self.append_time.lock()
-                }
-                Some(Request::SnapshotInstall { .. }) => *self.install_time.lock(),
-                Some(Request::SnapshotChunk { offset: 0, bytes, .. }) if !bytes.is_empty() => {
-                    self.transfers.fetch_add(1, Ordering::Relaxed);
-                    Duration::ZERO
-                }
-                _ => Duration::ZERO,
-            };
-            sleep(delay).await;
-        }
-        let answer = timeout_at(deadline, replica.handle(&request)).await;
-        Ok(answer.map_err(|_| TransportError::Timeout)?.into())
-    }
-}
 
 struct Cluster {
     net: Arc<Net>,
@@ -96,16 +44,13 @@ impl Cluster {
         host::simulate(1_760_000_000_000);
         let net = Arc::new(Net::default());
         let mut logs = BTreeMap::new();
-        net.offline.store(true, Ordering::Relaxed);
         for id in 1..=3 {
             let (replica, log) = replica(options(options_of(id)), net.clone()).await;
             net.replicas.lock().insert(id, replica);
             logs.insert(id, log);
         }
-        let of = |id: NodeId| net.replicas.lock()[&id].clone();
-        of(1).initialize(three_voters()).await.unwrap();
-        let leader = wait_for_leader([of(1), of(2)]).await;
-        let (leader, leaders_log) = (of(leader), logs[&leader].clone());
+        let leader = net.initialize().await;
+        let (leader, leaders_log) = (net.of(leader), logs[&leader].clone());
         Self { net, leader, leaders_log, messages: 0, peak_bytes: 0 }
     }
 
@@ -154,20 +99,6 @@ impl Cluster {
         let has = status.matched.get(&LAGGING).copied().flatten().map_or(0, |at| at.index);
         status.last_log.unwrap() - has
     }
-}
-
-/// Waits until one of the replicas accepts a proposal.
-async fn wait_for_leader(replicas: [Replica; 2]) -> NodeId {
-    let until = Instant::now() + Duration::from_secs(10);
-    while Instant::now() < until {
-        for (replica, id) in replicas.iter().zip(1..) {
-            if replica.propose(Vec::new(), until).await.is_ok() {
-                return id;
-            }
-        }
-        sleep(Duration::from_millis(10)).await;
-    }
-    panic!("nobody leads");
 }
 
 fn options_of(id: NodeId) -> ReplicaOptions {

@@ -1,20 +1,16 @@
 //! A follower needs a snapshot, and the others' disks have no space for the state a second time.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use async_trait::async_trait;
-use bytes::Bytes;
-use parking_lot::Mutex;
 use roost_launcher::DEADLINE;
 use roost_launcher::nonblocking::eventually;
 use roost_raft::state_machine::ApplyObserver;
 use roost_raft::types::NodeId;
-use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, Role, TransportError};
+use roost_raft::{Replica, ReplicaOptions, Role};
 use roost_storage::Fault;
 use roost_storage::command::Effect;
 use roost_storage::engine::memory::MemoryEngine;
@@ -25,11 +21,9 @@ use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::{Store, StoreOptions};
 use tokio::time::Instant;
 
-use crate::common::three_voters;
+use crate::common::net::{LAGGING, Net};
 
 const KEEP_ENTRIES: u64 = 10;
-/// The follower.
-const LAGGING: NodeId = 3;
 
 /// A disk that refuses snapshot exports until `has_space` is set.
 #[derive(Debug)]
@@ -109,32 +103,6 @@ impl ApplyObserver for SnapshotCounter {
     }
 }
 
-#[derive(Default)]
-struct Net {
-    replicas: Mutex<BTreeMap<NodeId, Replica>>,
-    is_reachable: AtomicBool,
-}
-
-#[async_trait]
-impl PeerTransport for Net {
-    async fn call(
-        &self,
-        target: NodeId,
-        _node: &MemberNode,
-        request: Vec<Bytes>,
-        deadline: Instant,
-    ) -> Result<Bytes, TransportError> {
-        let offline = || TransportError::Unreachable("away".to_owned());
-        let replica = self.replicas.lock().get(&target).cloned().ok_or_else(offline)?;
-        if target == LAGGING && !self.is_reachable.load(Ordering::Relaxed) {
-            return Err(offline());
-        }
-        let request = Bytes::from(request.concat());
-        let answer = tokio::time::timeout_at(deadline, replica.handle(&request)).await;
-        Ok(answer.map_err(|_| TransportError::Timeout)?.into())
-    }
-}
-
 struct Cluster {
     net: Arc<Net>,
     has_space: Arc<AtomicBool>,
@@ -151,9 +119,9 @@ impl Cluster {
             let replica = cluster.replica(id, engine()).await;
             cluster.net.replicas.lock().insert(id, replica);
         }
-        cluster.of(1).initialize(three_voters()).await.unwrap();
+        cluster.net.initialize().await;
         cluster.write(10 * KEEP_ENTRIES).await;
-        let purged = || cluster.of(1).status().purged.min(cluster.of(2).status().purged);
+        let purged = || cluster.net.of(1).status().purged.min(cluster.net.of(2).status().purged);
         eventually("the log is purged", async || purged() > Some(1)).await;
         cluster
     }
@@ -174,10 +142,6 @@ impl Cluster {
         Replica::start(options, log, Arc::new(store), disk, net, reported).await.unwrap()
     }
 
-    fn of(&self, id: NodeId) -> Replica {
-        self.net.replicas.lock()[&id].clone()
-    }
-
     /// Writes `entries` entries through the current leader.
     async fn write(&self, entries: u64) {
         let deadline = Instant::now() + DEADLINE;
@@ -185,17 +149,17 @@ impl Cluster {
         while written < entries {
             assert!(Instant::now() < deadline, "nobody takes writes any more");
             for id in [1, 2] {
-                written += u64::from(self.of(id).propose(Vec::new(), deadline).await.is_ok());
+                written += u64::from(self.net.of(id).propose(Vec::new(), deadline).await.is_ok());
             }
         }
     }
 
     async fn catches_up(&self) {
-        let newest = self.of(1).applied().max(self.of(2).applied());
-        eventually("it catches up", async || self.of(LAGGING).applied() >= newest).await;
+        let newest = self.net.of(1).applied().max(self.net.of(2).applied());
+        eventually("it catches up", async || self.net.of(LAGGING).applied() >= newest).await;
         assert!(self.snapshots.0.load(Ordering::Relaxed) > 0, "nobody heard of the new state");
         for id in 1..=3 {
-            assert_ne!(self.of(id).status().role, Role::Stopped, "node {id}");
+            assert_ne!(self.net.of(id).status().role, Role::Stopped, "node {id}");
         }
     }
 }
@@ -203,7 +167,7 @@ impl Cluster {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_state_is_sent_without_space_for_a_second_copy() {
     let cluster = Cluster::with_lagging_follower(|| Arc::new(MemoryEngine::whole())).await;
-    cluster.net.is_reachable.store(true, Ordering::Relaxed);
+    cluster.net.offline.store(false, Ordering::Relaxed);
     cluster.catches_up().await;
     cluster.write(1).await;
 }
@@ -211,13 +175,13 @@ async fn the_state_is_sent_without_space_for_a_second_copy() {
 #[tokio::test(flavor = "multi_thread")]
 async fn where_a_copy_is_needed_the_follower_waits_for_space_and_the_others_serve() {
     let cluster = Cluster::with_lagging_follower(|| Arc::new(NoSnapshotEngine::default())).await;
-    cluster.net.is_reachable.store(true, Ordering::Relaxed);
+    cluster.net.offline.store(false, Ordering::Relaxed);
     // Long enough to notice if the failure stopped both leaders in turn.
     let until = Instant::now() + Duration::from_secs(3);
     while Instant::now() < until {
         cluster.write(1).await;
     }
-    assert_eq!(cluster.of(LAGGING).applied(), None);
+    assert_eq!(cluster.net.of(LAGGING).applied(), None);
     cluster.has_space.store(true, Ordering::Relaxed);
     cluster.catches_up().await;
 }

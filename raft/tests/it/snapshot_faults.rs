@@ -6,38 +6,25 @@ use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 
-use crate::common::{NoopObserver, STATE};
-use async_trait::async_trait;
+use crate::common::STATE;
+use crate::common::net::Net;
 use bytes::Bytes;
 use openraft::raft::VoteRequest;
 use roost_launcher::DEADLINE;
-use roost_raft::types::{NodeId, StoredMembership, TypeConfig, Vote};
+use roost_raft::types::{StoredMembership, TypeConfig, Vote};
 use roost_raft::wire::{Reply, Request};
-use roost_raft::{MemberNode, PeerTransport, Replica, ReplicaOptions, Role, TransportError};
+use roost_raft::{Replica, ReplicaOptions, Role};
 use roost_storage::codec;
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::Disk;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::model::LogPosition;
 use roost_storage::store::{Payload, Store, StoreOptions};
-use tokio::time::{Instant, timeout};
-
-#[async_trait]
-impl PeerTransport for NoopObserver {
-    async fn call(
-        &self,
-        _target: NodeId,
-        _node: &MemberNode,
-        _request: Vec<Bytes>,
-        _deadline: Instant,
-    ) -> Result<Bytes, TransportError> {
-        Err(TransportError::Unreachable("nobody".to_owned()))
-    }
-}
+use tokio::time::timeout;
 
 /// A replica without any state, as a leader's snapshot finds it.
 async fn replica(disk: &SimDisk) -> Replica {
-    crate::common::replica(disk, ReplicaOptions::new(2), Arc::new(NoopObserver)).await
+    crate::common::replica(disk, ReplicaOptions::new(2), Arc::new(Net::default())).await
 }
 
 async fn call_replica(replica: &Replica, request: Request) -> Reply {

@@ -1,5 +1,7 @@
 //! A replica on a simulated disk.
 
+pub(crate) mod net;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -26,7 +28,7 @@ impl ApplyObserver for NoopObserver {
 pub(crate) const STATE: &str = "state";
 
 /// The initial membership of nodes 1 to 3.
-pub(crate) fn three_voters() -> BTreeMap<NodeId, MemberNode> {
+fn three_voters() -> BTreeMap<NodeId, MemberNode> {
     let voter = |id| MemberNode {
         peer_addr: format!("node-{id}"),
         client_addr: format!("node-{id}"),
