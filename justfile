@@ -27,16 +27,6 @@ fix:
     cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
     cargo fmt --all
 
-# Files in a bucket: disk space, downloads, live sends and joins. Needs `weed` and `rclone`, from conda-forge.
-bucket-bench *ARGS:
-    cargo build --release --locked
-    python3 -B tests/bucket_bench.py target/release/roost {{ ARGS }}
-
-# Benchmark the push senders and the WeChat bridge (`docs/performance.md`); `--help` lists the parts. Also needs Node with npm.
-vendors-bench *ARGS:
-    cargo build --release --locked
-    ROOST_BINARY=target/release/roost PYTHONPATH=tests:sdk/python/src python3 -B tests/vendors/bench.py {{ ARGS }}
-
 # The ARM64 build under QEMU, beside native nodes. As root, with Debian's qemu-user and the tools of `docs/platforms.md`.
 arm64 BINARY="target/debug/roost":
     arm=$(ROOST_PROFILE=release ROOST_TARGET=aarch64-unknown-linux-gnu docker/static-binary) && \
@@ -63,12 +53,9 @@ stores *ARGS:
 fuzz TIME="60s" *TARGETS:
     cargo run --locked -p roost-fuzz -- --time {{ TIME }} {{ TARGETS }}
 
-# Microbenchmarks of the hot paths, then every phase of `roost bench` against three local nodes.
+# Microbenchmarks of the hot paths.
 bench:
     cargo bench --locked -p roost-storage -p roost-protocol --bench store --bench log --bench frames
-    cargo build --release --locked -p roost -p roost-bench
-    target/release/measure compare --rounds 1 --pull-seconds 2 --out target/bench.jsonl roost-3,roost-1
-    target/release/measure report target/bench.jsonl
 
 # Deliveries, sends and large channels beside ejabberd, NATS JetStream and Redis, as tables (`docs/benchmarks.md`).
 # Unpacks those into `target/peers`, which needs Debian and micromamba. `just compare --help` lists the options.
@@ -77,30 +64,17 @@ compare *ARGS:
     cargo build --release --locked -p roost -p roost-bench
     target/release/measure targets {{ ARGS }}
 
-# Instructions, allocations and system calls for each delivery, against their budgets. Needs Valgrind, and Python's `websockets`.
+# Instructions, allocations and system calls for each delivery, against their budgets. Needs Valgrind.
 counts *ARGS:
     cargo build --release --locked
     python3 -B tests/counts.py target/release/roost {{ ARGS }}
 
-# Benchmark search against SQLite FTS5, at a million messages (`docs/performance.md`). ARGS may name traces; `--help` lists the options.
-search-bench *ARGS:
-    cargo build --release --locked
-    python3 -B tests/search_bench.py target/release/roost {{ ARGS }}
-
-# An import of a million messages: the nodes' CPU time, live sends, and the tool's memory. `--help` lists the options.
-import-bench *ARGS:
-    cargo build --release --locked
-    python3 -B tests/import_bench.py target/release/roost {{ ARGS }}
-
-# What a store of a million messages costs: disk, memory, restart, deletion and daily writes. `--help` lists the options.
-size-bench *ARGS:
-    cargo build --release --locked
-    python3 -B tests/size_bench.py target/release/roost {{ ARGS }}
-
-# Send latency over delayed links and disks, also beside floods. Needs strace, and Python's `websockets`.
-latency-bench *ARGS:
-    cargo build --release --locked
-    python3 -B tests/latency_bench.py target/release/roost {{ ARGS }}
+# A benchmark on real nodes: `bench/NAME_bench.py`, or a command of `measure`. `just measure NAME --help` describes it.
+measure NAME *ARGS:
+    cargo build --release --locked -p roost -p roost-bench
+    if [ -e bench/{{ NAME }}_bench.py ]; then \
+        PYTHONPATH=tests:tests/vendors:sdk/python/src python3 -B bench/{{ NAME }}_bench.py target/release/roost {{ ARGS }}; \
+    else target/release/measure {{ NAME }} {{ ARGS }}; fi
 
 # Check that the simulation catches each deliberate bug in `storage/src/planted.rs`.
 planted SEEDS="800":

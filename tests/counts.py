@@ -8,23 +8,21 @@ cheapest round counts, since timers and checkpoints fall into some of them.
 from __future__ import annotations
 
 import argparse
-import asyncio
-import base64
-import hmac
-import json
 import re
 import secrets
 import shutil
 import subprocess
 import sys
-import tempfile
-import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from benchmark import table_header, table_row
-from launcher import START_STOP_S, Cluster, Node, suspended
-from websockets.asyncio.client import ClientConnection, connect
+from harness.benchmark import table_header, table_row
+from harness.disks import scratch
+from harness.nodes import Cluster, Node
+from harness.wire import Device
+from launcher import START_STOP_S, suspended
 
 USERS = 240
 GROUP_SENDERS = 4
@@ -82,31 +80,6 @@ def read_profile(path: Path) -> Counts:
     return Counts(instructions, allocations, system_calls)
 
 
-class ProfiledCluster(Cluster[Node]):
-    """Nodes under Callgrind."""
-
-    def __init__(self, binary: Path, folder: Path, size: int) -> None:
-        self.secret = secrets.token_hex(32)
-        (folder / "secret").write_text(self.secret)
-        # The longest timers, so that few heartbeats fall into a round on a busy machine.
-        flags = ("--token-secrets", str(folder / "secret"), "--peer-latency", "2s")
-        super().__init__(folder, [Node(binary, folder / f"n{n}", *flags) for n in range(size)])
-        self.configure()
-        self.admin = self.nodes[0].token("ops", "--admin", "--keys", str(self.keys))
-        for node in self.nodes:
-            node.emulator = [*CALLGRIND, f"--callgrind-out-file={node.data}.profile"]
-
-    def token(self, user: str) -> str:
-        """A user's token."""
-
-        def encode(part: bytes) -> bytes:
-            return base64.urlsafe_b64encode(part).rstrip(b"=")
-
-        claims = {"sub": user, "exp": int(time.time()) + 3600}
-        text = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "HS256"}, claims))
-        return (text + b"." + encode(hmac.digest(self.secret.encode(), text, "sha256"))).decode()
-
-
 def callgrind_command(nodes: list[Node], *command: str) -> None:
     """Gives Callgrind a command, on these nodes at the same time."""
     pids = [f"--pid={node.process.pid}" for node in nodes if node.process]
@@ -116,63 +89,42 @@ def callgrind_command(nodes: list[Node], *command: str) -> None:
         assert call.returncode == 0, errors.decode()
 
 
-class Device:
-    """A user's connection."""
-
-    def __init__(self, socket: ClientConnection) -> None:
-        self.socket = socket
-
-    async def write(self, operation: str, **fields: object) -> None:
-        """Sends a request."""
-        await self.socket.send(json.dumps({"id": 1, operation: fields}))
-
-    async def read(self, *, response: bool, messages: int = 0) -> dict[str, Any]:
-        """Waits for this many messages, and optionally for a response, which it returns."""
-        ok: dict[str, Any] = {}
-        while messages > 0 or (response and not ok):
-            envelope = json.loads(await asyncio.wait_for(self.socket.recv(), START_STOP_S))
-            assert "ok" in envelope or "items" in envelope, envelope
-            ok = envelope.get("ok", ok)
-            for item in envelope.get("items", {}).get("items", []):
-                messages -= item["kind"] == "message"
-        return ok
-
-
-async def log_in(cluster: ProfiledCluster, user: int) -> Device:
+def log_in(cluster: Cluster, user: int) -> Device:
     """Connects a user, choosing the node round-robin."""
-    url = f"ws://{cluster.nodes[user % len(cluster.nodes)].address}/v1/ws"
-    device = Device(await connect(url, proxy=None, ping_interval=None, open_timeout=None))
-    phone = {"id": "phone", "kind": "app"}
-    await device.write("connect", token=cluster.token(f"u{user}"), device=phone, window=1000)
-    await device.read(response=True)
-    return device
+    node = cluster.nodes[user % len(cluster.nodes)]
+    with closing(node.connect()) as api:
+        token = api.call("POST", "/v1/tokens", {"user": f"u{user}"})["token"]
+    return Device(node.port, token, "phone", window=1000)
 
 
-async def deliver(cluster: ProfiledCluster, devices: list[Device], group: str | None) -> int:
+def deliver(cluster: Cluster, devices: list[Device], group: str | None) -> int:
     """Plays one round, and returns its deliveries: arrivals at users other than the sender."""
     senders, messages = (GROUP_SENDERS, GROUP_SENDERS) if group else (USERS // 2, 1)
     with suspended(*(node.process.pid for node in cluster.nodes if node.process)):
         for user, device in enumerate(devices[:senders]):
             target = {"conversation": group} if group else {"to": f"u{USERS - 1 - user}"}
             body = secrets.token_hex(BODY_BYTES // 2)
-            await device.write("send", client_id=secrets.token_hex(16), body=body, **target)
+            device.write("send", [target | {"client_id": secrets.token_hex(16), "body": body}])
     for user, device in enumerate(devices):
-        await device.read(response=user < senders, messages=messages)
+        device.messages = 0
+        if user < senders:
+            assert "ok" in (response := device.read()), response
+        while device.messages < messages:
+            device.receive()
     return USERS * messages - senders
 
 
-async def measure(cluster: ProfiledCluster, rounds: int, keep: Path | None) -> bool:
+def measure(cluster: Cluster, rounds: int, keep: Path | None) -> bool:
     """Prints the counts of both workloads, and returns whether they are within their budgets."""
-    devices: list[Device] = []
-    for first in range(0, USERS, 20):
-        devices += await asyncio.gather(*(log_in(cluster, first + n) for n in range(20)))
+    with ThreadPoolExecutor(20) as pool:
+        devices = list(pool.map(lambda user: log_in(cluster, user), range(USERS)))
     members = [f"u{user}" for user in range(1, USERS)]
-    await devices[0].write("create_conversation", kind="group", members=members, client_id="g")
-    group = (await devices[0].read(response=True))["conversation"]
-    await deliver(cluster, devices, group)
-    await deliver(cluster, devices, None)
+    fields = {"kind": "group", "members": members, "client_id": "g"}
+    group = devices[0].call("create_conversation", fields)["conversation"]
+    deliver(cluster, devices, group)
+    deliver(cluster, devices, None)
 
-    leader = cluster.leader(cluster.admin)
+    leader = cluster.leader(cluster.token)
     roles = {"lone node": cluster.nodes[0]}
     if len(cluster.nodes) > 1:
         roles = {"leader": cluster.nodes[leader], "follower": cluster.nodes[leader - 1]}
@@ -182,7 +134,7 @@ async def measure(cluster: ProfiledCluster, rounds: int, keep: Path | None) -> b
         samples: dict[str, list[Counts]] = {role: [] for role in roles}
         for _ in range(rounds):
             callgrind_command(nodes, "zero")
-            deliveries = await deliver(cluster, devices, conversation)
+            deliveries = deliver(cluster, devices, conversation)
             callgrind_command(nodes, "dump")
             for role, node in roles.items():
                 [profile] = cluster.folder.glob(f"{node.data.name}.profile.*")
@@ -225,14 +177,14 @@ def main() -> int:
     table_header("Workload", "Node", "Instructions", "Allocations", "System calls", "Result")
     within_budget = True
     for size in [arguments.nodes] if arguments.nodes else [1, 3]:
-        with tempfile.TemporaryDirectory() as folder:
-            cluster = ProfiledCluster(arguments.binary, Path(folder), size)
-            try:
-                cluster.start()
-                cluster.wait_upgraded(cluster.admin)
-                within_budget &= asyncio.run(measure(cluster, arguments.rounds, arguments.keep))
-            finally:
-                cluster.kill()
+        with scratch() as folder, Cluster(arguments.binary, folder, size).running() as cluster:
+            cluster.configure()
+            for node in cluster.nodes:
+                # The longest timers, so that few heartbeats fall into a round on a busy machine.
+                node.settings = ["--peer-latency=2s"]
+                node.emulator = [*CALLGRIND, f"--callgrind-out-file={node.data}.profile"]
+            cluster.start_upgraded()
+            within_budget &= measure(cluster, arguments.rounds, arguments.keep)
     return 0 if within_budget else 1
 
 

@@ -261,11 +261,20 @@ class Process:
         self.wait()
 
 
-class Server:
-    """A process that serves clients at some addresses. Its log is beside its data directory."""
+class Node:
+    """One node, by default on free ports. Its log is beside its data directory."""
 
-    def __init__(self, binary: Path, data: Path, addresses: list[str]) -> None:
-        self.binary, self.data, self.addresses = binary.resolve(), data.resolve(), addresses
+    def __init__(
+        self, binary: Path, data: Path, *settings: str | Path, address: str = "", peer: str = ""
+    ) -> None:
+        self.binary, self.data = binary.resolve(), data.resolve()
+        self.address = address or f"{HOST}:{free_port()}"
+        self.peer = peer or f"{HOST}:{free_port()}"
+        self.port = int(self.address.rpartition(":")[2])
+        #: Flags for the node's addresses and cluster membership.
+        self.identity: list[str | Path] = ["--listen", self.address, "--peer-listen", self.peer]
+        #: Flags for its next start.
+        self.settings = list(settings)
         self.log = self.data.with_suffix(".log")
         #: A wrapper command for the binary, such as QEMU, strace or Valgrind.
         self.emulator: Sequence[str] = ()
@@ -276,10 +285,14 @@ class Server:
         self.process: Process | None = None
         self.data.parent.mkdir(parents=True, exist_ok=True)
 
-    def run(self, *arguments: str | Path, binary: Path | None = None) -> str:
-        """Runs a `roost` command on this server's data directory, and returns its stdout."""
-        program = (binary or self.binary).resolve()
-        done = execute(self.data.parent, *self.emulator, program, *arguments, "--data", self.data)
+    def attempt(self, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
+        """Runs a `roost` command on this server's data directory."""
+        command: list[str | Path] = [*self.emulator, self.binary, *arguments, "--data", self.data]
+        return execute(self.data.parent, *command)
+
+    def run(self, *arguments: str | Path) -> str:
+        """Runs a command that must succeed, and returns its stdout."""
+        done = self.attempt(*arguments)
         assert done.returncode == 0, f"roost {arguments}: {done.stdout}{done.stderr}"
         return done.stdout
 
@@ -287,8 +300,9 @@ class Server:
         """A token from `roost token`."""
         return self.run("token", *arguments).split()[-1]
 
-    def spawn(self, *arguments: str | Path) -> None:
-        """Starts the process."""
+    def start(self, *command: str) -> None:
+        """Starts `roost serve`, or another command that runs a node."""
+        arguments = [*(command or ["serve"]), *self.identity, *self.settings]
         assert not self.process, f"{self.data.name} was started already"
         pid = _call(
             "start",
@@ -303,7 +317,7 @@ class Server:
     def wait(self) -> None:
         """Waits until the server is ready and has applied all acknowledged writes."""
         assert self.process, f"{self.data.name} was not started"
-        probe = functools.partial(_call, "ready", pid=self.process.pid, addresses=self.addresses)
+        probe = functools.partial(_call, "ready", pid=self.process.pid, addresses=[self.address])
         until(f"{self.data.name} is ready", probe, START_STOP_S)
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
@@ -330,25 +344,6 @@ class Server:
         """The last 30 lines of the server's log."""
         text = self.log.read_text(errors="replace") if self.log.exists() else ""
         return "\n".join(text.splitlines()[-30:])
-
-
-class Node(Server):
-    """One node, by default on free ports. `settings` are flags for its next start."""
-
-    def __init__(
-        self, binary: Path, data: Path, *settings: str | Path, address: str = "", peer: str = ""
-    ) -> None:
-        self.address = address or f"{HOST}:{free_port()}"
-        self.peer = peer or f"{HOST}:{free_port()}"
-        self.port = int(self.address.rpartition(":")[2])
-        #: Flags for the node's addresses and cluster membership.
-        self.identity: list[str | Path] = ["--listen", self.address, "--peer-listen", self.peer]
-        self.settings = list(settings)
-        super().__init__(binary, data, [self.address])
-
-    def start(self, *command: str) -> None:
-        """Starts `roost serve`, or another command that runs a node."""
-        self.spawn(*(command or ["serve"]), *self.identity, *self.settings)
 
 
 N = TypeVar("N", bound=Node)

@@ -20,12 +20,12 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from random import Random
 
+from harness.disks import MIB, disk_usage_ratio, mounted, scratch
+from harness.history import Client, History
+from harness.ledger import LARGE_BYTES, Ledger, kept_from_ms
+from harness.links import JoiningReplica, corrupt_store
+from harness.nodes import SMALL_MEMORY, Cluster, Node
 from launcher import execute
-from size.disks import MIB, disk_usage_ratio, mounted, scratch
-from size.history import Client, History
-from size.ledger import LARGE_BYTES, Ledger, kept_from_ms
-from size.links import JoiningReplica, corrupt_store
-from size.nodes import Cluster, Connection, Node
 
 #: The disk usage above which writes slow down. Eviction begins at 85.5 %.
 FULL_RATIO = 0.84
@@ -51,7 +51,7 @@ class Soak:
     def __init__(self, cluster: Cluster, options: argparse.Namespace) -> None:
         self.cluster, self.options = cluster, options
         self.rng = Random(options.seed)  # noqa: S311
-        self.history, self.ledger, self.api = History(), Ledger(), Connection(cluster.nodes[0])
+        self.history, self.ledger, self.api = History(), Ledger(), cluster.nodes[0].connect()
         self.clients = [Client(cluster, self.history, number, options.seed) for number in (1, 2)]
         self.counts = Counter(
             {"kills": 0, "large deletions": 0, "evictions": 0, "joins": 0, "repairs": 0}
@@ -188,7 +188,9 @@ def main() -> None:
     options.out.mkdir(parents=True, exist_ok=True)
     with (
         scratch() as folder,
-        Cluster(options.binary, folder, 3, *settings).running(options.mib * MIB) as cluster,
+        Cluster(options.binary, folder, 3, SMALL_MEMORY, *settings).running(
+            options.mib * MIB
+        ) as cluster,
     ):
         for node in cluster.nodes:
             keep_log(node, options.out)

@@ -1,1 +1,1 @@
-"""Tests of `roost import`, and helpers for import_check.py."""
+"""Tests of `roost import`."""

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import itertools
 import json
-import urllib.request
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from launcher import Node, default_binary, execute, request, until
+from harness.nodes import Node
+from launcher import default_binary, request
 
 Json = dict[str, Any]
 T0 = 1_600_000_000_000
@@ -50,19 +50,11 @@ class SingleNode(Node):
     def __init__(self, folder: Path, *settings: str) -> None:
         super().__init__(default_binary(), folder / f"node{next(NUMBERS)}", *settings)
         self.folder = folder
-        self.start()
-        self.wait()
-        self.admin = self.token("ops", "--admin")
-
-        def is_current() -> bool:
-            state = self.call("GET", "/v1/cluster")
-            return bool(state["rules"] == state["knows_rules"])
-
-        until("the newest version is active", is_current)
+        self.serve()
 
     def call(self, method: str, path: str, body: object = None) -> Json:
         """Makes an admin HTTP request, and returns the JSON body, even of an error."""
-        return dict(json.loads(request(self.address, method, path, body, self.admin)[1]))
+        return dict(json.loads(request(self.address, method, path, body, self.admin_token)[1]))
 
     def act(self, actor: str, operation: str, /, **fields: object) -> Json:
         """Runs a client protocol operation with `actor`'s permissions."""
@@ -71,20 +63,12 @@ class SingleNode(Node):
 
     def upload(self, user: str, data: bytes) -> str | None:
         """Uploads a file. Returns its ID, or `None` if it is rejected."""
-        url, headers = (
-            f"http://{self.address}/v1/files?user={user}&name=a.bin",
-            {"Authorization": f"Bearer {self.admin}"},
-        )
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        try:
-            with opener.open(urllib.request.Request(url, data, headers)) as response:
-                return str(json.load(response)["file"]["id"])
-        except urllib.request.HTTPError:
-            return None
+        code, body = self.api.request_once("POST", f"/v1/files?user={user}&name=a.bin", data)
+        return str(json.loads(body)["file"]["id"]) if code < 300 else None
 
     def command(self, *arguments: str) -> Result:
         """Runs a command that may fail."""
-        done = execute(self.folder, self.binary, *arguments, "--data", self.data)
+        done = self.attempt(*arguments)
         return Result(done.returncode == 0, done.stdout + done.stderr)
 
     def load(self, lines: Iterable[Json | str], *flags: str, ok: bool = True) -> str:
@@ -143,9 +127,7 @@ class SingleNode(Node):
                 reaction for reaction in it.get("reactions", []) if reaction["count"]
             ]
             for file in it.get("files", []):
-                file["id"] = request(
-                    self.address, "GET", f"/v1/files/{file['id']}", token=self.admin
-                )
+                file["id"] = self.api.request_once("GET", f"/v1/files/{file['id']}")
         members = self.act(user, "members", conversation=chat["id"])["members"]
         numbered = {"id", "tail", "read", "last", "version", "cleared_to"}
         return {name: value for name, value in chat.items() if name not in numbered} | {

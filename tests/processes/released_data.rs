@@ -1,5 +1,9 @@
 //! Stores of release ffa86b3 open intact on both engines, although it split message segments without counting `data`.
-//! `tests/released/record.py` recorded the archives and describes their contents.
+//! Each archive, which `tests/released/record.py` of 3e61fdae recorded, has:
+//!
+//! - `node/`: oversized segments in a checkpoint, and a log with more such messages and a reaction that stopped the node
+//! - `backups/`: a backup with oversized segments, and a part of the log after it
+//! - `stopped/`: three nodes that all stopped at a checkpoint, and take their stores for corrupt
 
 use std::fs;
 use std::path::Path;

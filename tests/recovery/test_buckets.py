@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import http.client
 import json
 import os
 import shutil
@@ -11,18 +10,16 @@ import threading
 import time
 from base64 import b64encode
 from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 from unittest.mock import patch
 
 import pytest
-from buckets.files import send, status, upload
-from launcher import default_binary, execute, until
-from search.nodes import Cluster
-from search.wire import Json
-from size.disks import MIB, mounted
-from size.ledger import Ledger
-from size.nodes import Connection, Node
+from harness.disks import MIB, mounted
+from harness.files import send, status, upload
+from harness.ledger import Ledger
+from harness.nodes import SMALL_MEMORY, Cluster, Node
+from harness.wire import Json
+from launcher import default_binary, until
 
 from recovery.s3 import Request, Response, Service, error
 
@@ -34,23 +31,8 @@ class SingleNode(Node):
     """A single node, and the files that it was sent."""
 
     def __init__(self, data: Path) -> None:
-        super().__init__(default_binary(), data)
+        super().__init__(default_binary(), data, SMALL_MEMORY)
         self.files: dict[str, bytes] = {}
-
-    def serve(self) -> SingleNode:
-        """Starts the node, and connects as an administrator."""
-        self.start()
-        self.wait()
-        until("it is described", (self.data / "node.toml").exists)
-        self.admin_token = self.token("--admin")
-        self.api = Connection(self)
-        return self
-
-    def run_failing(self, *arguments: str | Path) -> str:
-        """Runs a command that must fail, and returns its output."""
-        done = execute(self.data.parent, self.binary, *arguments, "--data", self.data)
-        assert done.returncode != 0, done
-        return done.stdout + done.stderr
 
     def resume_arguments(self, *arguments: str | Path) -> list[str]:
         """The arguments for resuming a restore whose backups have grown, from its error message."""
@@ -60,34 +42,21 @@ class SingleNode(Node):
         """Sends a message."""
         return self.api.act("ann", "send", to="bob", client_id=str(time.time_ns()), **fields)
 
-    def request(
-        self, method: str, path: str, body: bytes | None, headers: dict[str, str]
-    ) -> tuple[int, bytes]:
-        """One request with its own headers."""
-        with closing(http.client.HTTPConnection(self.address)) as connection:
-            connection.request(
-                method, path, body, headers | {"Authorization": f"Bearer {self.admin_token}"}
-            )
-            response = connection.getresponse()
-            return response.status, response.read()
-
     def send_picture(self, size: int = 2_000) -> Json:
         """Sends a picture."""
         content = PNG + os.urandom(size)
-        _, text = self.request("POST", "/v1/files?user=ann", content, {"Content-Type": "image/png"})
+        _, text = self.api.request_once(
+            "POST", "/v1/files?user=ann", content, {"Content-Type": "image/png"}
+        )
         self.files[file := json.loads(text)["file"]["id"]] = content
         return self.send(files=[file])
-
-    def store(self) -> Json:
-        """The file store's status."""
-        return self.api.call("GET", "/v1/file-store")
 
     def move_to_bucket(self, count: int, *settings: str, size: int = 2_000) -> None:
         """Sends pictures, and waits until they are only in the bucket."""
         self.run("files", "store", "to=s3://chat/files", "after=0s", *settings)
         for _ in range(count):
             self.send_picture(size)
-        until("they move", lambda: not self.store()["waiting_files"] + self.store()["disk_bytes"])
+        until("they move", lambda: not status(self)["waiting_files"] + status(self)["disk_bytes"])
 
     def serves_files(self, files: dict[str, bytes]) -> bool:
         """Whether the node serves all of these files."""
@@ -248,11 +217,11 @@ def test_files_move_to_another_provider(s3: Service, new: SingleNode) -> None:
         new.serve().move_to_bucket(25)
         del s3.objects[lost := s3.keys("chat/")[0]]
         new.run("files", "store", "to=s3://far@chat/files", "encrypt=yes")
-        until("it waits", lambda: "in neither bucket" in str(new.store()["errors"]))
+        until("it waits", lambda: "in neither bucket" in str(status(new)["errors"]))
         assert "still being copied" in new.run_failing("files", "store", "to=s3://third")
         del new.files[file := lost.rpartition("/")[2][:32]]
         new.api.call("DELETE", f"/v1/files/{file}")
-        until("it ends", lambda: "previous_folder" not in new.store())
+        until("it ends", lambda: "previous_folder" not in status(new))
         s3.objects.clear()
         assert new.serves_files(new.files)
         assert not any(PNG in it for it in list(other_provider.objects.values()))
@@ -264,7 +233,7 @@ def test_a_refused_file_holds_up_no_other_and_is_verified_again(
     s3: Service, tmp_path: Path
 ) -> None:
     with Cluster(default_binary(), tmp_path, 3).running() as cluster:
-        cluster.bootstrap()
+        cluster.start()
         node = cluster.nodes[0]
         # Files move in the order of their IDs. Each has three parts.
         files = sorted(upload(node, bytes(2 * MIB + 1)) for _ in range(2))
@@ -287,10 +256,10 @@ def test_a_wrong_endpoint_is_reported_and_gets_nothing(s3: Service, old: SingleN
     old.stop()
     original, s3.objects = s3.objects, {}
     old.serve().send_picture()
-    until("it refuses", lambda: "moving files: s3://chat" in str(old.store()["errors"]))
+    until("it refuses", lambda: "moving files: s3://chat" in str(status(old)["errors"]))
     assert not s3.objects
     s3.objects = original
-    until("it recovers", lambda: len(s3.objects) == 3 and not old.store()["errors"])
+    until("it recovers", lambda: len(s3.objects) == 3 and not status(old)["errors"])
 
 
 def test_one_buckets_host_serves_no_other_and_a_profile_is_reported(
@@ -310,11 +279,16 @@ def test_one_buckets_host_serves_no_other_and_a_profile_is_reported(
 def test_head_and_not_modified_responses_skip_the_bucket(s3: Service, old: SingleNode) -> None:
     old.move_to_bucket(1, size=3 * MIB)
     (file,), s3.requests = old.files, []
-    assert old.request("GET", f"/v1/files/{file}", None, {"If-None-Match": f'"{file}"'})[0] == 304
-    assert old.request("HEAD", f"/v1/files/{file}", None, {})[0] == 200
+    assert (
+        old.api.request_once("GET", f"/v1/files/{file}", None, {"If-None-Match": f'"{file}"'})[0]
+        == 304
+    )
+    assert old.api.request_once("HEAD", f"/v1/files/{file}")[0] == 200
     assert s3.count("GET", "chat/") == 0
     for _ in range(3):
-        assert old.request("GET", f"/v1/files/{file}", None, {"Range": "bytes=-1"})[0] == 206
+        assert (
+            old.api.request_once("GET", f"/v1/files/{file}", None, {"Range": "bytes=-1"})[0] == 206
+        )
     assert s3.count("GET", "chat/") == 1 + 3
 
 

@@ -6,16 +6,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from harness.nodes import Node, Stopped
 from launcher import default_binary
-from size.nodes import Node, Stopped
 
 
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[Node]:
     """A single node that is ready."""
-    node = Node(default_binary(), tmp_path / "node")
-    node.start()
-    node.wait()
+    node = Node(default_binary(), tmp_path / "node").serve()
     yield node
     node.kill()
 

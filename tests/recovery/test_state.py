@@ -8,11 +8,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from launcher import default_binary, execute, until
-from size.disks import MIB, allocated, resize
-from size.ledger import Ledger, create_group, send
-from size.links import Link, corrupt_store
-from size.nodes import Cluster, Node
+from harness.disks import MIB, allocated, resize
+from harness.ledger import Ledger, create_group, send
+from harness.links import Link, corrupt_store
+from harness.nodes import SMALL_MEMORY, Cluster
+from launcher import default_binary, until
 
 #: Large enough for several snapshot chunks.
 STORE = 24 * MIB
@@ -24,9 +24,8 @@ class Rig:
 
     def __init__(self, folder: Path) -> None:
         self.links: list[Link] = []
-        self.cluster = Cluster(
-            default_binary(), folder, 3, "--peer-latency=200ms", relay=self._relay
-        )
+        self.cluster = Cluster(default_binary(), folder, 3, SMALL_MEMORY, "--peer-latency=200ms")
+        self.cluster.configure(self._relay)
         self.leader, self.other, self.lagging = self.cluster.nodes
         self.ledger, self.group = Ledger(), ""
 
@@ -62,16 +61,10 @@ class Rig:
         self.lagging.start()
         until("half has arrived", lambda: link.bytes > STORE / 2)
         self.lagging.kill()
-        assert "sending its state to node 3" in status(self.leader)
+        assert "sending its state to node 3" in str(self.leader.attempt("status"))
         self.cluster.start()
         assert link.disconnects == 5
         assert link.bytes < 1.35 * STORE
-
-
-def status(node: Node) -> str:
-    """What `roost status` prints."""
-    done = execute(node.data.parent, node.binary, "status", "--data", node.data)
-    return done.stdout + done.stderr
 
 
 @pytest.fixture

@@ -11,24 +11,23 @@ What releases stored is opened by `cargo test` (tests/processes/released_*.rs).
 from __future__ import annotations
 
 import argparse
-import json
 import os
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from pathlib import Path
 
+from harness.nodes import Node
+from harness.wire import Device
+from launcher import default_binary, reserve_ports, until
+
 HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parent))
-
-from launcher import Node, default_binary, reserve_ports, until  # noqa: E402
-from search.wire import Api, Json  # noqa: E402
-
 CLIENT_S = 300
 BACKLOG = 15_000
+IN_FLIGHT = 250
 
 
 def run(*command: object, cwd: Path | None = None) -> None:
@@ -44,19 +43,15 @@ class Today(ExitStack):
         super().__init__()
         self.node = Node(default_binary(), data)
         self.callback(self.node.kill)
-        self.node.start()
-        self.node.wait()
-        self.call = Api(self.node.port, self.node.token("shop", "--backend")).call
+        self.node.serve()
+        self.call = self.node.api.call
+        self.act = self.node.api.act
         self.readers: list[subprocess.Popen[str]] = []
-
-    def act(self, user: str, operation: str, /, **fields: object) -> Json:
-        """Carries out an operation in a user's name."""
-        return self.call("POST", f"/v1/users/{user}/requests", {operation: fields})
 
     def create(self, kind: str, *members: str) -> str:
         """The ID of a new conversation of Ann's."""
         answer = self.act("ann", "create_conversation", kind=kind, members=members, client_id="g")
-        return str(re.findall(r'"conversation": "([^"]*)"', json.dumps(answer))[0])
+        return str(answer["conversation"])
 
     def login(self, user: str) -> list[str]:
         """The first arguments of every client."""
@@ -77,7 +72,8 @@ class Today(ExitStack):
 
     def await_readers(self) -> None:
         """Waits until all clients have succeeded."""
-        for reader in self.readers:
+        while self.readers:
+            reader = self.readers.pop(0)
             print(reader.communicate()[0], end="", flush=True)
             assert reader.returncode == 0, f"a client exited with {reader.returncode}"
 
@@ -123,16 +119,23 @@ def read_queue(today: Today, release: Path) -> None:
     today.await_readers()
     run(release / "bin/client", *today.login("old"), group, today.tail("old"))
     if (sdk / "react-native.js").exists():
-        run(
-            "timeout",
-            "--foreground",
-            CLIENT_S,
-            "node",
-            HERE / "store.mjs",
-            sdk,
-            *today.login("olga"),
-        )
+        today.read("node", HERE / "store.mjs", sdk, *today.login("olga"))
+        today.await_readers()
     today.node.stop()
+
+
+def fill_backlog(today: Today, channel: str) -> None:
+    """Gives the channel a stream, and sends the numbers from 1 on, some as direct messages."""
+    for first in range(0, 5_100, 850):
+        members = [f"member-{first + number}" for number in range(850)]
+        today.act("ann", "add_members", conversation=channel, members=members)
+    with closing(Device(today.node.port, today.node.token("ann"), "filler")) as device:
+        for first in range(1, BACKLOG, IN_FLIGHT):
+            for number in range(first, first + IN_FLIGHT):
+                target = {"conversation": channel} if number % 700 else {"to": "reader"}
+                device.write("send", [target | {"client_id": str(number), "body": str(number)}])
+            for _ in range(IN_FLIGHT):
+                assert "ok" in (response := device.read()), response
 
 
 def read_backlog(today: Today, release: Path) -> None:
@@ -146,7 +149,7 @@ def read_backlog(today: Today, release: Path) -> None:
     if sdk.exists():
         command = ["node", HERE / "backlog/read.mjs", sdk, *reader, BACKLOG, filled]
         today.read(*command, first_line="offline")
-    run(sys.executable, HERE / "backlog/fill.py", *today.login("ann"), channel, BACKLOG)
+    fill_backlog(today, channel)
     filled.touch()
     if sdk.exists():
         today.read(sys.executable, HERE / "backlog/read.py", *reader, BACKLOG)

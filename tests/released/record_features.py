@@ -32,11 +32,11 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-from buckets.files import status
-from buckets.seaweed import Seaweed
+from harness.files import status
+from harness.nodes import Cluster, Node, until
+from harness.seaweed import Seaweed
+from harness.wire import Api, Device, Json
 from launcher import suspended
-from search.nodes import Cluster, Node, until
-from search.wire import Api, Device, Json
 
 HERE = Path(__file__).resolve().parent
 CONTENTS = [
@@ -235,24 +235,10 @@ def write_as_device(node: Node, half: str) -> None:
     api.act("fay", "set_retention", conversation=group, retention="forever")
 
 
-class DeviceWithLogoutKey(Device):
-    """A device that asks for a logout key when it connects."""
-
-    logout_key = ""
-
-    def call(self, operation: str, fields: Json) -> Json:
-        """Keeps the key from the response to `connect`."""
-        if operation != "connect":
-            return super().call(operation, fields)
-        response = super().call(operation, fields | {"logout_key": True})
-        self.logout_key = response["logout_key"]
-        return response
-
-
 def logout_key(node: Node, name: str) -> str:
     """Registers a device of gus, and returns its logout key."""
-    with closing(DeviceWithLogoutKey(node.port, node.token("gus"), name)) as device:
-        return device.logout_key
+    with closing(Device(node.port, node.token("gus"), name, logout_key=True)) as device:
+        return str(device.connected["logout_key"])
 
 
 def forward_pipelined(leader: Node, replica: Node, half: str) -> None:
@@ -320,17 +306,14 @@ def save_responses(node: Node, paths: list[str], file: Path) -> None:
 
 def record(cluster: Cluster, bucket: Seaweed, *, encrypt: bool) -> None:
     """Writes everything into the cluster's folder."""
-    cluster.bootstrap()
+    cluster.start()
     cluster.set_search(enabled=True)
     node, folder = cluster.nodes[0], cluster.folder
     api, file_bytes = node.api, ENCRYPTED_FILE_BYTES if encrypt else FILE_BYTES
     back_up_encrypted(node, cluster.keys)
     erase(api)
     replica = Node(node.binary, folder / "replica", *TIMERS)
-    replica.start(
-        "join", node.run("node", "invite").split("roost join ")[1].split()[0], "--replica"
-    )
-    replica.wait()
+    node.invite(replica, "--replica")
     api.call("PUT", "/v1/policies", {"edits": "writers"})
     set_bucket(api, "first", after_ms=0, encrypt=encrypt)
     channel = create(api, "channel", "news", ["ann", "bob"])

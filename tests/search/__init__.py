@@ -1,1 +1,1 @@
-"""Helpers for search_check.py and search_bench.py."""
+"""The check of search on real nodes, and what its benchmark shares with it."""

@@ -6,10 +6,11 @@ import time
 from random import Random
 from urllib.parse import quote
 
+from harness.nodes import until
+from harness.wire import Api, Json
+
 from search.compare import Comparer, backend
-from search.nodes import until
 from search.scan import Row, quoted, random_terms, read_history, scan, texts
-from search.wire import Api, Json
 
 
 class Mutator:

@@ -11,7 +11,9 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from random import Random
 
-from search.nodes import Cluster, Node
+from harness.nodes import Cluster, Node
+from harness.wire import TIMEOUT_S, Device, Json
+
 from search.scan import (
     KINDS,
     RUN,
@@ -24,7 +26,6 @@ from search.scan import (
     texts,
     unquoted,
 )
-from search.wire import TIMEOUT_S, Device, Json
 
 #: Fetches one page of search results.
 FetchPage = Callable[[Json], Json]

@@ -13,8 +13,8 @@ from contextlib import closing
 from pathlib import Path
 from random import Random
 
-from search.nodes import Cluster
-from search.wire import TIMEOUT_S, Api, Device, Json, check_retry
+from harness.nodes import Cluster
+from harness.wire import TIMEOUT_S, Device, Json, check_retry
 
 #: A conversation's messages, each with its speaker.
 Chat = list[tuple[str, str]]
@@ -82,7 +82,7 @@ def create(cluster: Cluster, chats: list[Chat], users: list[str], rng: Random) -
     groups = [(rng.sample(users, MEMBERS), f"{rng.getrandbits(48):x}") for _ in chats]
 
     def create_batch(part: list[tuple[list[str], str]]) -> list[str]:
-        api = Api(cluster.nodes[0].port, cluster.token)
+        api = cluster.nodes[0].connect()
         requests = (
             {"kind": "group", "members": members, "client_id": key} for members, key in part
         )

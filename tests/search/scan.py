@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from random import Random
 
-from search.wire import Api, Json, Refused
+from harness.wire import Api, Json, Refused
 
 #: Han, kana and Hangul.
 UNSPACED = "\u3005\u3007\u3041-\u3096\u30a1-\u30fa\u30fc\u3400-\u9fff\uac00-\ud7a3"

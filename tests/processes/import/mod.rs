@@ -1,5 +1,4 @@
-//! `roost import` and `roost export`. Corrections are in `tests/importing`, and real data with crashes in
-//! `tests/import_check.py`.
+//! `roost import` and `roost export`. What needs Python or other databases is in `tests/importing`.
 
 mod failover;
 mod input;

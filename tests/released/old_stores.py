@@ -24,10 +24,10 @@ from dataclasses import asdict
 from pathlib import Path
 from random import Random
 
+from harness.disks import MIB, allocated, copy, disk_usage_ratio, files, resize, scratch
+from harness.ledger import LARGE_BYTES, Ledger, create_group
+from harness.nodes import SMALL_MEMORY, Cluster, Node, Stopped
 from launcher import NETWORK_ERRORS, until
-from size.disks import MIB, allocated, copy, disk_usage_ratio, files, resize, scratch
-from size.ledger import LARGE_BYTES, Ledger, create_group
-from size.nodes import Cluster, Node, Stopped
 
 CASES = ["aged", "full-disk", "open-files", "rollback"]
 #: Above the nodes' open file limit.
@@ -238,6 +238,7 @@ def check(case: str, folder: Path, options: argparse.Namespace) -> None:
     cache_dir, disk_bytes = (options.keep or folder) / f"{case}-{options.mib}", options.mib * MIB
     # A lone node has little log to purge for space. A cluster needs it, or would send snapshots.
     size, settings = (3, []) if case == "rollback" else (1, ["--log-keep-entries=10"])
+    settings.append(SMALL_MEMORY)
     settings += ["--peer-latency", options.latency] if options.latency else []
     if not (cache_dir / "state.json").exists():
         with Cluster(options.old, folder / "old", size, *settings).running(2 * disk_bytes) as old:
@@ -246,6 +247,7 @@ def check(case: str, folder: Path, options: argparse.Namespace) -> None:
         return
     state = json.loads((cache_dir / "state.json").read_text())
     with Cluster(options.old, folder / "new", size, *settings).running(2 * disk_bytes) as cluster:
+        cluster.configure()
         for node, share in zip(cluster.nodes, state["fullness"], strict=True):
             copy(cache_dir / node.data.name, node.data)
             resize(node.data, share)

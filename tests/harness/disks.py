@@ -26,7 +26,7 @@ def run(*command: str | Path) -> None:
 def scratch() -> Iterator[Path]:
     """A temporary folder. From now on SIGTERM unwinds the program, so that no mount is left."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated"))
-    with tempfile.TemporaryDirectory(prefix="roost-size-") as folder:
+    with tempfile.TemporaryDirectory(prefix="roost-") as folder:
         yield Path(folder)
 
 

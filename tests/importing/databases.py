@@ -10,18 +10,18 @@ from __future__ import annotations
 import argparse
 import json
 import subprocess
-import tempfile
 import time
 import zipfile
 from collections import defaultdict
 from contextlib import ExitStack
 from pathlib import Path
 
-from importing.old import EXAMPLE, Message, OldSystem, Room, read_traces
+from harness.nodes import Cluster, Node, new_cluster
 from launcher import execute, resume, suspend, until
-from search.nodes import Cluster, Node
 
-TESTS = Path(__file__).resolve().parent
+from importing.old import EXAMPLE, Message, OldSystem, Room, read_traces
+
+TESTS = Path(__file__).resolve().parents[1]
 #: How long the tool may take to read its input, in seconds.
 READ_TIMEOUT_S = 1_800
 
@@ -39,7 +39,7 @@ def import_with_kills(cluster: Cluster, kills: int, rate: int, *arguments: str |
             time.sleep(0.3)
             suspend(tool.pid)
             node.api.call("GET", "/v1/imports?limit=1")  # The node catches up first.
-            return int(node.api.call("GET", "/v1/cluster")["counts"]["messages"])
+            return int(node.status()["counts"]["messages"])
 
         before = message_count()
         until("more messages are imported", lambda: message_count() > before, READ_TIMEOUT_S)
@@ -190,16 +190,13 @@ def main() -> None:
     traces = [options.data / f"{name}.tsv.gz" for name in ("ubuntu-irc", "kdconv")]
     rooms = read_traces(traces, options.days, options.messages)
     with ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        cluster = stack.enter_context(Cluster(options.binary, folder, 3, *settings).running())
-        cluster.bootstrap()
+        cluster = stack.enter_context(new_cluster(options.binary, 3, *settings))
         migrate(cluster, rooms, options, stack)
         check_slack_import(cluster.nodes[0], options.data.resolve() / "slack/houstondatavis.zip")
-        exported = folder / "export.jsonl"
+        exported = cluster.folder / "export.jsonl"
         cluster.nodes[0].run("export", "--out", exported)
         cluster.kill()
-        other = stack.enter_context(Cluster(options.binary, folder / "other", 1).running())
-        other.bootstrap()
+        other = stack.enter_context(new_cluster(options.binary, 1))
         other.nodes[0].run("import", exported)
         assert other.nodes[0].run("export") == exported.read_text(), "the second export differs"
         print("export, import and export give the same lines")

@@ -17,11 +17,11 @@ from pathlib import Path
 from random import SystemRandom
 from unittest.mock import patch
 
-from buckets.files import MIB, assert_fails, send, status, upload, wait_moved
-from buckets.seaweed import Seaweed
-from launcher import HOST, Server, free_port, suspend
-from search.nodes import Cluster, Node, until
-from search.wire import Json
+from harness.files import MIB, assert_fails, send, status, upload, wait_moved
+from harness.nodes import Cluster, Node, until
+from harness.seaweed import Seaweed
+from harness.wire import Json
+from launcher import HOST, free_port, suspend
 
 MARKER = b"a text that no encrypted object may contain"
 USE_BUCKET_COMMAND = "files store to=s3://chat/files"
@@ -70,7 +70,7 @@ class Check:
 
     def has_warning(self, code: str) -> bool:
         """Whether the first node has a warning."""
-        return code in json.dumps(self.node.api.call("GET", "/v1/cluster"))
+        return code in json.dumps(self.node.status())
 
     def restart(self, **variables: str) -> None:
         """Restarts the third node with these environment variables."""
@@ -131,14 +131,13 @@ class Check:
                     self.bucket.kill()
                     self.bucket.start()
                 else:
-                    # Kill only the process: the other thread owns the node's API connection.
-                    Server.kill(self.cluster.nodes[self.cluster.leader(self.cluster.token)])
+                    self.cluster.nodes[self.cluster.leader(self.cluster.token)].kill()
                     self.cluster.start()
 
         path, token, script = (
             self.cluster.folder / "upload",
             self.node.token("ann"),
-            Path(__file__).parent / "buckets/tus.mjs",
+            Path(__file__).parent / "tus.mjs",
         )
         command = ["node", str(script)]
         with (
@@ -305,7 +304,7 @@ def main() -> None:
         Cluster(options.binary, Path(folder), 3, *settings).running() as cluster,
     ):
         check = Check(cluster, Seaweed(Path(folder, "bucket")), options)
-        cluster.bootstrap()
+        cluster.start()
         for step in (
             check.invalid_settings,
             check.node_without_read_access,

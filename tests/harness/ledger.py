@@ -8,7 +8,7 @@ import uuid
 import zlib
 from dataclasses import dataclass, field
 
-from search.wire import Api, Json
+from harness.wire import Api, Json
 
 #: Nearly the largest body, which fills a disk with the least processor time.
 LARGE_BYTES = 60_000

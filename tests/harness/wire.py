@@ -9,7 +9,7 @@ import os
 import select
 import socket
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from launcher import HOST, NETWORK_ERRORS
@@ -36,28 +36,32 @@ def check_retry(what: str, error: Json) -> float:
 
 
 class Api:
-    """A connection to one node's HTTP API, for one thread."""
+    """A connection to one node's HTTP API, for one thread. `on_error` can raise to end retries."""
 
-    def __init__(self, port: int, token: str) -> None:
+    def __init__(self, port: int, token: str, on_error: Callable[[], None]) -> None:
         self._connection = http.client.HTTPConnection(HOST, port, timeout=TIMEOUT_S)
         self._token = token
+        self._on_error = on_error
 
     def close(self) -> None:
         """Closes the connection. The next call opens another."""
         self._connection.close()
 
-    def request_once(self, method: str, path: str, body: bytes | None = None) -> tuple[int, bytes]:
+    def request_once(
+        self, method: str, path: str, body: bytes | None = None, headers: Json | None = None
+    ) -> tuple[int, bytes]:
         """The status and body of one attempt."""
-        headers = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
+        defaults = {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"}
         # An idle connection is readable only if the node has closed it.
         if self._connection.sock and select.select([self._connection.sock], [], [], 0)[0]:
             self.close()
         try:
-            self._connection.request(method, path, body, headers)
+            self._connection.request(method, path, body, defaults | (headers or {}))
             response = self._connection.getresponse()
             return response.status, response.read()
         except NETWORK_ERRORS:
             self.close()
+            self._on_error()
             raise
 
     def call(self, method: str, path: str, body: Json | bytes | None = None) -> Json:
@@ -77,7 +81,7 @@ class Api:
             time.sleep(wait)
         raise TimeoutError(f"{method} {path}: {failure}")
 
-    def act(self, user: str, operation: str, **fields: object) -> Json:
+    def act(self, user: str, operation: str, /, **fields: object) -> Json:
         """Runs an operation of the client protocol as a user."""
         return self.call("POST", f"/v1/users/{user}/requests", {operation: fields})
 
@@ -111,11 +115,13 @@ class Api:
 
 
 class Device:
-    """A user's WebSocket, without pushes. It writes many requests at once, to load a node fast."""
+    """A user's WebSocket. It writes many requests at once, to load a node fast."""
 
-    def __init__(self, port: int, token: str, name: str) -> None:
+    def __init__(self, port: int, token: str, name: str, **fields: object) -> None:
         self._socket = socket.create_connection((HOST, port), TIMEOUT_S)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        #: The number of messages that were pushed, given a `window`.
+        self.messages = 0
         self._input = self._socket.makefile("rb")
         self._socket.sendall(
             f"GET /v1/ws HTTP/1.1\r\nHost: {HOST}:{port}\r\nUpgrade: websocket\r\n"
@@ -126,7 +132,8 @@ class Device:
             raise ConnectionError(f"no WebSocket: {status!r}")
         while self._input.readline().strip():
             pass
-        self.call("connect", {"token": token, "device": {"id": name, "kind": "app"}, "window": 0})
+        defaults = {"token": token, "device": {"id": name, "kind": "app"}, "window": 0}
+        self.connected = self.call("connect", defaults | fields)
 
     def close(self) -> None:
         """Closes the connection."""
@@ -140,6 +147,12 @@ class Device:
 
     def read(self) -> Json:
         """The next response."""
+        while "id" not in (envelope := self.receive()):
+            pass
+        return envelope
+
+    def receive(self) -> Json:
+        """The next response or push."""
         while True:
             kind, length = self._bytes(2)
             if length >= 126:
@@ -149,9 +162,11 @@ class Device:
                 self._socket.sendall(frame(0x8A, payload))
             elif kind != 0x81:
                 raise ConnectionError(f"the node closed the connection: {payload!r}")
-            elif "id" in (envelope := json.loads(payload.decode())):
-                response: Json = envelope
-                return response
+            else:
+                envelope: Json = json.loads(payload.decode())
+                for item in envelope.get("items", {}).get("items", []):
+                    self.messages += item["kind"] == "message"
+                return envelope
 
     def call(self, operation: str, fields: Json) -> Json:
         """The `ok` of one request, after any retries."""

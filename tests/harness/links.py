@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from launcher import Field, Relay, execute, until
+from launcher import Field, Relay, until
 
-from size.nodes import Cluster, Connection, Node
+from harness.nodes import Cluster, Node
 
 
 class Link(Relay):
@@ -30,8 +30,8 @@ class JoiningReplica(Node):
     def __init__(self, cluster: Cluster, number: int) -> None:
         self.first, self.number = cluster.nodes[0], number
         super().__init__(self.first.binary, cluster.folder / f"node-{number}")
-        self.link, self.admin_token = Link(self.peer), self.first.admin_token
-        self.api, self.settings = Connection(self), list(self.first.settings)
+        self.authorize(self.first.admin_token)
+        self.link, self.settings = Link(self.peer), list(self.first.settings)
         initial_peers = self.first.identity[self.first.identity.index("--peers") + 1]
         peers = f"{initial_peers},{number}={self.link.address}"
         self.identity += ["--node-id", str(number), "--peers", peers, "--keys", cluster.keys]
@@ -58,7 +58,7 @@ def corrupt_store(node: Node) -> None:
     while True:
         tables = node.engine.glob("fjall/keyspaces/*/tables/*")
         max(tables, key=lambda it: it.stat().st_size).unlink()
-        done = execute(node.data.parent, node.binary, "check", "--stopped", "--data", node.data)
+        done = node.attempt("check", "--stopped")
         if done.returncode != 0:
             assert "corrupt" in done.stderr, done.stderr
             return

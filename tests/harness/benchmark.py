@@ -8,21 +8,24 @@ from __future__ import annotations
 import math
 import os
 import threading
+import time
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from statistics import median
 from typing import Literal, TypeVar
 
-from launcher import Server
+from harness.disks import files
+from harness.nodes import Node
 
 T = TypeVar("T")
 
 SAMPLE_INTERVAL_S = 0.02
 
 
-def proc(node: Server) -> Path:
+def proc(node: Node) -> Path:
     """The /proc directory of a running node."""
     assert node.process, f"{node.data.name} is not running"
     return Path(f"/proc/{node.process.pid}")
@@ -33,21 +36,55 @@ def proc_field(file: Path, name: str) -> int:
     return int(f"\n{file.read_text()}".split(f"\n{name}:")[1].split()[0])
 
 
-def cpu_s(node: Server) -> float:
+def cpu_s(node: Node) -> float:
     """The user and system CPU time of all of a node's threads since it started."""
     fields = (proc(node) / "stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def memory_mib(node: Server, kind: Literal["resident", "peak", "heap"]) -> float:
+def memory_mib(node: Node, kind: Literal["resident", "peak", "heap"]) -> float:
     """A node's resident memory: now, at its peak, or now without mapped files."""
     name = {"resident": "VmRSS", "peak": "VmHWM", "heap": "RssAnon"}[kind]
     return proc_field(proc(node) / "status", name) / 1_024
 
 
-def read_bytes(node: Server) -> int:
+def read_bytes(node: Node) -> int:
     """The bytes that a node has read from disk, excluding page cache hits."""
     return proc_field(proc(node) / "io", "read_bytes")
+
+
+def bytes_written(node: Node) -> Counter[str]:
+    """The bytes that `compaction` and `checkpoints` have written.
+
+    Checkpoint threads are short-lived, so their share is the total minus that of the other threads.
+    """
+    threads: Counter[str] = Counter()
+    for task in (proc(node) / "task").iterdir():
+        with suppress(FileNotFoundError, ProcessLookupError):
+            threads[(task / "comm").read_text().strip()] += proc_field(task / "io", "wchar")
+    return Counter(
+        compaction=sum(count for name, count in threads.items() if "fjall" in name),
+        checkpoints=proc_field(proc(node) / "io", "wchar") - threads.total() + threads["roost-low"],
+    )
+
+
+def wait_for_compaction(node: Node, quiet_s: float) -> int:
+    """Waits until the engine's files have not changed for this long, and returns their size."""
+    found, since = files(node.engine), time.monotonic()
+    while time.monotonic() < since + quiet_s:
+        time.sleep(0.25)
+        if found != (found := files(node.engine)):
+            since = time.monotonic()
+    node.assert_running()
+    return sum(found.values())
+
+
+def drop_page_cache(node: Node) -> None:
+    """Evicts the engine's files from the page cache."""
+    for path in files(node.engine):
+        with suppress(FileNotFoundError), path.open("rb") as file:
+            os.fsync(file)
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 @contextmanager

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from launcher import execute
-from search.nodes import Cluster, Node, until
-from search.wire import Json
+from harness.nodes import Cluster, Node, until
+from harness.wire import Json
 
 MIB = 1 << 20
 
@@ -37,6 +36,5 @@ def wait_moved(cluster: Cluster) -> None:
 
 def assert_fails(node: Node, command: str, *words: str) -> None:
     """Runs a command that must fail with these words."""
-    done = execute(node.data.parent, node.binary, *command.split(), "--data", node.data)
-    assert done.returncode != 0, done
-    assert all(word in done.stdout + done.stderr for word in words), done
+    output = node.run_failing(*command.split())
+    assert all(word in output for word in words), output

@@ -1,4 +1,7 @@
-"""Measures files in SeaweedFS on three nodes: disk space, downloads, live sends and joins."""
+"""Measures files in SeaweedFS on three nodes: disk space, downloads, live sends and joins.
+
+Needs `weed` and `rclone`, from conda-forge.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +13,12 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-from benchmark import alternate, compare, verdict
-from buckets.files import MIB, send, status, upload, wait_moved
-from buckets.seaweed import Seaweed
+from harness.benchmark import alternate, compare, verdict
+from harness.files import MIB, send, status, upload, wait_moved
+from harness.nodes import Cluster, Node, until
+from harness.seaweed import Seaweed
 from import_bench import live_p99_ms
 from launcher import execute
-from search.nodes import Cluster, Node, members, until
 
 PICTURE_BYTES = 200_000
 
@@ -45,13 +48,10 @@ def join_s(cluster: Cluster) -> float:
     """The seconds that a new node takes to become a voter. It is removed afterwards."""
     first, started = cluster.nodes[0], time.monotonic()
     new = Node(first.binary, cluster.folder / f"new-{time.time_ns()}")
-    new.start("join", first.run("node", "invite").split("roost join ")[1].split()[0])
-    until("it votes", lambda: sum(it["voter"] for it in members(first)) == 4)
+    first.invite(new)
+    until("it votes", lambda: first.voters() == 4)
     elapsed = time.monotonic() - started
-    first.api.call(
-        "DELETE",
-        f"/v1/cluster/nodes/{max(map(int, first.api.call('GET', '/v1/cluster')['nodes']))}",
-    )
+    first.api.call("DELETE", f"/v1/cluster/nodes/{new.status()['node']}")
     new.kill()
     return elapsed
 
@@ -110,7 +110,7 @@ def main() -> None:
         Cluster(options.binary, Path(folder), 3, "--file-quota=1000GiB").running() as cluster,
     ):
         bucket = Seaweed(Path(folder, "bucket"))
-        cluster.bootstrap()
+        cluster.start()
         cluster.nodes[0].run(
             "files", "store", "to=s3://chat/files", "after=0s", f"encrypt={options.encrypt}"
         )

@@ -16,15 +16,23 @@ from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
-from benchmark import cpu_s, figure, memory_mib, read_bytes, sampling
+from harness.benchmark import (
+    bytes_written,
+    cpu_s,
+    drop_page_cache,
+    figure,
+    memory_mib,
+    read_bytes,
+    sampling,
+    wait_for_compaction,
+)
+from harness.disks import allocated, copy, files, scratch
+from harness.ledger import create_group, send
+from harness.links import JoiningReplica, corrupt_store
+from harness.nodes import SMALL_MEMORY, Cluster, Node
+from harness.wire import Json
 from launcher import until
 from search.corpus import generated
-from search.wire import Json
-from size.disks import allocated, copy, files, scratch
-from size.ledger import create_group, send
-from size.links import JoiningReplica, corrupt_store
-from size.nodes import Cluster, Connection, Node
-from size.usage import bytes_written, drop_page_cache, wait_for_compaction
 
 PHASES = ["store", "restart", "writes", "delete", "recover", "restore", "pace"]
 MB = 1e6
@@ -92,8 +100,11 @@ class Bench:
         """A running node."""
         if is_loaded and not self.loaded_store.exists():
             self.load()
-        with Cluster(self.options.binary, self.folder / "run", 1).running() as cluster:
+        with Cluster(
+            self.options.binary, self.folder / "run", 1, SMALL_MEMORY
+        ).running() as cluster:
             (node,), self.cluster = cluster.nodes, cluster
+            cluster.configure()
             if is_loaded:
                 copy(self.loaded_store, node.data)
             cluster.start_upgraded()
@@ -167,7 +178,7 @@ class Bench:
         sends = [(*self.random_group(node), next(self.texts)) for _ in range(count)]
 
         def run(worker: int) -> None:
-            with closing(Connection(node)) as api:
+            with closing(node.connect()) as api:
                 for arguments in sends[worker::connections]:
                     send(api, *arguments)
 

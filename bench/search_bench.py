@@ -11,17 +11,15 @@ import argparse
 import gc
 import itertools
 import json
-import tempfile
 import time
 from collections import defaultdict
-from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 from random import Random
 from statistics import median
 
-from benchmark import (
+from harness.benchmark import (
     alternate,
     compare,
     cpu_s,
@@ -31,11 +29,12 @@ from benchmark import (
     sampling,
     verdict,
 )
+from harness.nodes import Cluster, Node, new_cluster, until
+from harness.wire import Json
+from launcher import execute
 from search import corpus
 from search.fts5 import Fts5, Message
-from search.nodes import Cluster, Node, until
 from search.scan import KINDS, quoted, random_terms, unquoted
-from search.wire import Json
 
 PARTS = ("index", "queries", "delay", "sends")
 USERS = [f"user-{number}" for number in range(100)]
@@ -83,7 +82,7 @@ def measure_index(cluster: Cluster, fts5: Fts5) -> None:
     node = cluster.nodes[0]
     before, started = cpu_s(node), time.monotonic()
     cluster.set_search(enabled=True)
-    until("the index is built", lambda: node.status()["state"] == "ready")
+    until("the index is built", lambda: node.index_status()["state"] == "ready")
     elapsed = time.monotonic() - started
     wait_idle(node)
     cpu = cpu_s(node) - before
@@ -154,10 +153,9 @@ def bench(binary: Path, cluster: Cluster, *arguments: str) -> Json:
     """The result of `roost bench`, which must have no errors."""
     addresses = ",".join(node.address for node in cluster.nodes)
     target = ["--addr", addresses, "--keys", str(cluster.folder / "keys")]
-    output = cluster.nodes[0].run(
-        "bench", "--json", "--warmup=1", *target, *arguments, binary=binary
-    )
-    result: Json = json.loads(output.splitlines()[-1])
+    done = execute(Path(), binary.resolve(), "bench", "--json", "--warmup=1", *target, *arguments)
+    assert done.returncode == 0, done.stderr
+    result: Json = json.loads(done.stdout.splitlines()[-1])
     result = result.get("search", result)
     assert result["errors"] == 0, result
     return result
@@ -174,17 +172,16 @@ def measure_delay(options: argparse.Namespace, cluster: Cluster, where: str) -> 
     verdict(name, value, "p99 at most 2 s", met=p99 <= 2)
 
 
-def measure_loaded(options: argparse.Namespace, folder: Path, chats: list[corpus.Chat]) -> None:
+def measure_loaded(options: argparse.Namespace, chats: list[corpus.Chat]) -> None:
     """Runs the benchmarks that need one node loaded with all messages."""
-    with Cluster(options.binary, folder, 1).running() as cluster:
-        cluster.bootstrap()
+    with new_cluster(options.binary, 1) as cluster:
         node, messages = cluster.nodes[0], fill(cluster, chats, options.messages)
         members = [(user, group) for user in USERS for group in node.api.conversations(user)]
-        with closing(Fts5(folder, messages, members)) as fts5:
+        with closing(Fts5(cluster.folder, messages, members)) as fts5:
             wait_idle(node)
             with sampling(lambda: memory_mib(node, "heap")) as heap:
                 measure_index(cluster, fts5)
-                assert node.status()["messages"] == len(messages)
+                assert node.index_status()["messages"] == len(messages)
                 if "queries" in options.parts:
                     measure_queries(node, fts5, messages, options.queries)
         extra = max(heap) - heap[0]
@@ -223,8 +220,7 @@ def measure_sends(options: argparse.Namespace, chats: list[corpus.Chat]) -> None
     systems |= {"baseline": options.baseline} if options.baseline else {}
 
     def run(name: str) -> Json:
-        with temporary_folder() as folder, Cluster(systems[name], folder, 3).running() as cluster:
-            cluster.bootstrap()
+        with new_cluster(systems[name], 3) as cluster:
             return saturate(options, cluster, chats, searches=name == "on")
 
     rounds = alternate(options.rounds, {name: partial(run, name) for name in systems})
@@ -244,28 +240,16 @@ def measure_sends(options: argparse.Namespace, chats: list[corpus.Chat]) -> None
     verdict("more heap after these sends", f"{extra:.0f} MiB", "at most 150 MiB", met=extra <= 150)
 
 
-@contextmanager
-def temporary_folder() -> Iterator[Path]:
-    """A folder that is deleted afterwards."""
-    with tempfile.TemporaryDirectory() as folder:
-        yield Path(folder)
-
-
-def binary(path: str) -> Path:
-    """The absolute path of a program."""
-    return Path(path).resolve()
-
-
 def main() -> None:
     """Runs the chosen parts."""
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
-    add("binary", type=binary)
+    add("binary", type=Path)
     add("traces", type=Path, nargs="*")
     add("--parts", type=lambda names: names.split(","), default=PARTS, help=",".join(PARTS))
     add("--messages", type=int, default=1_000_000, help="%(default)s by default")
     add("--queries", type=int, default=1050, help="%(default)s by default")
-    add("--baseline", type=binary, help="a build without search, for `sends`")
+    add("--baseline", type=Path, help="a build without search, for `sends`")
     add("--rounds", type=int, default=3, help="of `sends`; %(default)s by default")
     add("--seconds", type=float, default=5, help="of a load in `sends`, 5; `delay` doubles it")
     add("--rate", type=int, default=1000, help="sends/s in `delay`; %(default)s by default")
@@ -280,11 +264,9 @@ def main() -> None:
     rng.shuffle(chats)
 
     if {"index", "queries"} & set(options.parts):
-        with temporary_folder() as folder:
-            measure_loaded(options, folder, chats)
+        measure_loaded(options, chats)
     if "delay" in options.parts:
-        with temporary_folder() as folder, Cluster(options.binary, folder, 3).running() as cluster:
-            cluster.bootstrap()
+        with new_cluster(options.binary, 3) as cluster:
             cluster.set_search(enabled=True)
             measure_delay(options, cluster, "at another of three new nodes")
     if "sends" in options.parts:

@@ -20,8 +20,9 @@ from functools import partial
 from pathlib import Path
 from time import monotonic
 
-from benchmark import percentile_ms, table_header, table_row
-from launcher import HOST, Cluster, Node, Relay
+from harness.benchmark import percentile_ms, table_header, table_row
+from harness.nodes import Cluster, Node
+from launcher import HOST, Relay
 from websockets.asyncio.client import ClientConnection, connect
 from websockets.exceptions import ConnectionClosed
 
@@ -142,10 +143,9 @@ async def closed_loop(sends: Sequence[Send], seconds: float) -> Stats:
     return stats
 
 
-async def measure(cluster: Cluster[Node], rtt_s: float, sync_s: float, seconds: float) -> None:
+async def measure(cluster: Cluster, rtt_s: float, sync_s: float, seconds: float) -> None:
     """Prints the table."""
-    admin = cluster.nodes[0].token("ops", "--admin", "--keys", str(cluster.keys))
-    cluster.wait_upgraded(admin)
+    admin = cluster.token
     leader = cluster.leader(admin)
     nodes = cluster.nodes[leader:] + cluster.nodes[:leader]
     users = [await connect_device(node, cluster.keys) for node in nodes]
@@ -189,17 +189,14 @@ def main() -> None:
     slow_syncs += ["--trace=fsync,fdatasync", f"--inject=fsync,fdatasync:delay_exit={sync_ms}ms"]
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         latency = f"--peer-latency={max(70, rtt_ms + sync_ms)}ms"
-        nodes = [Node(options.binary, Path(folder, f"node-{n}"), latency) for n in (1, 2, 3)]
-        cluster = Cluster(Path(folder), nodes)
+        cluster = Cluster(options.binary, Path(folder), 3, latency)
         link = {"delay_s": [rtt_ms / 2_000] * 2, "window": 100_000}
         cluster.configure(lambda peer: Relay([peer], **link).addresses[0] if rtt_ms else peer)
-        try:
-            for node in nodes:
+        with cluster.running():
+            for node in cluster.nodes:
                 node.emulator = slow_syncs if sync_ms else ()
-            cluster.start()
+            cluster.start_upgraded()
             asyncio.run(measure(cluster, rtt_ms / 1000, sync_ms / 1000, options.seconds))
-        finally:
-            cluster.kill()
 
 
 if __name__ == "__main__":

@@ -9,7 +9,6 @@ from __future__ import annotations
 import argparse
 import os
 import shutil
-import tempfile
 import threading
 import time
 from collections.abc import Iterator
@@ -18,10 +17,11 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from random import Random
 
+from harness.nodes import Cluster, Node, new_cluster, until
+
 from search import corpus
 from search.changes import Mutator
 from search.compare import Comparer
-from search.nodes import Cluster, Node, until
 from search.scan import Row, read_history, scan
 
 USERS = [f"user-{number}" for number in range(16)]
@@ -109,17 +109,16 @@ class Check:
             node = self.rng.choice(nodes)
             started = time.monotonic()
             node.api.call("POST", "/v1/search/rebuild")
-            until("the index is rebuilt", lambda: node.status()["state"] == "ready")
+            until("the index is rebuilt", lambda: node.index_status()["state"] == "ready")
             time_to_build = time.monotonic() - started
             node.api.call("POST", "/v1/search/rebuild")
             time.sleep(time_to_build * self.rng.uniform(0.1, 0.8))
             node.kill()
             self.mutator.change(self.changes // 4)
-            start([node])
+            self.cluster.start()
             self.mutator.change(self.changes // 4)
-            for member in nodes:
-                member.kill()
-            start(nodes)
+            self.cluster.kill()
+            self.cluster.start()
         self.compare()
 
     def damage(self) -> None:
@@ -134,7 +133,7 @@ class Check:
         file.write_bytes(data)
         os.truncate(truncated.index / "manifest", 30)
         shutil.rmtree(deleted.index)
-        start(nodes)
+        self.cluster.start()
         # Before history is read, so that large indexes are still being built.
         self.mutator.change(self.changes // 4)
         self.compare()
@@ -145,7 +144,7 @@ class Check:
         """A node misses changes and messages, and catches up by a snapshot."""
         lagging, *others = self.rng.sample(self.cluster.nodes, 3)
         lagging.stop()
-        last_log_index = max(node.api.call("GET", "/v1/cluster")["last_log"] for node in others)
+        last_log_index = max(node.status()["last_log"] for node in others)
         self.mutator.change(self.changes // 2)
         self.mutator.delete_user(DELETED_USERS[2], "remove")
         corpus.load(self.cluster, self.tokens, self.reserved_sends.pop())
@@ -153,12 +152,13 @@ class Check:
             others[0].api.act(USERS[0], "set_profile", name=f"Log entry {number}")
         # A shutdown writes a checkpoint, after which the log is purged.
         stop(others)
-        start(others)
+        for node in others:
+            node.start()
         until(
             "the logs are purged",
             lambda: all(last_purged_index(node) > last_log_index + 1 for node in others),
         )
-        start([lagging])
+        self.cluster.start()
         self.compare()
 
     def restore(self) -> None:
@@ -168,8 +168,7 @@ class Check:
         backed_up_history, candidate_rows = read_history(old.nodes[0].api, None), self.mutator.rows
         self.mutator.change(self.changes // 2)
         old.nodes[0].stop()
-        for node in old.nodes:
-            node.kill()
+        old.kill()
         self.cluster = Cluster(old.nodes[0].binary, old.folder / "restored", 3, *SETTINGS)
         with self.cluster.running():
             self.cluster.restore(backup, lambda new: shutil.copytree(old.nodes[0].index, new.index))
@@ -181,14 +180,6 @@ class Check:
             self.comparer.with_fts5(rows, self.queries // 2)
 
 
-def start(nodes: list[Node]) -> None:
-    """Starts nodes, and waits until they serve."""
-    for node in nodes:
-        node.start()
-    for node in nodes:
-        node.wait()
-
-
 def stop(nodes: list[Node]) -> None:
     """Shuts nodes down, all at once."""
     with ThreadPoolExecutor() as threads:
@@ -197,7 +188,7 @@ def stop(nodes: list[Node]) -> None:
 
 def last_purged_index(node: Node) -> int:
     """The index of the last entry purged from a node's log."""
-    return int(node.api.call("GET", "/v1/cluster")["purged"] or 0)
+    return int(node.status()["purged"] or 0)
 
 
 def main() -> None:
@@ -215,11 +206,7 @@ def main() -> None:
     chats += [chat for path in options.traces for chat in corpus.read(path, options.messages, rng)]
     print(f"{sum(map(len, chats)):,} messages in {len(chats):,} conversations", flush=True)
 
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        Cluster(options.binary.resolve(), Path(folder), 3, *SETTINGS).running() as cluster,
-    ):
-        cluster.bootstrap()
+    with new_cluster(options.binary, 3, *SETTINGS) as cluster:
         check = Check(cluster, chats, options.queries, rng)
         for step in (
             check.load,

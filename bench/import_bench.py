@@ -14,16 +14,14 @@ import os
 import random
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 from pathlib import Path
 
-from benchmark import cpu_s, percentile_ms, verdict
-from search.nodes import Cluster
-from search.wire import Api, Json
+from harness.benchmark import cpu_s, percentile_ms, verdict
+from harness.nodes import Cluster, new_cluster
+from harness.wire import Json
 
 LIVE_PER_S = 200
 BACKEND_CONNECTIONS = 32
@@ -55,27 +53,18 @@ def history(options: argparse.Namespace, messages: int) -> Iterator[Json]:
             yield {"member": {"conversation": room, "user": f"u{user}"}}
 
 
-@contextmanager
-def new_cluster(binary: Path) -> Iterator[Cluster]:
-    """Three new nodes."""
-    with tempfile.TemporaryDirectory() as folder, Cluster(binary, Path(folder), 3).running() as it:
-        it.bootstrap()
-        yield it
-
-
 def cluster_cpu_s(cluster: Cluster, work: Callable[[], object]) -> float:
-    """The CPU time of all nodes for `work`, including their checkpoints at shutdown."""
+    """The CPU time of all nodes for `work`, including a checkpoint."""
     before = sum(map(cpu_s, cluster.nodes))
     work()
-    others = os.times()
     for node in cluster.nodes:
-        node.stop()
-    return sum(os.times()[2:4]) - sum(others[2:4]) - before
+        node.checkpoint()
+    return sum(map(cpu_s, cluster.nodes)) - before
 
 
 def sender(cluster: Cluster, name: int) -> Callable[[int], object]:
     """Returns a function that sends to a new group of ten over its own connection."""
-    api = Api(cluster.nodes[name % 3].port, cluster.token)
+    api = cluster.nodes[name % 3].connect()
     members = [f"live{name}-{n}" for n in range(10)]
     created = api.call("POST", "/v1/conversations", {"kind": "group", "members": members})
     path = f"/v1/conversations/{created['conversation']}/messages"
@@ -143,20 +132,20 @@ def main() -> None:
     count, sends_per_connection = options.messages, options.sends // BACKEND_CONNECTIONS
     flags = [] if options.rate is None else [f"--rate={options.rate}"]
 
-    with new_cluster(options.binary) as cluster, ThreadPoolExecutor(BACKEND_CONNECTIONS) as pool:
+    with new_cluster(options.binary, 3) as cluster, ThreadPoolExecutor(BACKEND_CONNECTIONS) as pool:
         senders = [sender(cluster, name) for name in range(BACKEND_CONNECTIONS)]
         spent = cluster_cpu_s(
             cluster,
             lambda: list(pool.map(lambda it: all(map(it, range(sends_per_connection))), senders)),
         )
         send_us = spent / (sends_per_connection * BACKEND_CONNECTIONS) * 1e6
-    with new_cluster(options.binary) as cluster:
+    with new_cluster(options.binary, 3) as cluster:
         import_us = (
             cluster_cpu_s(cluster, lambda: load(cluster, history(options, count), *flags))
             / count
             * 1e6
         )
-    with new_cluster(options.binary) as cluster:
+    with new_cluster(options.binary, 3) as cluster:
         deadline = time.monotonic() + options.seconds
         p99 = [live_p99_ms(cluster, 0, lambda: time.monotonic() < deadline)]
 
@@ -165,7 +154,7 @@ def main() -> None:
 
         peaks = {count: load(cluster, history(options, count), *flags, concurrently=live)}
     if larger := count * options.times:
-        with new_cluster(options.binary) as cluster:
+        with new_cluster(options.binary, 3) as cluster:
             peaks[larger] = load(cluster, history(options, larger), "--rate=0")
 
     cpu = f"{import_us:.1f} µs, a send {send_us:.1f} µs"

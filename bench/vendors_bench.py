@@ -1,6 +1,7 @@
 """Benchmarks of the push senders and the WeChat bridge, each against its alternative.
 
 Every part starts three nodes, and measures in the order A B B A, so that drift cancels out.
+Needs Node with npm.
 """
 
 from __future__ import annotations
@@ -9,6 +10,7 @@ import argparse
 import asyncio
 import itertools
 import json
+import os
 import subprocess
 import tempfile
 import time
@@ -17,7 +19,7 @@ from contextlib import closing
 from pathlib import Path
 from urllib.parse import urlencode
 
-from benchmark import alternate, compare, percentile_ms
+from harness.benchmark import alternate, compare, percentile_ms
 from launcher import until
 
 from loopback import Authority, Connections, Request, Response, run, wait_until
@@ -212,9 +214,11 @@ PARTS = {"web-push": web_push_rate, "sends": send_rate, "callbacks": callback_la
 def main() -> None:
     """Runs the parts that are named."""
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary")
     parser.add_argument("parts", nargs="*", help=f"of {', '.join(PARTS)}; by default all")
     parser.add_argument("--seconds", type=int, default=10, help="the length of one run")
     options = parser.parse_args()
+    os.environ["ROOST_BINARY"] = options.binary
     if unknown := set(options.parts) - set(PARTS):
         parser.error(f"unknown part: {', '.join(unknown)}")
     for name in options.parts or PARTS:

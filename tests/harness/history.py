@@ -12,9 +12,9 @@ from pathlib import Path
 from random import Random
 
 from launcher import NETWORK_ERRORS
-from search.wire import TIMEOUT_S, Json, check_retry
 
-from size.nodes import Cluster, Connection
+from harness.nodes import Cluster
+from harness.wire import TIMEOUT_S, Json, check_retry
 
 USERS = [f"user-{number}" for number in range(4)]
 #: The groups that each client has at a time.
@@ -53,7 +53,7 @@ class Client:
     """A client that acts as any user at random nodes, in its own groups."""
 
     def __init__(self, cluster: Cluster, history: History, number: int, seed: int) -> None:
-        self._apis = [Connection(node) for node in cluster.nodes]
+        self._apis = [node.connect() for node in cluster.nodes]
         self._history, self._number = history, number
         self._rng, self._node = Random(seed + number), 0  # noqa: S311
         #: Each group's messages that can be recalled, with their senders.

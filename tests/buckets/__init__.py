@@ -1,1 +1,0 @@
-"""Helpers for bucket_check.py and bucket_bench.py."""

@@ -1,1 +1,0 @@
-"""Helpers for the checks and the benchmark of large, old and nearly full stores."""
