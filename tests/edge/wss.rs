@@ -8,6 +8,7 @@ use roost::config::TlsFiles;
 use roost_client::{
     Calls as _, Client, ClientOptions, ConnectOptions, Connection, Transport, Trust, Wss,
 };
+use roost_launcher::Relay;
 use roost_protocol::Operation;
 use roost_protocol::request::Ping;
 use serde_json::json;
@@ -37,14 +38,12 @@ impl Firewall {
         let (tcp, connections) = (TcpListener::bind(address).await.unwrap(), Arc::default());
         let counted: Arc<AtomicUsize> = Arc::clone(&connections);
         tokio::spawn(async move {
-            while let Ok((mut client, _)) = tcp.accept().await {
+            while let Ok((client, _)) = tcp.accept().await {
                 let mut first = [0];
                 if client.peek(&mut first).await.is_ok() && first == [HANDSHAKE] {
                     counted.fetch_add(1, Ordering::Relaxed);
-                    let mut node = TcpStream::connect(node).await.unwrap();
-                    tokio::spawn(async move {
-                        tokio::io::copy_bidirectional(&mut client, &mut node).await
-                    });
+                    let node = TcpStream::connect(node).await.unwrap().into_std().unwrap();
+                    Relay::default().splice(client.into_std().unwrap(), node).unwrap();
                 }
             }
         });

@@ -8,7 +8,7 @@ mod layout;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Command, Output};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -446,21 +446,6 @@ pub(crate) async fn connected(options: &ConnectOptions) -> (Connection, Pushes) 
 pub(crate) fn output_text(output: &Output) -> String {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     format!("{}\n{}{}", output.status, text(&output.stdout), text(&output.stderr))
-}
-
-/// Runs a long command while `faults` runs, and returns the results of both.
-pub(crate) fn run_during<T>(
-    mut command: Command,
-    faults: impl FnOnce(&mut Child) -> T,
-) -> (Output, T) {
-    // The progress goes into a file: a pipe that nobody reads would fill.
-    let log = tempfile::NamedTempFile::new().unwrap();
-    command.stdout(Stdio::piped()).stderr(log.reopen().unwrap());
-    let mut process = command.spawn().expect("the binary was built");
-    let result = faults(&mut process);
-    let mut output = process.wait_with_output().unwrap();
-    output.stderr = fs::read(log.path()).unwrap();
-    (output, result)
 }
 
 /// A command for the binary under test, without inherited `ROOST_` variables.

@@ -41,5 +41,4 @@ mod quick_start;
 mod upgrade;
 mod released_data;
 mod released_features;
-mod replay_chaos;
-mod full_size;
+mod replay;

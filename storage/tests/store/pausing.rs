@@ -1,8 +1,8 @@
 //! An engine that pauses during a write, so that a test can inspect the store while a checkpoint is half written. It
-//! also counts calls.
+//! also counts calls, and panics on demand. Like sled, it has no snapshots.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 
 use parking_lot::Mutex;
@@ -32,6 +32,8 @@ impl Pause {
 pub(crate) struct PausingEngine {
     pub(crate) inner: MemoryEngine,
     pub(crate) pause: Pause,
+    pub(crate) panics_at_get: AtomicBool,
+    pub(crate) panics_at_write: AtomicBool,
     gets: AtomicUsize,
     /// The lookup with this number stops under `get_pause`.
     paused_get: AtomicUsize,
@@ -57,6 +59,7 @@ impl PausingEngine {
 
 impl Engine for PausingEngine {
     fn write(&self, mut changes: Vec<Change>) -> Result<(), Fault> {
+        assert!(!self.panics_at_write.swap(false, Ordering::Relaxed), "a bug in the engine");
         if let Some((reached, resumed)) = self.pause.0.lock().take() {
             let rest = changes.split_off(changes.len() / 2);
             self.inner.write(changes)?;
@@ -68,6 +71,7 @@ impl Engine for PausingEngine {
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        assert!(!self.panics_at_get.swap(false, Ordering::Relaxed), "a bug in the engine");
         if self.gets.fetch_add(1, Ordering::Relaxed) == self.paused_get.load(Ordering::Relaxed)
             && let Some((reached, resumed)) = self.get_pause.0.lock().take()
         {

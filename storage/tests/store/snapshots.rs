@@ -3,59 +3,18 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::thread;
 
 use roost_storage::Fault;
+use roost_storage::engine::Engine;
 use roost_storage::engine::memory::MemoryEngine;
-use roost_storage::engine::{Change, Direction, Engine, Visitor};
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::fs::{Disk as _, OpenMode};
 use roost_storage::store::{OutgoingSnapshot, Store, StoreOptions};
 
+use crate::pausing::PausingEngine;
 use crate::support::*;
-
-/// An engine without snapshots, like sled, that panics on demand.
-#[derive(Debug, Default)]
-struct PanickingEngine {
-    inner: MemoryEngine,
-    panics_at_get: AtomicBool,
-    panics_at_write: AtomicBool,
-}
-
-impl Engine for PanickingEngine {
-    fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        assert!(!self.panics_at_get.swap(false, Ordering::Relaxed), "a bug in the engine");
-        self.inner.get(key)
-    }
-
-    fn visit(
-        &self,
-        start: &[u8],
-        end: &[u8],
-        direction: Direction,
-        visitor: &mut Visitor<'_>,
-    ) -> Result<(), Fault> {
-        self.inner.visit(start, end, direction, visitor)
-    }
-
-    fn write(&self, changes: Vec<Change>) -> Result<(), Fault> {
-        assert!(!self.panics_at_write.swap(false, Ordering::Relaxed), "a bug in the engine");
-        self.inner.write(changes)
-    }
-
-    fn flush(&self) -> Result<(), Fault> {
-        self.inner.flush()
-    }
-
-    fn clear(&self) -> Result<(), Fault> {
-        self.inner.clear()
-    }
-
-    fn disk_bytes(&self) -> Result<u64, Fault> {
-        self.inner.disk_bytes()
-    }
-}
 
 /// Reads the rest of a snapshot in odd-sized chunks.
 fn read_to_end(store: &Store, snapshot: &mut OutgoingSnapshot) -> Vec<u8> {
@@ -120,7 +79,7 @@ fn entries_and_checkpoints_continue_while_a_snapshot_is_read() {
 #[test]
 fn a_snapshot_has_the_same_bytes_from_every_engine() {
     let engines: [Arc<dyn Engine>; 2] =
-        [Arc::new(MemoryEngine::new()), Arc::new(PanickingEngine::default())];
+        [Arc::new(MemoryEngine::new()), Arc::new(PausingEngine::default())];
     let snapshots = engines.map(|engine| {
         let mut node = Node::with(engine, options());
         let group = node.group("alice", &["bob"]);
@@ -141,7 +100,7 @@ fn a_snapshot_has_the_same_bytes_from_every_engine() {
 
 #[test]
 fn a_disk_without_space_for_a_snapshot_file_leaves_the_store_as_it_was() {
-    let mut node = Node::with(Arc::new(PanickingEngine::default()), options());
+    let mut node = Node::with(Arc::new(PausingEngine::default()), options());
     let group = node.group("alice", &["bob"]);
     node.store.checkpoint().unwrap();
     for after in 0..4 {
@@ -196,8 +155,8 @@ fn a_received_file_without_space_for_its_content_is_refused_and_the_store_contin
 
 #[test]
 fn a_panic_in_the_middle_of_an_entry_leaves_no_half_of_it() {
-    let engine = Arc::new(PanickingEngine::default());
-    let mut node = Node::with(Arc::<PanickingEngine>::clone(&engine), options());
+    let engine = Arc::new(PausingEngine::default());
+    let mut node = Node::with(Arc::<PausingEngine>::clone(&engine), options());
     let mut shadow = Node::new();
     for node in [&mut node, &mut shadow] {
         let group = node.group("alice", &["bob", "carol"]);
@@ -221,8 +180,8 @@ fn a_panic_in_the_middle_of_an_entry_leaves_no_half_of_it() {
 
 #[test]
 fn after_a_panic_in_a_checkpoint_there_is_no_other_one() {
-    let engine = Arc::new(PanickingEngine::default());
-    let mut node = Node::with(Arc::<PanickingEngine>::clone(&engine), options());
+    let engine = Arc::new(PausingEngine::default());
+    let mut node = Node::with(Arc::<PausingEngine>::clone(&engine), options());
     node.group("alice", &["bob"]);
     engine.panics_at_write.store(true, Ordering::Relaxed);
     catch_unwind(AssertUnwindSafe(|| node.store.checkpoint())).expect_err("it panics");

@@ -244,6 +244,7 @@ fn a_replay_stores_everything_once_and_reports_it() {
     assert!(piped.await_exit().success());
     let output = node.lines(&["replay", &file, "--limit", "7"]);
     assert!(output.contains(&"lost 0, duplicated 0, out of order 0".to_owned()), "{output:?}");
+    assert!(output.concat().contains(" dense"), "{output:?}");
 }
 
 #[test]
