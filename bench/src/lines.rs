@@ -1,6 +1,6 @@
 //! JSON Lines files, and medians of their values.
 
-use std::fs::{self, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::Path;
 
@@ -15,16 +15,6 @@ pub(crate) fn append(path: &Path, line: &Value) -> anyhow::Result<()> {
         .open(path)
         .with_context(|| format!("cannot write {}", path.display()))?;
     Ok(writeln!(file, "{line}")?)
-}
-
-/// Reads all lines.
-pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Value>> {
-    let text =
-        fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
-    text.lines()
-        .filter(|line| !line.trim().is_empty())
-        .map(|line| serde_json::from_str(line).with_context(|| format!("{}", path.display())))
-        .collect()
 }
 
 /// A number in a line, by its path: `/lat/p50_us`. A list of numbers counts as their sum.

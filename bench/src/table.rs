@@ -42,7 +42,7 @@ impl fmt::Display for Row {
                 f.write_str(if ack_at_once { ", acknowledged at once" } else { "" })
             }
             Self::Lone => f.write_str("A lone message"),
-            Self::Sends => f.write_str("Sends, mixed"),
+            Self::Sends => f.write_str("Sends"),
             Self::Offline { restarted, members } => {
                 let state = if restarted { "after a restart" } else { "warm" };
                 write!(f, "A send to {} offline members, {state}", count(members))

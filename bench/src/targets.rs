@@ -58,6 +58,9 @@ pub(crate) struct Targets {
     /// Members of a group
     #[arg(long, default_value_t = 500, value_parser = at_least(2))]
     group: usize,
+    /// Members of each conversation in `sends` [default: 2 and 10]
+    #[arg(long, value_parser = at_least(2))]
+    send_group: Option<usize>,
     /// Members of the large channel
     #[arg(long, default_value_t = 100_000, value_parser = at_least(channels::SMALL as u64 + 1))]
     members: usize,
@@ -125,7 +128,7 @@ enum Workload {
     GroupsAtOnce,
     /// One message at a time on an idle cluster; three Roost nodes only
     Lone,
-    /// Sends to groups of 2 and 10 with nobody online; Roost and Redis
+    /// Sends with nobody online; Roost and Redis
     Sends,
     /// A send to a large and a small channel with nobody online; one Roost node
     ChannelOffline,
@@ -381,6 +384,7 @@ impl Targets {
     async fn sends(&self, system: System) -> anyhow::Result<Figures> {
         let line: Value = if let Some(nodes) = system.nodes() {
             self.roost(system).start(nodes)?.bench(&[
+                self.send_group.map_or("--group=mix".into(), |size| format!("--group={size}")),
                 format!("--concurrency={SENDERS}"),
                 format!("--connections={SENDERS}"),
                 format!("--warmup={}", self.warmup.as_secs_f64()),
@@ -388,15 +392,14 @@ impl Targets {
             ])?
         } else {
             let load = redis::Load {
-                sizes: redis::MIX.to_vec(),
+                sizes: self.send_group.map_or(redis::MIX.to_vec(), |size| vec![size]),
                 senders: SENDERS,
                 connections: if system == System::RedisPipelined { 1 } else { SENDERS },
                 replicas: if system == System::Redis3 { 2 } else { 0 },
                 warmup: self.warmup,
                 measured: self.seconds,
-                pulls: Duration::ZERO,
             };
-            redis::measure(&self.peers, &self.roost, "always", &load).await?
+            redis::measure(&self.peers, &self.roost, &load).await?
         };
         ensure!(line["errors"] == 0, "{} sends failed: {}", line["errors"], line["first_error"]);
         Ok(Figures {

@@ -13,7 +13,7 @@ use roost_storage::command::{Attempt, Batch, Command, Target};
 use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::fs::real::RealDisk;
 use roost_storage::model::{ConversationKind, LogPosition, Retention, UserId};
-use roost_storage::store::{Payload, Store, StoreOptions};
+use roost_storage::store::{NEWEST_VERSION, Payload, Store, StoreOptions};
 use tempfile::TempDir;
 
 const USERS: usize = 10_000;
@@ -106,6 +106,7 @@ fn store(feed: &mut Feed) -> (TempDir, Store) {
     let options = StoreOptions { inline_checkpoints: true, ..StoreOptions::default() };
     let engine = Arc::new(MemoryEngine::new());
     let store = Store::open(disk, Path::new("store"), engine, options).expect("a new store");
+    apply_to(&store, &feed.entry(vec![Command::Rules { version: NEWEST_VERSION }]));
     for entry in feed.creations() {
         apply_to(&store, &entry);
     }

@@ -1,4 +1,4 @@
-//! Redis as a message store, under the load of `roost bench`'s phases `send` and `pull`.
+//! Redis as a message store, under the load of `roost bench`'s phase `send`.
 //!
 //! A send is one atomic script. It stores the message and its reference count, and adds a reference to each member's
 //! queue: a sorted set, scored by the member's next sequence.
@@ -27,9 +27,6 @@ pub(crate) const MIX: [usize; 2] = [2, 10];
 const USERS: usize = 10_000;
 const CONVERSATIONS_PER_USER: usize = 5;
 const BODY_BYTES: usize = 200;
-const READERS: usize = 16;
-const PULLED_USERS: usize = 200;
-const PULLED_ITEMS: usize = 50;
 /// How long the last responses may take.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -55,8 +52,6 @@ pub(crate) struct Load {
     pub(crate) replicas: u16,
     pub(crate) warmup: Duration,
     pub(crate) measured: Duration,
-    /// The time for pulls afterwards; zero for none.
-    pub(crate) pulls: Duration,
 }
 
 fn program(peers: &Peers) -> anyhow::Result<PathBuf> {
@@ -68,13 +63,8 @@ pub(crate) fn version(peers: &Peers) -> anyhow::Result<String> {
     super::version_of(program(peers)?)
 }
 
-/// Runs the load on a new server with this `appendfsync`. The result has the keys of `roost bench --json`.
-pub(crate) async fn measure(
-    peers: &Peers,
-    target: &Roost,
-    fsync: &str,
-    load: &Load,
-) -> anyhow::Result<Value> {
+/// Runs the load on a new server that syncs every write. The result has the keys of `roost bench --json`.
+pub(crate) async fn measure(peers: &Peers, target: &Roost, load: &Load) -> anyhow::Result<Value> {
     ensure!(load.sizes.iter().all(|size| (2..=USERS).contains(size)), "invalid group size");
     ensure!((1..=load.senders).contains(&load.connections), "each connection needs a sender");
     let (folder, port) = (target.folder()?, target.port);
@@ -84,7 +74,7 @@ pub(crate) async fn measure(
         std::fs::create_dir(&data)?;
         let mut command = Command::new(program(peers)?);
         command.args(["--bind", "127.0.0.1", "--port", &own.to_string(), "--dir"]).arg(&data);
-        command.args(["--appendonly", "yes", "--appendfsync", fsync]);
+        command.args(["--appendonly", "yes", "--appendfsync", "always"]);
         // No snapshots or log rewrites compete with the load.
         command.args(["--save", "", "--auto-aof-rewrite-percentage", "0"]);
         let ready = if own == port {
@@ -119,22 +109,15 @@ pub(crate) async fn measure(
     ensure!(!sends.is_empty(), "nothing was sent in the measured time");
     sends.sort_unstable();
     let (count, seconds) = (sends.len() as f64, load.measured.as_secs_f64());
-    let percentile = |percent: usize| sends[sends.len() * percent / 100].0.as_micros();
-    let mut line = json!({
+    let percentile = |percent: usize| sends[sends.len() * percent / 100].as_micros();
+    Ok(json!({
         "sends_per_s": (count / seconds).round(),
-        "refs_per_s": sends.iter().map(|send| send.1).sum::<usize>() as f64 / seconds,
         "lat": { "p50_us": percentile(50), "p99_us": percentile(99) },
         "errors": 0,
         "server_cpu_us_per_send": (last.servers - first.servers) * 1e6 / count,
-        "cpu_servers_pct": (last.servers - first.servers) * 100.0 / seconds,
         "cpu_driver_pct": (last.driver - first.driver) * 100.0 / seconds,
         "rss_mb": processes.memory_mib(),
-    });
-    if !load.pulls.is_zero() {
-        line["pull"] =
-            json!({ "pulls_per_s": pulls_per_second(&messages, port, load.pulls).await? });
-    }
-    Ok(line)
+    }))
 }
 
 /// The source of sends.
@@ -173,14 +156,14 @@ impl Messages {
         encode(&command, output)
     }
 
-    /// Keeps `senders` sends in flight on one connection. Returns the latency and size of those within the window.
+    /// Keeps `senders` sends in flight on one connection. Returns the latencies of those within the window.
     async fn keep_sending(
         &self,
         port: u16,
         senders: usize,
         is_replicated: bool,
         window: std::ops::Range<Instant>,
-    ) -> anyhow::Result<Vec<(Duration, usize)>> {
+    ) -> anyhow::Result<Vec<Duration>> {
         let mut link = Link::open(port).await?;
         let (mut in_flight, mut measured) = (VecDeque::new(), Vec::new());
         while Instant::now() < window.end {
@@ -206,45 +189,13 @@ impl Messages {
                 }
                 in_flight.pop_front();
                 let now = Instant::now();
-                measured.extend(window.contains(&now).then_some((now - sent_at, size)));
+                measured.extend(window.contains(&now).then_some(now - sent_at));
                 Ok(())
             })
             .await?;
         }
         Ok(measured)
     }
-}
-
-/// Fills some users' queues, then reads the newest references of random ones, with their messages.
-async fn pulls_per_second(messages: &Messages, port: u16, time: Duration) -> anyhow::Result<f64> {
-    let mut link = Link::open(port).await?;
-    let users: Vec<_> = (0..PULLED_USERS).map(|user| user.to_string()).collect();
-    for members in users.chunks(10) {
-        (0..PULLED_ITEMS).try_for_each(|_| messages.send(0, members, &mut link.output))?;
-        for _ in 0..PULLED_ITEMS {
-            link.next(reply_length).await?;
-        }
-    }
-    let end = Instant::now() + time;
-    let reader = async |_| {
-        let (mut link, mut pulls) = (Link::open(port).await?, 0);
-        while Instant::now() < end {
-            let queue = format!("q:{}", rand::random_range(..PULLED_USERS));
-            let last = (PULLED_ITEMS - 1).to_string();
-            encode(&["ZRANGE", &queue, "0", &last, "REV"], &mut link.output)?;
-            let ids = strings(&link.next(reply_length).await?)?;
-            ensure!(ids.len() == PULLED_ITEMS, "a queue has only {} references", ids.len());
-            for id in &ids {
-                encode(&["HMGET", &format!("m:{id}"), "c", "t", "b", "s"], &mut link.output)?;
-            }
-            for _ in &ids {
-                ensure!(link.next(reply_length).await?.len() > BODY_BYTES, "a message is missing");
-            }
-            pulls += 1;
-        }
-        Ok(f64::from(pulls))
-    };
-    Ok(try_join_all((0..READERS).map(reader)).await?.iter().sum::<f64>() / time.as_secs_f64())
 }
 
 fn encode(command: &[&str], output: &mut Vec<u8>) -> anyhow::Result<()> {
