@@ -261,6 +261,7 @@ fn one_node_becomes_three_and_five_and_three_again_while_messages_flow() {
             assert!(output.status.success(), "{}", output_text(&output));
             let retired = String::from_utf8_lossy(&output.stdout).contains("refused from now on");
             assert_eq!(retired, was_valid, "node {node}");
+            assert!(output_text(&output).contains("ca.key"));
         }
         for gone in [3, 4, 5] {
             eventually("it knows that it was removed", || {

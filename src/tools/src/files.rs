@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{IsTerminal as _, Write as _};
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::time::Duration;
 
@@ -158,7 +158,13 @@ pub(crate) async fn save(
     }
     let path = folder.join(format!("{id}-{name}"));
     let unwritable = || format!("cannot write {}", path.display());
-    let mut saved = File::create(&path).with_context(unwritable)?;
+    let mut saved = File::options()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(0o600)
+        .open(&path)
+        .with_context(unwritable)?;
     let written = api
         .each_part(&FILE_PATH.fill([&id]), |bytes| saved.write_all(bytes).with_context(unwritable))
         .await;

@@ -132,6 +132,6 @@ async fn show(target: &Target, as_json: bool) -> anyhow::Result<()> {
         Some(why) => format!("the last request failed: {why}"),
         None => "answers".to_owned(),
     };
-    say!("{}  {state}", name(&url));
+    say!("{}  {state}", name(&super::webhook::without_credentials(&url)));
     Ok(())
 }

@@ -178,6 +178,10 @@ async fn remove(node: u64, retire_keys: bool, target: &Target) -> anyhow::Result
         for RemovedNodeKey { kid, .. } in keys {
             say!("tokens that {kid} signed are refused from now on");
         }
+        note!(
+            "note: unless you keep ca.key off the machines, node {node} has a copy, even as a replica, and its holder can \
+             act as any node. If the machine was stolen, also run: roost keys rotate-ca start"
+        );
     } else if token_keys.is_none_or(|keys| !keys.is_empty()) {
         note!(
             "note: its token key stays valid, and so do the tokens that it signed. To retire it: roost node remove \

@@ -1,6 +1,8 @@
 //! `roost user`: signs out, suspends, deletes and exports users.
 
 use std::collections::BTreeMap;
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
@@ -219,7 +221,10 @@ impl Export {
             bail!("the export is incomplete: the node did not finish it");
         }
         let Some(folder) = &self.files else { return Ok(()) };
-        std::fs::create_dir_all(folder)
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)
             .with_context(|| format!("cannot create {}", folder.display()))?;
         for (id, name) in files {
             if !files::save(&api, (id, &name), folder).await? {

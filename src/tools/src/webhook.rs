@@ -159,7 +159,7 @@ async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
             (_, Some(why), None) => format!("{behind}; {why}"),
             _ => behind,
         };
-        say!("{}  {}  {state}", name(&hook.id), name(&hook.url));
+        say!("{}  {}  {state}", name(&hook.id), name(&without_credentials(&hook.url)));
         if let Some(WebhookDrops { count, last, at_ms }) = hook.dropped {
             let ago = Duration::from_secs(unix_ms().saturating_sub(at_ms) / 1_000);
             let last = text(&last);
@@ -167,4 +167,15 @@ async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
         }
     }
     Ok(())
+}
+
+/// A receiver's URL for display. A user name without a password is usually a secret itself.
+pub(crate) fn without_credentials(text: &str) -> String {
+    let Ok(mut url) = reqwest::Url::parse(text) else { return text.to_owned() };
+    let hidden = match (url.username(), url.password()) {
+        (_, Some(_)) => url.set_password(Some("***")),
+        ("", None) => Err(()),
+        (_, None) => url.set_username("***"),
+    };
+    if hidden.is_ok() { url.into() } else { text.to_owned() }
 }

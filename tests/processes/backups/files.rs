@@ -1,6 +1,7 @@
 //! Uploaded files in backups, and deleted ones that wait for a backup.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -74,6 +75,9 @@ fn backups_and_exports_have_the_files() {
 
     run_ok(node_command(&cluster, 0, "user export alice").arg("--files").arg(&exported));
     assert!(fs::read(exported.join(format!("{}-计划 1.pdf", file_id(&early)))).unwrap() == first);
+    for file in fs::read_dir(&exported).unwrap() {
+        assert_eq!(file.unwrap().metadata().unwrap().mode() & 0o077, 0, "others can read it");
+    }
 
     assert!(run_ok(&mut offline(&cluster, "backup verify", &saved)).contains("with 2 files"));
 
