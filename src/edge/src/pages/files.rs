@@ -61,15 +61,13 @@ fn web_asset(path: &str) -> Option<EmbeddedFile> {
 pub(crate) fn routes() -> Router<Arc<Context>> {
     let page = |name: &'static str| {
         get(move |State(context): State<Arc<Context>>, headers: HeaderMap| async move {
-            let mut response = serve_file(name, web_asset(name), &headers).await;
-            if let Ok(policy) = policy(&context).parse() {
-                response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
-            }
-            response
+            serve_web(&context, name, &headers).await
         })
     };
-    let web = |Path(path): Path<String>, headers: HeaderMap| async move {
-        serve_file(&path, web_asset(&path), &headers).await
+    let web = |State(context): State<Arc<Context>>,
+               Path(path): Path<String>,
+               headers: HeaderMap| async move {
+        serve_web(&context, &path, &headers).await
     };
     let sdk = |Path(path): Path<String>, headers: HeaderMap| async move {
         serve_file(&path, Bundle::get(&path).or_else(|| Sdk::get(&path)), &headers).await
@@ -80,6 +78,17 @@ pub(crate) fn routes() -> Router<Arc<Context>> {
         .route("/api", page("api/index.html"))
         .route("/web/{*path}", get(web))
         .route("/sdk/{*path}", get(sdk))
+}
+
+/// Serves a file of the pages. One that a browser can open as a document has the policy, at whichever address.
+async fn serve_web(context: &Context, path: &str, headers: &HeaderMap) -> Response {
+    let mut response = serve_file(path, web_asset(path), headers).await;
+    if (path.ends_with(".html") || path.ends_with(".svg"))
+        && let Ok(policy) = policy(context).parse()
+    {
+        response.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
+    }
+    response
 }
 
 async fn serve_file(path: &str, file: Option<EmbeddedFile>, headers: &HeaderMap) -> Response {
