@@ -15,15 +15,17 @@
 
 mod checked;
 mod claims;
+mod credential;
 mod error;
+mod node;
 mod others;
 mod providers;
 mod signing;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use jsonwebtoken::errors::{Error as JwtError, ErrorKind};
 use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation};
@@ -36,14 +38,16 @@ use zeroize::Zeroizing;
 
 use self::checked::{Checked, Fingerprint, VerifiedToken};
 use self::claims::{Claims, Seconds};
+use self::credential::{Holder, KeyHash};
 use self::others::{Others, Owner};
 use self::providers::ProviderRules;
 use self::signing::public_key;
 use crate as config;
-use crate::keys::TokenKeys;
 
 pub use self::claims::Rights;
+pub use self::credential::Credential;
 pub use self::error::{AuthError, KeyError};
+pub use self::node::Auth;
 pub use self::signing::{Grant, SigningKey};
 
 /// How far the clocks of whoever signs and of this node may differ, in milliseconds.
@@ -82,72 +86,6 @@ impl Identity {
     }
 }
 
-/// What a node checks tokens with, and signs them with.
-#[derive(Debug)]
-pub struct Auth {
-    /// Checks tokens.
-    pub verifier: Verifier,
-    /// The key folder's key.
-    shared: SigningKey,
-    /// This node's own, and whether all nodes know it.
-    own: Option<(SigningKey, AtomicBool)>,
-}
-
-impl Auth {
-    /// The cluster's own key, and the keys of the application in `public_keys` and `secrets`.
-    ///
-    /// # Errors
-    /// [`KeyError`] for the first key that can't be used.
-    pub fn load(
-        own: &TokenKeys,
-        public_keys: &[impl AsRef<Path>],
-        secrets: &[impl AsRef<Path>],
-    ) -> Result<Self, KeyError> {
-        let signer = SigningKey::new(own)?;
-        let mut verifier = Verifier::new();
-        verifier.accept_own(&signer)?;
-        for path in public_keys {
-            verifier.accept_public_key_file(path.as_ref())?;
-        }
-        for path in secrets {
-            verifier.accept_secret_file(path.as_ref())?;
-        }
-        Ok(Self { verifier, shared: signer, own: None })
-    }
-
-    /// Signs with this node's own key, as soon as all nodes know that.
-    ///
-    /// # Errors
-    /// [`KeyError`] if it can't be used.
-    pub fn sign_with(&mut self, own: &TokenKeys) -> Result<(), KeyError> {
-        let own = SigningKey::new(own)?;
-        self.verifier.accept_own(&own)?;
-        self.own = Some((own, AtomicBool::new(false)));
-        Ok(())
-    }
-
-    /// The key that signs now.
-    pub fn signer(&self) -> &SigningKey {
-        match &self.own {
-            Some((own, known)) if known.load(Ordering::Relaxed) => own,
-            _ => &self.shared,
-        }
-    }
-
-    /// The keys that this node has, the key folder's first.
-    pub fn signers(&self) -> impl Iterator<Item = &SigningKey> {
-        iter::once(&self.shared).chain(self.own.iter().map(|(own, _)| own))
-    }
-
-    /// Takes up which keys sign the tokens of all nodes, by name the `x` of each one's JWK; a retired one has none.
-    pub fn follow_nodes(&self, keys: &BTreeMap<String, String>) {
-        self.verifier.accept_nodes(keys);
-        if let Some((own, known)) = &self.own {
-            known.store(keys.get(&own.kid).is_some_and(|x| !x.is_empty()), Ordering::Relaxed);
-        }
-    }
-}
-
 /// A key that tokens are checked with.
 struct VerifyingKey {
     /// The names by which a token may ask for it.
@@ -155,15 +93,18 @@ struct VerifyingKey {
     decoding: DecodingKey,
     /// The one algorithm that it serves.
     algorithm: Algorithm,
-    /// Whether it is the cluster's, and not the application's.
-    own: bool,
-    /// Whether it comes from an identity provider's key set.
-    from_provider: bool,
+    holder: Holder,
+    hash: KeyHash,
     /// Whether it serves no token that names no key: there may be many of these.
     only_named: bool,
 }
 
 impl VerifyingKey {
+    fn new(kids: Vec<String>, decoding: DecodingKey, algorithm: Algorithm, holder: Holder) -> Self {
+        let hash = KeyHash::of(&decoding, holder);
+        Self { kids, decoding, algorithm, holder, hash, only_named: false }
+    }
+
     fn serves(&self, header: &Header) -> bool {
         self.algorithm == header.alg
             && header.kid.as_ref().map_or(!self.only_named, |kid| self.kids.contains(kid))
@@ -182,6 +123,7 @@ pub struct Verifier {
     applications: Rights,
     providers: ProviderRules,
     checked: Checked,
+    withdrawals: AtomicU64,
 }
 
 impl Default for Verifier {
@@ -194,6 +136,7 @@ impl Default for Verifier {
             applications: Rights::Admin,
             providers: ProviderRules::default(),
             checked: Checked::default(),
+            withdrawals: AtomicU64::new(0),
         }
     }
 }
@@ -204,9 +147,10 @@ impl Verifier {
         Self::default()
     }
 
-    /// Accepts tokens for these audiences too.
+    /// Accepts tokens for these audiences too. A provider's token must then name its audience or its client.
     pub fn accept_audiences(&mut self, audiences: &[String]) {
         self.audiences.extend_from_slice(audiences);
+        self.providers.clients.extend_from_slice(audiences);
     }
 
     /// Lets tokens that the application's keys have signed do no more than this, whatever they claim.
@@ -219,7 +163,7 @@ impl Verifier {
     /// # Errors
     /// [`KeyError::TooMany`].
     pub fn accept_own(&mut self, key: &SigningKey) -> Result<(), KeyError> {
-        self.push(vec![key.kid.clone()], key.decoding.clone(), Algorithm::EdDSA, true)
+        self.push(vec![key.kid.clone()], key.decoding.clone(), Algorithm::EdDSA, Holder::Cluster)
     }
 
     /// Accepts the tokens of these keys of nodes, by name the `x` of each one's JWK, and of no others. One without
@@ -229,9 +173,11 @@ impl Verifier {
             keys.iter().filter(|(_, x)| x.is_empty()).map(|(kid, _)| kid.clone()).collect();
         if *self.retired.read() != retired {
             *self.retired.write() = retired;
-            self.checked.clear();
+            self.withdrawals.fetch_add(1, Ordering::Release);
         }
-        let is_own = |kid: &String| self.keys.iter().any(|key| key.own && key.kids.contains(kid));
+        let is_own = |kid: &String| {
+            self.keys.iter().any(|key| key.holder == Holder::Cluster && key.kids.contains(kid))
+        };
         let others = others::of_nodes(keys.iter().filter(|(kid, _)| !is_own(kid)));
         self.replace(Owner::Nodes, others);
     }
@@ -241,14 +187,22 @@ impl Verifier {
     /// # Errors
     /// What is wrong with the set, in words that follow its name.
     pub fn accept_set(&self, provider: &str, set: &str) -> Result<(), String> {
-        self.replace(Owner::Provider(provider.to_owned()), others::of_set(set)?);
+        let (keys, problems) = others::of_set(set)?;
+        let is_usable = !keys.is_empty();
+        self.replace(Owner::Provider(provider.to_owned()), keys);
+        if !is_usable {
+            let causes: String = problems.iter().flat_map(|it| ["; ", it]).collect();
+            return Err(format!("{}{causes}", others::NO_KEY));
+        }
+        for problem in problems {
+            tracing::warn!("token_jwks: {provider}: {problem}, so its tokens are refused");
+        }
         Ok(())
     }
 
     fn replace(&self, owner: Owner, keys: Vec<VerifyingKey>) {
         if self.others.set(owner, keys) {
-            // What was checked may have been signed by one that is gone.
-            self.checked.clear();
+            self.withdrawals.fetch_add(1, Ordering::Release);
         }
     }
 
@@ -263,7 +217,7 @@ impl Verifier {
         let refuse = || KeyError::NotEd25519(path.display().to_string());
         let (raw, thumbprint) = public_key(&pem).ok_or_else(refuse)?;
         let decoding = DecodingKey::from_ed_der(&raw);
-        self.push(vec![stem(path), thumbprint], decoding, Algorithm::EdDSA, false)
+        self.push(vec![stem(path), thumbprint], decoding, Algorithm::EdDSA, Holder::Application)
     }
 
     /// Accepts HS256 tokens of a secret in a file. Its `kid` is the file's stem.
@@ -283,7 +237,12 @@ impl Verifier {
             return Err(KeyError::ShortSecret(path.display().to_string()));
         }
         let mut accept = |secret| {
-            self.push(vec![stem(path)], DecodingKey::from_secret(secret), Algorithm::HS256, false)
+            self.push(
+                vec![stem(path)],
+                DecodingKey::from_secret(secret),
+                Algorithm::HS256,
+                Holder::Application,
+            )
         };
         accept(typed)?;
         if exact == typed { Ok(()) } else { accept(exact) }
@@ -294,19 +253,12 @@ impl Verifier {
         kids: Vec<String>,
         decoding: DecodingKey,
         algorithm: Algorithm,
-        own: bool,
+        holder: Holder,
     ) -> Result<(), KeyError> {
         if self.keys.len() == MAX_KEYS {
             return Err(KeyError::TooMany);
         }
-        self.keys.push(VerifyingKey {
-            kids,
-            decoding,
-            algorithm,
-            own,
-            from_provider: false,
-            only_named: false,
-        });
+        self.keys.push(VerifyingKey::new(kids, decoding, algorithm, holder));
         Ok(())
     }
 
@@ -332,19 +284,37 @@ impl Verifier {
 
     /// [`Verifier::verify`] at a given time, in milliseconds since the Unix epoch.
     pub fn verify_at(&self, token: &str, now_ms: u64) -> Result<Identity, AuthError> {
+        let credential = self.credential_at(token, now_ms)?;
+        if self.accepts_keys_of(&credential) {
+            Ok(credential.identity)
+        } else {
+            Err(AuthError::UnknownKey)
+        }
+    }
+
+    /// Verifies a token's signature and claims at a given time. The caller also needs [`Self::accepts_keys_of`].
+    ///
+    /// # Errors
+    /// [`AuthError`] says what is wrong with it.
+    pub fn credential_at(&self, token: &str, now_ms: u64) -> Result<Credential, AuthError> {
         if token.len() > MAX_TOKEN_BYTES {
             return Err(AuthError::Malformed);
         }
         let fingerprint = Fingerprint::of(token);
-        if let Some(proven) = self.checked.get(&fingerprint) {
-            return identity(&proven, now_ms);
+        let cached = self.checked.get(&fingerprint).filter(|proven| self.accepts(proven.key));
+        let is_new = cached.is_none();
+        let proven = cached.map_or_else(|| self.check(token).map(Arc::new), Ok)?;
+        let identity = identity(&proven.claims, proven.rights, now_ms)?;
+        let mut keys = proven.claims.roost_keys.clone();
+        let is_derived = !keys.is_empty();
+        if !keys.contains(&proven.key) {
+            keys.reserve_exact(1);
+            keys.push(proven.key);
         }
-        let proven = self.check(token)?;
-        let identity = identity(&proven, now_ms)?;
-        if identity.rights > Rights::User {
+        if is_new && identity.rights > Rights::User {
             self.checked.keep(fingerprint, proven);
         }
-        Ok(identity)
+        Ok(Credential { identity, keys, is_derived })
     }
 
     /// What a token says that an accepted key has signed.
@@ -356,39 +326,40 @@ impl Verifier {
         }
         let mut refusal = AuthError::UnknownKey;
         // Another key may have signed it only if this one did not.
-        let retired = self.retired.read();
-        let mut judge = |key: &VerifyingKey| {
+        let judge = |key: &VerifyingKey| {
             if !key.serves(&header)
-                || key.own && key.kids.iter().any(|kid| retired.contains(kid))
                 || !matches!(refusal, AuthError::UnknownKey | AuthError::Signature)
             {
                 return None;
             }
             match decode(token, key) {
-                Ok(claims) => Some(self.prove(claims, key)),
+                Ok(claims) => Some(self.prove(&header, claims, key)),
                 Err(why) => {
                     refusal = why;
                     None
                 }
             }
         };
-        let judged = self.keys.iter().find_map(&mut judge).or_else(|| self.others.find(&mut judge));
+        let judged = self.find_key(judge);
         judged.unwrap_or(Err(refusal))
     }
 
     /// What a token may do that this key has signed, if it is for this cluster.
-    fn prove(&self, claims: Claims, key: &VerifyingKey) -> Result<VerifiedToken, AuthError> {
-        let most = if key.own {
-            Rights::Admin
-        } else if key.from_provider {
-            self.providers.max_rights(&claims)?
-        } else {
-            self.applications
+    fn prove(
+        &self,
+        header: &Header,
+        claims: Claims,
+        key: &VerifyingKey,
+    ) -> Result<VerifiedToken, AuthError> {
+        let most = match key.holder {
+            Holder::Cluster => Rights::Admin,
+            Holder::Application => self.applications,
+            Holder::Provider => self.providers.max_rights(header, &claims)?,
         };
         if claims.aud.as_ref().is_some_and(|audience| !audience.includes(&self.audiences)) {
             return Err(AuthError::Claim("aud"));
         }
-        Ok(VerifiedToken { rights: claims.rights().min(most), claims })
+        Ok(VerifiedToken { rights: claims.rights().min(most), claims, key: key.hash })
     }
 }
 
@@ -417,10 +388,7 @@ fn refusal(error: &JwtError) -> AuthError {
     }
 }
 
-fn identity(
-    VerifiedToken { claims, rights }: &VerifiedToken,
-    now_ms: u64,
-) -> Result<Identity, AuthError> {
+fn identity(claims: &Claims, rights: Rights, now_ms: u64) -> Result<Identity, AuthError> {
     for (name, time) in [("exp", claims.exp), ("nbf", claims.nbf)] {
         if time.is_some_and(|time| !time.is_date()) {
             return Err(AuthError::NotInSeconds(name));
@@ -450,13 +418,7 @@ fn identity(
     let user = user.ok_or(AuthError::Claim("sub"))?;
     let device = claims.device.as_deref();
     let device = device.map(DeviceId::new).transpose().map_err(|_| AuthError::Claim("device"))?;
-    Ok(Identity {
-        user,
-        device,
-        rights: *rights,
-        expires_at_ms,
-        issued_at_ms: claims.issued_at_ms(),
-    })
+    Ok(Identity { user, device, rights, expires_at_ms, issued_at_ms: claims.issued_at_ms() })
 }
 
 fn read(path: &Path) -> Result<Zeroizing<Vec<u8>>, KeyError> {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use quick_cache::sync::Cache;
 use sha2::{Digest as _, Sha256};
 
-use super::{Claims, Rights};
+use super::{Claims, KeyHash, Rights};
 
 /// Approximate capacity; rarely used tokens are evicted.
 const CAPACITY: usize = 1_024;
@@ -29,9 +29,10 @@ pub(super) struct VerifiedToken {
     pub(super) claims: Claims,
     /// Its rights, capped by its key's.
     pub(super) rights: Rights,
+    pub(super) key: KeyHash,
 }
 
-/// A cache of verified tokens. Time-dependent claims are rechecked on every use.
+/// A cache of verified tokens. Their times and keys are rechecked on every use.
 #[derive(Debug)]
 pub(super) struct Checked(Cache<Fingerprint, Arc<VerifiedToken>>);
 
@@ -46,11 +47,7 @@ impl Checked {
         self.0.get(token)
     }
 
-    pub(super) fn clear(&self) {
-        self.0.clear();
-    }
-
-    pub(super) fn keep(&self, token: Fingerprint, verified: VerifiedToken) {
-        self.0.insert(token, Arc::new(verified));
+    pub(super) fn keep(&self, token: Fingerprint, verified: Arc<VerifiedToken>) {
+        self.0.insert(token, verified);
     }
 }

@@ -5,6 +5,8 @@ use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
+use super::KeyHash;
+
 /// The first second after the year 9999. Larger values are taken to be milliseconds by mistake.
 const END_OF_DATES_S: u64 = 253_402_300_800;
 
@@ -37,6 +39,15 @@ pub(super) struct Claims {
     /// Of any type, since it is ignored unless issuers are configured.
     #[serde(default, skip_serializing)]
     pub(super) iss: Option<Value>,
+    /// The application that a provider has issued an access token to (RFC 8693, section 4.3).
+    #[serde(default, skip_serializing)]
+    pub(super) client_id: Option<Value>,
+    /// What a provider's security event token reports (RFC 8417).
+    #[serde(default, skip_serializing)]
+    pub(super) events: Option<Value>,
+    /// The keys of the tokens that this one was derived from.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) roost_keys: Vec<KeyHash>,
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "device")]
     pub(super) device: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not", deserialize_with = "is_true")]

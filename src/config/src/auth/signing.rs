@@ -7,7 +7,7 @@ use roost_cluster::host::unix_ms;
 use roost_storage::model::{DeviceId, UserId};
 
 use super::claims::{Claims, Seconds};
-use super::{KeyError, Rights};
+use super::{Credential, KeyError, Rights};
 use crate::keys::{TokenKeys, key_id};
 
 /// The claims that [`SigningKey::mint`] writes into a token.
@@ -66,15 +66,39 @@ impl SigningKey {
 
     /// [`SigningKey::mint`] at a given time, in milliseconds since the Unix epoch.
     pub fn mint_at(&self, grant: &Grant, now_ms: u64) -> Result<String, KeyError> {
+        self.sign(grant, now_ms, None)
+    }
+
+    /// Like [`Self::mint_at`], for a token that ends with its parent's keys, and at any sign-out that its parent precedes.
+    pub fn derive(
+        &self,
+        parent: &Credential,
+        grant: &Grant,
+        now_ms: u64,
+    ) -> Result<String, KeyError> {
+        self.sign(grant, now_ms, Some(parent))
+    }
+
+    fn sign(
+        &self,
+        grant: &Grant,
+        now_ms: u64,
+        parent: Option<&Credential>,
+    ) -> Result<String, KeyError> {
         let now_s = now_ms / 1_000;
         let claims = Claims {
             sub: Some(grant.user.as_str().to_owned()),
             exp: Some(Seconds::Whole(now_s.saturating_add(grant.ttl_s))),
             nbf: None,
             iat: Some(Seconds::Whole(now_s)),
-            roost_iat_ms: Some(now_ms),
+            roost_iat_ms: Some(
+                parent.map_or(now_ms, |it| it.issued_at_ms.unwrap_or(0).min(now_ms)),
+            ),
+            roost_keys: parent.map(|it| it.keys.clone()).unwrap_or_default(),
             aud: None,
             iss: None,
+            client_id: None,
+            events: None,
             device: grant.device.as_ref().map(|device| device.as_str().to_owned()),
             backend: grant.rights == Rights::Backend,
             admin: grant.rights == Rights::Admin,

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use jsonwebtoken::EncodingKey;
 
 use super::*;
-use crate::keys::key_id;
+use crate::keys::{TokenKeys, key_id};
 
 const NOW_MS: u64 = 1_760_000_000_000;
 const NOW_S: u64 = NOW_MS / 1_000;
@@ -323,7 +323,7 @@ fn an_administrators_token_is_checked_once_and_still_expires() {
     assert!(verifier.verify_at(&users, NOW_MS).is_ok());
     let first = verifier.verify_at(&admins, NOW_MS).unwrap();
     // Whatever is accepted from here on is accepted by what was found before.
-    verifier.keys.clear();
+    verifier.keys[0].kids.clear();
     assert_eq!(verifier.verify_at(&admins, NOW_MS), Ok(first.clone()));
     assert_eq!(verifier.verify_at(&users, NOW_MS), Err(AuthError::UnknownKey));
     let mut altered = admins.clone().into_bytes();
@@ -395,4 +395,77 @@ fn only_a_token_that_a_missing_provider_key_could_make_valid_waits_for_one() {
     assert!(!waits(token(Some(&provider.kid), "ours", now_s + 600), true));
     assert!(waits(token(Some(&provider.kid), "ours", now_s + 600), false));
     assert!(!waits("nonsense".to_owned(), false));
+}
+
+#[test]
+fn a_providers_token_needs_an_audience_only_where_one_is_configured() {
+    let (own, provider) = (signing_key(), signing_key());
+    let mut verifier = with_provider(&own, &provider);
+    let claims = |client: Value| json!({"sub": "ann", "exp": NOW_S + 60, "client_id": client});
+    assert!(verifier.verify_at(&signed(&provider, &claims(json!("forum"))), NOW_MS).is_ok());
+    verifier.accept_audiences(&["chat".to_owned()]);
+    verifier.limit_providers(&[], Rights::User);
+    let refusal = |key, claims: &Value| verifier.verify_at(&signed(key, claims), NOW_MS).err();
+    for client in [json!("forum"), json!("roost"), json!(null), json!(["chat"])] {
+        assert_eq!(refusal(&provider, &claims(client.clone())), Some(AuthError::Claim("aud")));
+        assert_eq!(refusal(&own, &claims(client)), None);
+    }
+    let mut ours = claims(json!("chat"));
+    assert_eq!(refusal(&provider, &ours), None);
+    ours["aud"] = json!("forum");
+    assert_eq!(refusal(&provider, &ours), Some(AuthError::Claim("aud")));
+}
+
+#[test]
+fn a_logout_token_logs_nobody_in() {
+    let provider = signing_key();
+    let verifier = with_provider(&signing_key(), &provider);
+    let refusal = |kind: &str, events: Value| {
+        let header = Header { typ: Some(kind.to_owned()), ..Header::new(Algorithm::EdDSA) };
+        let claims = json!({"sub": "ann", "exp": NOW_S + 60, "events": events});
+        let token = jsonwebtoken::encode(&header, &claims, &provider.encoding).unwrap();
+        verifier.verify_at(&token, NOW_MS).err()
+    };
+    assert_eq!(refusal("at+jwt", json!(["concert"])), None);
+    for kind in ["logout+jwt", "application/Logout+JWT"] {
+        assert_eq!(refusal(kind, Value::Null), Some(AuthError::Claim("typ")));
+    }
+    let logout = json!({"http://schemas.openid.net/event/backchannel-logout": {}});
+    assert_eq!(refusal("JWT", logout), Some(AuthError::Claim("typ")));
+}
+
+#[test]
+fn a_key_that_is_replaced_under_its_name_ends_cached_and_derived_tokens() {
+    let (own, provider) = (signing_key(), signing_key());
+    let mut verifier = with_provider(&own, &provider);
+    verifier.limit_providers(&[], Rights::Admin);
+    let token = signed(&provider, &json!({"sub": "ops", "exp": NOW_S + 60, "admin": true}));
+    let credential = verifier.credential_at(&token, NOW_MS).unwrap();
+    let derived = own.derive(&credential, &alice(), NOW_MS).unwrap();
+    for (x, is_valid) in [(provider.public_x(), true), (signing_key().public_x(), false)] {
+        let key = json!({"kty": "OKP", "crv": "Ed25519", "kid": provider.kid, "x": x});
+        verifier.accept_set("provider", &json!({"keys": [key]}).to_string()).unwrap();
+        assert_eq!(verifier.credential_at(&token, NOW_MS).is_ok(), is_valid);
+        assert_eq!(verifier.verify_at(&derived, NOW_MS).is_ok(), is_valid);
+        assert_eq!(verifier.withdrawals() == 0, is_valid);
+    }
+}
+
+#[test]
+fn a_malformed_or_weak_key_is_refused_with_its_cause_and_spares_the_others() {
+    let bytes = |byte: u8, count| URL_SAFE_NO_PAD.encode(vec![byte; count]);
+    let good = json!({"kty": "OKP", "crv": "Ed25519", "x": signing_key().public_x()});
+    for (key, cause) in [
+        (json!({"kty": "OKP", "crv": "Ed25519", "x": bytes(0, 31)}), "has 31 bytes"),
+        (json!({"kty": "OKP", "crv": "Ed25519", "x": "?"}), "Base64url"),
+        (json!({"kty": "EC", "crv": "P-256", "x": bytes(1, 32), "y": bytes(1, 32)}), "curve"),
+        (json!({"kty": "RSA", "e": "AQAB", "n": bytes(0, 129) + &bytes(255, 128)}), "1024 bits"),
+        (json!({"kty": "RSA", "e": "AQAB", "n": bytes(127, 256)}), "2047 bits"),
+    ] {
+        let accept =
+            |keys: Value| Verifier::new().accept_set("p", &json!({"keys": keys}).to_string());
+        let refusal = accept(json!([key])).unwrap_err();
+        assert!(refusal.contains(cause), "{refusal}");
+        accept(json!([key, good])).unwrap();
+    }
 }

@@ -57,6 +57,21 @@ impl TokenKeys {
         }
         read(data)
     }
+
+    /// Replaces a node's own pair, if that is still the retired one.
+    ///
+    /// # Errors
+    /// [`KeyError`].
+    pub fn renew(data: &Path, retired_kid: &str) -> Result<Self, KeyError> {
+        if Self::of_node(data)?.kid == retired_kid {
+            let path = data.join(PRIVATE);
+            // Durably, so that a crash cannot leave it beside the new public key.
+            let removed =
+                std::fs::remove_file(&path).and_then(|()| std::fs::File::open(data)?.sync_all());
+            removed.map_err(super::io_error("remove", &path))?;
+        }
+        Self::of_node(data)
+    }
 }
 
 /// Records in a data directory that this key is retired, so that local signers use the node's own.

@@ -1,0 +1,104 @@
+//! A verified token's identity, with the keys that it depends on.
+
+use std::ops::Deref;
+use std::sync::atomic::Ordering;
+
+use jsonwebtoken::{DecodingKey, DecodingKeyKind};
+use roost_cluster::host::unix_ms;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use super::{Identity, Verifier, VerifyingKey};
+
+/// Who holds a key's private half. The values are part of a [`KeyHash`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Holder {
+    Cluster = 0,
+    Application = 1,
+    Provider = 2,
+}
+
+/// Identifies a key by its content, since a `kid` can be missing or reused. Tokens contain it, so it must not change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct KeyHash(u64);
+
+impl KeyHash {
+    pub(super) fn of(key: &DecodingKey, holder: Holder) -> Self {
+        let hash = Sha256::new_with_prefix("roost key").chain_update([holder as u8]);
+        let hash = match key.kind() {
+            DecodingKeyKind::SecretOrDer(bytes) => hash.chain_update(bytes),
+            DecodingKeyKind::RsaModulusExponent { n, e } => hash.chain_update(n).chain_update(e),
+        };
+        Self(hash.finalize().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)))
+    }
+}
+
+/// What is needed to decide later whether a verified token is still valid.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Credential {
+    pub(super) identity: Identity,
+    /// Its own key, and those of the tokens that it was derived from.
+    pub(super) keys: Vec<KeyHash>,
+    pub(super) is_derived: bool,
+}
+
+impl Credential {
+    /// Whether the token was [obtained with another](super::SigningKey::derive).
+    pub fn is_derived(&self) -> bool {
+        self.is_derived
+    }
+
+    /// Whether it has expired at the cluster's time. The command line's token is also valid by this machine's clock.
+    pub fn has_expired(&self, now_ms: u64) -> bool {
+        self.expires_at_ms <= now_ms && (!self.is_command_line() || self.expires_at_ms <= unix_ms())
+    }
+}
+
+impl Deref for Credential {
+    type Target = Identity;
+
+    fn deref(&self) -> &Identity {
+        &self.identity
+    }
+}
+
+impl Verifier {
+    /// Whether none of a credential's keys has been retired, removed or replaced.
+    pub fn accepts_keys_of(&self, credential: &Credential) -> bool {
+        credential.keys.iter().all(|hash| self.accepts(*hash))
+    }
+
+    /// How often keys have been withdrawn. While this stays the same, accepted keys stay accepted.
+    #[inline]
+    pub fn withdrawals(&self) -> u64 {
+        self.withdrawals.load(Ordering::Acquire)
+    }
+
+    /// A credential for an identity that the cluster has vouched for without a token. Retiring any token key ends it.
+    pub fn vouch_for(&self, identity: Identity) -> Credential {
+        let mut keys = Vec::new();
+        self.find_key(|key| {
+            keys.extend((key.holder == Holder::Cluster).then_some(key.hash));
+            None::<()>
+        });
+        Credential { identity, keys, is_derived: true }
+    }
+
+    pub(super) fn accepts(&self, hash: KeyHash) -> bool {
+        self.find_key(|key| (key.hash == hash).then_some(())).is_some()
+    }
+
+    /// The first `Some` that `check` returns for a key that is not retired.
+    pub(super) fn find_key<T>(
+        &self,
+        mut check: impl FnMut(&VerifyingKey) -> Option<T>,
+    ) -> Option<T> {
+        let retired = self.retired.read();
+        let mut check = |key: &VerifyingKey| {
+            let is_retired =
+                key.holder == Holder::Cluster && key.kids.iter().any(|kid| retired.contains(kid));
+            if is_retired { None } else { check(key) }
+        };
+        self.keys.iter().find_map(&mut check).or_else(|| self.others.find(&mut check))
+    }
+}
