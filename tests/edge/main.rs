@@ -52,6 +52,7 @@ mod senders;
 mod wechat;
 mod bots;
 mod sign_out;
+mod revocation;
 mod pages;
 mod queues;
 mod retention;

@@ -44,10 +44,15 @@ async fn a_providers_new_key_is_looked_up_and_its_old_one_forgotten() {
         eventually("the key is accepted", async || status(key).await == 200).await;
     };
     accepted(&old).await;
+    let grant =
+        Grant { user: "ann".parse().unwrap(), device: None, rights: Rights::User, ttl_s: 3_600 };
+    let mut ann = node.websocket().await;
+    assert!(ann.connect(&old.mint(&grant).unwrap(), "phone", json!({})).await["ok"].is_object());
     assert_eq!(status(&new).await, 401);
     *published.lock().unwrap() = jwks(&new);
     assert_eq!(status(&new).await, 200, "the first token with a new key waits for the fetch");
     assert_eq!(status(&old).await, 401);
+    assert_eq!(ann.end().await.0, "unauthorized");
     provider.abort();
     node.node.shutdown().await;
 }

@@ -1,4 +1,4 @@
-//! Token keys when a node joins or is removed.
+//! Token keys when a node joins, is removed, or has no valid key left.
 
 use futures_util::future::join_all;
 use serde_json::json;
@@ -57,4 +57,31 @@ async fn a_joining_node_never_calls_another_nodes_token_invalid() {
     let foreign = other.token("ann");
     eventually("another cluster's token is invalid", async || status(&foreign).await == 401).await;
     other.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_whose_keys_are_all_retired_issues_tokens_with_a_new_one() {
+    let cluster = Cluster::start(2).await;
+    let [node, other] = [0, 1].map(|index| cluster.node(index));
+    node_signed_token(other).await;
+    let (mut token, _) = node_signed_token(node).await;
+    let admin = crate::revocation::own_admin(other);
+    let retire = async |kid: &str| {
+        let path = format!("/v1/token-keys/{kid}");
+        assert_eq!(node.http("DELETE", &path, Some(&admin), None).await.0, 200);
+        node.ready().await;
+    };
+    retire(&node.keys.token.kid).await;
+    for _ in 0..2 {
+        retire(&jsonwebtoken::decode_header(&token).unwrap().kid.unwrap()).await;
+        assert_eq!(code(&connect(other, &token).await), "unauthorized");
+        let (status, issued) =
+            node.http("POST", "/v1/tokens", Some(&admin), Some(json!({ "user": "ann" }))).await;
+        assert_eq!(status, 201, "{issued}");
+        issued["token"].as_str().unwrap().clone_into(&mut token);
+        assert!(connect(other, &token).await["ok"].is_object());
+        // The command line on that machine, and the node after a restart, read the key's file.
+        let local = crate::revocation::own_admin(node);
+        assert_eq!(other.http("GET", "/v1/policies", Some(&local), None).await.0, 200);
+    }
 }

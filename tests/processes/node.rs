@@ -1,6 +1,6 @@
 //! A single-node fixture for command-line tests.
 
-use std::io::Write as _;
+use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::process::{Command, Output};
 
@@ -100,5 +100,7 @@ pub(crate) fn http(node: &Node, request: &str, token: &str, body: &str) -> Strin
         body.len()
     );
     stream.write_all(request.as_bytes()).unwrap();
-    std::io::read_to_string(stream).unwrap()
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).unwrap();
+    String::from_utf8_lossy(&response).into_owned()
 }

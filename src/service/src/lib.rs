@@ -9,6 +9,7 @@
 //! | --- | --- |
 //! | [`requests`] | the one path of every request: its checks, its command and its response |
 //! | [`proof`] | authenticates tokens, and proves rights to operations |
+//! | [`lease`] | ends what a token has opened, once it expires or is revoked |
 //! | [`reads`] | reads the store: fresh enough, and cut to a frame |
 //! | [`hub`] | who is connected, and waking their sessions |
 //! | [`messages`] to [`wechat`] | one module for each feature, named as in the protocol and the store |
@@ -26,6 +27,7 @@ pub mod errors;
 pub mod limits;
 mod convert;
 mod proof;
+mod lease;
 pub mod requests;
 pub mod reads;
 pub mod hub;
@@ -94,6 +96,7 @@ use self::traces::Traces;
 use self::webhooks::delivery::{self, CallStatuses};
 
 pub use hub::registry::Hub;
+pub use lease::Lease;
 pub use options::{EdgeOptions, Supervisor};
 pub use proof::{Admin, Authenticated, Backend, Proof};
 pub use tls::Certificate;
@@ -137,6 +140,8 @@ pub struct Service {
     settings: settings::active::Cache,
     /// Held during a change of a setting.
     changing_settings: tokio::sync::Mutex<()>,
+    /// Held while this node publishes or replaces its token key, or retires it in order to leave.
+    changing_signer: tokio::sync::Mutex<()>,
     /// Held while a backup is moved to its destination, so that a shutdown can wait for the abort.
     uploading: tokio::sync::Mutex<()>,
     /// How far a restored node is with its files.
@@ -237,6 +242,7 @@ impl Service {
             filter: Filter::new(health.of(outbound::FILTER, "")),
             settings: settings::active::Cache::default(),
             changing_settings: tokio::sync::Mutex::default(),
+            changing_signer: tokio::sync::Mutex::default(),
             uploading: tokio::sync::Mutex::default(),
             restoring: None.into(),
             rate_limiters: policies::rates::RateLimiters::default(),

@@ -1,19 +1,20 @@
 //! Proofs of a caller's rights. An operation takes the one that it needs, and only [`Service::authenticate`] leads to one.
 //!
-//! Each dereferences to the next weaker one, and finally to the token's [`Identity`].
+//! Each dereferences to the next weaker one, and finally to the token's [`Lease`] and [`Identity`].
 
 use std::ops::Deref;
+use std::sync::Arc;
 
 use roost_cluster::SubmitError;
 use roost_config::auth::{Identity, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 
 use crate::errors::{error, submit_error};
-use crate::{Service, providers};
+use crate::{Lease, Service, providers};
 
 /// The holder of any valid token.
 #[derive(Debug, Clone)]
-pub struct Authenticated(Identity);
+pub struct Authenticated(Arc<Lease>);
 
 /// The application's backend, or an administrator.
 #[derive(Debug, Clone)]
@@ -71,7 +72,7 @@ macro_rules! implies {
     )*};
 }
 
-implies! { Admin => Backend, Backend => Authenticated, Authenticated => Identity }
+implies! { Admin => Backend, Backend => Authenticated, Authenticated => Lease }
 
 fn require(identity: &Identity, needed: Rights) -> Result<(), ErrorBody> {
     let message = match identity.rights {
@@ -125,34 +126,18 @@ impl Service {
         if needed < Rights::Admin {
             self.await_start().await;
         }
-        let identity = providers::verify(self, token).await?;
-        require(&identity, needed)?;
+        let lease = Lease::new(providers::verify(self, token).await?);
+        require(&lease, needed)?;
         if needed < Rights::Admin {
             self.check_fit()?;
         }
-        if self.check_still_valid(&identity).is_err() {
+        if lease.check_not_revoked(self).is_err() {
             // A suspension may have ended, or a deleted user's name may be in use again.
             if !Box::pin(providers::catch_up(self)).await {
                 return Err(providers::not_caught_up());
             }
-            self.check_still_valid(&identity)?;
+            lease.check_not_revoked(self)?;
         }
-        Ok(Authenticated(identity))
-    }
-
-    /// Refuses a token whose user was deleted, signed out or suspended, as far as this node knows.
-    pub(crate) fn check_still_valid(&self, identity: &Identity) -> Result<(), ErrorBody> {
-        if !identity.is_command_line() {
-            // If the store is unavailable, any operation that needs it reports that.
-            if let Ok(Some(rejection)) = self.reads.deleted_user_error(identity) {
-                return Err(rejection);
-            }
-            if let Err(rejection) = self.reads.check_token(identity, None)
-                && rejection.code == ErrorCode::Unauthorized
-            {
-                return Err(rejection);
-            }
-        }
-        Ok(())
+        Ok(Authenticated(Arc::new(lease)))
     }
 }

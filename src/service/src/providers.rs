@@ -8,13 +8,14 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use roost_cluster::jobs::{self, Job};
-use roost_config::auth::{AuthError, Identity, Verifier};
+use roost_config::auth::{AuthError, Credential, Verifier};
 use roost_config::read_text;
 use roost_outbound::{Backoff, Client, Error, Monitor, Problem, Profile, Reach, Scope, get};
 use roost_protocol::limits::MAX_TOKEN_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep_until, timeout};
+use url::{Host, Url};
 
 use super::Service;
 use super::errors::error;
@@ -88,7 +89,7 @@ impl Source {
         state.is_ok_and(|state| state.is_ok_and(|state| state.failure.is_none()))
     }
 
-    async fn follow(&self, verifier: &Verifier, http: &Client, monitor: &Monitor) {
+    async fn follow(&self, service: &Service, http: &Client, monitor: &Monitor) {
         // A leaky bucket: each fetch advances this by one interval.
         let mut drained_at = Instant::now();
         let mut failures = 0;
@@ -96,7 +97,9 @@ impl Source {
             let location = &self.location;
             let mut min = Duration::ZERO;
             let found = read_key_set(http, location, &mut min).await;
-            let accepted = found.and_then(|set| verifier.accept_set(location, &set));
+            let accepted = found.and_then(|set| {
+                service.change_keys(|auth| auth.verifier.accept_set(location, &set))
+            });
             let failure = accepted.err().map(|why| format!("{location} {why}"));
             let problem =
                 |why| Problem::new(Scope::Service, why, "Check the provider and the network");
@@ -134,11 +137,11 @@ impl Source {
     }
 }
 
-/// Verifies a token and returns its identity. Every interface uses this.
+/// Verifies a token and returns its credential. Every interface uses this.
 ///
 /// # Errors
 /// `not_available` if that needs an unreachable provider or leader; otherwise `unauthorized`.
-pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, ErrorBody> {
+pub(crate) async fn verify(service: &Service, token: &str) -> Result<Credential, ErrorBody> {
     if token.len() > MAX_TOKEN_BYTES {
         let message = format!("the token is longer than {MAX_TOKEN_BYTES} bytes");
         return Err(error(ErrorCode::Unauthorized, message));
@@ -149,7 +152,7 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, E
     let sources = &service.providers.0;
     let knows_time = service.cluster.knows_time();
     let why = match verify_now(service, token) {
-        Ok(identity) => return Ok(identity),
+        Ok(credential) => return Ok(credential),
         Err(AuthError::Expired | AuthError::NotYetValid) if !knows_time => {
             return Err(cannot_check("this node does not know the cluster's time yet"));
         }
@@ -186,11 +189,12 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Identity, E
 
 /// Checks a token by the cluster's time. The command line signs its own by this machine's clock, and must reach the node
 /// to tell that this clock is wrong.
-fn verify_now(service: &Service, token: &str) -> Result<Identity, AuthError> {
+fn verify_now(service: &Service, token: &str) -> Result<Credential, AuthError> {
     let verifier = &service.auth.verifier;
-    verifier.verify_at(token, service.cluster.unix_ms()).or_else(|why| match why {
+    verifier.credential_at(token, service.cluster.unix_ms()).or_else(|why| match why {
         AuthError::Expired => {
-            verifier.verify(token).ok().filter(Identity::is_command_line).ok_or(why)
+            let identity = verifier.verify(token).ok().filter(|it| it.is_command_line());
+            verifier.credential_at(token, identity.ok_or(why)?.expires_at_ms - 1)
         }
         _ => Err(why),
     })
@@ -218,9 +222,26 @@ fn is_url(source: &str) -> bool {
     matches!(scheme.as_deref(), Some("http" | "https"))
 }
 
+/// The host of a key set's source, if it is another machine that is reached without TLS.
+fn unencrypted_host(source: &str) -> Option<String> {
+    let url = Url::parse(source).ok().filter(|url| url.scheme() == "http")?;
+    let is_loopback = match url.host()? {
+        Host::Domain(name) => name == "localhost",
+        Host::Ipv4(address) => address.is_loopback(),
+        Host::Ipv6(address) => address.is_loopback(),
+    };
+    url.host_str().filter(|_| !is_loopback).map(str::to_owned)
+}
+
 /// Follows each set that the settings name in its own job, so that a slow provider does not delay the others.
 pub(crate) fn start(service: &Arc<Service>) {
     for index in 0..service.providers.0.len() {
+        if let Some(host) = unencrypted_host(&service.providers.0[index].location) {
+            tracing::warn!(
+                "INSECURE: token_jwks fetches keys from {host} without TLS, so whoever can change that traffic can log in \
+                 as any user. Use https://"
+            );
+        }
         let job = Job::every(&format!("token_jwks:{}", index + 1), POLL_INTERVAL).limit_minutes(10);
         service.jobs.spawn(job, (service.clone(), index), |(it, index)| follow(it, *index).boxed());
     }
@@ -231,7 +252,7 @@ async fn follow(service: &Service, index: usize) {
     loop {
         let http = Client::new(&service.network, Profile::vendor(Reach::Any, STALL_TIMEOUT));
         if let Some(http) = jobs::report(http) {
-            service.providers.0[index].follow(&service.auth.verifier, &http, &monitor).await;
+            service.providers.0[index].follow(service, &http, &monitor).await;
         }
         jobs::tick_after(MIN_FETCH_INTERVAL).await;
     }
@@ -270,4 +291,17 @@ pub fn accept_files(verifier: &Verifier, sources: &[String]) -> Result<(), Strin
 fn read(path: &Path) -> Result<String, String> {
     let text = read_text(path).map_err(|why| format!("can't be read: {why}"))?;
     Ok(text.as_str().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_plain_http_to_another_machine_is_insecure() {
+        assert_eq!(unencrypted_host("HTTP://a:b@id.example/keys").unwrap(), "id.example");
+        for safe in ["https://id.example", "http://[::1]:80/", "http://localhost/", "keys.json"] {
+            assert_eq!(unencrypted_host(safe), None);
+        }
+    }
 }

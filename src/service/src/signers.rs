@@ -1,10 +1,11 @@
 //! The nodes' token signing keys. Each node signs with its own, and publishes its public key, and that of the key in its
 //! key directory, as a cluster setting. A key stays valid until it is retired, even after its node has left. Retirement
-//! is permanent.
+//! is permanent, and a node that has no valid key left makes a new one.
 
 use std::collections::BTreeMap;
 
 use roost_cluster::{NodeId, host};
+use roost_config::auth::SigningKey;
 use roost_config::keys;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::limits::MAX_NOTE_BYTES;
@@ -15,7 +16,7 @@ use roost_storage::{Fault, Gather as _};
 use crate::Service;
 use crate::errors::{bad_request, error};
 use crate::settings::change::{Write, encode, swap, update};
-use crate::settings::{decode, stored};
+use crate::settings::{active, decode, keep, stored};
 
 /// The number of settings records ("pages") for keys. Each holds about forty, and they fill in order.
 const PAGES: usize = 16;
@@ -147,14 +148,21 @@ fn plan(
 /// Accepts the tokens of the keys that this node knows of.
 pub(crate) fn load_keys(service: &Service) -> Result<(), ErrorBody> {
     let keys = known(service)?.keys().into_iter().map(|(kid, key)| (kid, key.x));
-    service.auth.follow_nodes(&keys.gather());
+    service.change_keys(|auth| auth.follow_nodes(&keys.gather()));
     Ok(())
 }
 
 /// Publishes this node's missing keys. Returns whether all are published.
 pub(crate) async fn follow(service: &Service) -> bool {
+    let _changing = service.changing_signer.lock().await;
     let Ok(known) = known(service) else { return false };
     record_retired(service, &known).await;
+    if let Err(why) = renew_if_all_retired(service, &known).await {
+        tracing::error!(
+            "this node's token keys are retired, and it cannot make a new one: {why:#}"
+        );
+        return false;
+    }
     let node = service.cluster.node_id();
     for key in service.auth.signers() {
         let publish = |all: &mut Signers| all.publish(key.kid(), key.public_x(), node);
@@ -175,14 +183,43 @@ pub(crate) async fn follow(service: &Service) -> bool {
     true
 }
 
-/// Publishes the key that this node signs with, if it has just joined: the other nodes would refuse its tokens.
-pub(crate) async fn ensure_published(service: &Service) -> Result<(), ErrorBody> {
-    let kid = service.auth.signer().kid();
-    // The node's own key signs only once it is published, and older versions have no published keys.
-    let is_missing = service.auth.signers().next().is_some_and(|first| first.kid() == kid)
-        && known(service).is_ok_and(|all| !all.0.is_empty() && !all.keys().contains_key(kid));
-    if is_missing && !follow(service).await {
-        return Err(error(ErrorCode::NotAvailable, "this node's token key is not published yet"));
+/// The key that this node signs with. It is published first if the node has just joined, or has replaced it.
+///
+/// # Errors
+/// `not_available` if the other nodes would refuse its tokens.
+pub(crate) async fn signer(service: &Service) -> Result<&SigningKey, ErrorBody> {
+    let accepted = || {
+        // If the store is unavailable, the keys are as they were last read.
+        let _ = active::load(service);
+        let key = service.auth.signer();
+        // The node's own key signs only once it is published, and older versions have no published keys.
+        let is_refused =
+            service.auth.signers().next().is_some_and(|first| first.kid() == key.kid())
+                && known(service).is_ok_and(|all| {
+                    !all.0.is_empty() && all.keys().get(key.kid()).is_none_or(Key::is_retired)
+                });
+        (!is_refused).then_some(key)
+    };
+    if let Some(key) = accepted() {
+        return Ok(key);
+    }
+    if Box::pin(follow(service)).await {
+        service.await_own_writes().await?;
+    }
+    accepted()
+        .ok_or_else(|| error(ErrorCode::NotAvailable, "this node's token key is not published yet"))
+}
+
+/// Gives this node a new key if it has no other left.
+async fn renew_if_all_retired(service: &Service, known: &Signers) -> anyhow::Result<()> {
+    let known = known.keys();
+    if service.auth.signers().all(|key| known.get(key.kid()).is_some_and(Key::is_retired))
+        && let Some(kid) = service.auth.signers().last().map(|key| key.kid().to_owned())
+        && let Some(data) = service.options.data.clone()
+    {
+        let new = host::run_blocking(move || keys::TokenKeys::renew(&data, &kid)).await??;
+        service.auth.replace_own(&new)?;
+        tracing::info!(kid = new.kid, "made a new token key, since this node's were retired");
     }
     Ok(())
 }
@@ -206,9 +243,11 @@ pub async fn all(service: &Service) -> Result<Signers, ErrorBody> {
     known(service)
 }
 
-/// Permanently revokes a key's tokens on all nodes.
+/// Permanently revokes a key's tokens on all nodes, and all file URLs: its holder could read their key in a backup.
 pub(crate) async fn retire(service: &Service, kid: &str) -> Result<(), ErrorBody> {
-    update(service, || plan(service, |all| all.retire(kid))).await
+    update(service, || plan(service, |all| all.retire(kid))).await?;
+    // The next request for a URL creates another.
+    keep(service, crate::files::url_key_setting(), None::<&()>).await
 }
 
 /// The valid keys that a node holds and no other member does, by this node's state.

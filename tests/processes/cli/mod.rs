@@ -1,5 +1,6 @@
 //! The output and exit codes of commands.
 
+mod access;
 mod bench;
 mod commands;
 mod limits;

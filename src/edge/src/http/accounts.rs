@@ -13,6 +13,7 @@ use roost_service::Backend;
 use utoipa::PartialSchema as _;
 
 use super::ApiError;
+use super::audit::Audit;
 use super::bind::{accepted, bind};
 use super::input::{By, Path};
 use super::route::{Route, delete, get, group, put};
@@ -45,6 +46,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "The progress")
             .errors(&[404]),
         get(EXPORT_PATH, "exportUser", export)
+            .audit(Audit::Always)
             .summary("Export everything that a user has or wrote")
             .details(
                 "Lines of JSON, each an `ExportLine` with a `kind`: `user`, `device`, `relation`, `conversation`, \

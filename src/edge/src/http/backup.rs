@@ -14,6 +14,7 @@ use roost_api::files::PartChecksum;
 use roost_service::Admin;
 
 use super::ApiError;
+use super::audit::Audit;
 use super::bind::bind;
 use super::input::{By, Params, Path};
 use super::route::{Route, Shape, binary, delete, get, group, put};
@@ -23,6 +24,7 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         get(BACKUP_PATH, "backup", download)
+            .audit(Audit::Always)
             .summary("Download everything that the cluster stores, as a file")
             .details("All that was acknowledged before, at one moment; or, with `after`, only what came since. `roost backup` \
                  writes and verifies it, and `roost restore` makes a cluster of it. It names uploaded files, but omits their bytes (`Roost-Omits: files`): \
@@ -31,6 +33,7 @@ pub(super) fn routes() -> Vec<Route> {
             .errors(&[404])
             .with(file),
         get(BACKUP_TRANSFER_PATH, "backupTransfer", transfer)
+            .audit(Audit::Always)
             .summary("Download a full backup, or resume its download")
             .details("The ID is a random 32-bit number. An interrupted download can continue at the same node for a minute, \
                  and after that gets 404. A request at the file's end releases it at once.")
@@ -38,6 +41,7 @@ pub(super) fn routes() -> Vec<Route> {
             .errors(&[404])
             .with(file),
         get(BACKUP_PART_PATH, "backupPart", part)
+            .audit(Audit::PerRoute)
             .summary("Download a part of an uploaded file that a backup names")
             .details("With `full` or `after`, the response is empty if the backup does not need this part. Without them, the \
                  cluster keeps the parts of deleted files for up to two minutes after each request.")

@@ -5,6 +5,7 @@
 //! others wait.
 
 use std::convert::Infallible;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll};
@@ -25,6 +26,7 @@ use tokio::sync::futures::OwnedNotified;
 use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::ApiError;
+use super::audit::ClientAddress;
 use super::files::Transfer;
 use super::phase::{Phase, PhaseTracker};
 use crate::Context;
@@ -47,6 +49,7 @@ pub(super) type Routes = TowerToHyperService<axum::Router>;
 
 /// A client's origin and transport security.
 pub(super) struct ClientInfo {
+    pub(super) address: IpAddr,
     pub(super) origin: Origin,
     pub(super) tls_flag: TlsFlag,
     /// Whether the client may use plain HTTP.
@@ -91,6 +94,7 @@ impl HttpClient {
     ) -> Result<Response, Infallible> {
         self.tracker.enter(Phase::Handling);
         request.extensions_mut().insert(self.client_info.origin);
+        request.extensions_mut().insert(ClientAddress(self.client_info.address));
         if self.client_info.tls_flag.is_tls() {
             // Set the header as a reverse proxy would.
             let headers = request.headers_mut();

@@ -14,6 +14,7 @@ use roost_protocol::current::{Created, Done, Sent};
 use roost_service::Backend;
 
 use super::ApiError;
+use super::audit::Audit;
 use super::bind::bind;
 use super::input::{By, JsonBody, Path};
 use super::route::{Route, delete, get, group, patch, post, put};
@@ -52,6 +53,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 429]),
         get(MEMBERS_PATH, "listMembers", bind!(members(&by, &path, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of a conversation's members")
             .ok(200, "The page")
             .errors(&[404]),
@@ -103,10 +105,12 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 429]),
         get(MESSAGES_PATH, "readHistory", bind!(history(&by, &path, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of a conversation's messages")
             .ok(200, "The page")
             .errors(&[404]),
         post(MESSAGES_PATH, "sendMessage", send)
+            .audit(Audit::Never)
             .summary("Send a message on behalf of a member, or a system message")
             .ok(200, "An earlier request with this `client_id` had stored it")
             .ok(201, "It is in every member's queue")

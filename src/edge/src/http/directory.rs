@@ -3,12 +3,14 @@
 use roost_api::conversations::CONVERSATIONS_PATH;
 use roost_api::directory::{PRESENCE_PATH, USER_PRESENCE_PATH, USERS_PATH};
 
+use super::audit::Audit;
 use super::bind::bind;
 use super::route::{Route, get, group};
 
 pub(super) fn routes() -> Vec<Route> {
     let conversations = vec![
         get(CONVERSATIONS_PATH, "findConversations", bind!(list_conversations(&by, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of all conversations, or find one by its key")
             .details("In the order of their IDs, unless a filter has its own. At most one filter is allowed.")
             .ok(200, "The page")
@@ -16,11 +18,13 @@ pub(super) fn routes() -> Vec<Route> {
     ];
     let users = vec![
         get(USERS_PATH, "findUsers", bind!(list_users(&by, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of all users")
             .details("In the order of their IDs, unless a filter has its own. At most one filter is allowed.")
             .ok(200, "The page")
             .errors(&[413]),
         get(PRESENCE_PATH, "readPresence", bind!(presence(&by, query)))
+            .audit(Audit::PerPath)
             .summary("Read whether users are online, and when they were last seen")
             .details("Blocks and the `presence` policy do not apply to backends.")
             .ok(200, "Their presence")

@@ -9,6 +9,7 @@ use axum::response::{IntoResponse as _, Response};
 use roost_api::events::{EVENTS_PATH, EventsPage, EventsQuery};
 use roost_service::Backend;
 
+use super::audit::Audit;
 use super::input::{By, Params};
 use super::route::{Route, get, group};
 use super::{ApiError, live};
@@ -17,6 +18,7 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         get(EVENTS_PATH, "listEvents", list)
+            .audit(Audit::PerPath)
             .summary("Read the event feed")
             .details(
                 "Events after a cursor, in order for each conversation and each user. Ask without `after` first: that \

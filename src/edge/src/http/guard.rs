@@ -1,28 +1,31 @@
 //! Middleware: authentication, CORS, timeouts and response metrics.
 
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::body::{Body, HttpBody as _};
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::header::{
     ACCEPT_RANGES, AUTHORIZATION, CONTENT_DISPOSITION, CONTENT_RANGE, CONTENT_TYPE, ETAG, IF_MATCH,
     IF_NONE_MATCH, IF_RANGE, LOCATION, RANGE, RETRY_AFTER,
 };
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
+use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
+use futures_util::StreamExt as _;
 use roost_api::events::EVENTS_PATH;
 use roost_config::auth::Rights;
-use roost_config::quote::abridge;
 use roost_protocol::ErrorCode;
-use roost_service::Authenticated;
 use roost_service::webhooks::MAX_WAIT;
+use roost_service::{Authenticated, Lease};
 use tokio::time::timeout;
 use tower_http::cors::{AllowMethods, AllowOrigin, CorsLayer};
 use tracing::Instrument as _;
 
 use super::ApiError;
+use super::audit::SharedDetails;
 use super::files::{is_upload, tus};
 use crate::Context;
 use crate::limits::MAX_REQUEST_ID_BYTES;
@@ -35,31 +38,37 @@ const PREFLIGHT_MAX_AGE: Duration = Duration::from_secs(600);
 const REQUEST_ID: &str = "x-request-id";
 
 /// Checks that the token has the route's rights, and passes the caller to the handler.
+///
+/// The result of a read, and each part of a streamed response, is sent only if the token is still valid then.
 pub(super) async fn require(
-    State((context, needed)): State<(Arc<Context>, Rights)>,
+    State((context, needed, is_read)): State<(Arc<Context>, Rights, bool)>,
     mut request: Request,
     next: Next,
-) -> Response {
-    match check(&context, needed, request.headers()).await {
-        Ok(by) => {
-            let change = (needed == Rights::Admin && request.method() != Method::GET).then(|| {
-                (
-                    request.method().clone(),
-                    abridge(request.uri().path().to_owned()),
-                    by.user.clone(),
-                )
-            });
-            let rights = by.rights;
-            request.extensions_mut().insert(by);
-            let response = super::trace::answer(&context, rights, request, next).await;
-            if let Some((method, path, by)) = change {
-                let status = response.status().as_u16();
-                tracing::info!(target: "roost::audit", by = by.as_str(), %method, path, status, "administrative change");
-            }
-            response
-        }
-        Err(error) => error.into_response(),
+) -> Result<Response, ApiError> {
+    let by = check(&context, needed, request.headers()).await?;
+    if let Some(details) = request.extensions().get::<SharedDetails>() {
+        details.lock().by = Some((by.user.as_str().into(), by.rights));
     }
+    request.extensions_mut().insert(by.clone());
+    let response = super::trace::answer(&context, by.rights, request, next).await;
+    if is_read {
+        by.check_not_revoked(&context)?;
+    }
+    Ok(while_valid(context, by, response))
+}
+
+/// Breaks a streamed response off once its lease has ended.
+pub(super) fn while_valid(
+    context: Arc<Context>,
+    lease: impl Deref<Target = Lease> + Send + 'static,
+    response: Response,
+) -> Response {
+    if response.body().size_hint().exact().is_some() {
+        return response;
+    }
+    let checked =
+        move |part| lease.check(&context).map_err(|why| axum::Error::new(why.message)).and(part);
+    response.map(|body| Body::from_stream(body.into_data_stream().map(checked)))
 }
 
 async fn check(

@@ -2,6 +2,7 @@
 
 use roost_api::imports::{CONVERSATION_EXPORT_PATH, IMPORT_LOOKUP_PATH, IMPORT_PATH, IMPORTS_PATH};
 
+use super::audit::Audit;
 use super::bind::bind;
 use super::route::{Route, delete, get, group, post};
 
@@ -24,6 +25,7 @@ pub(super) fn routes() -> Vec<Route> {
             .summary("Read what the cluster has of an import's users and conversations")
             .ok(200, "What it has"),
         get(CONVERSATION_EXPORT_PATH, "exportConversation", bind!(export_conversation(&by, &path, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of a conversation's messages and members")
             .details("`roost export` calls this. Messages are named by their sequences.")
             .ok(200, "The page")

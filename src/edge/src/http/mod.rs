@@ -10,6 +10,7 @@ mod server;
 mod client_connection;
 mod phase;
 mod guard;
+pub(crate) mod audit;
 mod unknown;
 mod input;
 pub(crate) mod route;
@@ -110,13 +111,18 @@ fn openapi() -> &'static str {
 fn router(context: &Arc<Context>) -> Router {
     let mut router = pages::files::routes();
     for route in routes() {
-        let (path, access) = (route.path, route.access);
+        let Route { path, access, is_read, .. } = route;
+        let log = audit::RouteLog::of(&route);
         let handler = route.into_handler();
         let handler = match access {
             None => handler,
             Some(needed) => handler
                 .layer(from_fn(unknown::report))
-                .layer(from_fn_with_state((Arc::clone(context), needed), guard::require)),
+                .layer(from_fn_with_state((Arc::clone(context), needed, is_read), guard::require)),
+        };
+        let handler = match log {
+            None => handler,
+            Some(log) => handler.route_layer(from_fn_with_state(log, audit::record)),
         };
         router = router.route(path, handler);
     }

@@ -2,16 +2,19 @@
 
 use roost_api::reports::{REPORT_PATH, REPORTS_PATH};
 
+use super::audit::Audit;
 use super::bind::bind;
 use super::route::{Route, delete, get, group};
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         get(REPORTS_PATH, "listReports", bind!(reports(&by, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of the open reports")
             .details("Users make them with `report`. The feed has a `report` event for each.")
             .ok(200, "The page"),
         get(REPORT_PATH, "getReport", bind!(report(&by, path, query)))
+            .audit(Audit::PerRoute)
             .summary("Read an open report")
             .ok(200, "The report")
             .errors(&[404]),

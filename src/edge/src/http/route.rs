@@ -22,6 +22,7 @@ use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, SchemaFormat, Type};
 use utoipa::{PartialSchema as _, ToSchema};
 
 use super::ApiError;
+use super::audit::Audit;
 use super::input::Path;
 use crate::Context;
 
@@ -163,6 +164,7 @@ pub(crate) struct Route {
     pub(super) shape: Vec<fn(&mut Shape)>,
     /// Whether it first waits until this node shows the writes that it has acknowledged.
     pub(super) is_read: bool,
+    pub(super) audit: Audit,
     answer: BoxedHandler,
 }
 
@@ -200,6 +202,7 @@ impl Route {
     ) -> Self {
         Self {
             is_read: method.is_safe(),
+            audit: if method.is_safe() { Audit::Never } else { Audit::Always },
             method,
             path,
             id,
@@ -222,6 +225,11 @@ impl Route {
     /// Skips the read-your-writes wait, for routes that must respond however far this node lags.
     pub(crate) fn immediate(self) -> Self {
         Self { is_read: false, ..self }
+    }
+
+    /// Sets which requests the audit log has, where the method's default does not fit.
+    pub(crate) fn audit(self, audit: Audit) -> Self {
+        Self { audit, ..self }
     }
 
     /// Sets the one-line summary.

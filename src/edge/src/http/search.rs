@@ -14,6 +14,7 @@ use roost_protocol::current::SearchPage;
 use roost_service::{Admin, Backend};
 
 use super::ApiError;
+use super::audit::Audit;
 use super::bind::bind;
 use super::input::{By, JsonBody};
 use super::route::{Describe, Route, get, group, post, put};
@@ -22,6 +23,7 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         post(SEARCH_PATH, "search", search).read()
+            .audit(Audit::PerPath)
             .summary("Search messages and the names of their files")
             .details("With `user`, what that user can see; otherwise everything. It is refused with 403 while search is off.")
             .ok(200, "A page of hits, the newest first")

@@ -55,7 +55,12 @@ pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: Tls
                 let wire = MaybeTlsStream::new(with_nodelay(stream), tls.clone(), tls_flag.clone());
                 let stream = TrackedStream::new(wire, tracker.clone());
                 let context = Arc::clone(&context);
-                let client_info = ClientInfo { origin, tls_flag, allows_plaintext };
+                let client_info = ClientInfo {
+                    address: address.ip().to_canonical(),
+                    origin,
+                    tls_flag,
+                    allows_plaintext,
+                };
                 let client = HttpClient::new(context, routes.clone(), client_info, slot, tracker);
                 tokio::spawn(connection(Arc::new(client), stream).instrument(client_span()));
             }

@@ -9,6 +9,7 @@ use roost_api::users::{NewToken, TOKENS_PATH, Token};
 use roost_service::Backend;
 
 use super::ApiError;
+use super::audit::Audit;
 use super::input::{By, JsonBody};
 use super::route::{Route, group, post};
 use crate::Context;
@@ -16,6 +17,7 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         post(TOKENS_PATH, "createToken", create)
+            .audit(Audit::PerPath)
             .summary("Issue a token for a user")
             .ok(201, "The token"),
     ];

@@ -2,18 +2,20 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::State;
+use axum::{Extension, Json};
 use roost_api::Deleted;
 use roost_api::queues::QUEUE_PATH;
 use roost_api::users::{
     DEVICE_PATH, DEVICE_PUSH_PATH, DEVICES_PATH, LOGOUT_PATH, Logout, PushRegistration,
-    REQUESTS_PATH, USER_CONVERSATIONS_PATH,
+    REQUESTS_PATH, USER_CONVERSATIONS_PATH, UserRequest, UserResponse,
 };
-use roost_protocol::current::Done;
+use roost_protocol::current::{Done, Request};
 use roost_service::Backend;
+use roost_service::requests::backend::decode;
 
 use super::ApiError;
+use super::audit::{Audit, SharedDetails};
 use super::bind::bind;
 use super::input::{By, JsonBody, Path};
 use super::route::{Route, delete, get, group, post, put};
@@ -21,7 +23,7 @@ use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
-        post(REQUESTS_PATH, "requestAsUser", bind!(request_as_user(&by, &path, body)))
+        post(REQUESTS_PATH, "requestAsUser", request_as_user)
             .summary("Do on behalf of a user what the user could do")
             .details(
                 "One operation of the client protocol, by name, with its fields; the response is the protocol's `ok`. \
@@ -32,9 +34,11 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It is done")
             .errors(&[404, 409, 429]),
         get(QUEUE_PATH, "pullQueue", bind!(pull_queue(&by, &path, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of a user's queue")
             .ok(200, "The page"),
         get(USER_CONVERSATIONS_PATH, "listConversations", bind!(conversations(&by, &path, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of a user's conversations")
             .ok(200, "The page"),
         get(DEVICES_PATH, "listDevices", bind!(devices(&by, &path, query)))
@@ -48,6 +52,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It is removed")
             .errors(&[404]),
         post(LOGOUT_PATH, "logout", logout)
+            .audit(Audit::Never)
             .summary("Remove the device that a logout key names")
             .details("It needs no token, so that a logout made offline can be completed later.")
             .ok(200, "The device is gone; `deleted` is false if it already was")
@@ -68,6 +73,39 @@ pub(super) fn routes() -> Vec<Route> {
             .errors(&[404]),
     ];
     group("users", routes)
+}
+
+async fn request_as_user(
+    State(context): State<Arc<Context>>,
+    By(by): By<Backend>,
+    Path(user): Path<String>,
+    Extension(details): Extension<SharedDetails>,
+    JsonBody(body): JsonBody<UserRequest>,
+) -> Result<Json<UserResponse>, ApiError> {
+    let mut fields = body.0;
+    let request = decode(&mut fields)?;
+    let audit = audit_of(&request);
+    details.lock().audit = Some(audit);
+    if audit != Audit::Never {
+        let name = request.kind().as_str();
+        let ids = ["conversation", "user", "members"].map(|id| fields.get(name)?.get(id));
+        let words: Vec<_> = ids.into_iter().flatten().map(ToString::to_string).collect();
+        details.lock().subject =
+            Some(format!("{name} {}", words.join(" ")).trim_end().replace('"', ""));
+    }
+    Ok(Json(context.request_as_user(&by, &user, request).await?))
+}
+
+/// How an operation in a user's name is audited.
+fn audit_of(request: &Request) -> Audit {
+    match request.kind().as_str() {
+        "send" | "append" | "signal" | "typing" | "read" | "react" | "partial" | "unread" => {
+            Audit::Never
+        }
+        // An edit ends every streamed reply.
+        name if name == "edit" || !request.kind().is_write() => Audit::PerPath,
+        _ => Audit::Always,
+    }
 }
 
 async fn set_push(

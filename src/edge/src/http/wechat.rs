@@ -14,6 +14,7 @@ use roost_protocol::ErrorCode;
 use roost_service::limits::MAX_WECHAT_CALLBACK_BYTES;
 
 use super::ApiError;
+use super::audit::Audit;
 use super::bind::bind;
 use super::input::{Params, Path};
 use super::route::{Route, binary, delete, get, group, post, put};
@@ -46,12 +47,14 @@ pub(super) fn routes() -> Vec<Route> {
             .errors(&[403, 404])
             .with(|shape| shape.text("text/plain")),
         post(ACCOUNT_PATH, "receiveWeChatCallback", receive)
+            .audit(Audit::Never)
             .summary("Take a follower's message or an event from WeChat")
             .details("If it cannot be committed, the response comes only after five seconds, so that WeChat retries.")
             .ok(200, "It is committed; the body is empty")
             .errors(&[403, 404, 413, 504])
             .with(|shape| shape.raw_body = Some(("application/octet-stream", binary()))),
         get(FOLLOWERS_PATH, "listFollowers", bind!(list_followers(&by, &path, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of the followers who have written or were bound")
             .ok(200, "The followers")
             .errors(&[404]),

@@ -3,18 +3,20 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
+use axum::{Extension, Json};
 use qrcode::QrCode;
 use qrcode::render::svg;
 use roost_api::pages::{
     LINKS_PATH, Link, NewLink, NewSession, PHONE_LINK_PATH, PhoneLink, SESSION_PATH, Session,
 };
+use roost_config::auth::Rights;
 use roost_protocol::ErrorCode;
 use roost_service::{Admin, Authenticated};
 
 use crate::Context;
+use crate::http::audit::{Audit, SharedDetails};
 use crate::http::route::{Route, group, post};
 use crate::http::{ApiError, By, JsonBody, NoBody};
 use crate::listeners::origin;
@@ -29,6 +31,7 @@ pub(crate) fn routes() -> Vec<Route> {
             )
             .ok(201, "The link"),
         post(PHONE_LINK_PATH, "createPhoneLink", create_for_phone)
+            .audit(Audit::Never)
             .summary("Create a link for a demo user to continue on a phone")
             .details(
                 "Only for the chat page's tokens. 404 if the node listens only on its own machine.",
@@ -70,9 +73,17 @@ async fn create_for_phone(
 async fn begin(
     State(context): State<Arc<Context>>,
     headers: HeaderMap,
+    Extension(details): Extension<SharedDetails>,
     JsonBody(request): JsonBody<NewSession>,
 ) -> Result<Json<Session>, ApiError> {
-    Ok(Json(context.begin_session(&request, nodes(&context, &headers))?))
+    let session = context.begin_session(&request, nodes(&context, &headers)).await?;
+    match &session {
+        Session::Console(console) => {
+            details.lock().by = Some((console.user.as_str().into(), Rights::Admin));
+        }
+        Session::Chat(_) => details.lock().audit = Some(Audit::Never),
+    }
+    Ok(Json(session))
 }
 
 fn url(headers: &HeaderMap, address: &str) -> String {

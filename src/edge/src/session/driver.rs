@@ -223,8 +223,11 @@ impl<L: Link> Driver<L> {
         let mut following = VecDeque::new();
         let mut next = Some(event);
         let mut flow = ControlFlow::Continue(());
-        while let Some(event) = next.take().or_else(|| following.pop_front()) {
+        while let Some(mut event) = next.take().or_else(|| following.pop_front()) {
             self.spans.end(&self.context, &event);
+            if self.must_withhold(&event) {
+                event = Event::End(CloseCode::Unauthorized);
+            }
             self.session.set_max_unsent(self.unsent.capacity());
             self.session.step(&|| self.context.unix_ms(), event, &mut actions);
             self.unsent.set(self.session.unsent_bytes());
@@ -244,6 +247,17 @@ impl<L: Link> Driver<L> {
         }
         ACTIONS.set(actions);
         flow
+    }
+
+    /// Whether an event has data that may have been read after the connection's token was revoked.
+    fn must_withhold(&self, event: &Event) -> bool {
+        matches!(
+            event,
+            Event::Page(_) | Event::EncodedPage(_) | Event::Answered { .. } | Event::Pushes(_)
+        ) && self
+            .device_session
+            .as_ref()
+            .is_some_and(|it| self.notifier.is_removed() || it.is_revoked(&self.context))
     }
 
     fn on_inbound(&mut self, inbound: Inbound) -> ControlFlow<CloseReason, Event> {

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use super::demo_users;
 use crate::errors::{bad_request, error};
-use crate::{Admin, Authenticated, Service};
+use crate::{Admin, Authenticated, Service, signers};
 
 const LINK_TTL: Duration = Duration::from_secs(15 * 60);
 /// How long a page stays signed in.
@@ -30,29 +30,34 @@ const MAX_LINKS: usize = 256;
 
 /// The identity that a link signs in.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum LinkIdentity {
+pub(crate) enum LinkIdentity {
     /// Two new demo users, side by side.
     DemoPair,
-    /// A demo user who is signed in elsewhere, until that session ends.
-    Person(UserId, u64),
-    /// An administrator, by the name that asked for the link.
-    Administrator(UserId),
+    /// The demo user who asked for the link, until that session ends.
+    Person,
+    /// The administrator who asked for the link.
+    Administrator,
 }
 
-struct PendingLink {
+struct PendingLink<T> {
     /// The secret's hash, so that comparisons leak nothing about the secret.
     secret: [u8; 32],
-    identity: LinkIdentity,
+    identity: T,
     until: Instant,
 }
 
-/// This node's unredeemed links.
-#[derive(Default)]
-pub(crate) struct Links(Mutex<VecDeque<PendingLink>>);
+/// This node's unredeemed links, each with the caller who asked for it.
+pub(crate) struct Links<T = (LinkIdentity, Authenticated)>(Mutex<VecDeque<PendingLink<T>>>);
 
-impl Links {
+impl<T> Default for Links<T> {
+    fn default() -> Self {
+        Self(Mutex::default())
+    }
+}
+
+impl<T> Links<T> {
     /// Creates a link for `identity`, and returns its secret.
-    fn add(&self, identity: LinkIdentity) -> String {
+    fn add(&self, identity: T) -> String {
         let secret = URL_SAFE_NO_PAD.encode(rand::random::<[u8; 16]>());
         let mut links = self.0.lock();
         let now = Instant::now();
@@ -65,7 +70,7 @@ impl Links {
     }
 
     /// Redeems a secret, at most once.
-    fn redeem(&self, secret: &str) -> Option<LinkIdentity> {
+    fn redeem(&self, secret: &str) -> Option<T> {
         let secret = hash(secret);
         let mut links = self.0.lock();
         let index = links.iter().position(|link| link.secret == secret)?;
@@ -87,10 +92,10 @@ impl Service {
     ) -> Result<Link, ErrorBody> {
         let (path, identity) = match request.page {
             WebPage::Chat => ("/", LinkIdentity::DemoPair),
-            WebPage::Console => ("/console", LinkIdentity::Administrator(by.user.clone())),
+            WebPage::Console => ("/console", LinkIdentity::Administrator),
         };
         let origin = origin.ok_or_else(|| bad_request("the request has no Host header"))?;
-        Ok(self.link(origin, path, identity))
+        Ok(self.link(by, origin, path, identity))
     }
 
     /// A link for a demo user to continue on a phone. `origin` is the URL without a path by which a phone reaches this
@@ -106,59 +111,62 @@ impl Service {
         }
         let message = "this node is only reachable from its own machine; see the `listen` setting";
         let origin = origin.ok_or_else(|| error(ErrorCode::NotFound, message))?;
-        Ok(self.link(
-            origin,
-            "/",
-            LinkIdentity::Person(by.user.clone(), by.expires_at_ms - LEEWAY_MS),
-        ))
+        Ok(self.link(by, origin, "/", LinkIdentity::Person))
     }
 
-    fn link(&self, origin: &str, path: &str, identity: LinkIdentity) -> Link {
-        let secret = self.links.add(identity);
-        Link { url: format!("{origin}{path}#k={secret}"), expires_in_s: LINK_TTL.as_secs() }
+    fn link(&self, by: &Authenticated, origin: &str, path: &str, identity: LinkIdentity) -> Link {
+        let secret = self.links.add((identity, by.clone()));
+        let left_s = by.expires_at_ms.saturating_sub(self.unix_ms()) / 1_000;
+        Link {
+            url: format!("{origin}{path}#k={secret}"),
+            expires_in_s: LINK_TTL.as_secs().min(left_s),
+        }
     }
 
     /// The tokens of a page, for the secret of its link, which is the caller's only credential. `nodes` are the addresses
     /// that the page is to connect to.
-    pub fn begin_session(
+    pub async fn begin_session(
         &self,
         request: &NewSession,
         nodes: Vec<String>,
     ) -> Result<Session, ErrorBody> {
-        let identity = self.links.redeem(&request.secret).ok_or_else(|| {
+        let (identity, by) = self.links.redeem(&request.secret).ok_or_else(|| {
             let message =
                 "this link was already used or has expired; run `roost open` for a new one";
             error(ErrorCode::Unauthorized, message)
         })?;
+        by.check(self)?;
+        let signer = signers::signer(self).await?;
         let now = self.cluster.unix_ms();
-        let session_end_ms = now + u64::try_from(SESSION_TTL.as_millis()).unwrap_or(u64::MAX);
-        let sign = |user: &UserId, rights, until: u64| {
-            let ttl_s = until.saturating_sub(now) / 1_000;
+        let mut expires_at_ms = now + u64::try_from(SESSION_TTL.as_millis()).unwrap_or(u64::MAX);
+        // A page cannot prolong its session.
+        if by.is_derived() || identity == LinkIdentity::Person {
+            expires_at_ms = expires_at_ms.min(by.expires_at_ms - LEEWAY_MS);
+        }
+        // Within the leeway, the session's end has passed.
+        let now = now.min(expires_at_ms);
+        let sign = |user: &UserId, rights| {
+            let ttl_s = (expires_at_ms - now) / 1_000;
             let grant = Grant { user: user.clone(), device: None, rights, ttl_s };
-            self.auth.signer().mint_at(&grant, now).map_err(|why| {
+            signer.derive(&by, &grant, now).map_err(|why| {
                 tracing::error!(%why, "cannot sign a token");
                 error(ErrorCode::Internal, "cannot sign a token")
             })
         };
-        let (people, expires_at_ms) = match identity {
-            LinkIdentity::Administrator(user) => {
-                let token = sign(&user, Rights::Admin, session_end_ms)?;
+        let people = match identity {
+            LinkIdentity::Administrator => {
+                let user = by.console_name();
+                let token = sign(&user, Rights::Admin)?;
                 let user = user.as_str().to_owned();
-                return Ok(Session::Console(ConsoleSession {
-                    user,
-                    token,
-                    nodes,
-                    expires_at_ms: session_end_ms,
-                }));
+                return Ok(Session::Console(ConsoleSession { user, token, nodes, expires_at_ms }));
             }
-            LinkIdentity::DemoPair => (demo_users::generate(), session_end_ms),
-            LinkIdentity::Person(user, until) => {
-                let name = demo_users::name(&user).unwrap_or_default();
-                (vec![(user, name)], until.min(session_end_ms))
+            LinkIdentity::DemoPair => demo_users::generate(),
+            LinkIdentity::Person => {
+                vec![(by.user.clone(), demo_users::name(&by.user).unwrap_or_default())]
             }
         };
         let people = people.into_iter().map(|(user, name)| {
-            let token = sign(&user, Rights::User, expires_at_ms)?;
+            let token = sign(&user, Rights::User)?;
             Ok(DemoUser { user: user.as_str().to_owned(), name, token })
         });
         let people = people.collect::<Result<_, ErrorBody>>()?;

@@ -119,6 +119,8 @@ pub(crate) async fn remove(
     if !is_self && !has_left {
         removal().await?;
     }
+    // A node that removes itself must not replace the key that it retires.
+    let _changing = service.changing_signer.lock().await;
     let kids = signers::exclusive_keys(service, node)?;
     for kid in &kids {
         signers::retire(service, kid).await?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use futures_util::stream::{BoxStream, TryStreamExt as _, once, try_unfold};
+use futures_util::stream::{BoxStream, TryStreamExt as _, iter, once, try_unfold};
 use roost_api::backups::{BackupOutcome, BackupRange, BackupSchedule, Backups};
 use roost_backups::{ChannelWriter, Outcome, Record, schedule_key};
 use roost_cluster::snapshot::{Recipient, Transfer};
@@ -69,10 +69,12 @@ impl Service {
     ) -> Result<File, ErrorBody> {
         let (outgoing, to) = (self.cluster.outgoing().clone(), Recipient::Backup(id.into()));
         if offset > 0 {
-            let transfer = outgoing.find(to).ok_or_else(|| {
-                error(ErrorCode::NotFound, "this download has expired: begin a new one")
-            })?;
-            return Ok(bytes_from(transfer, offset));
+            let expired =
+                || error(ErrorCode::NotFound, "this download has expired: begin a new one");
+            let mut rest = bytes_from(outgoing.find(to).ok_or_else(expired)?, offset);
+            // Read before the status is sent. A transfer that was released, or whose read fails, has ended.
+            let first = rest.try_next().await.map_err(|_| expired())?;
+            return Ok(iter(first.map(Ok)).chain(rest).boxed());
         }
         self.read_barrier().await?;
         Ok(once(async move { outgoing.begin(to).await })

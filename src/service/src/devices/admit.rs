@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_cluster::{ClaimTime, SubmitError, host};
-use roost_config::auth::Identity;
+use roost_config::auth::Credential;
 use roost_protocol::current::{Connect, Connected, Limits};
 use roost_protocol::limits::window_size;
 use roost_protocol::{ErrorBody, ErrorCode, build};
@@ -16,13 +16,12 @@ use tokio::time::Instant;
 
 use super::device_kind;
 use super::resume::{ClientPosition, MAX_AFTER, Numbers, Start};
-use super::session::{DeviceSession, Grant};
+use super::session::DeviceSession;
 use crate::convert::device_id;
 use crate::errors::{bad_request, error, submit_error};
 use crate::hub::notifier::Notifier;
 use crate::hub::registry::{Registration, UntimestampedSession};
-use crate::settings::active;
-use crate::{Service, providers};
+use crate::{Lease, Service, providers};
 
 /// Delay before asking the leader again for a connection's timestamp.
 const CLAIM_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -73,34 +72,28 @@ pub async fn admit(
     }
     service.await_start().await;
     service.check_fit()?;
-    let verified_at = service.settings.get().version;
-    let identity = authorize(service, &connect, &device).await?;
+    let lease = Lease::new(authorize(service, &connect, &device).await?);
     let deadline = service.deadline();
 
     let arrival = service.hub.arrival();
     let BarrierResult { since, index } =
-        barrier_and_timestamp(service, &identity.user, &connect, deadline).await?;
-    // The token's key may have been retired just before.
-    let version = active::load(service)?.version;
-    if version.is_none() || version != verified_at {
-        authorize(service, &connect, &device).await?;
-    }
-    let deleted = service.reads.deleted_user_error(&identity)?;
-    match deleted.or_else(|| service.reads.check_token(&identity, Some(&device)).err()) {
+        barrier_and_timestamp(service, &lease.user, &connect, deadline).await?;
+    let refusal = lease.check_as(service, Some(&device)).err();
+    match refusal.or_else(|| service.reads.check_token(&lease, Some(&device)).err()) {
         // A suspension may have ended meanwhile.
         Some(_) if index.is_none() => return Err(providers::not_caught_up()),
         Some(rejection) => return Err(rejection),
         None => {}
     }
-    let Identity { user, expires_at_ms, issued_at_ms, .. } = identity;
+    let user = lease.user.clone();
+    let expires_at_ms = lease.expires_at_ms;
     let kind = device_kind(connect.device.kind);
-    let grant = Grant { issued_at_ms, checked_at: version.unwrap_or(0).into() };
     let device_session = DeviceSession {
         user: user.clone(),
         device: device.clone(),
         kind,
         pace: Mutex::default(),
-        grant,
+        lease,
         submitted: Default::default(),
     };
     device_session.register(service, deadline).await?;
@@ -116,8 +109,8 @@ pub async fn admit(
         Some(since) => service.cluster.claim_device(&user, &device, since),
         None => claim_later(service, registration.untimestamped(), &user, &device),
     }
-    // A sign-out since the check above found no session to close.
-    service.reads.check_access(&user, Some(&device), issued_at_ms)?;
+    // A revocation since the check above found no session to close.
+    device_session.check(service)?;
     // The hub reports growth from here on. Earlier growth is covered by these bounds.
     let applied = service.cluster.applied();
     let (bounds, mark) = service.reads.bounds_with_resume_token(&user)?;
@@ -185,7 +178,7 @@ async fn authorize(
     service: &Service,
     connect: &Connect,
     device: &DeviceId,
-) -> Result<Identity, ErrorBody> {
+) -> Result<Credential, ErrorBody> {
     let identity = providers::verify(service, connect.token.as_str()).await?;
     if identity.device.as_ref().is_some_and(|bound| bound != device) {
         return Err(error(ErrorCode::Unauthorized, "the token is for another device"));

@@ -4,7 +4,6 @@
 //! A device that is evicted while connected registers again with its next acknowledgement.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use roost_cluster::{Committed, Pending, SubmitError};
@@ -16,10 +15,10 @@ use roost_storage::version;
 use tokio::sync::RwLock;
 use tokio::time::Instant;
 
-use crate::Service;
 use crate::errors::{submit_error, unexpected_reply};
 use crate::hub::notifier::Notifier;
 use crate::policies::rates::Allowances;
+use crate::{Lease, Service};
 
 /// A connection's user and device.
 #[derive(Debug)]
@@ -31,31 +30,23 @@ pub struct DeviceSession {
     pub(crate) pace: Mutex<Allowances>,
     /// Read-locked by each checked command in flight, so that taking the write lock waits for all of them.
     pub(crate) submitted: RwLock<()>,
-    pub(crate) grant: Grant,
-}
-
-/// The connection's token state.
-#[derive(Debug)]
-pub(crate) struct Grant {
-    pub(crate) issued_at_ms: Option<u64>,
-    /// The settings version at which it was last found valid. Each sign-out and suspension raises that.
-    pub(crate) checked_at: AtomicU64,
+    pub(crate) lease: Lease,
 }
 
 impl DeviceSession {
-    /// Checks that the connection was neither signed out nor suspended up to this settings version.
-    pub(crate) fn check(&self, service: &Service, version: Option<u64>) -> Result<(), ErrorBody> {
-        let Grant { issued_at_ms, checked_at } = &self.grant;
-        if let Some(version) = version.filter(|it| *it != checked_at.load(Ordering::Relaxed)) {
-            service.reads.check_access(&self.user, Some(&self.device), *issued_at_ms)?;
-            checked_at.store(version, Ordering::Relaxed);
-        }
-        Ok(())
+    /// Checks that the connection's token was not revoked. A timer of the session handles its expiry.
+    pub(crate) fn check(&self, service: &Service) -> Result<(), ErrorBody> {
+        self.lease.check_as(service, Some(&self.device))
     }
 
-    /// Whether the device was removed or signed out, or its user suspended.
+    /// Whether this node knows that the connection's token was revoked.
+    pub fn is_revoked(&self, service: &Service) -> bool {
+        self.check(service).is_err_and(|why| why.code == ErrorCode::Unauthorized)
+    }
+
+    /// Whether the device was removed, or its token revoked.
     pub fn has_ended(&self, service: &Service) -> Result<bool, ErrorBody> {
-        match service.reads.check_access(&self.user, Some(&self.device), self.grant.issued_at_ms) {
+        match self.check(service) {
             Ok(()) => service.reads.was_removed(&self.user, &self.device),
             Err(why) if why.code == ErrorCode::Unauthorized => Ok(true),
             Err(why) => Err(why),

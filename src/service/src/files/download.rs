@@ -170,10 +170,6 @@ impl Download {
         Ok(true)
     }
 
-    pub(super) async fn with_beginning(mut self) -> Result<Self, ErrorBody> {
-        self.read_beginning(true).await.map(|_| self)
-    }
-
     /// A range of its bytes, which lies within the file.
     pub fn read(self, range: Range<u64>) -> BoxStream<'static, Result<Bytes, ErrorBody>> {
         let chunks =
@@ -205,17 +201,6 @@ impl Download {
 
 impl Service {
     /// A file, if the caller can read it through that reference now.
-    pub async fn download_file(
-        &self,
-        by: &Authenticated,
-        id: &str,
-        location: &FilePlace,
-    ) -> Result<Download, ErrorBody> {
-        self.find_download(by, id, location).await?.with_beginning().await
-    }
-
-    /// [`Self::download_file`] without the file's beginning.
-    #[doc(hidden)]
     pub async fn find_download(
         &self,
         by: &Authenticated,
@@ -226,7 +211,7 @@ impl Service {
             DownloadRequest::of(by, id.parse().map_err(|_| no_file())?, location)?;
         let slot = self.transfers.take((by.rights < Rights::Backend).then_some(&by.user));
         self.read_barrier().await?;
-        self.check_still_valid(by)?;
+        by.check_not_revoked(self)?;
         self.open(download_request, slot).await
     }
 

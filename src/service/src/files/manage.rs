@@ -44,7 +44,7 @@ impl Service {
     ) -> Result<FilesPage, ErrorBody> {
         let (user, limit) = (acting_user(by, query.user.as_deref())?, page_limit(query.limit)?);
         self.read_barrier().await?;
-        self.check_still_valid(by)?;
+        by.check_not_revoked(self)?;
         let Some(conversation) = query.conversation else {
             let after = query.after.map(|after| file_id("after", &after)).transpose()?;
             return self.files_by_id(user, after, limit).await;
@@ -112,7 +112,7 @@ impl Service {
         owner: FileOwner,
     ) -> Result<FileUsage, ErrorBody> {
         let usage = self.usage_of(acting_user(by, owner.user.as_deref())?).await?;
-        self.check_still_valid(by).map(|()| usage)
+        by.check_not_revoked(self).map(|()| usage)
     }
 
     /// Sets a user's own quota. Files above it stay.

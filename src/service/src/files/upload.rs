@@ -95,6 +95,7 @@ impl Service {
         let upload = self.validate(request, false)?;
         let slot = self.slot_of(by);
         let _permit = slot.upload_permit(Some(upload.file.size)).await;
+        let body = self.while_valid(by, body);
         Ok(attachment_out(&self.upload_whole(Some(by), owner, upload, body).await?))
     }
 
@@ -206,7 +207,7 @@ impl Service {
         let mut writer = self.cluster.write_file(&record).await?;
         let renewals = writer.renewals();
         let written = async {
-            let (_, body_result) = copy_body(body, 0, &mut writer).await?;
+            let (_, body_result) = copy_body(self.while_valid(by, body), 0, &mut writer).await?;
             let offset = writer.finish().await?;
             Ok(body_result.map(|()| offset)?)
         };
@@ -223,6 +224,11 @@ impl Service {
         self.commit(Command::CancelFile { owner, id }).await.map(drop)
     }
 
+    /// Ends a body with an error once its sender's token has expired or is revoked.
+    fn while_valid<'a>(&'a self, by: &'a Authenticated, body: Body<'a>) -> Body<'a> {
+        body.map(move |chunk| by.check(self).and(chunk)).boxed()
+    }
+
     fn slot_of(&self, by: &Authenticated) -> Slot {
         self.transfers.take((by.rights < Rights::Backend).then_some(&by.user))
     }
@@ -235,7 +241,7 @@ impl Service {
     ) -> Result<FileRecord, ErrorBody> {
         let id: FileId = id.parse().map_err(|_| no_file())?;
         self.read_barrier().await?;
-        self.check_still_valid(by)?;
+        by.check_not_revoked(self)?;
         let (user, now_ms) = (acting_user(by, None)?, self.cluster.unix_ms());
         let exists = |record: &FileRecord| match record.keeping {
             Keeping::Unsent(until_ms) => now_ms < until_ms,
@@ -292,7 +298,7 @@ impl Service {
         let deadline = self.deadline();
         if let Some(by) = by.filter(|by| by.rights < Rights::Backend) {
             let rates = policies::rates::of(&active::fresh(self, deadline).await?.policies);
-            self.check_still_valid(by)?;
+            by.check_not_revoked(self)?;
             self.rate_limiters.take(
                 rates,
                 owner,

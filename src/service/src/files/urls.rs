@@ -15,7 +15,7 @@ use super::file_id;
 use crate::errors::error;
 use crate::limits::{FILE_URL_MS, MAX_FILE_URLS, check_count};
 use crate::signing::SigningKey;
-use crate::{Authenticated, Service, settings};
+use crate::{Authenticated, Lease, Service, settings};
 
 /// The signing key's metadata key. The first request for a URL creates the record.
 pub fn about_key() -> MetadataKey {
@@ -44,7 +44,7 @@ impl Service {
             .map(|file| DownloadRequest::of(by, file_id("id", &file.id)?, &file.place));
         let readings = readings.collect::<Result<Vec<_>, _>>()?;
         self.read_barrier().await?;
-        self.check_still_valid(by)?;
+        by.check_not_revoked(self)?;
         let now_ms = self.cluster.unix_ms();
         let readable = self.reads.view(move |view| {
             let found = readings.into_iter().map(|it| Ok(it.find(view, now_ms)?.map(|_| it)));
@@ -52,6 +52,8 @@ impl Service {
         });
         let (readable, key) =
             (readable.await?, SigningKey::get_or_create(self, about_key()).await?);
+        // A retirement replaces the key afterwards, so a token that is still valid has not got the new one.
+        by.check_not_revoked(self)?;
         let token = (
             by.user.clone(),
             by.device.clone(),
@@ -79,20 +81,17 @@ impl Service {
     fn earliest_issue(&self, token: &Identity) -> Option<u64> {
         let at_ms = token.issued_at_ms?;
         let is_valid = |at_ms: &u64| {
-            self.check_still_valid(&Identity { issued_at_ms: Some(*at_ms), ..token.clone() })
-                .is_ok()
+            self.check_name(&Identity { issued_at_ms: Some(*at_ms), ..token.clone() }, None).is_ok()
         };
         [at_ms.min(1), at_ms - at_ms % FILE_URL_MS].into_iter().find(is_valid).or(Some(at_ms))
     }
 
-    /// The file of a signed URL, if its reader still sees it.
-    pub async fn download_signed(&self, id: &str, grant: &str) -> Result<Download, ErrorBody> {
-        self.find_signed_download(id, grant).await?.with_beginning().await
-    }
-
-    /// [`Self::download_signed`] without the file's beginning.
-    #[doc(hidden)]
-    pub async fn find_signed_download(&self, id: &str, grant: &str) -> Result<Download, ErrorBody> {
+    /// The file of a signed URL, if its reader still sees it, and the lease for its transfer.
+    pub async fn find_signed_download(
+        &self,
+        id: &str,
+        grant: &str,
+    ) -> Result<(Download, Lease), ErrorBody> {
         let forbidden = |why: &str| error(ErrorCode::Forbidden, why);
         let invalid = || forbidden("this URL's signature is invalid");
         self.check_fit()?;
@@ -112,8 +111,10 @@ impl Service {
         }
         let rights = if is_user_token { Rights::User } else { Rights::Backend };
         let token = Identity { user, device, rights, expires_at_ms: until_ms, issued_at_ms };
-        self.check_still_valid(&token).map_err(|why| forbidden(&why.message))?;
+        settings::active::load(self)?;
+        let lease = Lease::new(self.auth.verifier.vouch_for(token));
+        lease.check_not_revoked(self).map_err(|why| forbidden(&why.message))?;
         let slot = self.transfers.take(download_request.reader.as_ref());
-        self.open(download_request, slot).await
+        Ok((self.open(download_request, slot).await?, lease))
     }
 }

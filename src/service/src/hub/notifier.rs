@@ -22,7 +22,7 @@ const MAIL: u8 = 16;
 const SLOW: u8 = 32;
 /// The device was removed.
 pub(crate) const REMOVED: u8 = 64;
-/// A snapshot replaced the node's state.
+/// A snapshot replaced the node's state, or a token key was withdrawn.
 pub(crate) const STATE_REPLACED: u8 = 128;
 
 /// A session's wake-up flags and mailbox.
@@ -56,7 +56,7 @@ pub struct Marks {
     pub longer: bool,
     /// Whether the queue may have grown unnoticed.
     pub look: bool,
-    /// Whether that is because a snapshot replaced the node's state.
+    /// Whether that is because a snapshot replaced the node's state, or a token key was withdrawn.
     pub replaced: bool,
     /// Whether something is in the mailbox.
     pub mail: bool,
@@ -166,7 +166,7 @@ impl Notifier {
     }
 
     /// Whether the device was removed, and the session has not seen that yet.
-    pub(crate) fn is_removed(&self) -> bool {
+    pub fn is_removed(&self) -> bool {
         self.flags.load(Ordering::Acquire) & REMOVED != 0
     }
 

@@ -299,6 +299,11 @@ impl Hub {
         self.subscribers.changed([user]);
     }
 
+    /// Has every session check whether its access has ended, and poll its queue.
+    pub(crate) fn recheck_sessions(&self) {
+        self.flag_all(POLL | STATE_REPLACED);
+    }
+
     fn flag_all(&self, flag: u8) {
         for entry in self.users.lock().values().flatten() {
             entry.notifier.set_flag(flag);
@@ -384,7 +389,7 @@ impl Observer for Hub {
 
     fn state_replaced(&self) {
         self.search.state_replaced();
-        self.flag_all(POLL | STATE_REPLACED);
+        self.recheck_sessions();
         self.subscribers.changed(self.users.lock().keys());
         self.queue_subscribers.wake_all();
         self.wechat_watches.state_replaced();

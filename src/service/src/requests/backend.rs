@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use roost_api::users::{UserRequest, UserResponse};
+use roost_api::users::UserResponse;
 use roost_protocol::current::{Operation, Request, Response};
 use roost_protocol::{CompactString, DecodeError, Encoding, ErrorBody};
 use roost_storage::model::UserId;
+use serde_json::{Map, Value};
 use tokio::time::Instant;
 
 use super::query::Reader;
@@ -60,29 +61,31 @@ impl Service {
     /// Executes one operation of the client protocol as this user, with only that user's rights.
     pub async fn request_as_user(
         &self,
-        _: &Backend,
+        by: &Backend,
         user: &str,
-        request: UserRequest,
+        request: Request,
     ) -> Result<UserResponse, ErrorBody> {
         let user = field("user", user_id(user))?;
-        let (request, deadline) = (decode(request)?, self.deadline());
+        let deadline = self.deadline();
         let response = if request.kind().is_write() {
             self.execute(Origin::backend(user, false), request).await?
         } else {
             self.read_barrier().await?;
             let notifier = Arc::default();
-            table::answer(
+            let response = table::answer(
                 request,
                 Reader { service: self, user, device: None, notifier, seen: 0, deadline },
             )
-            .await?
+            .await;
+            by.check_not_revoked(self)?;
+            response?
         };
         Ok(UserResponse(response))
     }
 }
 
 /// Reads a request's one field as the client protocol does.
-fn decode(UserRequest(mut request): UserRequest) -> Result<Request, ErrorBody> {
+pub fn decode(request: &mut Map<String, Value>) -> Result<Request, ErrorBody> {
     request.insert("id".to_owned(), 0.into());
     let bytes = serde_json::to_vec(&request).map_err(|why| bad_request(why.to_string()))?;
     match Encoding::Json.read_request(&bytes) {

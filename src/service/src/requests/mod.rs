@@ -11,4 +11,4 @@ pub mod table;
 pub(crate) mod budget;
 pub(crate) mod shares;
 pub mod submit;
-pub(crate) mod backend;
+pub mod backend;

@@ -174,7 +174,7 @@ impl Service {
             checks.device.map_or(Ok(()), |it| self.charge_rate_limit(it, rates, &row, now));
         let is_admitted = rate_result.is_ok()
             && !needs_text
-            && checks.device.is_none_or(|device| device.check(self, cached.version).is_ok());
+            && checks.device.is_none_or(|device| device.check(self).is_ok());
         let needs_no_check = is_admitted
             && applicable_policy(checks, &row, &cached).is_none()
             && filter::applicable(&cached, checks.filter, row.content).is_none();
@@ -306,7 +306,7 @@ impl Service {
         let guarded_device = checks.device.filter(|_| self.version() >= version::PERMISSIONS);
         if let Some(device) = guarded_device {
             if preconditions.len() < MAX_MEMBERS_PER_COMMAND {
-                preconditions.push(Ground::IssuedAt(device.grant.issued_at_ms.unwrap_or(0)));
+                preconditions.push(Ground::IssuedAt(device.lease.issued_at_ms.unwrap_or(0)));
             }
             command = command
                 .only_if(Condition::Grounds { user: device.user.clone(), grounds: preconditions });

@@ -23,10 +23,10 @@ impl Service {
         }
         let user = field("user", user_id(&request.user))?;
         let device = field("device", request.device.as_deref().map(device_id).transpose())?;
-        signers::ensure_published(self).await?;
+        let signer = signers::signer(self).await?;
         let (grant, now_ms) =
             (Grant { user, device, rights: Rights::User, ttl_s }, self.cluster.unix_ms());
-        let token = self.auth.signer().mint_at(&grant, now_ms);
+        let token = signer.mint_at(&grant, now_ms);
         let token =
             token.map_err(|_| error(ErrorCode::Internal, "the token could not be signed"))?;
         Ok(Token { token, expires_at_ms: now_ms + ttl_s * 1_000 })

@@ -22,7 +22,9 @@ use super::Transfer;
 use super::headers::{self, RequestedRange};
 use crate::Context;
 use crate::http::ApiError;
+use crate::http::audit::Audit;
 use crate::http::bind::bind;
+use crate::http::guard::while_valid;
 use crate::http::input::{By, Params, Path};
 use crate::http::route::{Route, Shape, binary, get, post};
 
@@ -39,10 +41,12 @@ pub(super) fn routes() -> Vec<Route> {
     };
     vec![
         file(get(FILE_PATH, "downloadFile", download))
+            .audit(Audit::PerRoute)
             .summary("Download a file")
             .details("Name where the reader sees it. A backend that names no `user` reads every file. Only pictures, audio and \
                  video of known formats get their own media type; all else is an attachment."),
         post(FILE_URLS_PATH, "signFileUrls", bind!(file_urls(&by, body))).read()
+            .audit(Audit::PerPath)
             .summary("Get URLs of files that need no token")
             .details("For `<img>`, `<audio>` and `<video>`. Each request for such a URL checks again that its reader sees the file.")
             .ok(200, "The URLs"),
@@ -69,7 +73,8 @@ async fn download_signed(
     request: Request,
 ) -> Result<Response, ApiError> {
     let head = request.into_parts().0;
-    respond(&head, context.find_signed_download(&id, &signed.grant).await?).await
+    let (download, lease) = context.find_signed_download(&id, &signed.grant).await?;
+    Ok(while_valid(context, Box::new(lease), respond(&head, download).await?))
 }
 
 async fn respond(request: &Parts, mut download: Download) -> Result<Response, ApiError> {

@@ -2,12 +2,14 @@
 
 use roost_api::files::{FILE_PATH, FILE_QUOTA_PATH, FILE_USAGE_PATH, FILES_PATH};
 
+use crate::http::audit::Audit;
 use crate::http::bind::bind;
 use crate::http::route::{Route, delete, get, put};
 
 pub(super) fn routes() -> Vec<Route> {
     vec![
         get(FILES_PATH, "listFiles", bind!(list_files(&by, query)))
+            .audit(Audit::PerPath)
             .summary("Read a page of a user's or a conversation's files")
             .ok(200, "The page")
             .errors(&[403, 404]),

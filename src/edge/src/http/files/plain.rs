@@ -19,6 +19,7 @@ use tokio::time::timeout;
 use super::{bytes_of, content_length, ended_early};
 use crate::Context;
 use crate::http::ApiError;
+use crate::http::audit::Audit;
 use crate::http::input::{By, Params};
 use crate::http::route::{Route, Shape, binary, post};
 use crate::limits::MAX_REQUEST_BODY_BYTES;
@@ -26,6 +27,7 @@ use crate::limits::MAX_REQUEST_BODY_BYTES;
 pub(super) fn routes() -> Vec<Route> {
     vec![
         post(FILES_PATH, "uploadFile", upload)
+            .audit(Audit::Never)
             .summary("Upload a file in one request")
             .details("The body is the file. With `multipart/form-data`, the file is the first field that has a file name, and \
                  `size` is required. If the request fails, nothing of the file stays; `/v1/uploads` can resume instead.")

@@ -19,6 +19,7 @@ use roost_service::files::{UploadError, UploadState};
 use super::{bytes_of, content_length, number};
 use crate::Context;
 use crate::http::ApiError;
+use crate::http::audit::Audit;
 use crate::http::input::{By, Path};
 use crate::http::route::{Route, Shape, binary, delete, head, patch, post};
 
@@ -44,6 +45,7 @@ pub(in crate::http) const RESPONSE_HEADERS: [&str; 8] =
 pub(super) fn routes() -> Vec<Route> {
     let routes = [
         post(UPLOADS_PATH, "createUpload", create)
+            .audit(Audit::Never)
             .summary("Begin a resumable upload (tus 1.0)")
             .details("`Upload-Metadata` takes the parameters of `POST /v1/files`; `filename` and `filetype` stand for `name` and \
                  `content_type`. `Location` ends with the file's ID. An upload is deleted a day after its last progress, unless \
@@ -60,6 +62,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "`Upload-Offset` bytes are stored on a majority")
             .errors(&[404, 412]),
         patch(UPLOAD_PATH, "continueUpload", append)
+            .audit(Audit::Never)
             .summary("Add bytes to an upload, at any node")
             .details("If the body ends early, the bytes that arrived are kept.")
             .ok(204, "`Upload-Offset` bytes are stored on a majority")
@@ -69,10 +72,12 @@ pub(super) fn routes() -> Vec<Route> {
                 shape.raw_body = Some((UPLOAD_CONTENT_TYPE, binary()));
             }),
         delete(UPLOAD_PATH, "cancelUpload", cancel)
+            .audit(Audit::Never)
             .summary("Delete an upload, or a file that was never sent")
             .ok(204, "It is deleted")
             .errors(&[404, 412]),
         post(UPLOAD_PATH, "overrideUploadMethod", overridden)
+            .audit(Audit::Never)
             .summary("PATCH, HEAD or DELETE an upload, for clients that lack those methods")
             .ok(204, "As for the method that is named")
             .errors(&[404, 409, 412, 415, 429])

@@ -84,7 +84,7 @@ impl<L: Link> Driver<L> {
         ControlFlow::Continue(())
     }
 
-    /// Polls the queue. After a snapshot, first checks that the device is still valid.
+    /// Polls the queue. After a snapshot or a key's withdrawal, first checks that the device is still valid.
     pub(super) fn poll_queue(&mut self) -> Event {
         if self.must_recheck_device
             && let Some(device_session) = &self.device_session

@@ -100,7 +100,7 @@ impl Check<'_> {
         let Self { service, origin, row, .. } = *self;
         let (checks, fresh) = (origin.caller.checks(), self.fresh_settings().await?);
         if let Some(device) = checks.device {
-            device.check(service, fresh.version)?;
+            device.check(service)?;
             match rates::of(&fresh.policies) {
                 same if same == charged_rates => rate_result?,
                 other => service.charge_rate_limit(device, other, row, Instant::now())?,
