@@ -38,7 +38,7 @@ def _arguments() -> argparse.Namespace:
     mode.add_argument(
         "--budget",
         metavar="TIME",
-        help="run the long checks with the oldest results for at most this long, such as 60m",
+        help="run the long checks with the oldest results for this long, such as 60m",
     )
     mode.add_argument("--list", action="store_true", help="show the checks and their last results")
     mode.add_argument(
@@ -67,13 +67,25 @@ def _select(table: Table, names: list[str]) -> list[Row]:
     return [row for row in table.checks.values() if row.name in chosen]
 
 
+def _last_result(row: Row, cache: Cache) -> str:
+    last = cache.result(row.name)
+    if not last.ended:
+        return f"stopped after {report.clock(last.seconds)}" if last.seconds else "no result"
+    date = time.strftime("%F %R", time.localtime(last.ended))
+    verdict = "passed" if last.passed else "FAILED"
+    return f"{verdict} {date} in {report.clock(last.seconds)}, seed {last.seed}"
+
+
+def _name_failures(rows: list[Row], cache: Cache) -> None:
+    for row in rows:
+        for kept in cache.failures(row.name):
+            print(f"Not passed since: ROOST_TEST_SEED={kept.name} .ci/run {row.name} (see {kept})")
+
+
 def _list(rows: list[Row], cache: Cache) -> None:
     for row in rows:
-        last = cache.result(row.name)
-        date = time.strftime("%F %R", time.localtime(last.ended))
-        verdict = "passed" if last.passed else "FAILED"
-        result = f"{verdict} {date} in {report.clock(last.seconds)}, seed {last.seed}"
-        print(f"{row.tier:8}{row.name:34}{result if last.ended else 'no result'}")
+        print(f"{row.tier:8}{row.name:34}{_last_result(row, cache)}")
+    _name_failures(rows, cache)
 
 
 def _shell(command: str, rows: list[Row], executor: Executor) -> NoReturn:
@@ -105,11 +117,13 @@ def _within_budget(rows: list[Row], budget: float, executor: Executor) -> list[J
     remaining = [row for row in rows if row.name not in done]
     remaining.sort(key=lambda row: cache.result(row.name).ended)
     print(f"{len(remaining)} checks remain" + ", the next ones first:" * bool(remaining))
+    available_s = budget * (1 - sum(row.share for row in rows))
     for row in remaining:
-        minutes = math.ceil(schedule.estimate(Job(row, slice_s=schedule.SLICE_S), cache) / 60)
-        last = cache.result(row.name)
-        failure = f", FAILED last time with seed {last.seed}" * bool(last.ended and not last.passed)
-        print(f"    {row.name}: about {minutes} min{failure}")
+        needed_s = schedule.estimate(Job(row, slice_s=schedule.SLICE_S), executor)
+        advice = "; too long for this budget: run it by name" * (needed_s > available_s)
+        minutes = math.ceil(needed_s / 60)
+        print(f"    {row.name}: about {minutes} min, {_last_result(row, cache)}{advice}")
+    _name_failures(rows, cache)
     return [job for job in checks if job.state in (State.PASSED, State.FAILED)]
 
 
@@ -123,6 +137,15 @@ def _completely(rows: list[Row], executor: Executor, *, reuse: bool) -> list[Job
     return checks
 
 
+def _validate(tiers: set[str], budget: float | None) -> None:
+    if budget and tiers != {"long"}:
+        raise UsageError("only the long checks run within a budget")
+    if given := os.environ.get("ROOST_BINARY"):
+        if "release" in tiers or not Path(given).is_file():
+            raise UsageError("ROOST_BINARY must name a file, and cannot be set for a release")
+        print(f"ROOST_BINARY is set: checks other than Cargo's run {given}")
+
+
 def main() -> int:
     """Returns 0 only if a check has passed, and none has failed or was interrupted."""
     arguments = _arguments()
@@ -134,8 +157,8 @@ def main() -> int:
     budget = None if arguments.budget is None else seconds(arguments.budget)
     default = [] if arguments.shell is not None else ["long" if budget else "ci"]
     rows = _select(table, arguments.names or default)
-    if given := os.environ.get("ROOST_BINARY"):
-        print(f"ROOST_BINARY is set: checks other than Cargo's run {given}")
+    tiers = {row.tier for row in rows}
+    _validate(tiers, budget)
     with cache.locked():
         executor = Executor(ROOT, table, cache)
         executor.update_workspace()
@@ -153,8 +176,7 @@ def main() -> int:
         if budget:
             checks = _within_budget(rows, budget, executor)
         else:
-            is_release = any(row.tier == "release" for row in rows)
-            checks = _completely(rows, executor, reuse=not arguments.all and not is_release)
+            checks = _completely(rows, executor, reuse=not arguments.all and "release" not in tiers)
     states = [job.state for job in checks]
     passed = states.count(State.PASSED) + states.count(State.REUSED)
     if not states:

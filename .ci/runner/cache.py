@@ -4,6 +4,7 @@ workspace/          the last checkout that was checked, with Cargo's `target`
 tools/NAME/KEY/     an installed tool; `.installed` is written last
 passes/NAME/KEY     a pass that can be reused
 results/NAME        a check's last result, which orders the long checks
+failures/NAME/SEED/ the output of a failed long check, until that seed passes
 trees/NAME/         the folder of a running check
 """
 
@@ -63,6 +64,10 @@ class Cache:
     def result(self, name: str) -> Result:
         """The last result of a check."""
         return _read(self.folder("results", name)) or Result()
+
+    def failures(self, name: str) -> list[Path]:
+        """The output of each seed that has failed and not passed since."""
+        return sorted(self.folder("failures", name).glob("*"))
 
     def earlier_pass(self, name: str, key: str) -> Result | None:
         """The pass under this key, unless the check has failed under it since."""

@@ -88,6 +88,10 @@ class Executor:
     def update_workspace(self) -> None:
         """Brings Cargo's folder up to date with the checkout."""
         tree.write(self._files | self._history, self.cache.workspace, keep="target")
+        if given := os.environ.get("ROOST_BINARY"):
+            # A copy, since a build may replace it during the run.
+            program = tree.File(Path(given).read_bytes(), is_executable=True, is_link=False)
+            tree.write({"roost": program}, self.cache.root / "given")
 
     def log(self, row: Row) -> Path:
         """The file with a row's output. The folder of the same name is its `$OUT`."""
@@ -131,7 +135,12 @@ class Executor:
             job.note = "" if state is State.STOPPED else str(error)
         job.seconds = time.monotonic() - started
         if row.tier == "tool":
+            # An interrupted installation starts again from nothing, unlike a build.
+            lost_s = job.seconds * (state is State.STOPPED and not row.workspace)
+            self.cache.record(f"tool-{row.name}", Result(seconds=lost_s))
             return state
+        if row.tier == "long" and state is not State.STOPPED:
+            self._keep_failure(job, state)
         if state is State.STOPPED:
             # It keeps its place in the order, and needs at least this long.
             last = self.cache.result(row.name)
@@ -141,6 +150,16 @@ class Executor:
             result = Result(time.time(), job.seconds, state is State.PASSED, job.seed)
             self.cache.record(row.name, result, job.key)
         return state
+
+    def _keep_failure(self, job: Job, state: State) -> None:
+        """The next run draws another seed, whose pass must not hide this one."""
+        kept = self.cache.folder("failures", job.row.name) / str(job.seed)
+        tree.remove(kept)
+        if state is State.FAILED:
+            kept.mkdir(parents=True)
+            log = self.log(job.row)
+            output = filter(Path.exists, [log, log.with_suffix("")])
+            subprocess.run(["cp", "-a", *output, kept], check=False)
 
     def environment(self, row: Row) -> dict[str, str]:
         """The caller's variables, with those of a row's tools."""
@@ -160,8 +179,8 @@ class Executor:
             values = env | {"PREFIX": str(prefix)}
             env |= {name: Template(text).substitute(values) for name, text in tool.env.items()}
             env |= {name: str(prefix / path) for name, path in tool.programs.items()}
-            if given := os.environ.get("ROOST_BINARY"):
-                env["ROOST_BINARY"] = given
+            if os.environ.get("ROOST_BINARY"):
+                env["ROOST_BINARY"] = str(self.cache.root / "given/roost")
         return env
 
     def _inputs(self, row: Row) -> tree.Files:
@@ -244,13 +263,13 @@ class Executor:
         # The README's command must pass with the tests' own seeds, unless the caller has set one.
         if not row.always or "ROOST_TEST_SEED" in env:
             env |= {"ROOST_TEST_SEED": str(job.seed), "PROPTEST_RNG_SEED": str(job.seed)}
-        if row.workspace:
-            self._run(job, row.run, self.cache.workspace, env)
-        else:
-            folder = self._prepare_tree(row)
-            try:
-                self._run(job, row.run, folder, env)
-            finally:
+        folder = self.cache.workspace if row.workspace else self._prepare_tree(row)
+        try:
+            self._run(job, row.run, folder, env)
+            if not all(os.path.lexists(folder / name) for name in self._inputs(row)):
+                raise JobError("its inputs, or the cache, were deleted while it ran")
+        finally:
+            if not row.workspace:
                 shutil.rmtree(folder, ignore_errors=True)
         output = self.log(row).read_text(errors="replace")
         matches = re.finditer(row.ran, output, re.MULTILINE)
@@ -285,6 +304,9 @@ class Executor:
                 stderr=log,
                 process_group=0,
             )
+        # Ends the group if this program is killed, which closes the pipe.
+        watch = ["sh", "-c", "read _; kill 0"]
+        watchdog = subprocess.Popen(watch, stdin=subprocess.PIPE, process_group=process.pid)
         deadline = time.monotonic() + row.limit
         kill_at = None
         while not (ended := os.wait4(process.pid, os.WNOHANG))[0]:
@@ -296,6 +318,7 @@ class Executor:
                 _signal(process.pid, signal.SIGKILL)
             time.sleep(0.05)
         _signal(process.pid, signal.SIGKILL)
+        watchdog.communicate()
         process.returncode = os.waitstatus_to_exitcode(ended[1])
         job.cpu_seconds = ended[2].ru_utime + ended[2].ru_stime
         if kill_at is not None:

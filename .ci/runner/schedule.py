@@ -9,7 +9,7 @@ from collections.abc import Callable
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 
 from runner import report
-from runner.cache import Cache
+from runner.cache import Cache, Result
 from runner.jobs import Executor, Job, State
 from runner.table import Row
 
@@ -19,12 +19,15 @@ SLICE_S = 480
 MIN_SLICE_S = 60
 
 
-def estimate(job: Job, cache: Cache) -> float:
-    """How long a check will take. A limit is about three times that."""
+def estimate(job: Job, executor: Executor) -> float:
+    """How long a check will take, with its unfinished tools. A limit is about three times that."""
+    cache = executor.cache
+    tools = executor.table.tools_of(job.row)
+    tools_s = sum(cache.result(f"tool-{tool.name}").seconds for tool in tools) * 1.1
     if job.row.loop:
-        return job.slice_s * 1.2
+        return tools_s + job.slice_s * 1.2
     last = cache.result(job.row.name)
-    return last.seconds * 1.1 if last.passed else max(last.seconds * 1.1, job.row.limit / 3)
+    return tools_s + max(last.seconds * 1.1, 0 if last.passed else job.row.limit / 3)
 
 
 def plan(rows: list[Row], budget: float, cache: Cache, seed: Callable[[Row], int]) -> list[Job]:
@@ -85,7 +88,7 @@ class Queue:
         for check in checks:
             if check.state is not State.WAITING:
                 continue
-            if estimate(check, self._executor.cache) > self.remaining_s:
+            if estimate(check, self._executor) > self.remaining_s:
                 continue
             for job in self._ready(check, checks):
                 if tools_only and job is check:
@@ -104,6 +107,10 @@ class Queue:
         if failed := [tool for tool in tools if tool.state is State.FAILED]:
             check.state = State.FAILED
             check.note = f"its tool {failed[0].row.name} has failed"
+            executor.cache.record(check.row.name, Result(time.time(), seed=check.seed))
+            return []
+        earlier = [job.state for job in checks if job.row.tier == "ci"]
+        if check.row.tier == "release" and any(state is not State.PASSED for state in earlier):
             return []
         provided = {tool.row.name for tool in tools if tool.state is State.PASSED}
         if len(provided) < len(tools):

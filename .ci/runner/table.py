@@ -85,10 +85,14 @@ def seconds(text: str) -> float:
 
 def load(folder: Path) -> Table:
     """Reads and validates both files."""
-    text = "\n".join((folder / name).read_text() for name in ("checks.toml", "tools.toml"))
-    # Expanded here, so that a version is part of its row's definition.
-    text = re.sub(r"\$(\w+_VERSION)\b", lambda match: os.environ[match[1]], text)
-    document = tomllib.loads(text)
+    document: dict[str, Any] = {}
+    for file in (folder / "checks.toml", folder / "tools.toml"):
+        # Expanded here, so that a version is part of its row's definition.
+        text = re.sub(r"\$(\w+_VERSION)\b", lambda match: os.environ[match[1]], file.read_text())
+        try:
+            document |= tomllib.loads(text)
+        except tomllib.TOMLDecodeError as error:
+            raise UsageError(f"{file.name}: {error}") from error
     sets = document.pop("inputs", {})
     patterns = document.pop("ran", {})
     table = Table({}, {})

@@ -40,7 +40,12 @@ CHECKS = [
         inputs=["sdk/"],
         tools=["compiler"],
     ),
-    row("ci.manual", 'cat "$ROOST_BINARY" >"$OUT"', inputs=["docs/", "*.md"], tools=["server"]),
+    row(
+        "ci.manual",
+        'echo >"$JOURNAL.bin"; cat "$ROOST_BINARY" >"$OUT"',
+        inputs=["docs/", "*.md"],
+        tools=["server"],
+    ),
     row("release.files"),
 ]
 EVERYTHING = ["manual", "readme", "sdk"]
@@ -136,10 +141,11 @@ def test_a_check_depends_on_a_program_and_not_on_its_source(passed: Checkout) ->
     assert passed.run() == ["manual", "readme"]
 
 
-def test_a_given_program_is_tested_and_counts_by_its_content(passed: Checkout) -> None:
-    program = passed.root.with_name("program")
+def test_a_given_program_counts_by_its_content_at_the_start(passed: Checkout) -> None:
+    program = passed.journal.with_suffix(".bin")
     passed.env["ROOST_BINARY"] = str(program)
-    assert passed.run(status=1) == []
+    program.unlink()
+    assert passed.run(status=2) == []
     for content in "one", "another":
         program.write_text(content)
         assert passed.run("manual") == ["manual"]
@@ -183,6 +189,13 @@ def test_a_failure_withdraws_the_earlier_pass(passed: Checkout) -> None:
     assert passed.run("--all", status=1) == EVERYTHING
     assert passed.run(status=1) == ["readme", "sdk"]
     assert "Replay: .ci/run sdk" in passed.output
+    assert passed.run("release", status=1) == EVERYTHING
+    assert passed.run("--budget", "1m", "release", status=2) == []
+
+
+def test_a_check_whose_cache_is_deleted_meanwhile_gets_no_pass(new: Checkout) -> None:
+    new.table(row("ci.emptied", 'rm -r "$XDG_CACHE_HOME"'))
+    assert new.run(status=1) == ["emptied"]
 
 
 def test_a_damaged_record_is_no_pass(passed: Checkout) -> None:
@@ -231,7 +244,8 @@ def test_cargo_sees_a_new_time_on_exactly_the_changed_files(passed: Checkout) ->
     assert not (workspace / "sdk/leftover").exists()
 
 
-def test_a_limit_or_a_signal_ends_a_check_with_its_processes(new: Checkout) -> None:
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
+def test_a_limit_or_a_signal_ends_a_check_with_its_processes(new: Checkout, how: int) -> None:
     waits = "sleep 100 & echo $! >>$JOURNAL; wait"
     new.table(row("ci.slow", waits, limit="3s"))
     pids = [new.order(status=1)[1]]
@@ -241,12 +255,13 @@ def test_a_limit_or_a_signal_ends_a_check_with_its_processes(new: Checkout) -> N
     while len(journal := new.journal.read_text().split()) < 2:
         assert process.poll() is None
         time.sleep(0.05)
-    process.send_signal(signal.SIGTERM)
-    assert "interrupted" in process.communicate(timeout=60)[0]
-    assert process.returncode == 1
+    time.sleep(1)
+    process.send_signal(how)
+    assert "interrupted" in process.communicate(timeout=60)[0] or how == signal.SIGKILL
+    assert process.returncode in (1, -signal.SIGKILL)
     for pid in [*pids, journal[1]]:
-        status = Path(f"/proc/{pid}/status")
-        assert not status.exists() or "zombie" in status.read_text()
+        wait = f"while ps -o state= {pid} | grep -qv Z; do sleep 0.1; done"
+        subprocess.run(["sh", "-c", wait], timeout=30, check=True)
 
 
 def test_light_checks_overlap_and_one_that_runs_alone_does_not(new: Checkout) -> None:
@@ -266,7 +281,8 @@ def test_a_budget_runs_the_oldest_results_and_names_the_rest(new: Checkout) -> N
     )
     new.journal.with_suffix(".slow").touch()
     assert new.order("--budget", "10s") == ["loop", "2", "a", "b"]
-    assert "3 checks remain, the next ones first:\n    huge: about 180 min\n    b: " in new.output
+    assert "3 checks remain, the next ones first:\n    huge: about 180 min" in new.output
+    assert "no result; too long for this budget: run it by name\n    b: " in new.output
     new.journal.with_suffix(".slow").unlink()
     assert new.order("--budget", "60s") == ["loop", "12", "b", "c", "a"]
     assert new.order("--budget", "60s", "huge", status=1) == []
@@ -280,6 +296,18 @@ def test_a_large_share_is_cut_into_slices_with_fresh_seeds(new: Checkout) -> Non
     assert journal[1::3] == ["450"] * 3
     assert len(set(journal[2::3])) == 3
     assert f"Replay: ROOST_TEST_SEED={journal[-1]} .ci/run loop" in new.output
+    for seed, is_named in ("1", True), (journal[-1], False):
+        new.env["ROOST_TEST_SEED"] = seed
+        new.run("loop")
+        new.run("--list")
+        assert (f"Not passed since: ROOST_TEST_SEED={journal[-1]} " in new.output) == is_named
+
+
+def test_a_tool_that_outlasts_the_budget_does_not_take_the_next(new: Checkout) -> None:
+    new.write(".ci/tools.toml", TOOLS + "[tool.slow]\nrun = 'sleep 100'\nweight = inf")
+    new.table(row("long.a", tools=["slow"], limit="9s"), row("long.b", limit="9s"))
+    assert new.run("--budget", "8s", status=1) == []
+    assert new.run("--budget", "8s") == ["b"]
 
 
 def test_the_projects_table_is_valid(new: Checkout) -> None:
