@@ -252,7 +252,11 @@ async fn a_console_cannot_prolong_itself_and_ends_with_the_key_that_opened_it() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_command_lines_consoles_are_signed_out_one_by_one_or_together() {
     let node = TestNode::start().await;
-    let open = async || console(&node, &node.mint("roost-cli", None, true)).await;
+    let open = async || {
+        // A revocation includes its own millisecond.
+        sleep(Duration::from_millis(2)).await;
+        console(&node, &node.mint("roost-cli", None, true)).await
+    };
     let sign_out = async |name: &str| {
         node.admin_request("POST", &format!("/v1/users/{name}/sign-out"), None).await
     };
@@ -261,7 +265,9 @@ async fn the_command_lines_consoles_are_signed_out_one_by_one_or_together() {
     assert!(!is_signed_in(&node, &stolen).await && is_signed_in(&node, &other).await);
     sign_out("roost-cli").await;
     assert!(!is_signed_in(&node, &other).await);
+    let earlier = open().await;
     node.admin_request("PUT", "/v1/users/roost-cli/suspension", None).await;
+    assert!(!is_signed_in(&node, &earlier).await);
     assert!(is_signed_in(&node, &open().await).await);
     node.node.shutdown().await;
 }

@@ -98,7 +98,7 @@ impl Lease {
         Ok(())
     }
 
-    /// A sign-out of the command line's name ends all consoles that it has opened.
+    /// A sign-out or suspension of the command line's name ends the consoles that it has opened so far.
     fn check_console(&self, service: &Service) -> Result<(), ErrorBody> {
         let suffix = self.user.as_str().strip_prefix(COMMAND_LINE);
         if self.is_derived()
@@ -106,9 +106,10 @@ impl Lease {
             && suffix.is_some_and(|it| it.starts_with(':'))
         {
             let name = UserId::new(COMMAND_LINE).expect("a short name");
-            let signed_out_ms = service.reads.read_inline(|view| view.access(&name))?.signed_out_ms;
-            if signed_out_ms.is_some() && signed_out_ms >= self.issued_at_ms {
-                return Err(error(ErrorCode::Unauthorized, "the token was revoked by a sign-out"));
+            let access = service.reads.read_inline(|view| view.access(&name))?;
+            let revoked_ms = access.signed_out_ms.max(access.suspended_at_ms);
+            if revoked_ms.is_some() && revoked_ms >= self.issued_at_ms {
+                return Err(error(ErrorCode::Unauthorized, "this console's access was revoked"));
             }
         }
         Ok(())

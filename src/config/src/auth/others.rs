@@ -60,13 +60,10 @@ pub(super) fn of_nodes<'a>(
 /// Parses the signature keys of a JWK set. Returns the usable ones, and what is wrong with the others.
 ///
 /// # Errors
-/// If it is no set, or empty. The message is worded to follow the set's name.
+/// If it is not a set. The message is worded to follow the set's name.
 pub(super) fn of_set(text: &str) -> Result<(Vec<VerifyingKey>, Vec<String>), String> {
     let set: JwkSet =
         serde_json::from_str(text).map_err(|_| "is not a JSON Web Key Set".to_owned())?;
-    if set.keys.is_empty() {
-        return Err(NO_KEY.to_owned());
-    }
     let mut keys = Vec::new();
     let mut problems = Vec::new();
     let for_signatures = set.keys.iter().filter_map(|jwk| Some((jwk, algorithm_of(jwk)?)));
@@ -155,6 +152,5 @@ mod tests {
         assert_eq!(names, [("a", Algorithm::EdDSA), ("b", Algorithm::RS256)]);
         assert!(found.iter().all(|key| key.holder == Holder::Provider));
         assert!(of_set("<html>").is_err_and(|why| why.contains("not a JSON Web Key Set")));
-        assert!(of_set(r#"{"keys": []}"#).is_err_and(|why| why.contains("no public key")));
     }
 }

@@ -452,6 +452,17 @@ fn a_key_that_is_replaced_under_its_name_ends_cached_and_derived_tokens() {
 }
 
 #[test]
+fn an_empty_set_retires_a_providers_keys_and_an_unreadable_one_does_not() {
+    let provider = signing_key();
+    let verifier = with_provider(&signing_key(), &provider);
+    let token = signed(&provider, &json!({"sub": "ann", "exp": NOW_S + 60}));
+    for (set, cause, is_valid) in [("{}", "is not", true), (r#"{"keys":[]}"#, "has no", false)] {
+        assert!(verifier.accept_set("provider", set).unwrap_err().starts_with(cause));
+        assert_eq!(verifier.verify_at(&token, NOW_MS).is_ok(), is_valid);
+    }
+}
+
+#[test]
 fn a_malformed_or_weak_key_is_refused_with_its_cause_and_spares_the_others() {
     let bytes = |byte: u8, count| URL_SAFE_NO_PAD.encode(vec![byte; count]);
     let good = json!({"kty": "OKP", "crv": "Ed25519", "x": signing_key().public_x()});
