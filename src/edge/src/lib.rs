@@ -30,6 +30,7 @@ use roost_cluster::Cluster;
 use roost_cluster::jobs::Job;
 use roost_config::auth::Auth;
 use roost_service::{Service, StartError, tls};
+use tokio::net::TcpListener;
 
 use bounds::admission::Gate;
 use bounds::load::{BUSY_SESSIONS, Load};
@@ -132,11 +133,18 @@ impl Edge {
             StartError::Traces(why) => EdgeError::Traces(why),
         })?;
         let context = Context::new(service, Load::busy_from(BUSY_SESSIONS));
-        let http = http::serve(Arc::clone(&context), listener, tls);
+        let edge = Self { context, address, quic };
+        edge.spawn_listeners(listener, tls);
+        Ok(edge)
+    }
+
+    /// Not part of `start`: the crate that awaits an `async fn` would compile all request handlers again.
+    fn spawn_listeners(&self, listener: TcpListener, tls: tls::TlsAcceptor) {
+        let context = &self.context;
+        let http = http::serve(Arc::clone(context), listener, tls);
         context.jobs.spawn_critical(Job::on_demand("http_listener"), http.boxed());
-        let accept = quic::serve(Arc::clone(&context), quic.clone());
+        let accept = quic::serve(Arc::clone(context), self.quic.clone());
         context.jobs.spawn_critical(Job::on_demand("quic_listener"), accept.boxed());
-        Ok(Self { context, address, quic })
     }
 
     /// Where clients connect, on TCP and on UDP.
