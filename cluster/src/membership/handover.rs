@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use roost_raft::jobs::{self, Job};
-use roost_raft::{NodeId, ReplicaStatus, Role};
+use roost_raft::{NodeId, ReplicaStatus, Role, TransportError};
 use tokio::time::{Instant, sleep};
 
 use super::checks::check_remaining_quorum;
@@ -162,7 +162,12 @@ impl Handover {
 
     async fn responds(&self, peer: NodeId, deadline: Instant) -> bool {
         let member = self.group.replica.members().remove(&peer);
-        self.group.transport.greet(peer, member.as_ref(), deadline).await.is_ok()
+        let greet = || self.group.transport.greet(peer, member.as_ref(), deadline);
+        match greet().await {
+            // Another call's timeout closes the connection to a running peer too. Only a new connection tells.
+            Err(TransportError::Lost(_)) => greet().await.is_ok(),
+            result => result.is_ok(),
+        }
     }
 }
 

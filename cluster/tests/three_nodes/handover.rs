@@ -1,11 +1,13 @@
 //! A leader that stops hands over to a voter that runs, and waits for no successor that cannot win.
 
+use std::sync::Arc;
+
 use roost_cluster::{Cluster, NodeChange};
 use roost_launcher::DEADLINE;
 use tokio::time::timeout;
 
 use crate::common::{NodeStorage, TestCluster, eventually};
-use crate::membership::change;
+use crate::membership::{Net, change, three};
 
 /// Starts a cluster on TCP, where a stopped node refuses connections. Node 1 leads.
 async fn start(voters: u64) -> Vec<Cluster> {
@@ -43,4 +45,14 @@ async fn a_leader_does_not_wait_for_a_successor_without_a_majority() {
     for node in nodes[2..].iter().chain(&nodes[..2]) {
         stop(node).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broken_connection_to_a_running_voter_does_not_end_the_handover() {
+    let (harness, net) = (TestCluster::new(3), Arc::new(Net::default()));
+    let nodes = three(&harness, &net).await;
+    change(&nodes[0], NodeChange::Lead { node: 1 }).await.unwrap();
+    net.breaks_at_greeting.lock().extend([(1, 2), (1, 3)]);
+    stop(&nodes[0]).await;
+    assert!(matches!(nodes[0].status().leader, Some(2 | 3)));
 }

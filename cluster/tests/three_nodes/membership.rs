@@ -28,12 +28,16 @@ pub(crate) struct Net {
     unanswered: Mutex<Option<NodeId>>,
     /// A node that receives no Raft messages.
     without_raft: Mutex<Option<NodeId>>,
+    /// Pairs of a caller and a peer whose connection breaks during their next greeting.
+    pub(crate) breaks_at_greeting: Mutex<BTreeSet<Pair>>,
     /// Pairs that are cut as soon as anybody connects to this node.
     cut_on_connect: Mutex<Option<(NodeId, Vec<Pair>)>>,
 }
 
 /// The byte prefixes of requests that forward a batch.
 const FORWARD: [[u8; 2]; 2] = [[1, 2], [1, 29]];
+/// The byte prefix of a greeting on an open connection.
+const HELLO: [u8; 2] = [1, 0];
 /// The byte prefix of Raft messages.
 const RAFT: [u8; 2] = [1, 1];
 
@@ -76,6 +80,9 @@ impl LinkConnection for Connection {
         if request.starts_with(&RAFT) && *self.net.without_raft.lock() == Some(to) {
             return Err(TransportError::Unreachable("dropped".to_owned()));
         }
+        if request.starts_with(&HELLO) && self.net.breaks_at_greeting.lock().remove(&self.ends) {
+            return Err(TransportError::Lost("closed".to_owned()));
+        }
         let is_open = !self.net.cut.lock().contains(&(from.min(to), from.max(to)))
             && self.net.servers.lock().contains_key(&to);
         let peer = self
@@ -111,7 +118,12 @@ impl LinkConnection for Connection {
 }
 
 /// Starts a node on an empty disk.
-async fn start(harness: &TestCluster, net: &Arc<Net>, id: NodeId, store_id: u64) -> Cluster {
+pub(crate) async fn start(
+    harness: &TestCluster,
+    net: &Arc<Net>,
+    id: NodeId,
+    store_id: u64,
+) -> Cluster {
     let link = Arc::new(TestLink(net.clone(), id));
     let (node, _) = harness.start_on(id, &NodeStorage::new(store_id), Some(link)).await;
     eventually("it listens", async || net.servers.lock().contains_key(&id)).await;
@@ -119,7 +131,7 @@ async fn start(harness: &TestCluster, net: &Arc<Net>, id: NodeId, store_id: u64)
 }
 
 /// Three nodes that have stored a message.
-async fn three(harness: &TestCluster, net: &Arc<Net>) -> [Cluster; 3] {
+pub(crate) async fn three(harness: &TestCluster, net: &Arc<Net>) -> [Cluster; 3] {
     let nodes = [
         start(harness, net, 1, 1).await,
         start(harness, net, 2, 2).await,
