@@ -26,6 +26,7 @@ use crate::latency::Latencies;
 use crate::live;
 use crate::membership::change::Membership;
 use crate::membership::rejoin;
+use crate::membership::standing::{Standing, UnknownCallers};
 use crate::observer::Observer;
 use crate::presence::{MAX_USERS_PER_CALL, NOTIFY_TIMEOUT};
 use crate::repair;
@@ -59,6 +60,7 @@ pub(crate) struct Dispatcher {
     pub(crate) observer: Arc<dyn Observer>,
     pub(crate) senders: Senders,
     pub(crate) authority: Option<Arc<dyn Authority>>,
+    pub(crate) unknown_callers: UnknownCallers,
 }
 
 #[async_trait]
@@ -85,8 +87,10 @@ impl PeerHandler for Dispatcher {
     }
 
     async fn call(&self, from: NodeId, call: Call) -> Answer {
-        if self.group.replica.has_left(from) && !matches!(call, Call::Members) {
-            return Answer::Removed(removal_reason(from));
+        if !self.group.replica.is_member(from)
+            && let Some(refusal) = Box::pin(self.refusal(from, &call)).await
+        {
+            return refusal;
         }
         match call {
             Call::Hello(_) => Answer::Hello((self.own.hello)()),
@@ -240,6 +244,16 @@ impl PeerHandler for Dispatcher {
 }
 
 impl Dispatcher {
+    /// Why a node that this node's membership lacks may not make this call.
+    async fn refusal(&self, from: NodeId, call: &Call) -> Option<Answer> {
+        if self.group.replica.has_left(from) && !matches!(call, Call::Members) {
+            return Some(Answer::Removed(removal_reason(from)));
+        }
+        let needed = Standing::needed_for(call, from);
+        let is_allowed = self.unknown_callers.has(&self.group, from, needed).await;
+        (!is_allowed).then(|| Answer::Refused(format!("node {from} is not a member")))
+    }
+
     /// Refuses a node that has left, or runs on another data folder than the one that joined.
     fn admit(&self, hello: &Hello) -> Result<(), Answer> {
         self.was_contacted.fetch_or(hello.initialized, Ordering::Relaxed);

@@ -14,6 +14,8 @@ mod folders;
 mod handover;
 #[path = "three_nodes/membership.rs"]
 mod membership;
+#[path = "three_nodes/outsiders.rs"]
+mod outsiders;
 #[path = "three_nodes/replicas.rs"]
 mod replicas;
 

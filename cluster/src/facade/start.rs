@@ -225,6 +225,7 @@ impl Cluster {
                 observer: observer.clone(),
                 senders: Senders::new(inner.proposer.clone(), inner.group.timing()),
                 authority: options.authority.clone(),
+                unknown_callers: Default::default(),
             };
             let (jobs, server) = (inner.group.jobs(), PeerServer::new(dispatcher));
             let serve = async move { jobs::idle(link.serve(server)).await };

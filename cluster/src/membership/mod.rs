@@ -7,5 +7,6 @@ mod checks;
 mod interrupted_join;
 pub(crate) mod roles;
 pub(crate) mod handover;
+pub(crate) mod standing;
 pub(crate) mod removal;
 pub(crate) mod rejoin;
