@@ -127,8 +127,15 @@ pub mod version {
     /// The reload of an import rechecks that no user was deleted.
     pub const CHECKED_DISCARDS: u32 = 20;
 
+    /// A backend's revocations do not reach the administrator of the same name.
+    pub const ADMIN_ACCESS: u32 = 21;
+    /// A former member learns no member count, and all nodes enforce the policies that hide groups and profiles.
+    pub const CONCEALMENT: u32 = ADMIN_ACCESS;
+    /// Tokens and file URLs name their issuer, and all nodes enforce its revocation.
+    pub const ISSUERS: u32 = ADMIN_ACCESS;
+
     /// The newest version that this build supports.
-    pub const NEWEST: u32 = CHECKED_DISCARDS;
+    pub const NEWEST: u32 = ADMIN_ACCESS;
 }
 
 /// The kinds of metadata records. The number is the second byte of the key, and is never changed or reused.
@@ -238,6 +245,7 @@ pub(crate) enum Kind {
     ErasedImport = 136,
     DiscardedImport = 137,
     DeliveredTo = 138,
+    AdminAccess = 139,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

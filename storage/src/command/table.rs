@@ -35,7 +35,7 @@ use crate::store::apply::{self, restored};
 use crate::store::dedup::{revision_fingerprint, send_fingerprint};
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{MetadataKey, garbage, metadata};
-use crate::users::{self, Trace, access};
+use crate::users::{self, AccessChange, Trace, access, admin_access};
 use crate::webhooks::{FeedKept, WebhookSettings, feed};
 use crate::wechat::{self, Linking};
 use crate::{legacy, presence, profiles, reactions, settings, streams, version};
@@ -473,5 +473,10 @@ commands! { |tx|
     Pipelined(batch: Pipelined) => {
         version: PIPELINING, reach: Users(0), adds: false, retry: Repeats,
         apply: Err(Rejection::BadRequest("a batch inside another command or batch".to_owned()).into()),
+    }
+    /// Signs out, suspends, deletes or restores a user. Only an administrator's change reaches administrators' tokens.
+    ChangeAccess { user: UserId, change: AccessChange, by_admin: bool } => {
+        version: ADMIN_ACCESS, reach: Users(0), adds: false, retry: Repeats,
+        apply: admin_access::change(tx, &user, change, by_admin),
     }
 }

@@ -31,7 +31,7 @@ statuses! {
         NameMigration, ForwardedBatch, SkippedIds, GarbageQueue, Garbage, FileDetails, UnsentByTime,
         EndedFile, DeliveredByTime, DeliveredInDeleted, MessageWithFiles, BackupHolds, KeptByHold,
         ErasedFiles, FileMigration, OwnUnread, FilePlacement, PlacementByStage, ObjectDeletion, Expiry,
-        ExpiryMigration, UnsettledBatch, DeliveredTo; Ending, Departure
+        ExpiryMigration, UnsettledBatch, DeliveredTo, AdminAccess; Ending, Departure
     ]
     ExportStatus::Omitted("the cluster's settings, with its policies, filter and queue limits") => [
         Setting, DefaultQueueLimits, QueueLimits, EvictionSettings, FileBucket, BucketRelocation;

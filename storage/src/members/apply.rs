@@ -198,6 +198,9 @@ pub(crate) fn leave(
         // After a name is reused, the departure may be its previous owner's. A membership range (`stay`) cannot be.
         && (tx.reuse(user)?.is_none() || tx.stay(conversation, user)?.to.is_some())
     {
+        if tx.ledger.state.since(version::CONCEALMENT) {
+            return Ok(members_reply(0));
+        }
         return Ok(members_reply(tx.member_set(conversation)?.len()));
     }
     permit(tx, Some(user), conversation, Action::Leave)?;

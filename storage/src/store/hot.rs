@@ -57,13 +57,27 @@ pub(crate) struct Hot {
     pub(crate) streams: Streams,
     pub(crate) journals: Journals,
     pub(crate) thresholds: Thresholds,
+    /// The settings version as of the last applied command. Readers see a batch's records before its end publishes `state`.
+    pub(super) settings_version: u64,
+    /// Grows with each deletion of a user: the counter of assigned IDs after the last one, or a later value of it.
+    pub(super) last_deletion: u64,
 }
 
 impl Hot {
     /// An empty hot tier on top of a cold tier in this state.
     pub(crate) fn from_cold(state: State, streams: Streams, thresholds: Thresholds) -> Self {
         let active = Generation::after(&state);
-        Self { state, active, streams, thresholds, ..Self::default() }
+        let settings_version = state.settings_version;
+        let last_deletion = state.assigned;
+        Self {
+            state,
+            active,
+            streams,
+            thresholds,
+            settings_version,
+            last_deletion,
+            ..Self::default()
+        }
     }
 
     /// The generations, newest first.

@@ -25,8 +25,15 @@ impl Store {
     /// A number that grows with each change of a [setting](crate::store::MetadataKey::Setting); `None` before version 6.
     /// Settings that are read after this call are at least as new as it.
     pub fn settings_version(&self) -> Option<u64> {
-        let state = &self.hot.read().state;
-        state.since(version::CONDITIONS).then_some(state.settings_version)
+        let hot = self.hot.read();
+        hot.state.since(version::CONDITIONS).then_some(hot.settings_version)
+    }
+
+    /// A number that grows with each change of a setting, sign-out, suspension and deletion of a user, before any later
+    /// command's records can be read. Each node has its own.
+    pub fn access_version(&self) -> u64 {
+        let hot = self.hot.read();
+        hot.settings_version.wrapping_add(hot.last_deletion)
     }
 
     /// The counter of assigned IDs. Deleting a user increments it, as does creating a group or channel.

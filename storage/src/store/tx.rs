@@ -219,6 +219,22 @@ impl Tx<'_> {
         })
     }
 
+    /// Shows readers a new settings version before a later command writes what a revoked token must not see.
+    pub(super) fn publish_settings_version(&mut self) {
+        let version = self.ledger.state.settings_version;
+        if self.hot.settings_version != version {
+            RwLockUpgradableReadGuard::with_upgraded(&mut self.hot, |hot| {
+                hot.settings_version = version;
+            });
+        }
+    }
+
+    /// Shows readers that a user was deleted.
+    pub(crate) fn publish_deletion(&mut self) {
+        let assigned = self.ledger.state.assigned;
+        RwLockUpgradableReadGuard::with_upgraded(&mut self.hot, |hot| hot.last_deletion = assigned);
+    }
+
     /// Ends the batch: readers see its state as applied.
     pub(super) fn publish(&mut self) -> Vec<Effect> {
         let ledger = &mut *self.ledger;

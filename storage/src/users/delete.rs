@@ -115,6 +115,9 @@ pub(crate) fn delete(
         metadata::put(tx, keys::deletion(name), Some(bytes::Bytes::clone(&value)))?;
     }
     begin(tx, user)?;
+    tx.publish_deletion();
+    // A device that another has replaced may still be connected.
+    tx.write(|to| to.emit(Effect::SignedOut { user: user.clone() }));
     Ok(Reply::Done)
 }
 

@@ -45,6 +45,11 @@ pub(super) fn access(user: &UserId) -> Vec<u8> {
     key_for(Kind::Access, "", user.as_str())
 }
 
+/// The revocations that apply to an administrator of this name.
+pub(super) fn admin_access(user: &UserId) -> Vec<u8> {
+    key_for(Kind::AdminAccess, "", user.as_str())
+}
+
 /// When a device was signed out.
 pub(crate) fn signed_out(user: &UserId, device: &DeviceId) -> Vec<u8> {
     key_for(Kind::SignOut, user.as_str(), device.as_str())

@@ -4,6 +4,7 @@ mod model;
 mod limits;
 pub(crate) mod keys;
 pub(crate) mod access;
+pub(crate) mod admin_access;
 pub(crate) mod delete;
 mod anonymize;
 pub(crate) mod traces;
@@ -11,6 +12,7 @@ pub(crate) mod query;
 mod export;
 
 pub use self::access::Access;
+pub use self::admin_access::{AccessChange, AdminAccess};
 pub use self::export::{Reading, Writings};
 pub use self::limits::{
     ERASE_STEP_WORK, ERASE_WORK, ERASE_WORK_BYTES, ERASED_PER_COMMAND, ERASED_RELATIONS,

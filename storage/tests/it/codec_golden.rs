@@ -266,6 +266,7 @@ fn commands(vectors: &mut Vectors) {
             Bucket: Command::Bucket(roost_storage::files::bucket::BucketCommand::Index),
             IndexExpiry: Command::IndexExpiry,
             Pipelined: Command::Pipelined(Pipelined::new(Forwarded::new(9, 8, 2..7), 4, 3)),
+            ChangeAccess: records::change_access(),
         }
     );
     variants!(

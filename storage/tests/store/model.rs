@@ -379,6 +379,7 @@ impl Model {
             Command::ShortenCall { id, next, to } => self.shrink_pending_batch(&id, next, to),
             Command::SignOut { user, device, at_ms } => self.sign_out(&user, device, at_ms),
             Command::Suspend { user, on } => self.suspend(&user, on),
+            Command::ChangeAccess { user, change, by_admin } => self.alter(user, &change, by_admin),
             Command::NotifyOfMentions { user, conversation } => {
                 self.notify_of_mentions(&user, &conversation)
             }

@@ -9,6 +9,7 @@ use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::feed::{Answer, WebhookSettings};
 use roost_storage::limits::MAX_ANSWERED_RANGES;
 use roost_storage::model::WebhookId;
+use roost_storage::users::AccessChange;
 use roost_storage::version;
 
 use crate::support::*;
@@ -49,6 +50,44 @@ fn sign_outs_and_a_suspension_outlast_a_restart_a_snapshot_and_a_deletion() {
     node.run(Command::RestoreUser { user: user("bob") }).unwrap();
     let expected = Access { signed_out_ms: Some(30), device_signed_out_ms: None, ..expected };
     assert_eq!(found(&node), (expected, None));
+    assert_integrity(&node);
+}
+
+#[test]
+fn an_administrator_keeps_what_was_revoked_before_a_backend_changed_the_name_and_nothing_after() {
+    let mut node = Node::new();
+    let change = |change, by_admin| Command::ChangeAccess { user: user("ops"), change, by_admin };
+    let sign_out = |at_ms| AccessChange::SignOut { device: None, at_ms };
+    let admin = |node: &Node| {
+        let found = node.store.view(|view| view.admin_access(&user("ops"))).unwrap();
+        found.map(|it| (it.revoked_to_ms, it.is_deleted))
+    };
+    node.run(activate_version(version::ADMIN_ACCESS - 1)).unwrap();
+    node.run(register("ops", "phone")).unwrap();
+    node.run(sign_out(10).for_user(user("ops"))).unwrap();
+    assert_eq!(
+        node.run(change(sign_out(20), false)),
+        Err(Rejection::NotYet(version::ADMIN_ACCESS))
+    );
+    node.run(activate_version(version::ADMIN_ACCESS)).unwrap();
+    node.run(change(AccessChange::Restore, false)).unwrap();
+    assert_eq!(admin(&node), None, "nothing has changed");
+    node.run(change(sign_out(20), false)).unwrap();
+    let before = node.store.access_version();
+    node.run(change(AccessChange::Delete { keeps_messages: true }, false)).unwrap();
+    assert!(node.store.access_version() > before, "a deletion has leases checked again");
+
+    node.store.checkpoint().unwrap();
+    node.reopen();
+    let mut node = node.clone_by_snapshot(Arc::new(MemoryEngine::new()));
+    assert_eq!(admin(&node), Some((Some(10), false)));
+    assert!(node.store.access_version() > before);
+    assert_eq!(
+        node.run(change(sign_out(30), true)),
+        Ok(Reply::Done),
+        "although the user is deleted"
+    );
+    assert_eq!(admin(&node), Some((Some(30), false)));
     assert_integrity(&node);
 }
 

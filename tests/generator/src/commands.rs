@@ -227,6 +227,7 @@ impl Generator {
             Kind::DeliverFull => self.full_delivery(),
             Kind::ShortenCall => self.shorten_call(),
             Kind::SignOut => self.sign_out(now_ms),
+            Kind::ChangeAccess => self.change_access(now_ms),
             Kind::Suspend => Command::Suspend { user: self.user(), on: self.rng.chance(35) },
             Kind::NotifyOfMentions => {
                 let conversation = self.conversation();

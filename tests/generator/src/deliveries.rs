@@ -4,6 +4,7 @@ use roost_storage::command::{Command, Target};
 use roost_storage::feed::{Answer, FullAnswer};
 use roost_storage::limits::MAX_ANSWERS;
 use roost_storage::model::{UserId, WebhookId};
+use roost_storage::users::AccessChange;
 
 use crate::Generator;
 
@@ -63,5 +64,18 @@ impl Generator {
         let (user, device) = self.device();
         let at_ms = if self.rng.chance(70) { now_ms } else { self.number(9) };
         Command::SignOut { user, device: self.maybe(60, |_| device), at_ms }
+    }
+
+    pub(crate) fn change_access(&mut self, now_ms: u64) -> Command {
+        let (user, change) = match (self.rng.below(10), self.sign_out(now_ms)) {
+            (0, _) => (self.user(), AccessChange::Delete { keeps_messages: self.rng.chance(50) }),
+            (1 | 2, _) => (self.deleted(true), AccessChange::Restore),
+            (3, _) => (self.deleted(true), AccessChange::SignOut { device: None, at_ms: now_ms }),
+            (4..7, Command::SignOut { user, device, at_ms }) => {
+                (user, AccessChange::SignOut { device, at_ms })
+            }
+            _ => (self.user(), AccessChange::Suspend(self.rng.chance(35))),
+        };
+        Command::ChangeAccess { user, change, by_admin: self.rng.chance(50) }
     }
 }

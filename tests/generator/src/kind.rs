@@ -128,6 +128,7 @@ kinds! {
     Bucket: Node, 16;
     IndexExpiry: Node, 3;
     Pipelined: Node, 16;
+    ChangeAccess: BackEnd, 6;
 }
 
 impl Kind {

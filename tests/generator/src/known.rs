@@ -265,6 +265,9 @@ impl KnownState {
             (Command::Erase { user } | Command::EraseSteps { user, .. }, Reply::Deleted) => {
                 self.deleted.entry(user.clone()).and_modify(|is_done| *is_done = true);
             }
+            (Command::ChangeAccess { user, change, .. }, _) => {
+                self.learn(&change.clone().for_user(user.clone()), outcome);
+            }
             (Command::RestoreUser { user }, _) => drop(self.deleted.remove(user)),
             _ => {}
         }

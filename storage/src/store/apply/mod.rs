@@ -88,6 +88,7 @@ fn command(tx: &mut Tx<'_>, command: Command) -> Result<Outcome, Fault> {
     let changed = corrections::changed_by(&command).cloned();
     match command.apply(tx) {
         Ok(reply) => {
+            tx.publish_settings_version();
             changed.map_or(Ok(()), |id| corrections::record_use(tx, &id))?;
             tx.expire_dedup()?;
             Ok(Ok(reply))

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roost_storage::access::Access;
+use roost_storage::command::Command;
 use roost_storage::model::{
     Card, Contact, ConversationId, ConversationKind, ConversationRecord, Deletion, DeviceKind,
     DeviceRecord, Existence, Extras, LetGo, LogPosition, Member, Members, MembershipRecord,
@@ -13,6 +14,7 @@ use roost_storage::model::{
     Wishes,
 };
 use roost_storage::note::{Kept, Oldest};
+use roost_storage::users::{AccessChange, AdminAccess};
 
 use super::Vectors;
 use crate::samples::{client_id, group, members, terms, user};
@@ -101,4 +103,16 @@ pub(super) fn records(vectors: &mut Vectors) {
     let access =
         Access { suspended_at_ms: Some(300), signed_out_ms: Some(7), device_signed_out_ms: None };
     vectors.add("Access", &access);
+    let mut admin = AdminAccess::default();
+    admin.suspended_at_ms = Some(7);
+    admin.revoked_to_ms = Some(300);
+    vectors.add("AdminAccess", &admin);
+    vectors.add("AccessChange::Suspend", &AccessChange::Suspend(true));
+    vectors.add("AccessChange::Delete", &AccessChange::Delete { keeps_messages: true });
+    vectors.add("AccessChange::Restore", &AccessChange::Restore);
+}
+
+pub(super) fn change_access() -> Command {
+    let change = AccessChange::SignOut { device: "phone".parse().ok(), at_ms: 300 };
+    Command::ChangeAccess { user: "bob".parse().unwrap(), change, by_admin: true }
 }

@@ -182,6 +182,8 @@ fn compare_access(store: &Store, model: &Model, who: &UserId) {
     let expected = model.access_state();
     let access = store.view(|view| view.access(who)).unwrap();
     assert_eq!(access, expected.access.get(who).copied().unwrap_or_default(), "access of {who}");
+    let admin = store.view(|view| view.admin_access(who)).unwrap();
+    assert_eq!(admin.as_ref(), expected.admins.get(who), "access of the administrator {who}");
     let signed_out = expected.signed_out.keys().filter(|(user, _)| user == who);
     let registered = model.devices(who).into_iter().map(|(device, ..)| device);
     for device in registered.chain(signed_out.map(|(_, device)| device.clone())) {

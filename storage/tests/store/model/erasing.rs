@@ -200,8 +200,8 @@ impl Model {
         self.access_state.answered.retain(|(bot, _), _| *bot != user);
         for deleted in [&user, &successor] {
             self.deletions.all.insert(deleted.clone(), (keeps_messages, successor.clone()));
+            self.deletions.at_ms.insert(deleted.clone(), self.now_ms);
         }
-        self.deletions.at_ms.insert(user.clone(), self.now_ms);
         self.deletions.in_progress.insert(user, Erasing::Conversations);
         Ok(Reply::Done)
     }

@@ -161,14 +161,16 @@ impl Model {
                 self.deletions.at_ms.insert(user, at_ms);
                 Reply::Done
             }
-            _ => {
+            Restriction::StandIn { at_ms } => {
                 require_valid(
                     user.as_str().starts_with("deleted-") && self.devices(&user).is_empty(),
                 )?;
                 self.users.entry(user.clone()).or_default();
+                self.deletions.at_ms.insert(user.clone(), at_ms);
                 self.deletions.all.insert(user.clone(), (true, user));
                 Reply::Done
             }
+            other => panic!("the model lacks {other:?}"),
         };
         self.corrections.restrictions.insert(fact);
         Ok(Reply::Done)

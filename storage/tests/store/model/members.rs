@@ -137,10 +137,12 @@ impl Model {
 
     pub(super) fn leave(&mut self, user: &UserId, id: &ConversationId) -> Outcome {
         let has_left = self.has_left(user, id);
+        let hides_count = self.access_state.has_admins;
         let known = self.live(id)?;
         let has_left = has_left && !known.members.contains_key(user);
         if has_left && known.kind != ConversationKind::Direct {
-            return Ok(Reply::Members { count: known.members.len() as u32 });
+            let count = if hides_count { 0 } else { known.members.len() as u32 };
+            return Ok(Reply::Members { count });
         }
         self.role_for_change(&Actor::User(user.clone()), id)?;
         self.remove_members(id, &BTreeSet::from([user.clone()]), MemberChange::Left)

@@ -10,6 +10,7 @@ use roost_storage::limits::MAX_ANSWERED_RANGES;
 use roost_storage::model::{ConversationId, DeviceId, UserId, WebhookId};
 use roost_storage::notifications::Preferences;
 use roost_storage::store::MetadataKey;
+use roost_storage::users::{AccessChange, AdminAccess};
 use roost_storage::version;
 
 use super::{Model, Reference, unsupported_version};
@@ -18,7 +19,10 @@ use super::{Model, Reference, unsupported_version};
 pub(crate) struct AccessState {
     /// Whether version 7 is active.
     pub(super) is_supported: bool,
+    /// Whether version 21 is active.
+    pub(super) has_admins: bool,
     pub(crate) access: BTreeMap<UserId, Access>,
+    pub(crate) admins: BTreeMap<UserId, AdminAccess>,
     pub(crate) signed_out: BTreeMap<(UserId, DeviceId), u64>,
     pub(crate) push_owners: BTreeMap<Bytes, (UserId, DeviceId)>,
     pub(crate) mentions_only: BTreeSet<(UserId, ConversationId)>,
@@ -63,6 +67,7 @@ impl Model {
     }
 
     pub(super) fn upgrade_access(&mut self, version: u32) {
+        self.access_state.has_admins |= version >= version::ADMIN_ACCESS;
         if version >= version::SIGN_OUT
             && !std::mem::replace(&mut self.access_state.is_supported, true)
         {
@@ -122,6 +127,60 @@ impl Model {
         let since = &mut self.access_state.access.entry(user.clone()).or_default().suspended_at_ms;
         *since = on.then_some(since.unwrap_or(self.now_ms));
         Ok(Reply::Done)
+    }
+
+    /// What revokes the tokens of the user with this name.
+    fn user_revocations(&self, user: &UserId) -> AdminAccess {
+        let access = self.access_state.access.get(user).copied().unwrap_or_default();
+        let deleted_ms = self.deletions.all.get(user).map(|_| self.deletions.at_ms[user]);
+        let mut all = AdminAccess::default();
+        all.suspended_at_ms = access.suspended_at_ms;
+        all.is_deleted = deleted_ms.is_some();
+        let reused_ms = self.deletions.earlier_ms.get(user).copied();
+        all.revoked_to_ms = access.signed_out_ms.max(deleted_ms).max(reused_ms);
+        all.devices_revoked_to_ms = access.device_signed_out_ms;
+        all
+    }
+
+    pub(super) fn alter(&mut self, user: UserId, change: &AccessChange, by_admin: bool) -> Outcome {
+        if !self.access_state.has_admins {
+            return Err(unsupported_version());
+        }
+        let before = self.user_revocations(&user);
+        let mut outcome = self.command(change.clone().for_user(user.clone()));
+        let Some(old) = self.access_state.admins.get(&user).copied() else {
+            if !by_admin && self.user_revocations(&user) != before {
+                self.access_state.admins.insert(user, before);
+            }
+            return outcome;
+        };
+        let mut new = old;
+        match *change {
+            _ if !by_admin => return outcome,
+            AccessChange::SignOut { device: None, at_ms } => {
+                new.revoked_to_ms = old.revoked_to_ms.max(Some(at_ms));
+            }
+            AccessChange::SignOut { at_ms, .. } => {
+                new.devices_revoked_to_ms = old.devices_revoked_to_ms.max(Some(at_ms));
+            }
+            AccessChange::Suspend(true) => {
+                new.suspended_at_ms = old.suspended_at_ms.or(Some(self.now_ms));
+            }
+            AccessChange::Suspend(false) => new.suspended_at_ms = None,
+            AccessChange::Delete { .. } => {
+                new.is_deleted = true;
+                new.revoked_to_ms = old.revoked_to_ms.max(Some(self.now_ms));
+            }
+            _ => new.is_deleted = false,
+        }
+        if before.is_deleted && !old.is_deleted && *change != AccessChange::Restore {
+            outcome = Ok(Reply::Done);
+        }
+        if outcome.is_ok() && new != old {
+            self.access_state.admins.insert(user, new);
+            self.bump_settings_version();
+        }
+        outcome
     }
 
     pub(super) fn notify_of_mentions(&mut self, user: &UserId, id: &ConversationId) -> Outcome {

@@ -329,9 +329,8 @@ impl Seen {
                 self.full_delivery(id, (*taken, *next), answers);
             }
             Command::ShortenCall { id, next, to } => self.shorten_call(id, *next, *to),
-            Command::SignOut { user, device, at_ms } => {
-                self.sign_out(user, device.as_ref(), *at_ms);
-            }
+            Command::SignOut { user, device, at_ms } => self.sign_out(user, device, *at_ms),
+            Command::ChangeAccess { user, change, by_admin } => self.access(user, change, by_admin),
             Command::Suspend { user, on } => {
                 self.user("user", user);
                 self.flag("on", *on);

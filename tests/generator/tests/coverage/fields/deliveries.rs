@@ -7,6 +7,7 @@ use roost_storage::limits::{
     MAX_MENTIONS,
 };
 use roost_storage::model::{DeviceId, Extras, Files, UserId, WebhookId};
+use roost_storage::users::AccessChange;
 
 use super::Seen;
 
@@ -87,7 +88,22 @@ impl Seen {
         self.number("to", to);
     }
 
-    pub(super) fn sign_out(&mut self, user: &UserId, device: Option<&DeviceId>, at_ms: u64) {
+    pub(super) fn access(&mut self, user: &UserId, change: &AccessChange, by_admin: &bool) {
+        self.user("user", user);
+        self.flag("by_admin", *by_admin);
+        variant!(
+            self,
+            "change",
+            change,
+            AccessChange::SignOut { device: None, .. },
+            AccessChange::SignOut { .. },
+            AccessChange::Suspend(_),
+            AccessChange::Delete { .. },
+            _
+        );
+    }
+
+    pub(super) fn sign_out(&mut self, user: &UserId, device: &Option<DeviceId>, at_ms: u64) {
         self.user("user", user);
         variant!(self, "has a device", device, None, Some(device) => self.id("device", device.as_str()));
         self.number("at_ms", at_ms);
