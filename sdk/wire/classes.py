@@ -214,7 +214,8 @@ CLASSES = [
     Class("Follower", "openid user device bound allowance window_ends_at_ms held waiting"),
     Class(
         "Policies",
-        "direct groups add presence user_rate connection_rate profiles edits blocks push_tokens",
+        "direct groups add presence user_rate connection_rate profiles edits blocks push_tokens"
+        " profile_readers group_visibility",
         fields=dict.fromkeys(("groups", "profiles"), Field(default='"anyone"')),
     ),
     Class(

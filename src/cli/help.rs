@@ -4,7 +4,7 @@ use clap::Command;
 
 /// Everyday commands come first.
 const GROUPS: [(&str, &[&str]); 7] = [
-    ("Run", &["serve", "dev", "status", "open", "token"]),
+    ("Run", &["serve", "dev", "status", "open", "token", "revoke"]),
     ("Chat", &["send", "tail", "history", "search", "group", "file", "user", "report"]),
     ("Integrate", &["webhook", "push", "filter", "policy", "wechat"]),
     ("Manage data", &["backup", "restore", "import", "export", "disk", "queue", "erasure"]),

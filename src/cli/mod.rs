@@ -14,8 +14,8 @@ use roost_config::quote::{abridge, escape_except};
 use roost_config::variables::without_empty;
 use roost_tools::{
     bench, dev, disk, erasure, exit, file, filter, group, health, history, import, keys, node,
-    open, output, policy, prove, push, queue, replay, report, search, send, status, tail, token,
-    upgrade, user, wait, webhook, wechat,
+    open, output, policy, prove, push, queue, replay, report, revoke, search, send, status, tail,
+    token, upgrade, user, wait, webhook, wechat,
 };
 
 mod owner;
@@ -66,6 +66,7 @@ enum Command {
     Import(Box<import::Import>),
     Export(import::Export),
     Token(token::Token),
+    Revoke(revoke::Revoke),
     Send(send::Send),
     Tail(tail::Tail),
     History(history::History),
@@ -124,6 +125,7 @@ pub fn main() -> ExitCode {
         Command::Import(import) => run(import.run()),
         Command::Export(export) => run(export.run()),
         Command::Token(token) => token.run(),
+        Command::Revoke(revoke) => run(revoke.run()),
         Command::Send(send) => run(send.run()),
         Command::Tail(tail) => run(tail.run()),
         Command::History(history) => run(history.run()),

@@ -10,7 +10,7 @@ mod operations;
 use std::collections::BTreeSet;
 
 use clap::{Arg, ArgAction, Args as _, Command, CommandFactory as _};
-use roost_config::Settings;
+use roost_config::{ExtraSettings, Settings};
 use roost_protocol::ErrorCode;
 use roost_reference::{check, code_block, code_list, prose, sentence, table};
 use roost_tools::exit;
@@ -209,7 +209,7 @@ fn section(name: &str, command: &Command, common: &[[String; 4]]) -> Vec<String>
 
 /// A command that has only the settings.
 fn settings() -> Command {
-    let mut command = Settings::augment_args(Command::new("roost"));
+    let mut command = ExtraSettings::augment_args(Settings::augment_args(Command::new("roost")));
     command.build();
     command
 }
@@ -270,7 +270,7 @@ fn the_listed_keys_are_those_that_the_file_accepts() {
     // The error for an unknown key names all known ones, each between backticks.
     let error = toml::from_str::<Settings>("no_such_key = 1").expect_err("the key is unknown");
     let mut accepted: BTreeSet<&str> = error.message().split('`').skip(3).step_by(2).collect();
-    let settings = settings();
+    let settings = Settings::augment_args(Command::new("roost"));
     for argument in arguments(&settings) {
         let key = argument.get_id().as_str();
         assert!(accepted.remove(key), "roost.toml does not accept {key}: {error}");

@@ -11,7 +11,8 @@ use clap::{Args, CommandFactory as _};
 use roost_cluster::host;
 use roost_config::disk::{DiskLimits, is_full_disk};
 use roost_config::{
-    LogFormat, NodeConfig, PlainHttp, Settings, open_files, path_parser, unknown_parts, variables,
+    ExtraSettings, LogFormat, NodeConfig, PlainHttp, Settings, open_files, path_parser,
+    unknown_parts, variables,
 };
 use roost_edge::{EdgeOptions, Supervisor};
 use roost_node::{self as node, MetDamage, Node, Renumbered, is_repair_due};
@@ -65,6 +66,8 @@ pub(crate) struct Serve {
     check: bool,
     #[command(flatten)]
     settings: Settings,
+    #[command(flatten)]
+    extra: ExtraSettings,
     /// Stop when stdin closes; `roost dev` uses this so that its nodes do not outlive it
     #[arg(long, hide = true)]
     stop_on_stdin_eof: bool,
@@ -89,9 +92,11 @@ impl Serve {
     /// Runs the node until a signal stops it or it fails.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let mut config = self.load()?;
+        let extra =
+            self.extra.clone().merged(self.config.as_deref(), self.settings.data.as_deref())?;
         check::connection_limit(&config)?;
         if self.check {
-            return check::check(&config);
+            return check::check(&config, &extra);
         }
         let node_id = Arc::new(AtomicU64::new(config.node_id));
         start_logging(&config, Arc::clone(&node_id));
@@ -112,23 +117,24 @@ impl Serve {
         let mut backoff = Backoff::default();
         loop {
             let started = Instant::now();
-            let failure = match run_node(&config, self.stop_on_stdin_eof, stop.as_mut()).await {
-                Ok(None) => return Ok(()),
-                // The next start repairs it from a peer.
-                Ok(Some(_)) if is_repair_due(&config.data) => continue,
-                Ok(Some(reason)) => anyhow!("the node stopped: {reason}"),
-                Err(damage) if damage.is::<MetDamage>() => {
-                    tracing::error!("{damage:#}");
-                    continue;
-                }
-                Err(renumbered) if renumbered.is::<Renumbered>() => {
-                    tracing::warn!("{renumbered}");
-                    config = self.load()?;
-                    node_id.store(config.node_id, Ordering::Relaxed);
-                    continue;
-                }
-                Err(failure) => failure,
-            };
+            let failure =
+                match run_node(&config, &extra, self.stop_on_stdin_eof, stop.as_mut()).await {
+                    Ok(None) => return Ok(()),
+                    // The next start repairs it from a peer.
+                    Ok(Some(_)) if is_repair_due(&config.data) => continue,
+                    Ok(Some(reason)) => anyhow!("the node stopped: {reason}"),
+                    Err(damage) if damage.is::<MetDamage>() => {
+                        tracing::error!("{damage:#}");
+                        continue;
+                    }
+                    Err(renumbered) if renumbered.is::<Renumbered>() => {
+                        tracing::warn!("{renumbered}");
+                        config = self.load()?;
+                        node_id.store(config.node_id, Ordering::Relaxed);
+                        continue;
+                    }
+                    Err(failure) => failure,
+                };
             if !is_full_disk(&failure) {
                 return Err(failure);
             }
@@ -154,6 +160,7 @@ impl Serve {
 /// Runs the node until it is told to stop, or stops at a fault, which is returned.
 async fn run_node(
     config: &NodeConfig,
+    extra: &ExtraSettings,
     supervised: bool,
     mut stop: Pin<&mut impl Future<Output = ()>>,
 ) -> anyhow::Result<Option<String>> {
@@ -164,7 +171,7 @@ async fn run_node(
     let mut edge = EdgeOptions::from(config);
     edge.supervisor = supervised.then(supervisor);
     let node = tokio::select! {
-        node = Node::start_with(config, keys, edge) => node?,
+        node = Node::start_with_extra(config, keys, edge, extra.clone()) => node?,
         () = &mut stop => return Ok(None),
     };
     write_node_file(config, &node)?;

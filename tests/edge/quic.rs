@@ -13,6 +13,8 @@ use roost_protocol::{
     Device, DeviceKind, Encoding, OkBody, Operation, OperationKind, Push, Request, ServerFrame,
     Target,
 };
+use serde::Deserialize;
+use serde_json::{Value, json};
 use tokio::time::timeout;
 
 /// A raw client that does its own framing.
@@ -74,6 +76,26 @@ impl Client {
         let mut out = BytesMut::new();
         Encoding::encode_request_framed((&Request { id, operation }).into(), &mut out);
         self.send.write_all(&out).await.unwrap();
+    }
+
+    /// Sends any request. Returns its response's `error` field, as an envelope.
+    pub(crate) async fn ask(&mut self, id: u64, operation: &str, fields: Value) -> Value {
+        #[derive(Deserialize)]
+        struct Envelope {
+            id: Option<u64>,
+            error: Option<Value>,
+        }
+        let request = rmp_serde::to_vec_named(&json!({ "id": id, operation: fields })).unwrap();
+        let length = u32::try_from(request.len()).unwrap().to_be_bytes();
+        self.send.write_all(&[&length[..], &request].concat()).await.unwrap();
+        loop {
+            let frame =
+                timeout(DEADLINE, self.frame()).await.unwrap().expect("an answer before the end");
+            let envelope: Envelope = rmp_serde::from_slice(&frame).unwrap();
+            if envelope.id == Some(id) {
+                return json!({ "error": envelope.error });
+            }
+        }
     }
 
     /// The next envelope, a reply being one to `operation`; none at the end of the stream.

@@ -1,7 +1,6 @@
-//! Authorization: one table of every operation in every state of a user, tried on both interfaces. Its matches are
+//! Authorization: one table of every operation in every state of a user, tried over WebSocket, QUIC and HTTP. Its matches are
 //! exhaustive, so an operation or a state that it lacks does not compile.
 
-use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use roost_protocol::current::RequestKind as Kind;
 use serde_json::{Value, json};
 
@@ -177,7 +176,7 @@ fn expected(needs: Requirement, state: State) -> &'static str {
 }
 
 /// An operation's request in a conversation.
-fn request(kind: Kind, conversation: &str) -> Value {
+pub(crate) fn request(kind: Kind, conversation: &str) -> Value {
     let mut fields = operation(kind).0;
     if kind != Kind::CreateConversation {
         fields["conversation"] = json!(conversation);
@@ -190,7 +189,7 @@ fn outcome(answer: &Value) -> &str {
 }
 
 /// All operations, with those that change the user's state last.
-fn operations() -> Vec<Kind> {
+pub(crate) fn operations() -> Vec<Kind> {
     let mut all = Kind::ALL.to_vec();
     let last = [Kind::Recall, Kind::RemoveMembers, Kind::Ban, Kind::Leave];
     all.sort_by_key(|kind| last.iter().position(|one| one == kind));
@@ -265,11 +264,13 @@ async fn every_operation_rejects_unauthorized_users() {
     // A new cluster takes a moment to activate the newest version.
     let mut alice = node.client("alice", "phone").await;
     assert_eq!(outcome(&ask(&mut alice, 200, "set_profile", json!({})).await), "ok");
-    for by_http in [false, true] {
+    for interface in ["websocket", "quic", "http"] {
+        let by_http = interface == "http";
         for &state in STATES {
-            let user = format!("{state:?}-{by_http}");
+            let user = format!("{state:?}-{interface}");
             let conversation = Box::pin(set_up(&node, &user, state)).await;
-            let mut client = node.client(&user, "phone").await;
+            let mut client = node.client(&user, "laptop").await;
+            let mut quic = crate::quic::Client::connected(&node, &user).await;
             // No policy governs a backend.
             let state = if by_http && state == State::Frozen { State::ReadOnly } else { state };
             let reply = json!({ "conversation": conversation, "client_id": "p", "body": "hi", "reply_to": 1 });
@@ -285,9 +286,10 @@ async fn every_operation_rejects_unauthorized_users() {
                     false => expected(needs, state),
                 };
 
-                let response = match by_http {
-                    true => requested(&node, &user, kind, fields).await,
-                    false => client.ask(id, kind.as_str(), fields).await,
+                let response = match interface {
+                    "http" => requested(&node, &user, kind, fields).await,
+                    "quic" => quic.ask(id, kind.as_str(), fields).await,
+                    _ => client.ask(id, kind.as_str(), fields).await,
                 };
                 assert_eq!(outcome(&response), expected, "{kind:?} of {user}: {response}");
             }
@@ -296,7 +298,7 @@ async fn every_operation_rejects_unauthorized_users() {
     node.node.shutdown().await;
 }
 
-async fn requested(node: &TestNode, user: &str, kind: Kind, fields: Value) -> Value {
+pub(crate) async fn requested(node: &TestNode, user: &str, kind: Kind, fields: Value) -> Value {
     let (path, request) = (format!("/v1/users/{user}/requests"), json!({ kind.as_str(): fields }));
     node.http("POST", &path, Some(&node.backend_token()), Some(request)).await.1
 }
@@ -304,12 +306,7 @@ async fn requested(node: &TestNode, user: &str, kind: Kind, fields: Value) -> Va
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_expired_token_authorizes_nothing() {
     let node = TestNode::start().await;
-    let token = |exp: u64| {
-        let key = EncodingKey::from_ed_pem(node.keys.token.private_pem.as_bytes()).unwrap();
-        let header =
-            Header { kid: Some(node.keys.token.kid.clone()), ..Header::new(Algorithm::EdDSA) };
-        jsonwebtoken::encode(&header, &json!({ "sub": "alice", "exp": exp }), &key).unwrap()
-    };
+    let token = |exp: u64| node.with_claims(&json!({ "sub": "alice", "exp": exp }));
     let now_s = jsonwebtoken::get_current_timestamp();
     let connected = node.websocket().await.connect(&token(now_s + 600), "phone", json!({})).await;
     assert!(connected["ok"].is_object(), "only its end tells the other one from it: {connected}");
@@ -322,17 +319,10 @@ async fn an_expired_token_authorizes_nothing() {
         };
         let expected = if kind == Kind::Connect { "unauthorized" } else { "not_connected" };
         assert_eq!(code(&refused), expected, "{kind:?}");
-    }
-    let api: Value =
-        serde_json::from_str(include_str!("../../docs/reference/openapi.json")).unwrap();
-    for (path, operations) in api["paths"].as_object().unwrap() {
-        let operations = operations.as_object().unwrap();
-        let is_guarded = |one: &Value| one["security"].as_array().is_some_and(|by| !by.is_empty());
-        for (method, _) in operations.iter().filter(|(_, one)| is_guarded(one)) {
-            let location = path.replace(['{', '}'], "").replace("seq", "1");
-            let response = node.http(&method.to_uppercase(), &location, Some(&ended), None).await;
-            assert_eq!(response.0, 401, "{method} {path}: {}", response.1);
-        }
+        let mut quic = crate::quic::Client::on(node.quic().await).await;
+        let connect = json!({ "token": ended, "device": { "id": "phone", "kind": "app" } });
+        let fields = if kind == Kind::Connect { connect } else { request(kind, "g-0-1") };
+        assert_eq!(code(&quic.ask(2, kind.as_str(), fields).await), expected, "{kind:?}");
     }
     node.node.shutdown().await;
 }

@@ -5,6 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use rand::rngs::StdRng;
+use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use reqwest::{Body, Client, Method, RequestBuilder};
 use roost::auth::{Grant, LEEWAY_MS, Rights, SigningKey};
@@ -18,8 +19,9 @@ use crate::attachments::try_upload;
 use crate::cluster::Cluster;
 use crate::concurrent::node_signed_token;
 use crate::events::feed_cursor;
+use crate::issuers::issue;
 use crate::pages::redeem_link;
-use crate::support::{DEADLINE, JsonClient, TestNode, code, eventually};
+use crate::support::{DEADLINE, JsonClient, TestNode, code, eventually, within};
 
 fn grant(name: &str, rights: Rights) -> Grant {
     Grant { user: name.parse().unwrap(), device: None, rights, ttl_s: 3_600 }
@@ -56,13 +58,18 @@ async fn open_feed(node: &TestNode, token: &str) -> JsonClient {
     JsonClient::from_socket(connect_async(request).await.unwrap().0)
 }
 
-/// Reads until the node says `unauthorized` and closes. Nothing may have the text "secret".
-async fn assert_ends(mut client: JsonClient, what: &str) {
+/// Reads until the node closes, and returns the last frame. Nothing may have the text "secret".
+async fn read_to_end(mut client: JsonClient, what: &str) -> String {
     let mut last = String::new();
     while let Some(frame) = client.next().await {
         last = frame.to_string();
         assert!(!last.contains("secret"), "{what}: {last}");
     }
+    last
+}
+
+async fn assert_ends(client: JsonClient, what: &str) {
+    let last = read_to_end(client, what).await;
     assert!(last.contains("unauthorized"), "{what}: {last}");
 }
 
@@ -71,58 +78,104 @@ fn request(node: &TestNode, method: Method, path: &str, token: &str) -> RequestB
     Client::new().request(method, url).bearer_auth(token).timeout(DEADLINE)
 }
 
+/// What happens to the reader's node around a revocation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fault {
+    None,
+    /// It gets what precedes the revocation together with what follows it.
+    Lags,
+    /// It lags, and the others change their leader.
+    LagsAcrossHandover,
+    /// It leads and hangs, so that the others elect a new leader.
+    IsDeposed,
+}
+
+/// Repeats an administrator's request until it succeeds, as after an election.
+async fn insist(node: &TestNode, method: &str, path: &str, body: Option<Value>) {
+    eventually(path, async || {
+        let (status, response) =
+            node.http(method, path, Some(&own_admin(node)), body.clone()).await;
+        if status < 300 { Ok(()) } else { Err(response) }
+    })
+    .await;
+}
+
+/// Guarantee 23. `ROOST_TEST_SEED` chooses the moments, and pairs the revocations with the faults.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_after_a_revocation_reaches_a_connection_or_a_feed_also_at_a_lagging_node() {
+async fn nothing_after_a_revocation_reaches_a_connection_or_a_feed_at_lagging_nodes_and_across_elections()
+ {
     let seed = std::env::var("ROOST_TEST_SEED").map_or(1, |seed| seed.parse().unwrap());
     let mut rng = StdRng::seed_from_u64(seed);
     let cluster = Cluster::start(3).await;
-    let follower = cluster.follower();
-    let reader = cluster.node(follower);
-    let writer = cluster.node((follower + 1) % 3);
-    node_signed_token(writer).await;
-    let retirement = format!("/v1/token-keys/{}", writer.keys.token.kid);
-    let group = json!({ "kind": "group", "members": ["writer", "u0", "u1", "u2", "u3"] });
-    let group = writer.admin_request("POST", "/v1/conversations", Some(group)).await;
+    for index in 0..3 {
+        node_signed_token(cluster.node(index)).await;
+    }
+    let retirement = format!("/v1/token-keys/{}", cluster.node(0).keys.token.kid);
+    let group = json!({ "kind": "group", "members": ["writer", "u0", "u1", "u2", "u3", "u4"] });
+    let group = cluster.node(0).admin_request("POST", "/v1/conversations", Some(group)).await;
     let messages =
         format!("/v1/conversations/{}/messages", group["conversation"].as_str().unwrap());
-    let post = async |body: &str| {
-        let id = rand::random::<u64>().to_string();
-        let message = json!({ "sender": "writer", "client_id": id, "body": body });
-        administer(writer, "POST", &messages, Some(message)).await;
-    };
-    for (name, method, path) in [
+    let mut faults =
+        [Fault::None, Fault::Lags, Fault::Lags, Fault::LagsAcrossHandover, Fault::IsDeposed];
+    faults.shuffle(&mut rng);
+    let revocations = [
         ("u0", "POST", "/v1/users/u0/sign-out"),
         ("u1", "PUT", "/v1/users/u1/suspension"),
         ("u2", "DELETE", "/v1/users/u2"),
-        ("u3", "DELETE", &retirement),
-    ] {
+        ("shop", "POST", "/v1/revocations/names/shop"),
+        ("u4", "DELETE", &retirement),
+    ];
+    for ((name, method, path), fault) in revocations.into_iter().zip(faults) {
+        let at = rng.random_range(0..3);
+        let [reader, writer, third] = [0, 1, 2].map(|step| cluster.node((at + step) % 3));
+        let lead = async |node: &TestNode| {
+            let body = json!({ "node": node.keys.node_id });
+            insist(writer, "POST", "/v1/cluster/leader", Some(body)).await;
+        };
+        let post = async |body: &str| {
+            let id = rand::random::<u64>().to_string();
+            let message = json!({ "sender": "writer", "client_id": id, "body": body });
+            insist(writer, "POST", &messages, Some(message)).await;
+        };
+        lead(if fault == Fault::IsDeposed { reader } else { writer }).await;
         reader.ready().await;
         let token = shared_token(reader, name, Rights::Backend);
         let after = feed_cursor(reader).await;
         let feed = open_feed(reader, &token).await;
-        let queue = reader.admin_request("GET", &format!("/v1/users/{name}/queue"), None).await;
+        let (user, login) = match name {
+            "shop" => ("u3", issue(reader, &token, "u3").await),
+            _ => (name, token.clone()),
+        };
+        let queue = reader.admin_request("GET", &format!("/v1/users/{user}/queue"), None).await;
         let mut device = reader.websocket().await;
-        assert!(
-            device.connect(&token, "phone", json!({ "after": queue["tail"] })).await["ok"]
-                .is_object()
-        );
+        let connected = device.connect(&login, "phone", json!({ "after": queue["tail"] })).await;
+        assert!(connected["ok"].is_object(), "{connected}");
         let poll = format!("/v1/events?after={after}&wait=30s&kinds=message");
         let poll = tokio::spawn(request(reader, Method::GET, &poll, &token).send());
         sleep(Duration::from_millis(rng.random_range(20..100))).await;
 
-        // It gets what precedes the revocation together with what follows it.
-        let paused = cluster.pause(follower).await;
-        for _ in 0..rng.random_range(0..3) {
-            post("public").await;
+        let paused = if fault == Fault::None { Vec::new() } else { cluster.pause(at).await };
+        let mut steps = vec!["public"; rng.random_range(0..3)];
+        steps.extend(["revoke", "secret"]);
+        if fault == Fault::LagsAcrossHandover {
+            steps.insert(rng.random_range(0..steps.len()), "handover");
         }
-        let url = request(writer, method.parse().unwrap(), path, &own_admin(writer));
-        assert!(url.send().await.unwrap().status().is_success(), "{path}");
-        post("secret").await;
+        for step in steps {
+            match step {
+                "revoke" => insist(writer, method, path, None).await,
+                "handover" => lead(third).await,
+                body => post(body).await,
+            }
+        }
         drop(paused);
-        assert_ends(feed, path).await;
-        assert_ends(device, path).await;
+        let what = format!("seed {seed}, {path}, {fault:?}");
+        for client in [feed, device] {
+            // A node that was away for an election may first find that it is cut off.
+            let last = read_to_end(client, &what).await;
+            assert!(last.contains("unauthorized") || fault == Fault::IsDeposed, "{what}: {last}");
+        }
         let page = poll.await.unwrap().unwrap().text().await.unwrap();
-        assert!(!page.contains("secret"), "{path}: {page}");
+        assert!(!page.contains("secret"), "{what}: {page}");
     }
 }
 
@@ -181,8 +234,7 @@ async fn a_retirement_breaks_transfers_off_and_ends_file_urls() {
     let url = sign(&token).await;
     let get = async |path: &str| request(&node, Method::GET, path, &token).send().await.unwrap();
     let downloads = [get(&url).await, get(&format!("/v1/files/{id}")).await];
-    let (resume, resumed) = tokio::sync::oneshot::channel::<Bytes>();
-    let halves = stream::iter([Ok(Bytes::from("one"))]).chain(stream::once(resumed));
+    let halves = stream::iter([std::io::Result::Ok(Bytes::from("one"))]).chain(stream::pending());
     let upload =
         request(&node, Method::POST, "/v1/files", &node.token("bob")).header("content-length", 6);
     let upload = tokio::spawn(upload.body(Body::wrap_stream(halves)).send());
@@ -192,12 +244,17 @@ async fn a_retirement_breaks_transfers_off_and_ends_file_urls() {
     })
     .await;
 
+    assert_eq!(node.metric("roost_file_transfers").await, 3.0);
     retire_shared_key(&node).await;
+    // No client reads or writes meanwhile, and their timeouts are longer than this.
+    within(DEADLINE / 3, "the transfers end", async || {
+        node.metric("roost_file_transfers").await == 0.0
+    })
+    .await;
     for download in downloads {
         assert_eq!(download.status(), 200);
         assert!(download.bytes().await.is_err_and(|why| !why.is_timeout()));
     }
-    resume.send("two".into()).unwrap();
     assert_eq!(upload.await.unwrap().unwrap().status(), 401);
     assert_eq!(get(&sign(&ann).await).await.status(), 200);
     assert_eq!(get(&url).await.status(), 403);
@@ -224,11 +281,11 @@ async fn console_link(node: &TestNode, token: &str) -> String {
     link["url"].as_str().unwrap().to_owned()
 }
 
-async fn console(node: &TestNode, token: &str) -> Value {
+pub(crate) async fn console(node: &TestNode, token: &str) -> Value {
     redeem_link(node, &console_link(node, token).await).await.1
 }
 
-async fn is_signed_in(node: &TestNode, console: &Value) -> bool {
+pub(crate) async fn is_signed_in(node: &TestNode, console: &Value) -> bool {
     node.http("GET", "/v1/policies", Some(console["token"].as_str().unwrap()), None).await.0 == 200
 }
 

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{SinkExt as _, StreamExt as _};
+use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use roost::auth::{Grant, Rights, SigningKey};
 use roost::config::{LogFormat, NodeConfig, PlainHttp};
 use roost::edge::EdgeOptions;
@@ -200,6 +201,18 @@ impl TestNode {
             rights: Rights::User,
             ttl_s,
         })
+    }
+
+    /// A token with any claims. Unless they say otherwise, it is issued now and valid for an hour.
+    pub(crate) fn with_claims(&self, claims: &Value) -> String {
+        let now_ms = roost_cluster::host::unix_ms();
+        let mut all =
+            json!({ "iat": now_ms / 1_000, "roost_iat_ms": now_ms, "exp": now_ms / 1_000 + 3_600 });
+        all.as_object_mut().unwrap().extend(claims.as_object().unwrap().clone());
+        let key = EncodingKey::from_ed_pem(self.keys.token.private_pem.as_bytes()).unwrap();
+        let header =
+            Header { kid: Some(self.keys.token.kid.clone()), ..Header::new(Algorithm::EdDSA) };
+        jsonwebtoken::encode(&header, &all, &key).unwrap()
     }
 
     fn sign(&self, grant: &Grant) -> String {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::harness::{Cluster, Sender, connected, eventually, output_text, roost};
 
 /// Three nodes with key folders of their own. Only the first has `ca.key`.
-fn start() -> Cluster {
+pub(crate) fn start() -> Cluster {
     let cluster = Cluster::stopped(3, &[]);
     let nodes = "1=127.0.0.1:1,2=127.0.0.1:2,3=127.0.0.1:3";
     let mut init = roost();

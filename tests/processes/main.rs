@@ -29,6 +29,7 @@ mod folders;
 mod erasure;
 mod files;
 mod authority;
+mod leaks;
 mod hooks;
 mod otlp;
 mod slow_links;

@@ -79,11 +79,15 @@ function warningFindings(nodes) {
   return [...found.values()]
 }
 
+/** A receiver's URL for display. @param {string} url */
+export const withoutCredentials = (url) => url.replace(/\/\/[^/?#]*@/, '//***@')
+
 /** @param {import('./watch.js').Webhook} webhook @returns {Finding[]} */
 function webhookFindings({ id: webhook, url, paused, lag, last_error: error, next_try_ms: next }) {
   if (paused) return [{ kind: 'paused', level: 'warn', values: { webhook, why: paused, lag } }]
   // An error without a scheduled retry concerns the webhook's reply; the delivery itself succeeded.
-  return error && next ? [{ kind: 'failing', level: 'warn', values: { webhook, url, error, lag } }] : []
+  const values = { webhook, url: withoutCredentials(url), error, lag }
+  return error && next ? [{ kind: 'failing', level: 'warn', values }] : []
 }
 
 /** @param {Node} node @param {Cluster} cluster @returns {Finding[]} */

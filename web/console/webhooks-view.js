@@ -3,6 +3,7 @@
 
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
+import { withoutCredentials } from './findings.js'
 import { confirmChange, copyable, definitionList, errorNotice, setText, updateDefinitions } from './parts.js'
 import { createWebhook } from './webhook-form.js'
 import { count, time } from './words.js'
@@ -109,7 +110,7 @@ function card(id, api, changed) {
       const { text, level } = stateBadge(hook)
       setText(badge, text)
       badge.className = `badge ${level}`
-      setText(address, url)
+      setText(address, withoutCredentials(url))
       const what = kinds.length ? kinds.join(', ') : say('all')
       setText(subscription, user ? say('of_user', { user, what }) : say('of_feed', { what }))
       updateDefinitions(details, describe(hook))

@@ -88,7 +88,7 @@ macro_rules! operations {
             SetProfile(Profile) = "set_profile" => Done
                 { effect: Logged, policy: Profiles, filter: Profile, budget: Changes, since: METADATA }
             Profiles(QueryProfiles) = "profiles" => Profiles
-                { effect: Query, policy: None, filter: None, budget: None, since: INITIAL }
+                { effect: Query, policy: Handler, filter: None, budget: None, since: INITIAL }
             SetPush(SetPush) = "set_push" => Done
                 { effect: Logged, policy: PushToken, filter: None, budget: Changes, since: METADATA }
             SetNotifications(SetNotifications) = "set_notifications" => Done

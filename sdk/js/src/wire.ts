@@ -348,6 +348,11 @@ export interface components {
             waiting: number;
         };
         /**
+         * With `members`, a non-member gets the errors for a conversation that does not exist. The default is `anyone`.
+         * @enum {string}
+         */
+        GroupVisibility: "anyone" | "members";
+        /**
          * Why no reply can be sent to a follower now.
          * @enum {string}
          */
@@ -591,6 +596,16 @@ export interface components {
              * @default shared
              */
             push_tokens?: components["schemas"]["PushTokenPolicy"];
+            /**
+             * Whose profile a user reads. Unless it is `anyone`, a block also hides the blocker's.
+             * @default anyone
+             */
+            profile_readers?: components["schemas"]["PolicyScope"];
+            /**
+             * Who can tell that a group or channel exists.
+             * @default anyone
+             */
+            group_visibility?: components["schemas"]["GroupVisibility"];
         };
         /**
          * `anyone` is the default; `shared` is those who are in a conversation with the user, and contacts; `back_end` is nobody.

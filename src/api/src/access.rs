@@ -1,4 +1,4 @@
-//! HTTP API types for signing out and suspending users.
+//! HTTP API types for signing out and suspending users, and for revoking what has leaked.
 
 use roost_protocol::schema::Id;
 use serde::{Deserialize, Serialize};
@@ -8,6 +8,18 @@ use crate::PathTemplate;
 
 pub const SIGN_OUT_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{user}/sign-out");
 pub const SUSPENSION_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{user}/suspension");
+pub const REVOKE_NAME_PATH: PathTemplate<1> = PathTemplate::new("/v1/revocations/names/{name}");
+pub const REVOKE_USER_TOKENS_PATH: &str = "/v1/revocations/user-tokens";
+pub const REVOKE_FILE_URLS_PATH: &str = "/v1/revocations/file-urls";
+pub const REVOKE_LOGOUT_KEYS_PATH: &str = "/v1/revocations/logout-keys";
+
+/// Credentials were revoked.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Revocation {
+    /// Those issued until this time are refused, in milliseconds since the Unix epoch.
+    pub revoked_at_ms: u64,
+}
 
 /// A user was signed out on all devices.
 #[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]

@@ -5,6 +5,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::ObjectBuilder;
 
 use crate::common::one_of;
+pub use crate::released::Policies;
 
 pub const POLICIES_PATH: &str = "/v1/policies";
 
@@ -12,7 +13,9 @@ pub const POLICIES_PATH: &str = "/v1/policies";
 // Also the stored setting, whose bytes give its `ETag`: keep the order of the fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
-pub struct Policies {
+#[schema(as = Policies)]
+#[non_exhaustive]
+pub struct PolicySet {
     /// With whom a user may begin a direct conversation.
     pub direct: Whom,
     /// Who may create groups and channels.
@@ -38,6 +41,10 @@ pub struct Policies {
     pub blocks: Blocks,
     /// Whether several users may have the same push token.
     pub push_tokens: PushTokens,
+    /// Whose profile a user reads. Unless it is `anyone`, a block also hides the blocker's.
+    pub profile_readers: Whom,
+    /// Who can tell that a group or channel exists.
+    pub group_visibility: GroupVisibility,
 }
 
 fn groups() -> ObjectBuilder {
@@ -100,4 +107,16 @@ pub enum PushTokens {
     Shared,
     /// A token belongs to the user who registered it last.
     Exclusive,
+}
+
+/// With `members`, a non-member gets the errors for a conversation that does not exist. The default is `anyone`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum GroupVisibility {
+    /// A non-member gets `not_a_member`.
+    #[default]
+    Anyone,
+    /// A non-member gets `not_found`.
+    Members,
 }

@@ -8,6 +8,8 @@ use roost_protocol::{CompactString, WholeAnswer, impl_schema};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::policies::{Blocks, Edits, PushTokens, Whom};
+
 /// The released form of a [`ConversationsPage`].
 #[derive(Debug, Clone, Serialize)]
 pub struct ConversationList(pub WholeAnswer);
@@ -76,4 +78,20 @@ pub struct MessageChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = ClientId)]
     pub client_id: Option<CompactString>,
+}
+
+/// The released form of a [`PolicySet`](crate::policies::PolicySet).
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct Policies {
+    pub direct: Whom,
+    pub groups: Whom,
+    pub add: Whom,
+    pub presence: Whom,
+    pub profiles: Whom,
+    pub user_rate: Option<u32>,
+    pub connection_rate: Option<u32>,
+    pub edits: Edits,
+    pub blocks: Blocks,
+    pub push_tokens: PushTokens,
 }

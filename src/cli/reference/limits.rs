@@ -193,6 +193,7 @@ fn administration() -> String {
     section("Tokens and administration", &[
         ("Token", bytes(protocol::MAX_TOKEN_BYTES), "`unauthorized` over HTTP"),
         ("Claims `sub` and `device`", bytes(store::MAX_ID_BYTES), "`unauthorized`"),
+        ("Names revoked with `roost revoke` in 31 days", count(service::MAX_REVOKED_NAMES), "`--user-tokens` empties the list"),
         ("`ttl_s` of `POST /v1/tokens`", days(MAX_TOKEN_TTL_S), "`bad_request`"),
         ("Erasure deadline", days(roost_storage::retention::erasure::MAX_DEADLINE_MS / 1_000), "At least 10 minutes; `bad_request`"),
         ("`url` of a webhook or the filter", bytes(store::MAX_URL_BYTES), ""),

@@ -7,7 +7,7 @@
 //! algorithm at all. A token that names a key (`kid`) is checked by that key alone.
 //!
 //! Claims: `sub` (the user) and `exp` are required; `nbf` is honoured; `device` binds the token to
-//! one device; `backend: true` and `admin: true` give it [`Rights`]; a token for another audience
+//! one device; `backend: true` and `admin: true` give it [`Rights`], which [`Scopes`] limit; a token for another audience
 //! (`aud` without `roost` or a configured one) is refused, and one that wants something understood that
 //! is not (`crit`). A provider's token must name an accepted issuer (`iss`), if any is configured. Clocks may differ by [`LEEWAY_MS`].
 //!
@@ -20,6 +20,7 @@ mod error;
 mod node;
 mod others;
 mod providers;
+mod scopes;
 mod signing;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,9 +46,10 @@ use self::signing::public_key;
 use crate as config;
 
 pub use self::claims::Rights;
-pub use self::credential::Credential;
+pub use self::credential::{Credential, Issuer};
 pub use self::error::{AuthError, KeyError};
 pub use self::node::Auth;
+pub use self::scopes::{Scope, Scopes};
 pub use self::signing::{Grant, SigningKey};
 
 /// How far the clocks of whoever signs and of this node may differ, in milliseconds.
@@ -214,7 +216,9 @@ impl Verifier {
     pub fn accept_public_key_file(&mut self, path: &Path) -> Result<(), KeyError> {
         let file = path.display().to_string();
         let pem = config::read_text(path).map_err(|source| KeyError::Read { file, source })?;
-        let refuse = || KeyError::NotEd25519(path.display().to_string());
+        let hint =
+            if pem.contains("PRIVATE KEY") { " (a private key; give the public one)" } else { "" };
+        let refuse = || KeyError::NotEd25519(format!("{}{hint}", path.display()));
         let (raw, thumbprint) = public_key(&pem).ok_or_else(refuse)?;
         let decoding = DecodingKey::from_ed_der(&raw);
         self.push(vec![stem(path), thumbprint], decoding, Algorithm::EdDSA, Holder::Application)
@@ -285,11 +289,12 @@ impl Verifier {
     /// [`Verifier::verify`] at a given time, in milliseconds since the Unix epoch.
     pub fn verify_at(&self, token: &str, now_ms: u64) -> Result<Identity, AuthError> {
         let credential = self.credential_at(token, now_ms)?;
-        if self.accepts_keys_of(&credential) {
-            Ok(credential.identity)
-        } else {
-            Err(AuthError::UnknownKey)
+        if !self.accepts_keys_of(&credential) {
+            return Err(AuthError::UnknownKey);
         }
+        // An identity cannot carry scopes.
+        let rights = if credential.scopes.is_some() { Rights::User } else { credential.rights };
+        Ok(Identity { rights, ..credential.identity })
     }
 
     /// Verifies a token's signature and claims at a given time. The caller also needs [`Self::accepts_keys_of`].
@@ -305,7 +310,14 @@ impl Verifier {
         let is_new = cached.is_none();
         let proven = cached.map_or_else(|| self.check(token).map(Arc::new), Ok)?;
         let identity = identity(&proven.claims, proven.rights, now_ms)?;
-        let mut keys = proven.claims.roost_keys.clone();
+        let claims = &proven.claims;
+        let scopes =
+            Scopes::from_claims(claims.roost_scopes.as_ref(), claims.roost_conversation.as_ref())?;
+        let own = identity.is_command_line().then(|| Issuer::of(&identity));
+        let issuers = claims.roost_by.iter().copied().chain(own).collect();
+        let signed_by_cluster_ms = (proven.holder == Holder::Cluster)
+            .then(|| claims.iat.and_then(Seconds::to_ms).unwrap_or(0));
+        let mut keys = claims.roost_keys.clone();
         let is_derived = !keys.is_empty();
         if !keys.contains(&proven.key) {
             keys.reserve_exact(1);
@@ -314,7 +326,8 @@ impl Verifier {
         if is_new && identity.rights > Rights::User {
             self.checked.keep(fingerprint, proven);
         }
-        Ok(Credential { identity, keys, is_derived })
+        let scopes = scopes.map(Box::new);
+        Ok(Credential { identity, keys, is_derived, issuers, scopes, signed_by_cluster_ms })
     }
 
     /// What a token says that an accepted key has signed.
@@ -359,7 +372,8 @@ impl Verifier {
         if claims.aud.as_ref().is_some_and(|audience| !audience.includes(&self.audiences)) {
             return Err(AuthError::Claim("aud"));
         }
-        Ok(VerifiedToken { rights: claims.rights().min(most), claims, key: key.hash })
+        let rights = claims.rights().min(most);
+        Ok(VerifiedToken { rights, claims, key: key.hash, holder: key.holder })
     }
 }
 

@@ -1,8 +1,9 @@
 //! What a node is told: flags, then `ROOST_*` variables, then `roost.toml`, then defaults.
 //!
-//! [`Settings`] is the one list of settings, all optional: clap reads it from flags and variables,
+//! [`Settings`] lists the settings, all optional: clap reads it from flags and variables,
 //! serde from the file, so the three cannot differ in what they set. [`Settings::load`] merges them
-//! into a [`NodeConfig`] that has everything. An unknown key in the file is an error.
+//! into a [`NodeConfig`] that has everything. An unknown key in the file is an error. New settings go
+//! into [`ExtraSettings`].
 //!
 //! Whether addresses can be bound and keys read is found out by those who use them.
 //!
@@ -24,6 +25,8 @@ pub mod limits;
 pub mod quote;
 pub mod duration;
 mod cpu;
+mod extra;
+mod file;
 mod latency;
 mod log_filter;
 mod memory;
@@ -43,6 +46,7 @@ pub mod disk;
 pub mod open_files;
 
 pub use cpu::cpu_seconds;
+pub use extra::ExtraSettings;
 pub use latency::PeerLatency;
 pub use log_filter::{unknown_parts, with_crate_names};
 pub use memory::MemoryBudget;
@@ -217,8 +221,8 @@ pub struct Settings {
     )]
     #[serde(deserialize_with = "paths::all_in_file")]
     pub token_secrets: Option<Vec<PathBuf>>,
-    /// URLs or files of key sets (JWKS), such as an identity provider's, reloaded when they change; tokens signed
-    /// with these keys are accepted
+    /// URLs or files of key sets (JWKS), such as an identity provider's, read again every 5 minutes and for an
+    /// unknown key; tokens signed with these keys are accepted
     #[arg(long, env = "ROOST_TOKEN_JWKS", value_name = "URL|FILE,…", value_delimiter = ',')]
     pub token_jwks: Option<Vec<String>>,
     /// The accepted `iss` values of tokens signed with --token-jwks keys, compared exactly; set this whenever you
@@ -296,14 +300,7 @@ impl Settings {
     /// # Errors
     /// As [`Settings::load`].
     pub fn merged(self, config: Option<&Path>) -> Result<Self, ConfigError> {
-        let in_data = self.data.as_deref().unwrap_or(Path::new(DEFAULT_DATA)).join(FILE_NAME);
-        let file = match config {
-            Some(path) => Self::from_file(path)?,
-            None => match Self::from_file_if_there(Path::new(FILE_NAME))? {
-                Some(settings) => settings,
-                None => Self::from_file_if_there(&in_data)?.unwrap_or_default(),
-            },
-        };
+        let file = file::find(config, self.data.as_deref(), Self::from_file)?;
         Ok(self.or(file))
     }
 
@@ -312,10 +309,7 @@ impl Settings {
     /// # Errors
     /// [`ConfigError::Read`] or [`ConfigError::File`].
     pub fn from_file(path: &Path) -> Result<Self, ConfigError> {
-        let text = read_text(path)
-            .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-        parse_toml(&text)
-            .map_err(|source| ConfigError::File { path: path.to_owned(), source: Box::new(source) })
+        file::parse(path, &ExtraSettings::blank_out(&file::read(path)?))
     }
 
     /// Reads a file that may be missing.
@@ -323,14 +317,7 @@ impl Settings {
     /// # Errors
     /// As [`Settings::from_file`].
     pub fn from_file_if_there(path: &Path) -> Result<Option<Self>, ConfigError> {
-        match Self::from_file(path) {
-            Err(ConfigError::Read { source, .. })
-                if source.kind() == std::io::ErrorKind::NotFound =>
-            {
-                Ok(None)
-            }
-            other => other.map(Some),
-        }
+        file::if_there(Self::from_file(path))
     }
 
     /// Fills what is not set here from `other`.

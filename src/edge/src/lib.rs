@@ -26,8 +26,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use futures_util::future::{OptionFuture, join};
 use roost_cluster::Cluster;
 use roost_cluster::jobs::Job;
+use roost_config::ExtraSettings;
 use roost_config::auth::Auth;
 use roost_service::{Service, StartError, tls};
 use tokio::net::TcpListener;
@@ -47,14 +49,17 @@ pub(crate) struct Context {
     gate: Gate,
     unsent: Unsent,
     load: Load,
+    /// Whether metrics have their own port, so that the client port protects them.
+    has_metrics_port: bool,
 }
 
 impl Context {
-    fn new(service: Arc<Service>, load: Load) -> Arc<Self> {
+    fn new(service: Arc<Service>, load: Load, has_metrics_port: bool) -> Arc<Self> {
         Arc::new(Self {
             gate: Gate::new(&service.options),
             unsent: Unsent::within(service.options.max_unsent_bytes),
             load,
+            has_metrics_port,
             service,
         })
     }
@@ -115,6 +120,25 @@ impl Edge {
         certificate: Certificate,
         options: EdgeOptions,
     ) -> Result<Self, EdgeError> {
+        Self::start_with(cluster, hub, auth, certificate, options, &ExtraSettings::default()).await
+    }
+
+    /// [`Self::start`] with further settings.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn start_with(
+        cluster: Cluster,
+        hub: Arc<Hub>,
+        auth: Auth,
+        certificate: Certificate,
+        options: EdgeOptions,
+        extra: &ExtraSettings,
+    ) -> Result<Self, EdgeError> {
+        let metrics = extra.metrics_listen.map(|address| {
+            listeners::listen_tcp(address).map_err(|source| EdgeError::Listen { address, source })
+        });
+        let metrics = metrics.transpose()?;
         let tls = tls::acceptor(certificate.copy(), options.tls.clone());
         let (tls, https) = tls.map_err(EdgeError::Certificate)?;
         let config = quic::server_config(certificate.copy(), &options)?;
@@ -132,16 +156,25 @@ impl Edge {
             StartError::Authority(why) => EdgeError::Authority(why),
             StartError::Traces(why) => EdgeError::Traces(why),
         })?;
-        let context = Context::new(service, Load::busy_from(BUSY_SESSIONS));
+        let context = Context::new(service, Load::busy_from(BUSY_SESSIONS), metrics.is_some());
         let edge = Self { context, address, quic };
-        edge.spawn_listeners(listener, tls);
+        edge.spawn_listeners(listener, metrics, &tls);
         Ok(edge)
     }
 
     /// Not part of `start`: the crate that awaits an `async fn` would compile all request handlers again.
-    fn spawn_listeners(&self, listener: TcpListener, tls: tls::TlsAcceptor) {
+    fn spawn_listeners(
+        &self,
+        listener: TcpListener,
+        metrics: Option<TcpListener>,
+        tls: &tls::TlsAcceptor,
+    ) {
         let context = &self.context;
-        let http = http::serve(Arc::clone(context), listener, tls);
+        let serve =
+            |listener, router| http::serve(Arc::clone(context), listener, tls.clone(), router);
+        let metrics = metrics.map(|listener| serve(listener, http::metrics_router(context)));
+        let http =
+            join(serve(listener, http::router(context)), OptionFuture::from(metrics)).map(drop);
         context.jobs.spawn_critical(Job::on_demand("http_listener"), http.boxed());
         let accept = quic::serve(Arc::clone(context), self.quic.clone());
         context.jobs.spawn_critical(Job::on_demand("quic_listener"), accept.boxed());

@@ -22,6 +22,7 @@
 mod addresses;
 mod bootstrap;
 mod leftovers;
+mod options;
 mod repair;
 mod replacement;
 mod quarantine;
@@ -46,13 +47,11 @@ use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use roost_backups::SHARD;
 use roost_cluster::jobs::Job;
-use roost_cluster::{Cluster, ClusterOptions, EXPIRE_EVERY, PeerTls, checkpoints};
-use roost_config::LOCK_FILE;
-use roost_config::NodeConfig;
+use roost_cluster::{Cluster, checkpoints};
 use roost_config::auth::Auth;
-use roost_config::disk::DiskLimits;
-use roost_config::keys::{ClusterKeys, KeyFolder, NodeKeys, TokenKeys};
+use roost_config::keys::{ClusterKeys, NodeKeys, TokenKeys};
 use roost_config::successor::Successor;
+use roost_config::{ExtraSettings, LOCK_FILE, NodeConfig};
 use roost_edge::{Certificate, Edge, EdgeOptions, Hub};
 use roost_service::providers::accept_files as accept_key_files;
 use roost_storage::Fault;
@@ -62,6 +61,8 @@ use roost_storage::fs::{Disk, OpenMode};
 use roost_storage::log::Log;
 use roost_storage::store::{Store, StoreOptions};
 use serde::{Deserialize, Serialize};
+
+use self::options::{cluster_options, peer_tls};
 
 pub use bootstrap::check as check_founding;
 pub use leftovers::remove as remove_leftovers;
@@ -144,14 +145,25 @@ impl Node {
         keys: NodeKeys,
         edge: EdgeOptions,
     ) -> BoxFuture<'_, anyhow::Result<Self>> {
+        Self::start_with_extra(config, keys, edge, ExtraSettings::default())
+    }
+
+    /// [`Node::start_with`], with further settings.
+    pub fn start_with_extra(
+        config: &NodeConfig,
+        keys: NodeKeys,
+        edge: EdgeOptions,
+        extra: ExtraSettings,
+    ) -> BoxFuture<'_, anyhow::Result<Self>> {
         // An `async fn` is compiled again in each module of another crate that awaits it, with all that it awaits.
-        Box::pin(Self::assemble(config, keys, edge))
+        Box::pin(Self::assemble(config, keys, edge, extra))
     }
 
     async fn assemble(
         config: &NodeConfig,
         keys: NodeKeys,
         edge: EdgeOptions,
+        extra: ExtraSettings,
     ) -> anyhow::Result<Self> {
         let data = config.data.as_path();
         let disk = open_disk(data)?;
@@ -201,7 +213,8 @@ impl Node {
             });
         }
         let certificate = Certificate { chain: keys.chain, key: keys.key };
-        match Edge::start(cluster.clone(), hub.clone(), auth, certificate, edge).await {
+        match Edge::start_with(cluster.clone(), hub.clone(), auth, certificate, edge, &extra).await
+        {
             Ok(edge) => {
                 let folder = data.to_owned();
                 edge.on_check_passed(move || repair_history::record_verified(&folder));
@@ -268,47 +281,6 @@ impl Node {
         // The last holder closes the engine, which takes a while: this one waits for that.
         let _closed = roost_cluster::host::apart(move || drop(store)).await;
     }
-}
-
-fn cluster_options(
-    config: &NodeConfig,
-    keys: &NodeKeys,
-    store_id: u64,
-    search: Arc<roost_search::Index>,
-) -> anyhow::Result<ClusterOptions> {
-    Ok(ClusterOptions {
-        node_id: config.node_id,
-        shard: SHARD,
-        peer_listen: config.peer_listen,
-        peer_addr: config.peer_address(),
-        client_addr: config.client_address(),
-        peers: config.peers.clone(),
-        founding: bootstrap::allowed(config),
-        store_id,
-        incarnation: rand::random(),
-        log_keep_entries: config.log_keep_entries,
-        expire_every: EXPIRE_EVERY,
-        measure_room: Some(Arc::new({
-            let limits = DiskLimits::from(config);
-            move |store| {
-                quarantine::free_space(&limits);
-                limits
-                    .usage(store, &shard_folder().join("log"))
-                    .with_search(search.status().live_bytes)
-            }
-        })),
-        authority: Some(Arc::new(KeyFolder {
-            folder: config.keys_folder(),
-            data: config.data.clone(),
-        })),
-        timing: config.peer_latency,
-        avoid_leading: config.avoid_leading,
-        tls: peer_tls(keys)?,
-    })
-}
-
-fn peer_tls(keys: &NodeKeys) -> anyhow::Result<PeerTls> {
-    Ok(PeerTls::new(&keys.trusted, keys.chain.clone(), keys.key.clone_key())?)
 }
 
 /// What a node proves itself with; made at its first start.

@@ -7,22 +7,27 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use roost_config::auth::{Auth, AuthError, COMMAND_LINE, Credential, Identity, Rights};
+use roost_config::auth::{Auth, AuthError, COMMAND_LINE, Credential, Scope};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, UserId};
 use tokio::time::sleep;
 
-use crate::Service;
 use crate::errors::error;
-use crate::settings::active;
+use crate::settings::{active, stored};
+use crate::signing::SigningKey;
+use crate::{Service, files};
 
 /// How often an access that waits checks its lease.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// [`Lease::valid_at`] before the first successful check.
+const UNCHECKED: u64 = u64::MAX;
 
 /// A credential in use.
 #[derive(Debug)]
 pub struct Lease {
     credential: Credential,
+    /// For a file URL, the key that signed it.
+    url_key: Option<Box<SigningKey>>,
     /// The number of changes that could have revoked it, when it was last found valid.
     valid_at: AtomicU64,
 }
@@ -37,13 +42,17 @@ impl Deref for Lease {
 
 impl Lease {
     pub(crate) fn new(credential: Credential) -> Self {
-        Self { credential, valid_at: u64::MAX.into() }
+        Self { credential, url_key: None, valid_at: UNCHECKED.into() }
+    }
+
+    pub(crate) fn of_url(credential: Credential, key: SigningKey) -> Self {
+        Self { url_key: Some(Box::new(key)), ..Self::new(credential) }
     }
 
     /// Checks that the credential has neither expired nor been revoked, as far as this node knows.
     ///
     /// # Errors
-    /// `unauthorized`, with the reason.
+    /// `unauthorized` with the reason; others if the store cannot be read now.
     pub fn check(&self, service: &Service) -> Result<(), ErrorBody> {
         if self.has_expired(service.unix_ms()) {
             return Err(error(ErrorCode::Unauthorized, AuthError::Expired.to_string()));
@@ -54,16 +63,34 @@ impl Lease {
     /// [`Self::check`] for a request that ends within its timeout, and may therefore outlast its token.
     pub fn check_not_revoked(&self, service: &Service) -> Result<(), ErrorBody> {
         match self.check_as(service, None) {
-            Err(why) if why.code == ErrorCode::Unauthorized => Err(why),
-            // If the store is unavailable, any operation that needs it reports that.
-            _ => Ok(()),
+            // See `Service::authenticate_read`.
+            Err(why)
+                if why.code != ErrorCode::Unauthorized
+                    && self.valid_at.load(Ordering::Relaxed) == UNCHECKED =>
+            {
+                Ok(())
+            }
+            result => result,
         }
     }
 
-    /// Returns soon after [`Self::check`] begins to fail.
-    pub(crate) async fn ended(&self, service: &Service) {
-        while self.check(service).is_ok() {
-            sleep(POLL_INTERVAL).await;
+    /// [`Self::check_not_revoked`], which also fails if this node cannot tell.
+    pub fn check_for_change(&self, service: &Service) -> Result<(), ErrorBody> {
+        self.check_as(service, None)
+    }
+
+    /// Why it has ended, if this node knows that it has.
+    pub fn why_ended(&self, service: &Service) -> Option<ErrorBody> {
+        self.check(service).err().filter(|why| why.code == ErrorCode::Unauthorized)
+    }
+
+    /// Returns soon after it has ended, with the reason.
+    pub async fn ended(&self, service: &Service) -> ErrorBody {
+        loop {
+            match self.why_ended(service) {
+                Some(why) => return why,
+                None => sleep(POLL_INTERVAL).await,
+            }
         }
     }
 
@@ -71,51 +98,72 @@ impl Lease {
     ///
     /// # Errors
     /// `unauthorized` with the reason; others if the store cannot be read now.
+    #[inline]
     pub(crate) fn check_as(
         &self,
         service: &Service,
         connected: Option<&DeviceId>,
     ) -> Result<(), ErrorBody> {
-        let verifier = &service.auth.verifier;
-        // Each sign-out, suspension and retirement raises the settings version.
-        let version = service.cluster.store().settings_version();
-        let changes = version.unwrap_or(0) + verifier.withdrawals();
-        if changes == self.valid_at.load(Ordering::Relaxed) {
-            // A deletion does not. It ends connections by removing their devices.
-            if connected.is_some() || self.is_command_line() {
-                return Ok(());
-            }
-            return service.reads.deleted_user_error(self)?.map_or(Ok(()), Err);
+        let changes =
+            service.cluster.store().access_version() + service.auth.verifier.withdrawals();
+        if changes != self.valid_at.load(Ordering::Relaxed) {
+            self.check_records(service, connected)?;
+            self.valid_at.store(changes, Ordering::Relaxed);
         }
+        Ok(())
+    }
+
+    #[cold]
+    fn check_records(
+        &self,
+        service: &Service,
+        connected: Option<&DeviceId>,
+    ) -> Result<(), ErrorBody> {
         let loaded = active::load(service);
-        if !verifier.accepts_keys_of(self) {
+        if !service.auth.verifier.accepts_keys_of(self) {
             return Err(error(ErrorCode::Unauthorized, "the token's key is no longer accepted"));
         }
-        service.check_name(self, connected)?;
-        self.check_console(service)?;
-        loaded?;
-        self.valid_at.store(changes, Ordering::Relaxed);
-        Ok(())
-    }
-
-    /// A sign-out or suspension of the command line's name ends the consoles that it has opened so far.
-    fn check_console(&self, service: &Service) -> Result<(), ErrorBody> {
-        let suffix = self.user.as_str().strip_prefix(COMMAND_LINE);
-        if self.is_derived()
-            && self.rights == Rights::Admin
-            && suffix.is_some_and(|it| it.starts_with(':'))
+        // Also by the last settings that could be read: a revocation is never undone.
+        service.settings.get().revocations.check(self)?;
+        service.reads.check_name(self, connected)?;
+        if let Some(key) = &self.url_key
+            && stored(service, &files::url_key_setting())? != Some(**key)
         {
-            let name = UserId::new(COMMAND_LINE).expect("a short name");
-            let access = service.reads.read_inline(|view| view.access(&name))?;
-            let revoked_ms = access.signed_out_ms.max(access.suspended_at_ms);
-            if revoked_ms.is_some() && revoked_ms >= self.issued_at_ms {
-                return Err(error(ErrorCode::Unauthorized, "this console's access was revoked"));
-            }
+            return Err(error(ErrorCode::Unauthorized, "this URL was revoked"));
         }
-        Ok(())
+        loaded.map(drop)
     }
 
-    /// The name of a console that this credential signs in. The command line's own name cannot be revoked.
+    /// Checks that a limited token has a scope. `None` is an operation that only unlimited tokens may use.
+    ///
+    /// # Errors
+    /// `forbidden`, with what the token lacks.
+    pub fn check_scope(&self, needed: Option<Scope>) -> Result<(), ErrorBody> {
+        let message = match (self.scopes(), needed) {
+            (Some(scopes), Some(needed)) if !scopes.has(needed) => {
+                format!("this operation requires the scope `{needed}`, which the token lacks")
+            }
+            (Some(_), None) => "a token with scopes cannot use this operation".to_owned(),
+            _ => return Ok(()),
+        };
+        Err(error(ErrorCode::Forbidden, message))
+    }
+
+    /// Checks that a token for one conversation is used for that one.
+    ///
+    /// # Errors
+    /// `forbidden` if the request names another, or none.
+    pub fn check_conversation(&self, named: Option<&str>) -> Result<(), ErrorBody> {
+        match self.scopes().and_then(|scopes| scopes.conversation()) {
+            Some(only) if named != Some(only.as_str()) => Err(error(
+                ErrorCode::Forbidden,
+                format!("this token only allows requests that name the conversation {only}"),
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// The name of a console that this credential signs in. No sign-out ends the command line's own name.
     pub(crate) fn console_name(&self) -> UserId {
         if !self.is_command_line() {
             return self.user.clone();
@@ -133,21 +181,5 @@ impl Service {
             self.hub.recheck_sessions();
         }
         result
-    }
-
-    /// Refuses a token whose user was deleted, signed out or suspended.
-    pub(crate) fn check_name(
-        &self,
-        token: &Identity,
-        connected: Option<&DeviceId>,
-    ) -> Result<(), ErrorBody> {
-        if connected.is_none() && token.is_command_line() {
-            return Ok(());
-        }
-        match (self.reads.deleted_user_error(token)?, connected) {
-            (Some(rejection), _) => Err(rejection),
-            (None, Some(_)) => self.reads.check_access(&token.user, connected, token.issued_at_ms),
-            (None, None) => self.reads.check_token(token, None),
-        }
     }
 }

@@ -10,6 +10,7 @@
 //! | [`requests`] | the one path of every request: its checks, its command and its response |
 //! | [`proof`] | authenticates tokens, and proves rights to operations |
 //! | [`lease`] | ends what a token has opened, once it expires or is revoked |
+//! | [`revocations`] | revokes a leaked token with all that it has issued |
 //! | [`reads`] | reads the store: fresh enough, and cut to a frame |
 //! | [`hub`] | who is connected, and waking their sessions |
 //! | [`messages`] to [`wechat`] | one module for each feature, named as in the protocol and the store |
@@ -28,6 +29,7 @@ pub mod limits;
 mod convert;
 mod proof;
 mod lease;
+mod revocations;
 pub mod requests;
 pub mod reads;
 pub mod hub;

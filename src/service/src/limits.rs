@@ -28,6 +28,8 @@ pub const MIN_TRANSFER_BYTES: usize = 16 * 1024;
 pub const TRANSFER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 /// The released name of [`TRANSFER_TIMEOUT`].
 pub const TRANSFER_PATIENCE: std::time::Duration = TRANSFER_TIMEOUT;
+/// Maximum names revoked within the lifetime of a user token.
+pub const MAX_REVOKED_NAMES: usize = 90;
 /// Maximum signed URLs per request.
 pub const MAX_FILE_URLS: usize = 100;
 /// A signed URL's minimum validity, and the period in which requests get the same URL, in milliseconds.

@@ -123,6 +123,18 @@ impl Service {
         token: &str,
         needed: Rights,
     ) -> Result<Authenticated, ErrorBody> {
+        let caller = self.authenticate_read(token, needed).await?;
+        caller.check_for_change(self)?;
+        Ok(caller)
+    }
+
+    /// [`Self::authenticate`] for a request that changes nothing. While the store cannot be read, it also admits a token that
+    /// may be revoked: an operator then needs the node's status, and no stored data can be read.
+    pub async fn authenticate_read(
+        &self,
+        token: &str,
+        needed: Rights,
+    ) -> Result<Authenticated, ErrorBody> {
         if needed < Rights::Admin {
             self.await_start().await;
         }
@@ -139,5 +151,11 @@ impl Service {
             lease.check_not_revoked(self)?;
         }
         Ok(Authenticated(Arc::new(lease)))
+    }
+}
+
+impl From<Authenticated> for Arc<Lease> {
+    fn from(caller: Authenticated) -> Self {
+        caller.0
     }
 }

@@ -247,7 +247,10 @@ pub async fn all(service: &Service) -> Result<Signers, ErrorBody> {
 pub(crate) async fn retire(service: &Service, kid: &str) -> Result<(), ErrorBody> {
     update(service, || plan(service, |all| all.retire(kid))).await?;
     // The next request for a URL creates another.
-    keep(service, crate::files::url_key_setting(), None::<&()>).await
+    let discarded = keep(service, crate::files::url_key_setting(), None::<&()>).await;
+    // Before the answer, so that the operator's next command signs with another key.
+    record_retired(service, &known(service)?).await;
+    discarded
 }
 
 /// The valid keys that a node holds and no other member does, by this node's state.

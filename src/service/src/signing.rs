@@ -18,9 +18,15 @@ const SIGNATURE_BYTES: usize = 32;
 /// An upper bound on a signed value's size.
 const MAX_VALUE_BYTES: usize = 1_024;
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub(crate) struct SigningKey([u8; 32]);
+
+impl std::fmt::Debug for SigningKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SigningKey").finish_non_exhaustive()
+    }
+}
 
 impl SigningKey {
     /// Reads the key in a setting, and creates it on first use.

@@ -23,7 +23,8 @@ use clap::Args;
 use roost_cluster::host;
 use roost_config::keys::ClusterKeys;
 use roost_config::{
-    DEFAULT_DATA, DEFAULT_LISTEN, FILE_NAME, LOCK_FILE, PeerLatency, Settings, path_parser,
+    DEFAULT_DATA, DEFAULT_LISTEN, ExtraSettings, FILE_NAME, LOCK_FILE, PeerLatency, Settings,
+    path_parser,
 };
 use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
@@ -84,6 +85,9 @@ pub struct Dev {
     /// The nodes' log filter [default: from the configuration file, else warn,openraft=off]
     #[arg(long, env = "ROOST_LOG", value_name = "FILTER")]
     log: Option<String>,
+    /// The address of the first node's metrics; the other nodes get the following ports [default: the client ports]
+    #[arg(long, env = "ROOST_METRICS_LISTEN", value_name = "IP:PORT")]
+    metrics_listen: Option<SocketAddr>,
 }
 
 /// The requested cluster, merged with the file's settings.
@@ -95,6 +99,7 @@ struct Cluster {
     engine: Option<String>,
     peer_latency: Option<PeerLatency>,
     log: String,
+    metrics_listen: Option<SocketAddr>,
 }
 
 impl Dev {
@@ -126,7 +131,9 @@ impl Dev {
             );
         }
         let log = self.log.filter(|filter| !filter.is_empty()).or(file.log);
+        let extra = ExtraSettings::default().merged(self.config.as_deref(), Some(".".as_ref()))?;
         Ok(Cluster {
+            metrics_listen: self.metrics_listen.or(extra.metrics_listen),
             nodes: self.nodes,
             port: self.port,
             data: self.data.or(file.data).unwrap_or_else(|| DEFAULT_DATA.into()),
@@ -255,6 +262,12 @@ impl Cluster {
             description.nodes.iter().map(|node| format!("{}={}", node.id, node.peer)).collect();
         let data = std::path::absolute(&self.data)?;
         let folder = data.join(format!("node-{}", node.id));
+        let metrics = self.metrics_listen.map(|first| {
+            let port = u16::try_from(u64::from(first.port()) + node.id - 1);
+            port.map(|port| SocketAddr::new(first.ip(), port))
+                .context("--metrics-listen: the port is too high")
+        });
+        let metrics = metrics.transpose()?;
         let mut command =
             Command::new(std::env::current_exe().context("cannot find the roost binary")?);
         std::fs::create_dir_all(&folder)
@@ -270,6 +283,7 @@ impl Cluster {
             .args(["--log", &self.log])
             .args(self.engine.iter().flat_map(|engine| ["--engine", engine]))
             .args(self.peer_latency.map(|latency| format!("--peer-latency={latency}")))
+            .args(metrics.map(|address| format!("--metrics-listen={address}")))
             .arg("--keys")
             .arg(data.join("keys"))
             .arg("--data")
@@ -347,6 +361,7 @@ mod tests {
     fn dev(nodes: impl Into<Option<u16>>, port: impl Into<Option<u16>>, data: &Path) -> Cluster {
         let (nodes, port, data) = (nodes.into(), port.into(), data.into());
         Cluster {
+            metrics_listen: None,
             nodes,
             port,
             data,

@@ -36,6 +36,7 @@ pub mod queue;
 mod reader;
 pub mod replay;
 pub mod report;
+pub mod revoke;
 mod rotate_ca;
 pub mod schedule;
 pub mod search;

@@ -20,8 +20,8 @@ Examples:
   roost policy direct=contacts presence=shared
   roost policy user_rate=600                   writes per minute; =none removes the limit")]
 pub struct Policy {
-    /// The policies to change: `direct`, `groups`, `add`, `presence`, `profiles`, `edits`, `blocks`, `push_tokens`,
-    /// `user_rate`, `connection_rate`
+    /// The policies to change: `direct`, `groups`, `add`, `presence`, `profiles`, `profile_readers`,
+    /// `group_visibility`, `edits`, `blocks`, `push_tokens`, `user_rate`, `connection_rate`
     #[arg(value_name = "NAME=VALUE")]
     changes: Vec<String>,
     /// Print JSON

@@ -136,7 +136,12 @@ pub async fn ask(
 /// Shows the webhooks from the leader, or from another node if it does not respond.
 async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
     let is_from_leader = |sent: &Value| sent["called_by"] == sent["node"];
-    let sent = target.at_leader(WEBHOOKS_PATH, is_from_leader).await?;
+    let mut sent = target.at_leader(WEBHOOKS_PATH, is_from_leader).await?;
+    for hook in sent.get_mut("webhooks").and_then(Value::as_array_mut).into_iter().flatten() {
+        if let Some(Value::String(url)) = hook.get_mut("url") {
+            *url = without_credentials(url);
+        }
+    }
     if as_json {
         // With exactly the fields that the node sent, whatever its release.
         return pretty_json(
@@ -159,7 +164,7 @@ async fn status(target: &Target, as_json: bool) -> anyhow::Result<()> {
             (_, Some(why), None) => format!("{behind}; {why}"),
             _ => behind,
         };
-        say!("{}  {}  {state}", name(&hook.id), name(&without_credentials(&hook.url)));
+        say!("{}  {}  {state}", name(&hook.id), name(&hook.url));
         if let Some(WebhookDrops { count, last, at_ms }) = hook.dropped {
             let ago = Duration::from_secs(unix_ms().saturating_sub(at_ms) / 1_000);
             let last = text(&last);

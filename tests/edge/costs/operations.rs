@@ -171,7 +171,7 @@ pub(super) fn indexed(case: Case) -> Case {
 }
 
 /// The policies that can be `shared`. Every fixture sets them all to that.
-pub(super) const SHARED_POLICIES: [&str; 3] = ["add", "direct", "presence"];
+pub(super) const SHARED_POLICIES: [&str; 4] = ["add", "direct", "presence", "profile_readers"];
 
 /// Checks of a user who shares only the group with Ann, and of one who shares nothing.
 pub(super) fn policy_cases(policy: &str) -> Vec<Case> {
@@ -185,6 +185,13 @@ pub(super) fn policy_cases(policy: &str) -> Vec<Case> {
                 watch(json!(["bob", "stranger"])).constant().then(unwatch.clone()),
                 // A check reads the shorter of two users' lists, and Bea's is as long as Ann's.
                 watch(json!(["bea"])).grows_with(&[Conversations]).then(unwatch),
+            ];
+        }
+        "profile_readers" => {
+            let read = |users| ask(Kind::Profiles, json!({ "users": users }));
+            return vec![
+                read(json!(["bob", "stranger"])).constant(),
+                read(json!(["bea"])).grows_with(&[Conversations]),
             ];
         }
         _ => panic!("the policy `{policy}` has no declaration"),

@@ -44,6 +44,10 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("DELETE /v1/cluster/ca/rotation", KEYS),
     ("POST /v1/cluster/ca/rotation/finish", KEYS),
     ("DELETE /v1/token-keys/{kid}", KEYS),
+    ("POST /v1/revocations/names/{name}", "it is a sign-out, and a change of one setting"),
+    ("POST /v1/revocations/user-tokens", KEYS),
+    ("POST /v1/revocations/file-urls", KEYS),
+    ("POST /v1/revocations/logout-keys", KEYS),
 ];
 
 pub(super) fn all() -> Vec<Case> {

@@ -1,4 +1,4 @@
-//! The audit log of a real node.
+//! The audit log and the metrics port of a real node.
 
 use std::fs::{self, File};
 
@@ -72,4 +72,21 @@ fn changes_and_bulk_reads_are_audited_without_content_and_ordinary_traffic_is_no
         ["shop", "deleteConversation", 404, null],
     ]);
     assert_eq!(audited, expected);
+}
+
+#[test]
+fn with_their_own_port_metrics_need_an_administrator_on_the_client_port() {
+    let address = roost_launcher::free_address();
+    let folder = TempDir::new().unwrap();
+    fs::write(folder.path().join("roost.toml"), format!("metrics_listen = '{address}'")).unwrap();
+    let node = Node::start_in(folder);
+    assert!(roost_launcher::get(address, "/metrics").unwrap().contains("roost_build_info"));
+    assert!(!roost_launcher::get(address, "/openapi.json").is_ok_and(|it| it.contains("paths")));
+    for (arguments, status) in
+        [(&["token", "--admin"], " 200 "), (&["token", "--backend"], " 403 ")]
+    {
+        let response = http(&node, "GET /metrics", &node.lines(arguments)[0], "");
+        assert!(response.lines().next().unwrap().contains(status), "{response}");
+    }
+    assert!(http(&node, "GET /metrics", "", "").contains("unauthorized"));
 }

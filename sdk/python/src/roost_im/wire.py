@@ -848,6 +848,10 @@ class Policies:
     """What blocking a user prevents."""
     push_tokens: Literal["shared", "exclusive"] = "shared"
     """Whether several users may have the same push token."""
+    profile_readers: Whom = "anyone"
+    """Whose profile a user reads. Unless it is `anyone`, a block also hides the blocker's."""
+    group_visibility: Literal["anyone", "members"] = "anyone"
+    """Who can tell that a group or channel exists."""
 
     @classmethod
     def parse(cls, found: Json) -> Policies:
@@ -863,6 +867,8 @@ class Policies:
             found.get("edits", "senders"),
             found.get("blocks", "basic"),
             found.get("push_tokens", "shared"),
+            found.get("profile_readers", "anyone"),
+            found.get("group_visibility", "anyone"),
         )
 
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use quick_cache::sync::Cache;
 use sha2::{Digest as _, Sha256};
 
-use super::{Claims, KeyHash, Rights};
+use super::{Claims, Holder, KeyHash, Rights};
 
 /// Approximate capacity; rarely used tokens are evicted.
 const CAPACITY: usize = 1_024;
@@ -27,6 +27,7 @@ impl Fingerprint {
 #[derive(Debug)]
 pub(super) struct VerifiedToken {
     pub(super) claims: Claims,
+    pub(super) holder: Holder,
     /// Its rights, capped by its key's.
     pub(super) rights: Rights,
     pub(super) key: KeyHash,

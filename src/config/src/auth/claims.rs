@@ -5,7 +5,7 @@ use serde::de::{Error as _, IgnoredAny};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::KeyHash;
+use super::{Issuer, KeyHash};
 
 /// The first second after the year 9999. Larger values are taken to be milliseconds by mistake.
 const END_OF_DATES_S: u64 = 253_402_300_800;
@@ -23,7 +23,7 @@ pub enum Rights {
 }
 
 /// A token's claims as they are on the wire.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Claims {
     pub(super) sub: Option<String>,
     pub(super) exp: Option<Seconds>,
@@ -48,6 +48,14 @@ pub(super) struct Claims {
     /// The keys of the tokens that this one was derived from.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) roost_keys: Vec<KeyHash>,
+    /// The backends' and administrators' tokens that this one was obtained with.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) roost_by: Vec<Issuer>,
+    /// See [`Scopes`](super::Scopes). Either of these claims makes a limited backend token, whatever else is claimed.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub(super) roost_scopes: Option<Value>,
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+    pub(super) roost_conversation: Option<Value>,
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "device")]
     pub(super) device: Option<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not", deserialize_with = "is_true")]
@@ -66,6 +74,9 @@ impl Claims {
     /// The rights that the token claims.
     pub(super) fn rights(&self) -> Rights {
         match (self.admin, self.backend) {
+            _ if self.roost_scopes.is_some() || self.roost_conversation.is_some() => {
+                Rights::Backend
+            }
             (true, _) => Rights::Admin,
             (false, true) => Rights::Backend,
             (false, false) => Rights::User,
@@ -95,8 +106,10 @@ impl Audience {
 }
 
 /// Treats any value as present, including `null`.
-fn present<'de, D: Deserializer<'de>>(claim: D) -> Result<Option<Audience>, D::Error> {
-    Audience::deserialize(claim).map(Some)
+fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    claim: D,
+) -> Result<Option<T>, D::Error> {
+    T::deserialize(claim).map(Some)
 }
 
 /// Only `true` grants a right. Any other value is the issuer's own use of the name.

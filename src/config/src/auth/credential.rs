@@ -1,4 +1,4 @@
-//! A verified token's identity, with the keys that it depends on.
+//! A verified token's identity, with its limits and the keys and issuers that it depends on.
 
 use std::ops::Deref;
 use std::sync::atomic::Ordering;
@@ -8,7 +8,7 @@ use roost_cluster::host::unix_ms;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{Identity, Verifier, VerifyingKey};
+use super::{Identity, Rights, Scopes, Verifier, VerifyingKey};
 
 /// Who holds a key's private half. The values are part of a [`KeyHash`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +29,46 @@ impl KeyHash {
             DecodingKeyKind::SecretOrDer(bytes) => hash.chain_update(bytes),
             DecodingKeyKind::RsaModulusExponent { n, e } => hash.chain_update(n).chain_update(e),
         };
-        Self(hash.finalize().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes)))
+        Self(first_word(hash))
+    }
+}
+
+fn first_word(hash: Sha256) -> u64 {
+    hash.finalize().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
+}
+
+/// A backend's or administrator's token that another credential was obtained with. Tokens and file URLs contain it, so its
+/// encoding must not change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "(u64, u64)", into = "(u64, u64)")]
+#[non_exhaustive]
+pub struct Issuer {
+    /// See [`Self::hash_name`].
+    pub name_hash: u64,
+    /// When the issuer's own token was issued, in milliseconds since the Unix epoch; 0 if it does not say.
+    pub issued_at_ms: u64,
+}
+
+impl Issuer {
+    /// Stands for a token's `sub`, which may be long, and which users need not see.
+    pub fn hash_name(name: &str) -> u64 {
+        first_word(Sha256::new_with_prefix("roost issuer").chain_update(name))
+    }
+
+    pub(super) fn of(token: &Identity) -> Self {
+        (Self::hash_name(token.user.as_str()), token.issued_at_ms.unwrap_or(0)).into()
+    }
+}
+
+impl From<(u64, u64)> for Issuer {
+    fn from((name_hash, issued_at_ms): (u64, u64)) -> Self {
+        Self { name_hash, issued_at_ms }
+    }
+}
+
+impl From<Issuer> for (u64, u64) {
+    fn from(issuer: Issuer) -> Self {
+        (issuer.name_hash, issuer.issued_at_ms)
     }
 }
 
@@ -40,12 +79,35 @@ pub struct Credential {
     /// Its own key, and those of the tokens that it was derived from.
     pub(super) keys: Vec<KeyHash>,
     pub(super) is_derived: bool,
+    pub(super) issuers: Box<[Issuer]>,
+    pub(super) scopes: Option<Box<Scopes>>,
+    pub(super) signed_by_cluster_ms: Option<u64>,
 }
 
 impl Credential {
     /// Whether the token was [obtained with another](super::SigningKey::derive).
     pub fn is_derived(&self) -> bool {
         self.is_derived
+    }
+
+    /// Its limits, if it is a limited backend token.
+    pub fn scopes(&self) -> Option<&Scopes> {
+        self.scopes.as_deref()
+    }
+
+    /// The tokens whose revocation also ends this one. The command line's token, which no sign-out ends, is its own issuer.
+    pub fn issuers(&self) -> &[Issuer] {
+        &self.issuers
+    }
+
+    pub(super) fn issuers_of_offspring(&self) -> Vec<Issuer> {
+        let own = (self.rights >= Rights::Backend).then(|| Issuer::of(self));
+        self.issuers.iter().copied().chain(own.filter(|own| !self.issuers.contains(own))).collect()
+    }
+
+    /// When one of the cluster's own keys signed it, in milliseconds since the Unix epoch; `None` for other keys.
+    pub fn signed_by_cluster_ms(&self) -> Option<u64> {
+        self.signed_by_cluster_ms
     }
 
     /// Whether it has expired at the cluster's time. The command line's token is also valid by this machine's clock.
@@ -75,13 +137,20 @@ impl Verifier {
     }
 
     /// A credential for an identity that the cluster has vouched for without a token. Retiring any token key ends it.
-    pub fn vouch_for(&self, identity: Identity) -> Credential {
+    pub fn vouch_for(&self, identity: Identity, issuers: Vec<Issuer>) -> Credential {
         let mut keys = Vec::new();
         self.find_key(|key| {
             keys.extend((key.holder == Holder::Cluster).then_some(key.hash));
             None::<()>
         });
-        Credential { identity, keys, is_derived: true }
+        Credential {
+            identity,
+            keys,
+            is_derived: true,
+            issuers: issuers.into(),
+            scopes: None,
+            signed_by_cluster_ms: None,
+        }
     }
 
     pub(super) fn accepts(&self, hash: KeyHash) -> bool {

@@ -7,7 +7,7 @@ use roost_cluster::host::unix_ms;
 use roost_storage::model::{DeviceId, UserId};
 
 use super::claims::{Claims, Seconds};
-use super::{Credential, KeyError, Rights};
+use super::{Credential, KeyError, Rights, Scopes};
 use crate::keys::{TokenKeys, key_id};
 
 /// The claims that [`SigningKey::mint`] writes into a token.
@@ -21,6 +21,22 @@ pub struct Grant {
     pub rights: Rights,
     /// How long it is valid, in seconds.
     pub ttl_s: u64,
+}
+
+impl Grant {
+    fn claims(&self, now_ms: u64) -> Claims {
+        let now_s = now_ms / 1_000;
+        Claims {
+            sub: Some(self.user.as_str().to_owned()),
+            exp: Some(Seconds::Whole(now_s.saturating_add(self.ttl_s))),
+            iat: Some(Seconds::Whole(now_s)),
+            roost_iat_ms: Some(now_ms),
+            device: self.device.as_ref().map(|device| device.as_str().to_owned()),
+            backend: self.rights == Rights::Backend,
+            admin: self.rights == Rights::Admin,
+            ..Claims::default()
+        }
+    }
 }
 
 /// The key that this node signs with.
@@ -66,45 +82,43 @@ impl SigningKey {
 
     /// [`SigningKey::mint`] at a given time, in milliseconds since the Unix epoch.
     pub fn mint_at(&self, grant: &Grant, now_ms: u64) -> Result<String, KeyError> {
-        self.sign(grant, now_ms, None)
+        self.sign(&grant.claims(now_ms))
     }
 
-    /// Like [`Self::mint_at`], for a token that ends with its parent's keys, and at any sign-out that its parent precedes.
+    /// Like [`Self::mint`], for a backend token with limits. To a version that lacks scopes, it is a user's token.
+    pub fn mint_limited(&self, grant: &Grant, scopes: &Scopes) -> Result<String, KeyError> {
+        self.sign(&Claims {
+            roost_scopes: Some(scopes.granted.iter().map(ToString::to_string).collect()),
+            roost_conversation: scopes.conversation().map(|id| id.as_str().into()),
+            backend: false,
+            admin: false,
+            ..grant.claims(unix_ms())
+        })
+    }
+
+    /// Like [`Self::mint_at`], for a token that outlives its issuer's, unless that is [revoked](super::Issuer).
+    pub fn issue(&self, by: &Credential, grant: &Grant, now_ms: u64) -> Result<String, KeyError> {
+        self.sign(&Claims { roost_by: by.issuers_of_offspring(), ..grant.claims(now_ms) })
+    }
+
+    /// Like [`Self::issue`], for a token that also ends with its parent's keys, and at any sign-out that its parent precedes.
     pub fn derive(
         &self,
         parent: &Credential,
         grant: &Grant,
         now_ms: u64,
     ) -> Result<String, KeyError> {
-        self.sign(grant, now_ms, Some(parent))
+        self.sign(&Claims {
+            roost_iat_ms: Some(parent.issued_at_ms.unwrap_or(0).min(now_ms)),
+            roost_keys: parent.keys.clone(),
+            roost_by: parent.issuers_of_offspring(),
+            ..grant.claims(now_ms)
+        })
     }
 
-    fn sign(
-        &self,
-        grant: &Grant,
-        now_ms: u64,
-        parent: Option<&Credential>,
-    ) -> Result<String, KeyError> {
-        let now_s = now_ms / 1_000;
-        let claims = Claims {
-            sub: Some(grant.user.as_str().to_owned()),
-            exp: Some(Seconds::Whole(now_s.saturating_add(grant.ttl_s))),
-            nbf: None,
-            iat: Some(Seconds::Whole(now_s)),
-            roost_iat_ms: Some(
-                parent.map_or(now_ms, |it| it.issued_at_ms.unwrap_or(0).min(now_ms)),
-            ),
-            roost_keys: parent.map(|it| it.keys.clone()).unwrap_or_default(),
-            aud: None,
-            iss: None,
-            client_id: None,
-            events: None,
-            device: grant.device.as_ref().map(|device| device.as_str().to_owned()),
-            backend: grant.rights == Rights::Backend,
-            admin: grant.rights == Rights::Admin,
-        };
+    fn sign(&self, claims: &Claims) -> Result<String, KeyError> {
         let header = Header { kid: Some(self.kid.clone()), ..Header::new(Algorithm::EdDSA) };
-        jsonwebtoken::encode(&header, &claims, &self.encoding)
+        jsonwebtoken::encode(&header, claims, &self.encoding)
             .map_err(|_| KeyError::NotEd25519("the cluster's token key".to_owned()))
     }
 }

@@ -9,6 +9,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::StreamExt as _;
 use roost_api::accounts::{DELETION_PATH, EXPORT_PATH, ExportLine, USER_PATH};
+use roost_config::auth::Scope;
 use roost_service::Backend;
 use utoipa::PartialSchema as _;
 
@@ -24,6 +25,7 @@ const JSON_LINES: &str = "application/x-ndjson";
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         put(USER_PATH, "restoreUser", bind!(restore_user(&by, &path)))
+            .scope(Scope::DeleteUsers)
             .summary("Allow a deleted user's ID to be used again")
             .details(
                 "Its tokens are valid again, and others may write to it. None of its data comes back. Other users \
@@ -32,6 +34,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "The ID can be used")
             .errors(&[429]),
         delete(USER_PATH, "deleteUser", bind!(delete_user(&by, &path, query), accepted))
+            .scope(Scope::DeleteUsers)
             .summary("Delete a user")
             .details(
                 "From now on its tokens and messages to it are refused. The cluster removes it from its \
@@ -42,10 +45,12 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(202, "The deletion has begun")
             .errors(&[404, 429]),
         get(DELETION_PATH, "showDeletion", bind!(deletion(&by, &path, query)))
+            .scope(Scope::DeleteUsers)
             .summary("Read the progress of a user's deletion")
             .ok(200, "The progress")
             .errors(&[404]),
         get(EXPORT_PATH, "exportUser", export)
+            .scope(Scope::Read)
             .audit(Audit::Always)
             .summary("Export everything that a user has or wrote")
             .details(

@@ -1,6 +1,7 @@
 //! The audit log: who made a privileged change or a bulk read, from where, and with which result.
 //!
-//! Each route declares its [`Audit`]. Lines have IDs, and never a query string or content.
+//! Each route declares its [`Audit`]: by default `Never` for `GET` and `HEAD`, and `Always` for other methods.
+//! Lines have IDs, and never a query string or content.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, Hash};
@@ -17,6 +18,7 @@ use parking_lot::Mutex;
 use roost_config::auth::Rights;
 use roost_config::quote::abridge;
 use roost_protocol::CompactString;
+pub(crate) use roost_service::requests::access::Audit;
 use tokio::time::Instant;
 
 use super::route::{Describe, Route};
@@ -26,19 +28,6 @@ const TARGET: &str = "roost::audit";
 const PERIOD: Duration = Duration::from_secs(60);
 /// The distinct lines that a route remembers in a period. Further ones are written every time.
 const MAX_REMEMBERED: usize = 10_000;
-
-/// Which requests of backends and administrators get a line.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Audit {
-    /// None: ordinary traffic, and reads of one record or a status. The default of `GET` and `HEAD`.
-    Never,
-    /// All. The default of other methods.
-    Always,
-    /// The first in a period for each caller, path and status: for pages and polls.
-    PerPath,
-    /// The first in a period for each caller and status: for many small reads.
-    PerRoute,
-}
 
 /// The client's address, as an extension of its request.
 #[derive(Debug, Clone, Copy)]

@@ -7,7 +7,7 @@
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context as TaskContext, Poll};
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use roost_api::health::{LIVENESS_PATH, READINESS_PATH};
 use roost_protocol::{ErrorBody, ErrorCode, WEBSOCKET_PATH};
+use roost_service::Lease;
 use roost_service::limits::TRANSFER_TIMEOUT;
 use tokio::sync::futures::OwnedNotified;
 use tokio::time::{Instant, Sleep, sleep_until};
@@ -28,6 +29,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use super::ApiError;
 use super::audit::ClientAddress;
 use super::files::Transfer;
+use super::guard::Leased;
 use super::phase::{Phase, PhaseTracker};
 use crate::Context;
 use crate::bounds::slot_pool::{Origin, Slot};
@@ -39,6 +41,8 @@ use crate::listeners::wire::TlsFlag;
 const SLOT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a client may hold an arrival slot while others wait.
 const ARRIVAL_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often a streamed response that does not advance checks its lease.
+const LEASE_INTERVAL: Duration = Duration::from_secs(1);
 /// The retry delay for a client that got no slot.
 const RETRY_AFTER_MS: u64 = 1_000;
 /// Paths served from an arrival slot: they are cheap, and a WebSocket takes its own slot.
@@ -63,6 +67,8 @@ pub(super) struct HttpClient {
     client_info: ClientInfo,
     tracker: PhaseTracker,
     held: Mutex<HeldSlot>,
+    /// The lease of the streamed response in progress, whose body owns it.
+    lease: Mutex<Weak<Lease>>,
 }
 
 /// The slot that a client holds.
@@ -80,7 +86,7 @@ impl HttpClient {
         tracker: PhaseTracker,
     ) -> Self {
         let held = Mutex::new(HeldSlot { slot, is_provisional: true });
-        Self { context, routes, client_info, tracker, held }
+        Self { context, routes, client_info, tracker, held, lease: Mutex::default() }
     }
 
     pub(super) fn context(&self) -> &Arc<Context> {
@@ -127,6 +133,9 @@ impl HttpClient {
         };
         if !has_http_slot && !response.status().is_informational() {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        if let Some(Leased(lease)) = response.extensions_mut().remove() {
+            *self.lease.lock() = lease;
         }
         self.tracker.set_transfer(response.extensions().get::<Transfer>().is_some());
         self.tracker.enter(Phase::Responding);
@@ -222,13 +231,25 @@ impl TimeoutWatcher {
                 }
                 return Poll::Ready(());
             }
+            let lease = self.http_client.lease.lock().upgrade();
+            if lease.as_ref().is_some_and(|it| it.why_ended(&self.http_client.context).is_some()) {
+                return Poll::Ready(());
+            }
+            let pending =
+                Some(self.timer.deadline()).filter(|at| now < *at && *at < now + LEASE_INTERVAL);
+            let recheck_at = lease.map(|_| pending.unwrap_or(now + LEASE_INTERVAL));
             let is_evictable = evictable_at.is_some_and(|evictable_at| evictable_at <= now);
             if !is_evictable {
                 self.requested = None;
             } else if self.poll_requested(cx).is_ready() {
                 return Poll::Ready(());
             }
-            let Some(next) = evictable_at.filter(|_| !is_evictable).into_iter().chain(end).min()
+            let Some(next) = evictable_at
+                .filter(|_| !is_evictable)
+                .into_iter()
+                .chain(end)
+                .chain(recheck_at)
+                .min()
             else {
                 return Poll::Pending;
             };

@@ -10,6 +10,7 @@ use roost_api::conversations::{
     MESSAGES_PATH, MUTE_PATH, NOTIFICATIONS_PATH, NewConversation, NewMute, READERS_PATH,
     RETENTION_PATH, ROLE_PATH, SendRequest,
 };
+use roost_config::auth::Scope;
 use roost_protocol::current::{Created, Done, Sent};
 use roost_service::Backend;
 
@@ -23,15 +24,18 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         post(CONVERSATIONS_PATH, "createConversation", create)
+            .scope(Scope::Conversations)
             .summary("Create a conversation")
             .ok(200, "It existed already")
             .ok(201, "It is new")
             .errors(&[409, 429]),
         get(CONVERSATION_PATH, "getConversation", bind!(conversation(&by, &path, query)))
+            .scope(Scope::Read)
             .summary("Read a conversation and its members")
             .ok(200, "The conversation")
             .errors(&[404]),
         patch(CONVERSATION_PATH, "changeConversation", bind!(change_conversation(&by, &path, body)))
+            .scope(Scope::Conversations)
             .summary("Change a conversation's name, picture, data or permissions")
             .details(
                 "Omitted fields stay; an empty string clears one. Members get a `conversation` item.",
@@ -39,6 +43,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "Its version now")
             .errors(&[404, 429]),
         delete(CONVERSATION_PATH, "deleteConversation", bind!(delete_conversation(&by, &path)))
+            .scope(Scope::Conversations)
             .summary("Delete a conversation for all of its members")
             .details(
                 "Its messages are no longer shown, and its ID is never used again.",
@@ -46,6 +51,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It is deleted")
             .errors(&[404, 429]),
         put(RETENTION_PATH, "setRetention", bind!(set_retention(&by, &path, body)))
+            .scope(Scope::Conversations)
             .summary("Change how long a conversation keeps its messages")
             .details(
                 "It also applies to existing messages. Deleted messages do not come back.",
@@ -53,19 +59,23 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 429]),
         get(MEMBERS_PATH, "listMembers", bind!(members(&by, &path, query)))
+            .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a conversation's members")
             .ok(200, "The page")
             .errors(&[404]),
         put(MEMBER_PATH, "addMember", bind!(set_membership(&by, &path, &path, true)))
+            .scope(Scope::Conversations)
             .summary("Add a member; an existing member stays as it is")
             .ok(200, "The member count now")
             .errors(&[404, 413, 429]),
         delete(MEMBER_PATH, "removeMember", bind!(set_membership(&by, &path, &path, false)))
+            .scope(Scope::Conversations)
             .summary("Remove a member; for a user who is none, nothing changes")
             .ok(200, "The member count now")
             .errors(&[404, 429]),
         put(ROLE_PATH, "setRole", bind!(set_role(&by, &path, &path, body)))
+            .scope(Scope::Conversations)
             .summary("Change a member's role")
             .details(
                 "A new owner replaces the previous one, who becomes an admin.",
@@ -73,6 +83,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 429]),
         put(MUTE_PATH, "muteMember", mute)
+            .scope(Scope::Conversations)
             .summary("Mute a member, who then cannot write")
             .details(
                 "The owner and admins cannot be muted.",
@@ -80,10 +91,12 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 429]),
         delete(MUTE_PATH, "unmuteMember", bind!(set_mute(&by, &path, &path, None)))
+            .scope(Scope::Conversations)
             .summary("Let a muted member write again")
             .ok(200, "It took effect")
             .errors(&[404, 413, 429]),
         put(BAN_PATH, "banUser", bind!(set_ban(&by, &path, &path, true)))
+            .scope(Scope::Conversations)
             .summary("Ban a user from a conversation")
             .details(
                 "A member is removed. Nobody can add a banned user.",
@@ -91,6 +104,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 413, 429]),
         delete(BAN_PATH, "unbanUser", bind!(set_ban(&by, &path, &path, false)))
+            .scope(Scope::Conversations)
             .summary("End a user's ban")
             .details(
                 "The user has to be added again.",
@@ -98,6 +112,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 413, 429]),
         put(NOTIFICATIONS_PATH, "setNotifications", bind!(set_notifications(&by, &path, &path, body)))
+            .scope(Scope::Conversations)
             .summary("Turn a member's notifications off or on")
             .details(
                 "For all of the user's devices. Clients do this themselves with `set_notifications`.",
@@ -105,22 +120,26 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404, 429]),
         get(MESSAGES_PATH, "readHistory", bind!(history(&by, &path, query)))
+            .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a conversation's messages")
             .ok(200, "The page")
             .errors(&[404]),
         post(MESSAGES_PATH, "sendMessage", send)
+            .scope(Scope::Send)
             .audit(Audit::Never)
             .summary("Send a message on behalf of a member, or a system message")
             .ok(200, "An earlier request with this `client_id` had stored it")
             .ok(201, "It is in every member's queue")
             .errors(&[404, 409, 429]),
         patch(MESSAGE_PATH, "editMessage", bind!(edit_message(&by, &path, path, body)))
+            .scope(Scope::Send)
             .summary("Change a message's body or data")
             .details("Like its sender's `edit`, whoever sent it. Members get an `edit` item.")
             .ok(200, "It took effect")
             .errors(&[404, 409, 429]),
         delete(MESSAGE_PATH, "recallMessage", bind!(recall_message(&by, &path, path)))
+            .scope(Scope::Send)
             .summary("Recall a message for all members")
             .details(
                 "Like its sender's `recall`, whoever sent it. 404 if it is gone already, or if the conversation has no members.",
@@ -128,6 +147,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It is recalled")
             .errors(&[404, 429]),
         get(READERS_PATH, "listReaders", bind!(readers(&by, &path, path, query)))
+            .scope(Scope::Read)
             .summary("Count and list the members who have read a message, or have not")
             .ok(200, "The page")
             .errors(&[404]),

@@ -2,6 +2,7 @@
 
 use roost_api::conversations::CONVERSATIONS_PATH;
 use roost_api::directory::{PRESENCE_PATH, USER_PRESENCE_PATH, USERS_PATH};
+use roost_config::auth::Scope;
 
 use super::audit::Audit;
 use super::bind::bind;
@@ -10,6 +11,7 @@ use super::route::{Route, get, group};
 pub(super) fn routes() -> Vec<Route> {
     let conversations = vec![
         get(CONVERSATIONS_PATH, "findConversations", bind!(list_conversations(&by, query)))
+            .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of all conversations, or find one by its key")
             .details("In the order of their IDs, unless a filter has its own. At most one filter is allowed.")
@@ -18,18 +20,21 @@ pub(super) fn routes() -> Vec<Route> {
     ];
     let users = vec![
         get(USERS_PATH, "findUsers", bind!(list_users(&by, query)))
+            .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of all users")
             .details("In the order of their IDs, unless a filter has its own. At most one filter is allowed.")
             .ok(200, "The page")
             .errors(&[413]),
         get(PRESENCE_PATH, "readPresence", bind!(presence(&by, query)))
+            .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read whether users are online, and when they were last seen")
             .details("Blocks and the `presence` policy do not apply to backends.")
             .ok(200, "Their presence")
             .errors(&[413]),
         get(USER_PRESENCE_PATH, "readUserPresence", bind!(user_presence(&by, &path, query)))
+            .scope(Scope::Read)
             .summary("Read whether a user is online, and when it was last seen")
             .ok(200, "Its presence"),
     ];

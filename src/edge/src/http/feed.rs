@@ -7,7 +7,8 @@ use axum::extract::{Request, State};
 use axum::http::header::UPGRADE;
 use axum::response::{IntoResponse as _, Response};
 use roost_api::events::{EVENTS_PATH, EventsPage, EventsQuery};
-use roost_service::Backend;
+use roost_config::auth::Scope;
+use roost_service::{Authenticated, Backend};
 
 use super::audit::Audit;
 use super::input::{By, Params};
@@ -18,6 +19,7 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         get(EVENTS_PATH, "listEvents", list)
+            .filtered_scope(Scope::Feed)
             .audit(Audit::PerPath)
             .summary("Read the event feed")
             .details(
@@ -43,7 +45,7 @@ async fn list(
     // Some clients send `Upgrade` headers for other protocols unprompted.
     let protocol = request.headers().get(UPGRADE);
     if protocol.is_some_and(|name| name.as_bytes().eq_ignore_ascii_case(b"websocket")) {
-        return live::follow(context, request, reader).await;
+        return live::follow(context, Authenticated::clone(&by), request, reader).await;
     }
     let wait = reader.wait;
     Ok(Json(context.read_feed(&mut reader, wait).await?).into_response())

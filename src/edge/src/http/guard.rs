@@ -1,20 +1,21 @@
 //! Middleware: authentication, CORS, timeouts and response metrics.
 
-use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use axum::RequestExt as _;
 use axum::body::{Body, HttpBody as _};
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::{MatchedPath, RawPathParams, Request, State};
 use axum::http::header::{
     ACCEPT_RANGES, AUTHORIZATION, CONTENT_DISPOSITION, CONTENT_RANGE, CONTENT_TYPE, ETAG, IF_MATCH,
     IF_NONE_MATCH, IF_RANGE, LOCATION, RANGE, RETRY_AFTER,
 };
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use futures_util::StreamExt as _;
+use roost_api::conversations::CONVERSATIONS_PATH;
 use roost_api::events::EVENTS_PATH;
 use roost_config::auth::Rights;
 use roost_protocol::ErrorCode;
@@ -27,6 +28,7 @@ use tracing::Instrument as _;
 use super::ApiError;
 use super::audit::SharedDetails;
 use super::files::{is_upload, tus};
+use super::route::Scoped;
 use crate::Context;
 use crate::limits::MAX_REQUEST_ID_BYTES;
 use crate::listeners::origin;
@@ -37,43 +39,88 @@ const PREFLIGHT_MAX_AGE: Duration = Duration::from_secs(600);
 /// The request ID header, in requests and responses.
 const REQUEST_ID: &str = "x-request-id";
 
-/// Checks that the token has the route's rights, and passes the caller to the handler.
+/// What a route demands of its caller.
+#[derive(Clone)]
+pub(super) struct Guard {
+    pub(super) context: Arc<Context>,
+    pub(super) rights: Rights,
+    pub(super) scoped: Scoped,
+    pub(super) is_read: bool,
+}
+
+/// Marks a streamed response, so that its connection ends with the lease even if the client does not read.
+#[derive(Debug, Clone)]
+pub(super) struct Leased(pub(super) Weak<Lease>);
+
+/// Checks that the token has the route's rights and scope, and passes the caller to the handler.
 ///
-/// The result of a read, and each part of a streamed response, is sent only if the token is still valid then.
+/// The result of a read, a refusal, and each part of a streamed response are sent only if the token is still valid then.
 pub(super) async fn require(
-    State((context, needed, is_read)): State<(Arc<Context>, Rights, bool)>,
+    State(Guard { context, rights, scoped, is_read }): State<Guard>,
     mut request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
-    let by = check(&context, needed, request.headers()).await?;
+    let by = check(&context, rights, request.method(), request.headers()).await?;
     if let Some(details) = request.extensions().get::<SharedDetails>() {
         details.lock().by = Some((by.user.as_str().into(), by.rights));
     }
+    if by.scopes().is_some() {
+        check_limits(&by, scoped, &mut request).await?;
+    }
     request.extensions_mut().insert(by.clone());
     let response = super::trace::answer(&context, by.rights, request, next).await;
-    if is_read {
+    if is_read || response.status().is_client_error() {
         by.check_not_revoked(&context)?;
     }
-    Ok(while_valid(context, by, response))
+    Ok(while_valid(context, by.into(), response))
+}
+
+async fn check_limits(by: &Lease, scoped: Scoped, request: &mut Request) -> Result<(), ApiError> {
+    match scoped {
+        Scoped::Never => by.check_scope(None)?,
+        Scoped::Filtered(scope) => by.check_scope(Some(scope))?,
+        Scoped::ByOperation => {}
+        Scoped::With(scope) => {
+            by.check_scope(Some(scope))?;
+            let parameters = request.extract_parts::<RawPathParams>().await.ok();
+            let parameters =
+                parameters.filter(|_| request.uri().path().starts_with(CONVERSATIONS_PATH));
+            by.check_conversation(parameters.iter().flatten().next().map(|(_, id)| id))?;
+        }
+    }
+    Ok(())
 }
 
 /// Breaks a streamed response off once its lease has ended.
 pub(super) fn while_valid(
     context: Arc<Context>,
-    lease: impl Deref<Target = Lease> + Send + 'static,
-    response: Response,
+    lease: Arc<Lease>,
+    mut response: Response,
 ) -> Response {
     if response.body().size_hint().exact().is_some() {
         return response;
     }
+    response.extensions_mut().insert(Leased(Arc::downgrade(&lease)));
     let checked =
         move |part| lease.check(&context).map_err(|why| axum::Error::new(why.message)).and(part);
     response.map(|body| Body::from_stream(body.into_data_stream().map(checked)))
 }
 
-async fn check(
+/// Keeps a route without a token from streaming, unless it has found a lease in another way.
+pub(super) async fn refuse_unleased(response: Response) -> Response {
+    if response.body().size_hint().exact().is_some()
+        || response.extensions().get::<Leased>().is_some()
+    {
+        return response;
+    }
+    ApiError::new(ErrorCode::Internal, "a streamed response needs a lease").into_response()
+}
+
+/// Authenticates a request's bearer token.
+pub(super) async fn check(
     context: &Context,
     needed: Rights,
+    method: &Method,
     headers: &HeaderMap,
 ) -> Result<Authenticated, ApiError> {
     let unauthorized = |message: String| ApiError::new(ErrorCode::Unauthorized, message);
@@ -84,7 +131,11 @@ async fn check(
         .ok_or_else(|| {
         unauthorized(format!("{} Bearer token is required", role_name(needed)))
     })?;
-    Ok(context.authenticate(token, needed).await?)
+    let by = context.authenticate_read(token, needed).await?;
+    if !method.is_safe() {
+        by.check_for_change(context)?;
+    }
+    Ok(by)
 }
 
 fn role_name(rights: Rights) -> &'static str {

@@ -2,19 +2,20 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::State;
-use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::http::{HeaderMap, Method};
 use axum::response::{IntoResponse as _, Response};
+use axum::{Json, Router};
 use roost_api::health::{
     LIVENESS_PATH, Liveness, METRICS_PATH, OPENAPI_PATH, READINESS_PATH, Readiness,
 };
+use roost_config::auth::Rights;
 use roost_service::metrics::as_prometheus_text;
 use utoipa::openapi::ObjectBuilder;
 
-use super::ApiError;
 use super::route::{Route, get, group};
+use super::{ApiError, guard, no_such_route};
 use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -26,11 +27,13 @@ pub(super) fn routes() -> Vec<Route> {
         get(READINESS_PATH, "readyz", readyz).immediate()
             .summary("Whether this node can serve: it knows a leader and has caught up")
             .ok(200, "It can"),
-        get(METRICS_PATH, "metrics", metrics).immediate()
+        get(METRICS_PATH, "metrics", client_metrics).immediate()
             .summary(
                 "Metrics: OpenMetrics if the caller accepts that, else the Prometheus text format",
             )
+            .details("With the setting `metrics_listen`, the client port needs an administrator's token for this.")
             .ok(200, "The exposition")
+            .errors(&[401, 403])
             .with(|shape| shape.text(OPENMETRICS))
             .with(|shape| shape.text("text/plain")),
         get(OPENAPI_PATH, "openapi", openapi).immediate()
@@ -50,6 +53,22 @@ async fn healthz(State(context): State<Arc<Context>>) -> Result<Json<Liveness>, 
 
 async fn readyz(State(context): State<Arc<Context>>) -> Result<Json<Readiness>, ApiError> {
     Ok(Json(context.readiness().await?))
+}
+
+/// The router of the `metrics_listen` address.
+pub(crate) fn metrics_router(context: &Arc<Context>) -> Router {
+    let router = Router::new().route(METRICS_PATH, axum::routing::get(metrics));
+    router.fallback(no_such_route).with_state(Arc::clone(context))
+}
+
+async fn client_metrics(
+    context: State<Arc<Context>>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    if context.has_metrics_port {
+        guard::check(&context, Rights::Admin, &Method::GET, &headers).await?;
+    }
+    Ok(metrics(context, headers).await)
 }
 
 async fn metrics(State(context): State<Arc<Context>>, headers: HeaderMap) -> Response {

@@ -1,6 +1,7 @@
 //! HTTP routes for importing and exporting chat history.
 
 use roost_api::imports::{CONVERSATION_EXPORT_PATH, IMPORT_LOOKUP_PATH, IMPORT_PATH, IMPORTS_PATH};
+use roost_config::auth::Scope;
 
 use super::audit::Audit;
 use super::bind::bind;
@@ -25,6 +26,7 @@ pub(super) fn routes() -> Vec<Route> {
             .summary("Read what the cluster has of an import's users and conversations")
             .ok(200, "What it has"),
         get(CONVERSATION_EXPORT_PATH, "exportConversation", bind!(export_conversation(&by, &path, query)))
+            .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a conversation's messages and members")
             .details("`roost export` calls this. Messages are named by their sequences.")

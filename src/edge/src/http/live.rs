@@ -9,8 +9,8 @@ use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt as _, StreamExt as _};
 use roost_api::ErrorResponse;
 use roost_api::events::EventsPage;
-use roost_cluster::host;
 use roost_protocol::ErrorBody;
+use roost_service::Authenticated;
 use roost_service::webhooks::feed::FeedReader;
 use serde::Serialize;
 use tokio::time::timeout;
@@ -23,7 +23,7 @@ use crate::Context;
 use crate::http::ApiError;
 use crate::limits::MAX_FEED_MESSAGE_BYTES;
 use crate::listeners::wire::MaybeTlsStream;
-use crate::listeners::ws::{accept_handshake, into_stream};
+use crate::listeners::ws::{accept_handshake, upgrade_leased};
 
 /// Idle time after which the current cursor is sent as a heartbeat.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(20);
@@ -35,7 +35,8 @@ type Socket = WebSocketStream<MaybeTlsStream>;
 /// Upgrades the connection and streams the events after a cursor. An invalid query gets an HTTP error instead.
 pub(crate) async fn follow(
     context: Arc<Context>,
-    mut request: Request,
+    by: Authenticated,
+    request: Request,
     mut reader: FeedReader,
 ) -> Result<Response, ApiError> {
     let (response, slots) = match accept_handshake(&context, &request) {
@@ -43,12 +44,8 @@ pub(crate) async fn follow(
         Err(refusal) => return Ok(refusal.into_response()),
     };
     let first = context.read_feed(&mut reader, Duration::ZERO).await?;
-    let upgraded = hyper::upgrade::on(&mut request);
-    host::spawn(async move {
-        if let Some((stream, read)) = into_stream(&context, upgraded).await {
-            serve(&context, stream, read.into(), first, reader).await;
-        }
-        drop(slots);
+    upgrade_leased(context, by, request, slots, |context, stream, read| async move {
+        serve(&context, stream, read.into(), first, reader).await;
     });
     Ok(response)
 }

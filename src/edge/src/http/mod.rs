@@ -50,7 +50,7 @@ use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
-use axum::middleware::{from_fn, from_fn_with_state};
+use axum::middleware::{from_fn, from_fn_with_state, map_response};
 
 use self::route::Route;
 use super::Context;
@@ -61,6 +61,7 @@ use super::pages::{self, dev, links};
 pub(crate) use client_connection::overloaded;
 pub use error::status;
 pub(crate) use error::{ApiError, no_such_route};
+pub(crate) use health::metrics_router;
 pub(crate) use input::{By, JsonBody};
 pub(crate) use phase::TrackedStream;
 pub(crate) use server::serve;
@@ -95,6 +96,7 @@ fn routes() -> Vec<Route> {
         backup::routes,
         cluster::routes,
         authority::routes,
+        access::revocation_routes,
         join::routes,
         health::routes,
     ];
@@ -107,18 +109,21 @@ fn openapi() -> &'static str {
     &DESCRIPTION
 }
 
-/// The router.
-fn router(context: &Arc<Context>) -> Router {
+/// The router of the client port.
+pub(crate) fn router(context: &Arc<Context>) -> Router {
     let mut router = pages::files::routes();
     for route in routes() {
-        let Route { path, access, is_read, .. } = route;
+        let Route { path, access, scoped, is_read, .. } = route;
         let log = audit::RouteLog::of(&route);
         let handler = route.into_handler();
         let handler = match access {
             None => handler,
-            Some(needed) => handler
-                .layer(from_fn(unknown::report))
-                .layer(from_fn_with_state((Arc::clone(context), needed, is_read), guard::require)),
+            Some(rights) => {
+                let guard = guard::Guard { context: Arc::clone(context), rights, scoped, is_read };
+                handler
+                    .layer(from_fn(unknown::report))
+                    .layer(from_fn_with_state(guard, guard::require))
+            }
         };
         let handler = match log {
             None => handler,
@@ -129,6 +134,7 @@ fn router(context: &Arc<Context>) -> Router {
     router
         .fallback(error::no_such_route)
         .method_not_allowed_fallback(error::no_such_method)
+        .layer(map_response(guard::refuse_unleased))
         .layer(DefaultBodyLimit::max(MAX_REQUEST_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(context), guard::enforce_timeout))
         .layer(guard::cors_layer(context))

@@ -9,6 +9,7 @@ use roost_api::queues::{
     QUEUE_DRY_RUN_PATH, QUEUE_PATH, QUEUES_DRY_RUN_PATH, QUEUES_PATH, QueueLimits, QueueOwner,
     RETENTION_DRY_RUN_PATH,
 };
+use roost_config::auth::Scope;
 use roost_service::Admin;
 
 use super::ApiError;
@@ -49,6 +50,7 @@ pub(super) fn routes() -> Vec<Route> {
     ];
     let conversations = vec![
         post(RETENTION_DRY_RUN_PATH, "dryRunRetention", bind!(dry_run_retention(&by, &path, body)))
+            .scope(Scope::Conversations)
             .read()
             .summary("Count what a retention would delete")
             .details("Of the messages that the conversation keeps now. Nothing is changed.")

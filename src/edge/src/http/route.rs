@@ -14,7 +14,7 @@ use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, on};
 use futures_util::future::BoxFuture;
-use roost_config::auth::Rights;
+use roost_config::auth::{Rights, Scope};
 use roost_protocol::schema::{self, Found, Schema};
 use utoipa::openapi::Ref;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
@@ -148,6 +148,18 @@ pub(super) struct Success {
     pub(super) body: Option<fn(&mut Shape) -> Schema>,
 }
 
+/// Which tokens with scopes may use a route.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scoped {
+    Never,
+    /// Those with this scope. A token for one conversation needs that in the path.
+    With(Scope),
+    /// Those with this scope. The service checks the conversation that the query or the body names.
+    Filtered(Scope),
+    /// The service decides by the operation in the body.
+    ByOperation,
+}
+
 /// One operation of the API.
 pub(crate) struct Route {
     pub(super) method: Method,
@@ -156,6 +168,7 @@ pub(crate) struct Route {
     pub(super) id: &'static str,
     /// What the caller's token must allow; `None` needs no token.
     pub(super) access: Option<Rights>,
+    pub(super) scoped: Scoped,
     pub(super) tag: &'static str,
     pub(super) summary: &'static str,
     pub(super) details: Option<&'static str>,
@@ -207,6 +220,7 @@ impl Route {
             path,
             id,
             access,
+            scoped: Scoped::Never,
             tag: "",
             summary: "",
             details: None,
@@ -230,6 +244,21 @@ impl Route {
     /// Sets which requests the audit log has, where the method's default does not fit.
     pub(crate) fn audit(self, audit: Audit) -> Self {
         Self { audit, ..self }
+    }
+
+    /// Admits tokens that are limited to this scope. A route that names none refuses all limited tokens.
+    pub(crate) fn scope(self, scope: Scope) -> Self {
+        Self { scoped: Scoped::With(scope), ..self }
+    }
+
+    /// Like [`Self::scope`], where the service calls `check_conversation` for a conversation that is not in the path.
+    pub(crate) fn filtered_scope(self, scope: Scope) -> Self {
+        Self { scoped: Scoped::Filtered(scope), ..self }
+    }
+
+    /// Leaves the scope to the service's table of operations.
+    pub(crate) fn scope_of_operation(self) -> Self {
+        Self { scoped: Scoped::ByOperation, ..self }
     }
 
     /// Sets the one-line summary.

@@ -9,6 +9,7 @@ use roost_api::search::{
     SEARCH_PATH, SEARCH_REBUILD_PATH, SEARCH_SETTINGS_PATH, SEARCH_STATUS_PATH, SearchRequest,
     SearchStatus,
 };
+use roost_config::auth::Scope;
 use roost_protocol::ErrorCode;
 use roost_protocol::current::SearchPage;
 use roost_service::{Admin, Backend};
@@ -23,6 +24,7 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         post(SEARCH_PATH, "search", search).read()
+            .filtered_scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Search messages and the names of their files")
             .details("With `user`, what that user can see; otherwise everything. It is refused with 403 while search is off.")

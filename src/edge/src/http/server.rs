@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use axum::Router;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
@@ -20,7 +21,6 @@ use tracing::Instrument as _;
 
 use super::client_connection::{ClientInfo, HttpClient, TimeoutWatcher};
 use super::phase::{PhaseTracker, TrackedStream};
-use super::router;
 use crate::Context;
 use crate::limits::{MAX_HEAD_BYTES, MAX_HEADERS};
 use crate::listeners::client_span;
@@ -30,8 +30,13 @@ use crate::listeners::wire::{MaybeTlsStream, TlsFlag};
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Takes connections until the node stops.
-pub(crate) async fn serve(context: Arc<Context>, listener: TcpListener, tls: TlsAcceptor) {
-    let routes = TowerToHyperService::new(router(&context));
+pub(crate) async fn serve(
+    context: Arc<Context>,
+    listener: TcpListener,
+    tls: TlsAcceptor,
+    router: Router,
+) {
+    let routes = TowerToHyperService::new(router);
     let mut refused = false;
     loop {
         let arriving = async {

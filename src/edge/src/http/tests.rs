@@ -1,8 +1,7 @@
-//! The generated description is complete and current, and the routes require the right tokens.
+//! The generated description is complete and current. The access table in the edge tests checks who may call what.
 
 use std::collections::BTreeSet;
 
-use axum::http::Method;
 use roost_config::auth::Rights;
 use serde_json::Value;
 
@@ -113,52 +112,6 @@ fn everything_that_is_referred_to_is_there() {
     for target in found {
         let pointer = target.strip_prefix('#').unwrap();
         assert!(description.pointer(pointer).is_some(), "{target}");
-    }
-}
-
-#[test]
-fn the_cluster_is_for_administrators_and_the_rest_of_v1_for_backends() {
-    for route in routes() {
-        let needed = match route.path {
-            "/v1/ws" | "/v1/session" | "/v1/authority" | "/v1/join" | "/v1/logout" => None,
-            "/v1/links" | "/v1/feed" | "/v1/policies" | "/v1/queues" | "/v1/disk" | "/v1/check"
-            | "/v1/erasure" | "/v1/backup" | "/v1/backups" => Some(Rights::Admin),
-            "/v1/disk/dry-run" | "/v1/queues/dry-run" | "/v1/users/{user}/queue/dry-run" => {
-                Some(Rights::Admin)
-            }
-            "/v1/users/{user}/queue" if route.method != Method::GET => Some(Rights::Admin),
-            path if ["/v1/webhooks", "/v1/filter"].iter().any(|own| path.starts_with(own)) => {
-                Some(Rights::Admin)
-            }
-            path if ["/v1/cluster", "/v1/token-keys"].iter().any(|own| path.starts_with(own)) => {
-                Some(Rights::Admin)
-            }
-            path if path.starts_with("/v1/import") => Some(Rights::Admin),
-            "/v1/push/{name}/key" => None,
-            "/v1/wechat/{name}" if [Method::GET, Method::POST].contains(&route.method) => None,
-            path if path.starts_with("/v1/wechat/{name}/followers") => Some(Rights::Backend),
-            path if ["/v1/push", "/v1/wechat", "/v1/search/"]
-                .iter()
-                .any(|own| path.starts_with(own)) =>
-            {
-                Some(Rights::Admin)
-            }
-            "/v1/backup/parts/{name}" | "/v1/backup/holds/{id}" | "/v1/backup/transfers/{id}" => {
-                Some(Rights::Admin)
-            }
-            "/v1/files/{id}/signed" => None,
-            "/v1/file-store" | "/v1/file-store/check" | "/v1/file-store/repair" => {
-                Some(Rights::Admin)
-            }
-            path if ["/v1/file", "/v1/uploads"].iter().any(|own| path.starts_with(own)) => {
-                Some(Rights::User)
-            }
-            // The pages' own, with their own tokens.
-            "/v1/links/phone" | "/v1/dev" | "/v1/dev/kill" => Some(Rights::User),
-            path if path.starts_with("/v1/") => Some(Rights::Backend),
-            _ => None,
-        };
-        assert_eq!(route.access, needed, "{}", route.path);
     }
 }
 

@@ -6,6 +6,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use roost_api::users::{NewToken, TOKENS_PATH, Token};
+use roost_config::auth::Scope;
 use roost_service::Backend;
 
 use super::ApiError;
@@ -17,6 +18,7 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         post(TOKENS_PATH, "createToken", create)
+            .scope(Scope::Tokens)
             .audit(Audit::PerPath)
             .summary("Issue a token for a user")
             .ok(201, "The token"),

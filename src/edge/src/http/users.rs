@@ -10,8 +10,10 @@ use roost_api::users::{
     DEVICE_PATH, DEVICE_PUSH_PATH, DEVICES_PATH, LOGOUT_PATH, Logout, PushRegistration,
     REQUESTS_PATH, USER_CONVERSATIONS_PATH, UserRequest, UserResponse,
 };
-use roost_protocol::current::{Done, Request};
+use roost_config::auth::Scope;
+use roost_protocol::current::Done;
 use roost_service::Backend;
+use roost_service::requests::access;
 use roost_service::requests::backend::decode;
 
 use super::ApiError;
@@ -24,6 +26,8 @@ use crate::Context;
 pub(super) fn routes() -> Vec<Route> {
     let routes = vec![
         post(REQUESTS_PATH, "requestAsUser", request_as_user)
+            .scope_of_operation()
+            .audit(Audit::PerRoute)
             .summary("Do on behalf of a user what the user could do")
             .details(
                 "One operation of the client protocol, by name, with its fields; the response is the protocol's `ok`. \
@@ -34,17 +38,21 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It is done")
             .errors(&[404, 409, 429]),
         get(QUEUE_PATH, "pullQueue", bind!(pull_queue(&by, &path, query)))
+            .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a user's queue")
             .ok(200, "The page"),
         get(USER_CONVERSATIONS_PATH, "listConversations", bind!(conversations(&by, &path, query)))
+            .scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Read a page of a user's conversations")
             .ok(200, "The page"),
         get(DEVICES_PATH, "listDevices", bind!(devices(&by, &path, query)))
+            .scope(Scope::Users)
             .summary("List a user's devices and their cursors")
             .ok(200, "The devices"),
         delete(DEVICE_PATH, "removeDevice", bind!(remove_device(&by, &path, &path, query)))
+            .scope(Scope::Users)
             .summary("Remove a device and its cursor, and end its connection")
             .details(
                 "A token that is still valid lets the device in again, as a new one, unless `revoke` is set.",
@@ -58,6 +66,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "The device is gone; `deleted` is false if it already was")
             .errors(&[403, 503]),
         put(DEVICE_PUSH_PATH, "setPush", set_push)
+            .scope(Scope::Users)
             .summary("Set how a device is notified while it is offline")
             .details(
                 "Clients do this themselves with `set_push`. It is removed with the device.",
@@ -65,6 +74,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "It took effect")
             .errors(&[404]),
         delete(DEVICE_PUSH_PATH, "removePush", bind!(set_push(&by, &path, &path, None)))
+            .scope(Scope::Users)
             .summary("Stop notifying a device")
             .details(
                 "For tokens that the push service no longer knows.",
@@ -84,7 +94,9 @@ async fn request_as_user(
 ) -> Result<Json<UserResponse>, ApiError> {
     let mut fields = body.0;
     let request = decode(&mut fields)?;
-    let audit = audit_of(&request);
+    let access = access::of(&request);
+    let is_allowed = by.check_scope(access.scope).is_ok();
+    let audit = if is_allowed { access.audit } else { Audit::PerPath };
     details.lock().audit = Some(audit);
     if audit != Audit::Never {
         let name = request.kind().as_str();
@@ -94,18 +106,6 @@ async fn request_as_user(
             Some(format!("{name} {}", words.join(" ")).trim_end().replace('"', ""));
     }
     Ok(Json(context.request_as_user(&by, &user, request).await?))
-}
-
-/// How an operation in a user's name is audited.
-fn audit_of(request: &Request) -> Audit {
-    match request.kind().as_str() {
-        "send" | "append" | "signal" | "typing" | "read" | "react" | "partial" | "unread" => {
-            Audit::Never
-        }
-        // An edit ends every streamed reply.
-        name if name == "edit" || !request.kind().is_write() => Audit::PerPath,
-        _ => Audit::Always,
-    }
 }
 
 async fn set_push(

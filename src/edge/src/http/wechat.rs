@@ -10,6 +10,7 @@ use axum::response::{IntoResponse as _, Response};
 use roost_api::wechat::{
     ACCOUNT_PATH, ACCOUNT_PAUSE_PATH, ACCOUNTS_PATH, FOLLOWER_PATH, FOLLOWERS_PATH, WeChatQuery,
 };
+use roost_config::auth::Scope;
 use roost_protocol::ErrorCode;
 use roost_service::limits::MAX_WECHAT_CALLBACK_BYTES;
 
@@ -54,20 +55,24 @@ pub(super) fn routes() -> Vec<Route> {
             .errors(&[403, 404, 413, 504])
             .with(|shape| shape.raw_body = Some(("application/octet-stream", binary()))),
         get(FOLLOWERS_PATH, "listFollowers", bind!(list_followers(&by, &path, query)))
+            .scope(Scope::Wechat)
             .audit(Audit::PerPath)
             .summary("Read a page of the followers who have written or were bound")
             .ok(200, "The followers")
             .errors(&[404]),
         get(FOLLOWER_PATH, "readFollower", bind!(follower(&by, &path, &path)))
+            .scope(Scope::Wechat)
             .summary("Read who a follower is, and whether replies are held")
             .ok(200, "The follower")
             .errors(&[404]),
         put(FOLLOWER_PATH, "bindFollower", bind!(bind_follower(&by, &path, &path, body)))
+            .scope(Scope::Wechat)
             .summary("Bind a follower to a user")
             .details("From then on the follower writes as this user, and is sent what this user receives.")
             .ok(200, "The follower")
             .errors(&[404]),
         delete(FOLLOWER_PATH, "unbindFollower", bind!(unbind_follower(&by, &path, &path)))
+            .scope(Scope::Wechat)
             .summary("End a follower's binding")
             .ok(200, "The follower is its own user again")
             .errors(&[404]),

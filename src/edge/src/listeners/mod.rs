@@ -31,7 +31,7 @@ const PORT_ATTEMPTS: usize = 20;
 const BACKLOG: u32 = 4_096;
 
 /// Listens on TCP, with a large backlog.
-fn listen_tcp(address: SocketAddr) -> io::Result<TcpListener> {
+pub(crate) fn listen_tcp(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = match address {
         SocketAddr::V4(_) => TcpSocket::new_v4(),
         SocketAddr::V6(_) => TcpSocket::new_v6(),

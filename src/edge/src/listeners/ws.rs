@@ -4,7 +4,6 @@
 //! A message's length is checked before allocation.
 
 use std::cell::RefCell;
-use std::future::Future as _;
 use std::io::{self, IoSlice};
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -25,6 +24,7 @@ use roost_protocol::websocket::{self, Incoming, Opcode, WebSocketDecoder, WebSoc
 use roost_protocol::{
     CloseCode, Encoding, ErrorCode, Framing, SUBPROTOCOL_JSON, SUBPROTOCOL_MSGPACK, WEBSOCKET_PATH,
 };
+use roost_service::Authenticated;
 use tokio::io::{AsyncRead as _, AsyncReadExt as _, AsyncWrite as _, AsyncWriteExt as _, ReadBuf};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
@@ -86,9 +86,41 @@ async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> R
         let name = HeaderValue::from_static(name);
         response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, name);
     }
-    let upgraded = hyper::upgrade::on(&mut request);
-    tokio::spawn(connection(context, upgraded, encoding, slots));
+    tokio::spawn(connection(context, on_upgrade(&mut request), encoding, slots));
     response
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a session has its own lease, and all else uses `upgrade_leased`"
+)]
+fn on_upgrade(request: &mut Request) -> OnUpgrade {
+    hyper::upgrade::on(request)
+}
+
+/// Serves an upgraded connection, and drops it soon after the caller's lease ends, even if the peer does not read.
+pub(crate) fn upgrade_leased<F: Future<Output = ()> + Send>(
+    context: Arc<Context>,
+    by: Authenticated,
+    mut request: Request,
+    slots: (Slot, Slot),
+    serve: impl FnOnce(Arc<Context>, MaybeTlsStream, Bytes) -> F + Send + 'static,
+) {
+    /// Time for `serve` to tell the peer why.
+    const GRACE: Duration = Duration::from_secs(2);
+    let upgraded = on_upgrade(&mut request);
+    roost_cluster::host::spawn(async move {
+        let Some((stream, read)) = into_stream(&context, upgraded).await else { return };
+        let ended = async {
+            by.ended(&context).await;
+            tokio::time::sleep(GRACE).await;
+        };
+        tokio::select! {
+            () = serve(Arc::clone(&context), stream, read) => {}
+            () = ended => {}
+        }
+        drop(slots);
+    });
 }
 
 /// Validates a handshake; returns its response and the connection's slots.
@@ -108,10 +140,7 @@ pub(crate) fn accept_handshake(
 }
 
 /// The upgraded stream without its HTTP state, and any bytes already read.
-pub(crate) async fn into_stream(
-    context: &Context,
-    upgraded: OnUpgrade,
-) -> Option<(MaybeTlsStream, Bytes)> {
+async fn into_stream(context: &Context, upgraded: OnUpgrade) -> Option<(MaybeTlsStream, Bytes)> {
     let upgraded = timeout(context.options.connect_timeout, upgraded).await.ok()?.ok()?;
     let Parts { io, read_buf, .. } = upgraded.downcast::<TokioIo<TrackedStream>>().ok()?;
     Some((io.into_inner().into_inner(), read_buf))

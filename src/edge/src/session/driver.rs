@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll, Waker, ready};
 use std::time::Duration;
 
-use roost_protocol::{CloseCode, Framing};
+use roost_protocol::{CloseCode, ErrorCode, Framing};
 use roost_service::devices::admit::{Admitted, admit};
 use roost_service::devices::session::DeviceSession;
 use roost_service::devices::turns::Turns;
@@ -225,8 +225,8 @@ impl<L: Link> Driver<L> {
         let mut flow = ControlFlow::Continue(());
         while let Some(mut event) = next.take().or_else(|| following.pop_front()) {
             self.spans.end(&self.context, &event);
-            if self.must_withhold(&event) {
-                event = Event::End(CloseCode::Unauthorized);
+            if let Some(code) = self.why_withhold(&event) {
+                event = Event::End(code);
             }
             self.session.set_max_unsent(self.unsent.capacity());
             self.session.step(&|| self.context.unix_ms(), event, &mut actions);
@@ -249,15 +249,21 @@ impl<L: Link> Driver<L> {
         flow
     }
 
-    /// Whether an event has data that may have been read after the connection's token was revoked.
-    fn must_withhold(&self, event: &Event) -> bool {
-        matches!(
-            event,
-            Event::Page(_) | Event::EncodedPage(_) | Event::Answered { .. } | Event::Pushes(_)
-        ) && self
-            .device_session
-            .as_ref()
-            .is_some_and(|it| self.notifier.is_removed() || it.is_revoked(&self.context))
+    /// The close code, if an event has data that may have been read after the connection's token was revoked.
+    fn why_withhold(&self, event: &Event) -> Option<CloseCode> {
+        let has_data = match event {
+            Event::Page(page) => page.is_ok(),
+            Event::Answered { result, .. } => result.is_ok(),
+            Event::EncodedPage(_) | Event::Pushes(_) => true,
+            _ => return None,
+        };
+        match self.device_session.as_ref()?.check(&self.context) {
+            _ if self.notifier.is_removed() => Some(CloseCode::Unauthorized),
+            Ok(()) => None,
+            Err(why) if why.code == ErrorCode::Unauthorized => Some(CloseCode::Unauthorized),
+            // The store is being replaced, and another node can tell.
+            Err(_) => has_data.then_some(CloseCode::ShuttingDown),
+        }
     }
 
     fn on_inbound(&mut self, inbound: Inbound) -> ControlFlow<CloseReason, Event> {

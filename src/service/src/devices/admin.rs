@@ -56,7 +56,7 @@ impl Service {
     ) -> Result<Deleted, ErrorBody> {
         let ids = (user_id(user)?, device_id(device)?);
         let removed = if revoke {
-            let (_, applied) = self.revoke(ids.0, Some(ids.1)).await?;
+            let (_, applied) = self.revoke(by, ids.0, Some(ids.1)).await?;
             Deleted { deleted: true, applied }
         } else {
             self.commit_deletion(Command::RemoveDevice { user: ids.0, device: ids.1 }).await?

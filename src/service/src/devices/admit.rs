@@ -180,6 +180,9 @@ async fn authorize(
     device: &DeviceId,
 ) -> Result<Credential, ErrorBody> {
     let identity = providers::verify(service, connect.token.as_str()).await?;
+    if identity.scopes().is_some() {
+        return Err(error(ErrorCode::Unauthorized, "a token with scopes is only for the HTTP API"));
+    }
     if identity.device.as_ref().is_some_and(|bound| bound != device) {
         return Err(error(ErrorCode::Unauthorized, "the token is for another device"));
     }

@@ -26,7 +26,7 @@ struct Registration {
 }
 
 /// Unlike the key of file URLs, this one survives a restore, as the devices do.
-fn key_setting() -> MetadataKey {
+pub(crate) fn key_setting() -> MetadataKey {
     MetadataKey::Setting(SettingId::new("logout-key").expect("a short name"))
 }
 
@@ -53,7 +53,10 @@ impl Service {
         let signer: Option<SigningKey> = settings::read(self, key_setting()).await?;
         let Registration { user, device, at_ms } =
             signer.and_then(|signer| signer.verify(key)).ok_or_else(|| {
-                error(ErrorCode::Forbidden, "this cluster did not issue this logout key")
+                error(
+                    ErrorCode::Forbidden,
+                    "this cluster did not issue this logout key, or has revoked it",
+                )
             })?;
         let already_removed = || Ok(Deleted { deleted: false, applied: self.cluster.applied() });
         if self.reads.device(&user, &device)?.is_none_or(|it| it.registered_at_ms != at_ms) {

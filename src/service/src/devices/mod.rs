@@ -11,6 +11,8 @@ mod logout;
 use roost_protocol::current as protocol;
 use roost_storage::model;
 
+pub(crate) use self::logout::key_setting as logout_key_setting;
+
 /// A device's kind, for the store.
 pub(crate) fn device_kind(kind: protocol::DeviceKind) -> model::DeviceKind {
     match kind {

@@ -35,13 +35,12 @@ pub struct DeviceSession {
 
 impl DeviceSession {
     /// Checks that the connection's token was not revoked. A timer of the session handles its expiry.
-    pub(crate) fn check(&self, service: &Service) -> Result<(), ErrorBody> {
+    ///
+    /// # Errors
+    /// `unauthorized` with the reason; others if the store cannot be read now.
+    #[inline]
+    pub fn check(&self, service: &Service) -> Result<(), ErrorBody> {
         self.lease.check_as(service, Some(&self.device))
-    }
-
-    /// Whether this node knows that the connection's token was revoked.
-    pub fn is_revoked(&self, service: &Service) -> bool {
-        self.check(service).is_err_and(|why| why.code == ErrorCode::Unauthorized)
     }
 
     /// Whether the device was removed, or its token revoked.

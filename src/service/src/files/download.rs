@@ -23,6 +23,7 @@ use super::{acting_user, attachment_out, bucket_unavailable, file_error, no_file
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, field};
 use crate::limits::SMALL_TRANSFER_BYTES;
+use crate::policies::{may_read_profile, stored_in};
 use crate::{Authenticated, Service};
 
 /// The number of leading bytes used to detect a file's format.
@@ -65,6 +66,7 @@ impl DownloadRequest {
                 ));
             }
         };
+        by.check_conversation(location.conversation.as_deref())?;
         Ok(Self {
             reader: acting_user(by, location.user.as_deref())?,
             id,
@@ -76,6 +78,11 @@ impl DownloadRequest {
     /// The file that is read, if that is allowed at `now_ms`.
     pub(super) fn find(&self, view: &View<'_>, now_ms: u64) -> Result<Option<FileRecord>, Fault> {
         let Self { reader, id, holder, is_thumbnail } = self;
+        if let (Some(reader), Some(Holder::Profile(owner))) = (reader, holder)
+            && !may_read_profile(view, stored_in(view)?.profile_readers, reader, owner)?
+        {
+            return Ok(None);
+        }
         match view.readable_file(reader.as_ref(), *id, holder.as_ref(), now_ms)? {
             Some(record) if *is_thumbnail => {
                 record.upload.file.thumbnail.map_or(Ok(None), |id| view.file(id))

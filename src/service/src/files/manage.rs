@@ -42,6 +42,7 @@ impl Service {
         by: &Authenticated,
         query: FilesQuery,
     ) -> Result<FilesPage, ErrorBody> {
+        by.check_conversation(query.conversation.as_deref())?;
         let (user, limit) = (acting_user(by, query.user.as_deref())?, page_limit(query.limit)?);
         self.read_barrier().await?;
         by.check_not_revoked(self)?;

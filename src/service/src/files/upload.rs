@@ -226,7 +226,10 @@ impl Service {
 
     /// Ends a body with an error once its sender's token has expired or is revoked.
     fn while_valid<'a>(&'a self, by: &'a Authenticated, body: Body<'a>) -> Body<'a> {
-        body.map(move |chunk| by.check(self).and(chunk)).boxed()
+        let checked = body.map(move |chunk| by.check(self).and(chunk));
+        // The sender may also pause.
+        let reason = futures_util::stream::once(async { by.why_ended(self).map(Err) });
+        checked.take_until(by.ended(self)).chain(reason.filter_map(std::future::ready)).boxed()
     }
 
     fn slot_of(&self, by: &Authenticated) -> Slot {

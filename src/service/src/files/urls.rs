@@ -4,10 +4,11 @@
 //! only stands in for the token: whether the reader sees the file, and is still signed in, is checked at each request.
 
 use roost_api::files::{FileUrls, WantedUrls};
-use roost_config::auth::{Identity, Rights};
+use roost_config::auth::{Identity, Issuer, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, SettingId, UserId};
 use roost_storage::store::MetadataKey;
+use roost_storage::version;
 use serde::{Deserialize, Serialize};
 
 use super::download::{Download, DownloadRequest};
@@ -28,6 +29,13 @@ struct Grant {
     /// The requesting token's user, device and issue time, and whether it was a user token.
     token: (UserId, Option<DeviceId>, Option<u64>, bool),
     until_ms: u64,
+}
+
+/// Follows the [`Grant`] since state machine version 21. Earlier nodes refuse a URL that has it.
+#[derive(Default, Serialize, Deserialize)]
+struct Provenance {
+    is_admin: bool,
+    issuers: Vec<Issuer>,
 }
 
 impl Service {
@@ -60,13 +68,19 @@ impl Service {
             self.earliest_issue(by),
             by.rights == Rights::User,
         );
+        let revocations = &self.settings.get().revocations;
+        let provenance = (self.version() >= version::ISSUERS).then(|| Provenance {
+            is_admin: by.rights == Rights::Admin,
+            issuers: by.issuers().iter().map(|issuer| revocations.earliest(issuer)).collect(),
+        });
+        let until_ms = now_ms.next_multiple_of(FILE_URL_MS) + FILE_URL_MS;
         let sign = |download_request: DownloadRequest| {
             let id = download_request.id;
-            let grant = key.sign(&Grant {
-                download_request,
-                token: token.clone(),
-                until_ms: now_ms.next_multiple_of(FILE_URL_MS) + FILE_URL_MS,
-            });
+            let grant = Grant { download_request, token: token.clone(), until_ms };
+            let grant = match &provenance {
+                Some(provenance) => key.sign(&(grant, provenance)),
+                None => key.sign(&grant),
+            };
             format!("/v1/files/{id}/signed?grant={grant}")
         };
         let mut urls = FileUrls::default();
@@ -81,7 +95,9 @@ impl Service {
     fn earliest_issue(&self, token: &Identity) -> Option<u64> {
         let at_ms = token.issued_at_ms?;
         let is_valid = |at_ms: &u64| {
-            self.check_name(&Identity { issued_at_ms: Some(*at_ms), ..token.clone() }, None).is_ok()
+            self.reads
+                .check_name(&Identity { issued_at_ms: Some(*at_ms), ..token.clone() }, None)
+                .is_ok()
         };
         [at_ms.min(1), at_ms - at_ms % FILE_URL_MS].into_iter().find(is_valid).or(Some(at_ms))
     }
@@ -98,22 +114,32 @@ impl Service {
         // First, since another node may have created the key a moment ago.
         self.read_barrier().await?;
         let key: SigningKey = settings::read(self, about_key()).await?.ok_or_else(invalid)?;
+        let signed =
+            key.verify(grant).or_else(|| Some((key.verify(grant)?, Provenance::default())));
+        let (grant, Provenance { is_admin, issuers }) = signed.ok_or_else(invalid)?;
         let Grant {
             download_request,
             token: (user, device, issued_at_ms, is_user_token),
             until_ms,
-        } = key.verify(grant).ok_or_else(invalid)?;
+        } = grant;
         if download_request.id.to_string() != id {
             return Err(invalid());
         }
         if until_ms <= self.cluster.unix_ms() {
             return Err(forbidden("this URL has expired"));
         }
-        let rights = if is_user_token { Rights::User } else { Rights::Backend };
+        let rights = match (is_user_token, is_admin) {
+            (true, _) => Rights::User,
+            (false, false) => Rights::Backend,
+            (false, true) => Rights::Admin,
+        };
         let token = Identity { user, device, rights, expires_at_ms: until_ms, issued_at_ms };
         settings::active::load(self)?;
-        let lease = Lease::new(self.auth.verifier.vouch_for(token));
-        lease.check_not_revoked(self).map_err(|why| forbidden(&why.message))?;
+        let lease = Lease::of_url(self.auth.verifier.vouch_for(token, issuers), key);
+        lease.check_as(self, None).map_err(|why| match why.code {
+            ErrorCode::Unauthorized => forbidden(&why.message),
+            _ => why,
+        })?;
         let slot = self.transfers.take(download_request.reader.as_ref());
         Ok((self.open(download_request, slot).await?, lease))
     }

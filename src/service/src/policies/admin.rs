@@ -1,9 +1,10 @@
 //! Reading and changing the [policies](crate::policies).
 
-use roost_api::policies::{Policies, Whom};
+use roost_api::policies::{GroupVisibility, Whom};
 use roost_protocol::ErrorBody;
+use roost_storage::version;
 
-use super::metadata_key;
+use super::{Policies, metadata_key};
 use crate::admin::{ChangeError, Precondition, Tagged};
 use crate::errors::bad_request;
 use crate::settings::change::change;
@@ -24,6 +25,12 @@ impl Service {
         request: Policies,
     ) -> Result<Tagged<Policies>, ChangeError> {
         validate(&request)?;
+        if request.profile_readers != Whom::Anyone
+            || request.group_visibility != GroupVisibility::Anyone
+        {
+            self.read_barrier().await?;
+            self.require_version(version::CONCEALMENT)?;
+        }
         change(self, metadata_key(), |policies: &mut Option<Policies>| {
             expected.check(&policies.replace(request.clone()).unwrap_or_default())
         })

@@ -6,13 +6,11 @@ use roost_storage::Fault;
 use roost_storage::model::{ConversationId, Members, UserId};
 use roost_storage::store::{MemberSummary, View};
 
-use super::{Blocks, Policies};
-use crate::settings;
+use super::{Blocks, stored_in};
 
 /// Whether blocks are strict, by the same state that the blocks are read from.
 pub(crate) fn are_blocks_strict(view: &View<'_>) -> Result<bool, Fault> {
-    let set: Option<Policies> = settings::decode(view.metadata(&super::metadata_key())?.as_ref());
-    Ok(set.is_some_and(|set| set.blocks == Blocks::Strict))
+    Ok(stored_in(view)?.blocks == Blocks::Strict)
 }
 
 /// The members who may receive this member's typing indicator.

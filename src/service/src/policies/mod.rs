@@ -21,14 +21,20 @@ use crate::conversations::change::details;
 use crate::convert::{conversation_id, user_ids};
 use crate::errors::{error, submit_error};
 use crate::notifications::senders::check_registration;
+use crate::settings::decode;
 
-pub(crate) use roost_api::policies::{Blocks, Edits, Policies, PushTokens, Whom};
+pub(crate) use roost_api::policies::{Blocks, Edits, PolicySet as Policies, PushTokens, Whom};
 
 pub(crate) use self::blocks::{are_blocks_strict, hide_read_marks, typing_audience};
 
 /// The policies' metadata key.
 pub(crate) fn metadata_key() -> MetadataKey {
     MetadataKey::Setting(SettingId::new("policies").expect("a short name"))
+}
+
+/// The policies, by the same state as the records that they govern.
+pub(crate) fn stored_in(view: &View<'_>) -> Result<Policies, Fault> {
+    Ok(decode(view.metadata(&metadata_key())?.as_ref()).unwrap_or_default())
 }
 
 /// The `policy` column of the table of operations, with the request that it governs.
@@ -205,4 +211,21 @@ pub(crate) async fn visible(
         Ok(seen)
     });
     seen.await
+}
+
+/// Whether a user may read another's profile under this value of `profile_readers`.
+pub(crate) fn may_read_profile(
+    view: &View<'_>,
+    audience: Whom,
+    reader: &UserId,
+    owner: &UserId,
+) -> Result<bool, Fault> {
+    if audience == Whom::Anyone || reader == owner {
+        return Ok(true);
+    }
+    // A contact request shows who makes it.
+    Ok(audience != Whom::BackEnd
+        && !view.relation(owner, reader)?.blocks
+        && (view.relation(reader, owner)?.contact == Contact::Wanted
+            || precondition(view, reader, audience, owner)?.is_some()))
 }

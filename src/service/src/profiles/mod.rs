@@ -10,7 +10,7 @@ use roost_protocol::limits::MAX_PROFILES;
 use roost_protocol::size::MAX_PAGE_BYTES;
 use roost_protocol::{CompactString, ErrorBody, ErrorCode, build};
 use roost_storage::command::Command;
-use roost_storage::model::FileId;
+use roost_storage::model::{FileId, UserId};
 use roost_storage::store::MetadataKey;
 use serde_json::{Value, json};
 
@@ -19,6 +19,8 @@ use crate::convert::user_ids;
 use crate::errors::error;
 use crate::filter::question::Content;
 use crate::limits::{PROFILES_THAT_FIT, check_count};
+use crate::policies::{may_read_profile, stored_in};
+use crate::providers;
 use crate::reads::Reads;
 use crate::requests::query::{Query, Reader};
 use crate::requests::write::{Encoder, Write};
@@ -48,34 +50,55 @@ impl Content for Profile {
 impl Query for QueryProfiles {
     async fn answer(self, by: Reader<'_>) -> Result<Profiles, ErrorBody> {
         by.catch_up(None).await?;
+        let watches = &by.service.hub.profiles;
+        let is_watching = self.watch && by.device.is_some() && !by.notifier.is_quiet();
+        check_count("users", self.users.len(), MAX_PROFILES)?;
+        let users = user_ids(&self.users)?;
         // Before the profiles are read, so that no change is missed.
-        if self.watch && by.device.is_some() && !by.notifier.is_quiet() {
-            let watches = &by.service.hub.profiles;
-            match self.users.len() {
-                0 => watches.unwatch(&by.notifier),
-                1..=MAX_PROFILES => watches.watch(&by.notifier, &user_ids(&self.users)?)?,
-                _ => {}
-            }
+        if is_watching && users.is_empty() {
+            watches.unwatch(&by.notifier);
+        } else if is_watching {
+            watches.watch(&by.notifier, &by.user, &users)?;
         }
-        by.service.reads.profiles(&self).await
+        // Policies do not restrict a backend.
+        let reader = by.device.is_some().then_some(by.user);
+        if reader.is_some() && !users.is_empty() {
+            // A policy or a block may have been acknowledged at another node. Without a leader, this node's state decides.
+            providers::catch_up(by.service).await;
+        }
+        let (profiles, hidden) = by.service.reads.profiles(reader, users).await?;
+        if is_watching {
+            watches.hide(&by.notifier, hidden);
+        }
+        Ok(profiles)
     }
 }
 
 impl Reads {
-    /// Reads users' profiles.
-    pub(crate) async fn profiles(&self, request: &QueryProfiles) -> Result<Profiles, ErrorBody> {
-        check_count("users", request.users.len(), MAX_PROFILES)?;
-        let users = user_ids(&request.users)?;
+    /// The profiles that a user, or a backend, may read; and the users whose profiles are hidden.
+    async fn profiles(
+        &self,
+        reader: Option<UserId>,
+        users: Vec<UserId>,
+    ) -> Result<(Profiles, Vec<UserId>), ErrorBody> {
         let found = self.view(move |view| {
+            let audience = stored_in(view)?.profile_readers;
             let mut found = BTreeMap::<CompactString, _>::new();
+            let mut hidden = Vec::new();
             for user in users {
+                // The record first: whoever sees a change also sees the block that preceded it.
                 let record = view.metadata(&MetadataKey::User(user.clone()))?;
-                let profile = record.and_then(|record| decode_profile(&record));
-                found.extend(profile.map(|profile| (user.into(), profile)));
+                if let Some(reader) = &reader
+                    && !may_read_profile(view, audience, reader, &user)?
+                {
+                    hidden.push(user);
+                } else if let Some(profile) = record.and_then(|record| decode_profile(&record)) {
+                    found.insert(user.into(), profile);
+                }
             }
-            Ok(found)
+            Ok((found, hidden))
         });
-        let found = found.await?;
+        let (found, hidden) = found.await?;
         // JSON is the longer encoding.
         let bytes = || serde_json::to_vec(&found).map_or(usize::MAX, |json| json.len());
         if found.len() > PROFILES_THAT_FIT && bytes() > MAX_PAGE_BYTES {
@@ -84,6 +107,6 @@ impl Reads {
             );
             return Err(error(ErrorCode::TooLarge, message));
         }
-        Ok(build!(Profiles { users: found }))
+        Ok((build!(Profiles { users: found }), hidden))
     }
 }

@@ -1,6 +1,9 @@
 //! Pushes changes of profiles to the sessions that watch them. Every node applies each change, so none asks another.
+//!
+//! A profile that the policy hides is pushed once it is visible. Many changes can cause that, so such watches are polled.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,11 +14,13 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::UserId;
 use roost_storage::store::MetadataKey;
 use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use super::stored::decode_profile;
 use crate::Service;
 use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::hub::notifier::Notifier;
+use crate::policies::{may_read_profile, stored_in};
 use crate::presence::MAX_WATCHED;
 
 /// Maximum watches of all of a node's sessions.
@@ -24,6 +29,11 @@ const MAX_WATCHES: usize = 2_000_000;
 const BATCH_SIZE: usize = 256;
 /// The delay between batches, which coalesces frequent profile changes.
 const BATCH_DELAY: Duration = Duration::from_millis(100);
+/// The delay between batches of hidden profiles, while nothing changes.
+const RECHECK_DELAY: Duration = Duration::from_secs(1);
+
+/// A watched user, and a watcher's ID.
+type Watch = (UserId, u64);
 
 /// Who watches whose profile.
 #[derive(Debug, Default)]
@@ -34,13 +44,15 @@ pub(crate) struct ProfileWatches {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Each user's watchers, by watcher ID.
-    watchers: HashMap<UserId, BTreeMap<u64, Arc<Notifier>>>,
+    /// Each user's watchers with their users, by watcher ID.
+    watchers: HashMap<UserId, BTreeMap<u64, (UserId, Arc<Notifier>)>>,
     /// Each watcher's ID and watched users, by its notifier's address.
     sessions: HashMap<usize, (u64, BTreeSet<UserId>)>,
     last_id: u64,
     watches: usize,
     changed: BTreeSet<UserId>,
+    /// The watches whose profile was withheld.
+    hidden: BTreeSet<Watch>,
 }
 
 impl ProfileWatches {
@@ -51,6 +63,7 @@ impl ProfileWatches {
     pub(crate) fn watch(
         &self,
         notifier: &Arc<Notifier>,
+        reader: &UserId,
         users: &[UserId],
     ) -> Result<(), ErrorBody> {
         let State { watchers, sessions, last_id, watches, .. } = &mut *self.state.lock();
@@ -71,7 +84,10 @@ impl ProfileWatches {
         *watches += new.len();
         for user in new {
             own.insert(user.clone());
-            watchers.entry(user.clone()).or_default().insert(*watcher_id, Arc::clone(notifier));
+            watchers
+                .entry(user.clone())
+                .or_default()
+                .insert(*watcher_id, (reader.clone(), Arc::clone(notifier)));
         }
         notifier.mail.watch_profiles(own.len());
         Ok(())
@@ -85,6 +101,7 @@ impl ProfileWatches {
         };
         state.watches -= users.len();
         for user in &users {
+            state.hidden.remove(&(user.clone(), watcher_id));
             if state
                 .watchers
                 .get_mut(user)
@@ -94,6 +111,16 @@ impl ProfileWatches {
             }
         }
         notifier.mail.watch_profiles(0);
+    }
+
+    /// Records that these watched profiles were withheld from a session.
+    pub(crate) fn hide(&self, notifier: &Arc<Notifier>, users: Vec<UserId>) {
+        let State { sessions, hidden, .. } = &mut *self.state.lock();
+        let Some((watcher_id, own)) = sessions.get(&Arc::as_ptr(notifier).addr()) else { return };
+        for user in users.into_iter().filter(|user| own.contains(user)) {
+            hidden.insert((user, *watcher_id));
+            self.work.notify_one();
+        }
     }
 
     /// A user's profile may have changed.
@@ -113,39 +140,80 @@ impl ProfileWatches {
     }
 }
 
-/// Pushes the profiles that have changed. It never returns.
+/// Pushes the profiles that have changed, or are no longer hidden. It never returns.
 pub(crate) async fn run(service: &Service) {
     let watches = &service.hub.profiles;
+    let mut rechecked_to: Option<Watch> = None;
     loop {
-        let users: Vec<UserId> = {
-            let changed = &mut watches.state.lock().changed;
-            std::iter::from_fn(|| changed.pop_first()).take(BATCH_SIZE).collect()
-        };
-        if users.is_empty() {
-            jobs::idle(watches.work.notified()).await;
-            continue;
-        }
-        let to_read = users.clone();
-        let records = service.reads.view(move |view| {
-            to_read
-                .into_iter()
-                .map(|user| view.metadata(&MetadataKey::User(user)))
-                .collect::<Result<Vec<_>, _>>()
-        });
-        match records.await {
-            Ok(records) => {
-                for (user, record) in users.iter().zip(records) {
-                    let mut push = ProfilePush::default();
-                    push.user = user.clone().into();
-                    push.profile =
-                        record.and_then(|record| decode_profile(&record)).unwrap_or_default();
-                    let push = Arc::new(Push::Profile(push));
-                    let watchers = watches.state.lock().watchers.get(user).cloned();
-                    watchers.into_iter().flatten().for_each(|(_, notifier)| notifier.put(&push));
-                }
+        let mut due: Vec<Watch> = Vec::new();
+        let is_idle = {
+            let State { watchers, changed, hidden, .. } = &mut *watches.state.lock();
+            for user in std::iter::from_fn(|| changed.pop_first()).take(BATCH_SIZE) {
+                let ids = watchers.get(&user).into_iter().flat_map(BTreeMap::keys);
+                due.extend(ids.map(|id| (user.clone(), *id)));
             }
-            Err(_) => users.iter().for_each(|user| watches.changed(user)),
+            let is_idle = due.is_empty() && changed.is_empty();
+            let from = rechecked_to.take().map_or(Unbounded, Excluded);
+            let again: Vec<_> = hidden.range((from, Unbounded)).take(BATCH_SIZE).cloned().collect();
+            rechecked_to = again.get(BATCH_SIZE - 1).cloned();
+            due.extend(again);
+            is_idle
+        };
+        for batch in due.chunks(BATCH_SIZE) {
+            if push(service, batch).await.is_err() {
+                batch.iter().for_each(|(user, _)| watches.changed(user));
+            }
         }
-        jobs::tick_after(BATCH_DELAY).await;
+        if !due.is_empty() {
+            jobs::tick_after(BATCH_DELAY).await;
+        }
+        let has_hidden = !watches.state.lock().hidden.is_empty();
+        if is_idle && has_hidden {
+            let _ = jobs::idle(timeout(RECHECK_DELAY, watches.work.notified())).await;
+        } else if is_idle {
+            jobs::idle(watches.work.notified()).await;
+        }
     }
+}
+
+/// Pushes each watch's profile, or records that it is hidden.
+async fn push(service: &Service, batch: &[Watch]) -> Result<(), ErrorBody> {
+    let state = &service.hub.profiles.state;
+    let watcher = |state: &State, (user, id): &Watch| state.watchers.get(user)?.get(id).cloned();
+    let readers: Vec<(Watch, UserId)> = {
+        let state = state.lock();
+        batch.iter().filter_map(|watch| Some((watch.clone(), watcher(&state, watch)?.0))).collect()
+    };
+    let found = service.reads.view(move |view| {
+        let mut pushes: HashMap<UserId, Arc<Push>> = HashMap::new();
+        for ((user, _), _) in &readers {
+            if !pushes.contains_key(user) {
+                let record = view.metadata(&MetadataKey::User(user.clone()))?;
+                let mut push = ProfilePush::default();
+                push.user = user.clone().into();
+                push.profile =
+                    record.and_then(|record| decode_profile(&record)).unwrap_or_default();
+                pushes.insert(user.clone(), Arc::new(Push::Profile(push)));
+            }
+        }
+        // After the profiles: whoever sees a change also sees the policy and the block that preceded it.
+        let audience = stored_in(view)?.profile_readers;
+        let decide = |(watch, reader): (Watch, UserId)| {
+            let is_visible = may_read_profile(view, audience, &reader, &watch.0)?;
+            Ok((pushes.get(&watch.0).filter(|_| is_visible).cloned(), watch))
+        };
+        readers.into_iter().map(decide).collect::<Result<Vec<_>, _>>()
+    });
+    for (push, watch) in found.await? {
+        let mut state = state.lock();
+        let Some((_, notifier)) = watcher(&state, &watch) else { continue };
+        let Some(push) = push else {
+            state.hidden.insert(watch);
+            continue;
+        };
+        state.hidden.remove(&watch);
+        drop(state);
+        notifier.put(&push);
+    }
+    Ok(())
 }

@@ -9,9 +9,10 @@ use roost_storage::model::UserId;
 use serde_json::{Map, Value};
 use tokio::time::Instant;
 
+use super::conceal::conceal;
 use super::query::Reader;
-use super::table;
 use super::write::response;
+use super::{access, table};
 use crate::convert::user_id;
 use crate::devices::turns::Turns;
 use crate::errors::{bad_request, error, field, needs_connection, unexpected_reply};
@@ -65,10 +66,17 @@ impl Service {
         user: &str,
         request: Request,
     ) -> Result<UserResponse, ErrorBody> {
+        let access = access::of(&request);
+        by.check_scope(access.scope)?;
+        by.check_conversation(None)?;
         let user = field("user", user_id(user))?;
         let deadline = self.deadline();
         let response = if request.kind().is_write() {
-            self.execute(Origin::backend(user, false), request).await?
+            let named = access.conversation.map(CompactString::from);
+            match self.execute(Origin::backend(user.clone(), false), request).await {
+                Ok(response) => response,
+                Err(why) => return Err(conceal(self, &user, named.as_deref(), why).await),
+            }
         } else {
             self.read_barrier().await?;
             let notifier = Arc::default();

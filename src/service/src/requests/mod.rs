@@ -8,6 +8,8 @@ pub mod caller;
 pub mod write;
 pub mod query;
 pub mod table;
+pub mod access;
+mod conceal;
 pub(crate) mod budget;
 pub(crate) mod shares;
 pub mod submit;

@@ -23,8 +23,10 @@ use roost_storage::version;
 use tokio::time::Instant;
 
 use self::check::Check;
+use super::access;
 use super::budget::Permit;
 use super::caller::{Caller, Checks};
+use super::conceal::conceal;
 use super::shares::{self, Charge, Sender};
 use super::table::{self, Row};
 use super::write::Encoder;
@@ -263,7 +265,15 @@ impl Service {
                 let result = outcome(permit, pending).await;
                 if !is_stale(&result) {
                     request.turn.wait_for_earlier().await;
-                    return result.map_err(Failure::Submit);
+                    return match result {
+                        Ok(done) => Ok(done),
+                        Err(why) => Err(Box::pin(self.conceal(
+                            &request.origin,
+                            &request.request,
+                            why.into(),
+                        ))
+                        .await),
+                    };
                 }
                 (request, Ok(()), None)
             }
@@ -271,19 +281,42 @@ impl Service {
             Stage::Optimistic(request, cached_settings) => (request, Ok(()), Some(cached_settings)),
         };
         // Boxed, so that the usual command does not carry this future's size.
-        Box::pin(self.check_and_submit(request, rate_result, cached_settings)).await
+        Box::pin(async move {
+            let Submission { origin, request, rates, turn, deadline } = request;
+            let check =
+                Check { service: self, origin: &origin, row: &table::row(&request)?, deadline };
+            match self.check_and_submit(check, turn, (rates, rate_result), cached_settings).await {
+                Ok(done) => Ok(done),
+                Err(why) => Err(self.conceal(&origin, &request, why).await),
+            }
+        })
+        .await
+    }
+
+    /// The failure that a device may see.
+    async fn conceal(&self, origin: &Origin, request: &Request, failure: Failure) -> Failure {
+        let why = match (&origin.caller, &failure) {
+            (Caller::Device(_), Failure::Denied(why)) => why.clone(),
+            (Caller::Device(_), Failure::Submit(why @ SubmitError::Rejected(_))) => {
+                submit_error(why)
+            }
+            _ => return failure,
+        };
+        let shown =
+            conceal(self, &origin.user, access::of(request).conversation, why.clone()).await;
+        if shown == why { failure } else { Failure::Denied(shown) }
     }
 
     /// Checks a request, against fresh settings unless `cached_settings` suffice, and submits it in its turn.
     async fn check_and_submit(
         &self,
-        submission: Submission,
-        rate_result: Result<(), ErrorBody>,
+        check: Check<'_>,
+        mut turn: Turn,
+        (rates, rate_result): (Rates, Result<(), ErrorBody>),
         cached_settings: Option<(Arc<Active>, Slot)>,
     ) -> Result<Committed, Failure> {
-        let Submission { origin, request, rates, mut turn, deadline } = submission;
-        let (row, checks) = (table::row(&request)?, origin.caller.checks());
-        let check = Check { service: self, origin: &origin, row: &row, deadline };
+        let Check { origin, deadline, .. } = check;
+        let checks = origin.caller.checks();
         let mut filter_result = None;
         if let Some(cached_settings) = cached_settings
             && let Some(result) =
@@ -303,6 +336,8 @@ impl Service {
         if shown::is_needed(self, &command) {
             command = Box::pin(shown::complete(self, checks.device, command, deadline)).await?;
         }
+        // The filter, or earlier writes, may have taken seconds.
+        checks.device.map_or(Ok(()), |device| device.check(self))?;
         let guarded_device = checks.device.filter(|_| self.version() >= version::PERMISSIONS);
         if let Some(device) = guarded_device {
             if preconditions.len() < MAX_MEMBERS_PER_COMMAND {

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use roost_api::filter::FilterKind;
 use roost_protocol::current::{Request, Response};
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::version;
 use tokio::time::timeout_at;
 
+use super::access;
+use super::conceal::conceal;
 use super::query::{Query, Reader};
 use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::filter::question::Content;
@@ -105,8 +107,17 @@ const GRACE: Duration = Duration::from_millis(100);
 /// # Errors
 /// Those of its handler; `overloaded` if its turn does not come by the deadline.
 pub async fn answer(request: Request, by: Reader<'_>) -> Result<Response, ErrorBody> {
-    timeout_at(by.deadline + GRACE, dispatch(request, by)).await.unwrap_or_else(|_| {
-        let message = "too many concurrent reads on this node";
-        Err(error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS))
-    })
+    let service = by.service;
+    let named =
+        access::of(&request).conversation.map(|id| (by.user.clone(), CompactString::from(id)));
+    match (timeout_at(by.deadline + GRACE, dispatch(request, by)).await, named) {
+        (Ok(Err(why)), Some((user, id))) => {
+            Err(Box::pin(conceal(service, &user, Some(&id), why)).await)
+        }
+        (Ok(result), _) => result,
+        (Err(_), _) => {
+            let message = "too many concurrent reads on this node";
+            Err(error(ErrorCode::Overloaded, message).after_ms(OVERLOADED_RETRY_MS))
+        }
+    }
 }

@@ -15,9 +15,10 @@ impl Service {
     /// A page of the messages that match, of those that one user can see or of all.
     pub async fn search(
         &self,
-        _: &Backend,
+        by: &Backend,
         request: SearchRequest,
     ) -> Result<SearchPage, ErrorBody> {
+        by.check_conversation(request.conversation.as_deref())?;
         let user = field("user", request.user.as_deref().map(user_id).transpose())?;
         let mut params = Search::new(request.text);
         (params.conversation, params.sender) = (request.conversation, request.sender);

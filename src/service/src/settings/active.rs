@@ -14,9 +14,10 @@ use tokio::time::Instant;
 use super::stored;
 use crate::errors::submit_error;
 use crate::policies::Policies;
+use crate::revocations::Revocations;
 use crate::{Service, filter, signers};
 
-/// The policies and the filter at one version.
+/// The policies, the filter and the revocations at one version.
 #[derive(Debug, Default)]
 pub(crate) struct Active {
     /// The settings version; `None` before the first read, and under state machine versions without one.
@@ -27,6 +28,7 @@ pub(crate) struct Active {
     pub policies: Policies,
     /// The message filter, if one is set.
     pub filter: Option<filter::Settings>,
+    pub(crate) revocations: Revocations,
 }
 
 /// This node's copy.
@@ -61,12 +63,16 @@ pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     }
     let policies = stored(service, &crate::policies::metadata_key())?.unwrap_or_default();
     let filter = stored(service, &filter::Settings::metadata_key())?;
+    let revocations = stored(service, &Revocations::metadata_key())?.unwrap_or_default();
     signers::load_keys(service)?;
     if filter != cached.filter {
         service.filter.reset();
     }
-    let active = Arc::new(Active { version, applied, policies, filter });
+    let active = Arc::new(Active { version, applied, policies, filter, revocations });
     *cache.active.write() = Arc::clone(&active);
+    if active.revocations != cached.revocations {
+        service.hub.recheck_sessions();
+    }
     Ok(active)
 }
 

@@ -4,33 +4,59 @@ use std::time::Duration;
 
 use roost_api::Freshness;
 use roost_api::access::{SignedOut, Suspension};
+use roost_cluster::Committed;
+use roost_config::auth::Rights;
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::model::{DeviceId, UserId};
+use roost_storage::users::AccessChange;
+use roost_storage::version;
 use tokio::time::sleep;
 
 use crate::convert::user_id;
 use crate::{Backend, Service};
 
 impl Service {
+    /// Changes a user's access. Only an administrator also changes that of the administrator with this name.
+    pub(crate) async fn change_access(
+        &self,
+        by: &Backend,
+        user: UserId,
+        change: AccessChange,
+    ) -> Result<Committed, ErrorBody> {
+        if self.version() < version::ADMIN_ACCESS {
+            self.read_barrier().await?;
+        }
+        let by_admin = by.rights == Rights::Admin;
+        let command = match self.version() >= version::ADMIN_ACCESS {
+            true => Command::ChangeAccess { user, change, by_admin },
+            false => change.for_user(user),
+        };
+        self.commit(command).await
+    }
+
     /// Revokes the tokens that were issued until now; returns that time and the log index.
-    ///
-    /// `iat` counts whole seconds, so it returns in the next one: a token that is issued afterwards is valid.
     pub(crate) async fn revoke(
         &self,
+        by: &Backend,
         user: UserId,
         device: Option<DeviceId>,
     ) -> Result<(u64, u64), ErrorBody> {
         let at_ms = self.cluster.unix_ms();
-        let done = self.commit(Command::SignOut { user, device, at_ms }).await?;
+        let done = self.change_access(by, user, AccessChange::SignOut { device, at_ms }).await?;
+        self.await_second_after(at_ms).await;
+        Ok((at_ms, done.index))
+    }
+
+    /// `iat` counts whole seconds, so a revocation returns in the next one: a token that is issued afterwards is valid.
+    pub(crate) async fn await_second_after(&self, at_ms: u64) {
         let left_ms = (at_ms / 1_000 * 1_000 + 1_000).saturating_sub(self.cluster.unix_ms());
         sleep(Duration::from_millis(left_ms.min(1_000))).await;
-        Ok((at_ms, done.index))
     }
 
     /// Signs a user out on all devices.
     pub async fn sign_out(&self, by: &Backend, user: &str) -> Result<SignedOut, ErrorBody> {
-        let (signed_out_at_ms, _) = self.revoke(user_id(user)?, None).await?;
+        let (signed_out_at_ms, _) = self.revoke(by, user_id(user)?, None).await?;
         tracing::info!(by = by.user.as_str(), user, "signed a user out");
         Ok(SignedOut { user: user.to_owned(), signed_out_at_ms })
     }
@@ -42,7 +68,7 @@ impl Service {
         user: &str,
         on: bool,
     ) -> Result<Suspension, ErrorBody> {
-        self.commit(Command::Suspend { user: user_id(user)?, on }).await?;
+        self.change_access(by, user_id(user)?, AccessChange::Suspend(on)).await?;
         tracing::info!(by = by.user.as_str(), user, on, "changed a user's suspension");
         self.suspension(by, user, Freshness::default()).await
     }

@@ -9,9 +9,9 @@ use roost_api::reports::Report;
 use roost_api::users::PushRegistration;
 use roost_protocol::current::{Conversations, Relations};
 use roost_protocol::{CompactString, ErrorBody, ErrorCode, build};
-use roost_storage::command::Command;
 use roost_storage::model::{Erasing, UserId};
 use roost_storage::store::{MetadataKey, Reading, Writings};
+use roost_storage::users::AccessChange;
 
 use crate::convert::user_id;
 use crate::devices::device_kind_out;
@@ -48,7 +48,7 @@ impl Service {
         query: DeletionQuery,
     ) -> Result<Deletion, ErrorBody> {
         let keeps_messages = query.messages != Some(DeletedMessages::Remove);
-        self.commit(Command::DeleteUser { user: user_id(user)?, keeps_messages }).await?;
+        self.change_access(by, user_id(user)?, AccessChange::Delete { keeps_messages }).await?;
         tracing::info!(by = by.user.as_str(), user, keeps_messages, "deleting a user");
         // Not a local read: this node may learn of it a moment later.
         self.deletion(by, user, Freshness::default()).await
@@ -87,7 +87,7 @@ impl Service {
 
     /// Allows a deleted user's ID to be used again.
     pub async fn restore_user(&self, by: &Backend, user: &str) -> Result<Restored, ErrorBody> {
-        self.commit(Command::RestoreUser { user: user_id(user)? }).await?;
+        self.change_access(by, user_id(user)?, AccessChange::Restore).await?;
         tracing::info!(by = by.user.as_str(), user, "restored a deleted user ID");
         Ok(Restored { user: user.into() })
     }

@@ -1,9 +1,10 @@
 //! Issues user tokens, and checks whether a sign-out, suspension or deletion has revoked one.
 
 use roost_api::users::{DEFAULT_TOKEN_TTL_S, MAX_TOKEN_TTL_S, NewToken, Token};
-use roost_config::auth::{Grant, Identity, Rights};
+use roost_config::auth::{COMMAND_LINE, Grant, Identity, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, UserId};
+use roost_storage::users::AdminAccess;
 
 use crate::convert::{device_id, user_id};
 use crate::errors::{bad_request, error, field};
@@ -16,7 +17,7 @@ fn refuse(message: &str) -> Result<(), ErrorBody> {
 
 impl Service {
     /// Issues a token for a user.
-    pub async fn create_token(&self, _: &Backend, request: &NewToken) -> Result<Token, ErrorBody> {
+    pub async fn create_token(&self, by: &Backend, request: &NewToken) -> Result<Token, ErrorBody> {
         let ttl_s = request.ttl_s.unwrap_or(DEFAULT_TOKEN_TTL_S);
         if !(1..=MAX_TOKEN_TTL_S).contains(&ttl_s) {
             return Err(bad_request(format!("`ttl_s` must be between 1 and {MAX_TOKEN_TTL_S}")));
@@ -26,19 +27,81 @@ impl Service {
         let signer = signers::signer(self).await?;
         let (grant, now_ms) =
             (Grant { user, device, rights: Rights::User, ttl_s }, self.cluster.unix_ms());
-        let token = signer.mint_at(&grant, now_ms);
+        let token = signer.issue(by, &grant, now_ms);
         let token =
             token.map_err(|_| error(ErrorCode::Internal, "the token could not be signed"))?;
         Ok(Token { token, expires_at_ms: now_ms + ttl_s * 1_000 })
     }
 }
 
+/// Checks a token against the revocations that only administrators have made.
+fn check_admin(token: &Identity, access: AdminAccess) -> Result<(), ErrorBody> {
+    let of_device = token.device.as_ref().and(access.devices_revoked_to_ms);
+    let revoked_ms = access.revoked_to_ms.max(of_device);
+    if access.is_deleted {
+        refuse("this user was deleted")
+    } else if access.suspended_at_ms.is_some() {
+        refuse("this user is suspended")
+    } else {
+        check_issued_after(revoked_ms, token.issued_at_ms)
+    }
+}
+
+fn check_issued_after(revoked_ms: Option<u64>, issued_at_ms: Option<u64>) -> Result<(), ErrorBody> {
+    match (revoked_ms, issued_at_ms) {
+        (None, _) => Ok(()),
+        (Some(to_ms), Some(issued_at_ms)) if issued_at_ms > to_ms => Ok(()),
+        (Some(_), Some(_)) => refuse("the token was revoked by a sign-out"),
+        (Some(_), None) => refuse("there was a sign-out, so the token needs an `iat` claim"),
+    }
+}
+
 impl Reads {
-    /// Why a token is refused, if it is that of a user who was deleted.
-    pub(crate) fn deleted_user_error(
+    /// Refuses a token whose name was deleted, signed out or suspended. `connected` is a connection's device.
+    pub(crate) fn check_name(
         &self,
         token: &Identity,
-    ) -> Result<Option<ErrorBody>, ErrorBody> {
+        connected: Option<&DeviceId>,
+    ) -> Result<(), ErrorBody> {
+        if connected.is_none() && token.is_command_line() {
+            return Ok(());
+        }
+        let as_user = match (self.deleted_user_error(token)?, connected) {
+            (Some(rejection), _) => Err(rejection),
+            (None, Some(_)) => self.check_access(&token.user, connected, token.issued_at_ms),
+            (None, None) => self.check_token(token, None),
+        };
+        if token.rights < Rights::Admin {
+            return as_user;
+        }
+        match self.read_inline(|view| view.admin_access(&token.user))? {
+            // On a connection, an administrator is a user too.
+            Some(access) if connected.is_none() => check_admin(token, access)?,
+            Some(access) => as_user.and(check_admin(token, access))?,
+            None => as_user?,
+        }
+        self.check_console(token)
+    }
+
+    /// An administrator's sign-out or suspension of the command line's name ends the consoles that it has opened so far.
+    fn check_console(&self, token: &Identity) -> Result<(), ErrorBody> {
+        if !token.user.as_str().strip_prefix(COMMAND_LINE).is_some_and(|it| it.starts_with(':')) {
+            return Ok(());
+        }
+        let name = UserId::new(COMMAND_LINE).expect("a short name");
+        let revoked_ms = self.read_inline(|view| {
+            let of_user = view.access(&name)?;
+            Ok(match view.admin_access(&name)? {
+                Some(access) => access.revoked_to_ms.max(access.suspended_at_ms),
+                None => of_user.signed_out_ms.max(of_user.suspended_at_ms),
+            })
+        })?;
+        check_issued_after(revoked_ms, token.issued_at_ms)
+            .or_else(|_| refuse("this console's access was revoked"))
+    }
+
+    /// Why a token is refused, if it is that of a user who was deleted.
+    fn deleted_user_error(&self, token: &Identity) -> Result<Option<ErrorBody>, ErrorBody> {
         let deleted_to_ms = self.read_inline(|view| view.deleted_to_ms(&token.user))?;
         let message = match (deleted_to_ms, token.issued_at_ms) {
             (None, _) => return Ok(None),
@@ -58,7 +121,7 @@ impl Reads {
     ///
     /// # Errors
     /// `unauthorized` with the reason; others if the store cannot be read now.
-    pub(crate) fn check_access(
+    fn check_access(
         &self,
         user: &UserId,
         device: Option<&DeviceId>,
@@ -72,12 +135,7 @@ impl Reads {
         if access.suspended_at_ms.is_some() {
             return refuse("this user is suspended");
         }
-        match (access.signed_out_ms.max(of_device), issued_at_ms) {
-            (None, _) => Ok(()),
-            (Some(to_ms), Some(issued_at_ms)) if issued_at_ms > to_ms => Ok(()),
-            (Some(_), Some(_)) => refuse("the token was revoked by a sign-out"),
-            (Some(_), None) => refuse("there was a sign-out, so the token needs an `iat` claim"),
-        }
+        check_issued_after(access.signed_out_ms.max(of_device), issued_at_ms)
     }
 
     /// Like [`Self::check_access`], for a token that is presented now, with the connecting device, if any.

@@ -23,6 +23,7 @@ pub struct FeedReader {
 impl Service {
     /// Validates a query of the feed.
     pub fn feed_reader(&self, by: &Backend, query: &EventsQuery) -> Result<FeedReader, ErrorBody> {
+        by.check_conversation(query.conversation.as_deref())?;
         let after = query.after.as_deref().map(FeedPosition::of).transpose()?;
         let wait = query.wait.as_deref().map_or(Ok(Duration::ZERO), roost_config::duration::parse);
         let wait =
@@ -55,7 +56,7 @@ impl Service {
         let page = tokio::select! {
             biased;
             page = webhooks::next(self, question.clone(), wait) => Some(page?),
-            () = by.ended(self) => None,
+            _ = by.ended(self) => None,
         };
         by.check_not_revoked(self)?;
         match (page.filter(|_| by.check(self).is_ok()), question.after) {

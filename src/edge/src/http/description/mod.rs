@@ -17,7 +17,7 @@ use utoipa::openapi::{
 };
 use utoipa::{PartialSchema as _, ToSchema as _};
 
-use super::route::{Route, Shape, Success};
+use super::route::{Route, Scoped, Shape, Success};
 
 const JSON: &str = "application/json";
 
@@ -94,7 +94,8 @@ fn scheme(rights: Rights) -> (&'static str, &'static str) {
         ),
         Rights::Backend => (
             "backendToken",
-            "A backend's token, with the claim `backend: true`: `roost token NAME --backend`. An administrator's works too.",
+            "A backend's token, with the claim `backend: true`: `roost token NAME --backend`. An administrator's works too. \
+             A token with the claim `roost_scopes` needs the scope that the operation names.",
         ),
         Rights::User => {
             ("userToken", "A user's token, as clients have. Every other token works too.")
@@ -152,6 +153,16 @@ pub(super) fn generate(routes: &[Route]) -> String {
     api.to_pretty_json().expect("a description has only text keys") + "\n"
 }
 
+/// A route's long description, with its scope.
+fn details(route: &Route) -> Option<String> {
+    let scope = match route.scoped {
+        Scoped::Never => return route.details.map(str::to_owned),
+        Scoped::With(scope) | Scoped::Filtered(scope) => format!("Scope: `{scope}`."),
+        Scoped::ByOperation => "Scope: that of the operation.".to_owned(),
+    };
+    Some(route.details.map_or_else(|| scope.clone(), |details| format!("{details} {scope}")))
+}
+
 fn operation(route: &Route, found: &mut Found) -> Operation {
     let mut shape = Shape { parameters: path_parameters(route.path), ..Shape::default() };
     for describe in &route.shape {
@@ -161,7 +172,7 @@ fn operation(route: &Route, found: &mut Found) -> Operation {
         .operation_id(Some(route.id))
         .tag(route.tag)
         .summary(Some(route.summary))
-        .description(route.details)
+        .description(details(route))
         .securities(Some(
             route.access.map(|rights| SecurityRequirement::new(scheme(rights).0, [""; 0])),
         ));
@@ -218,6 +229,7 @@ fn path_parameters(path: &str) -> Vec<Parameter> {
             "push" => ("The sender's name", String::schema()),
             "wechat" => ("The bridge's name", String::schema()),
             "followers" => ("The follower's OpenID", String::schema()),
+            "names" => ("The `sub` of the tokens", id()),
             "token-keys" => ("The key's ID", String::schema()),
             _ => panic!("{path}: the members of `{collection}` are not described"),
         };

@@ -14,6 +14,7 @@ use axum::http::{HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse as _, Response};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use roost_api::files::{FILE_PATH, FILE_URLS_PATH, FilePlace, SIGNED_FILE_PATH, Signed};
+use roost_config::auth::Scope;
 use roost_protocol::ErrorCode;
 use roost_service::Authenticated;
 use roost_service::files::Download;
@@ -41,11 +42,13 @@ pub(super) fn routes() -> Vec<Route> {
     };
     vec![
         file(get(FILE_PATH, "downloadFile", download))
+            .filtered_scope(Scope::Read)
             .audit(Audit::PerRoute)
             .summary("Download a file")
             .details("Name where the reader sees it. A backend that names no `user` reads every file. Only pictures, audio and \
                  video of known formats get their own media type; all else is an attachment."),
         post(FILE_URLS_PATH, "signFileUrls", bind!(file_urls(&by, body))).read()
+            .filtered_scope(Scope::Read)
             .audit(Audit::PerPath)
             .summary("Get URLs of files that need no token")
             .details("For `<img>`, `<audio>` and `<video>`. Each request for such a URL checks again that its reader sees the file.")
@@ -74,7 +77,7 @@ async fn download_signed(
 ) -> Result<Response, ApiError> {
     let head = request.into_parts().0;
     let (download, lease) = context.find_signed_download(&id, &signed.grant).await?;
-    Ok(while_valid(context, Box::new(lease), respond(&head, download).await?))
+    Ok(while_valid(context, Arc::new(lease), respond(&head, download).await?))
 }
 
 async fn respond(request: &Parts, mut download: Download) -> Result<Response, ApiError> {

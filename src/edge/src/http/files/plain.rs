@@ -11,6 +11,7 @@ use axum::http::header::CONTENT_TYPE;
 use futures_util::stream::{StreamExt as _, TryStreamExt as _};
 use multer::{Field, Multipart};
 use roost_api::files::{FILES_PATH, NewFile, Uploaded};
+use roost_config::auth::Scope;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_service::Authenticated;
 use roost_service::errors::error;
@@ -27,6 +28,7 @@ use crate::limits::MAX_REQUEST_BODY_BYTES;
 pub(super) fn routes() -> Vec<Route> {
     vec![
         post(FILES_PATH, "uploadFile", upload)
+            .scope(Scope::Send)
             .audit(Audit::Never)
             .summary("Upload a file in one request")
             .details("The body is the file. With `multipart/form-data`, the file is the first field that has a file name, and \

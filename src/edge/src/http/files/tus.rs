@@ -11,6 +11,7 @@ use axum::response::{IntoResponse as _, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use roost_api::files::{NewFile, UPLOAD_PATH, UPLOADS_PATH};
+use roost_config::auth::Scope;
 use roost_config::quote::excerpt;
 use roost_protocol::ErrorCode;
 use roost_service::Authenticated;
@@ -45,6 +46,7 @@ pub(in crate::http) const RESPONSE_HEADERS: [&str; 8] =
 pub(super) fn routes() -> Vec<Route> {
     let routes = [
         post(UPLOADS_PATH, "createUpload", create)
+            .scope(Scope::Send)
             .audit(Audit::Never)
             .summary("Begin a resumable upload (tus 1.0)")
             .details("`Upload-Metadata` takes the parameters of `POST /v1/files`; `filename` and `filetype` stand for `name` and \
@@ -58,10 +60,12 @@ pub(super) fn routes() -> Vec<Route> {
                 shape.response_headers.push(("Location", "The upload's URL, valid at every node"));
             }),
         head(UPLOAD_PATH, "showUpload", show)
+            .scope(Scope::Send)
             .summary("Read how far an upload is")
             .ok(200, "`Upload-Offset` bytes are stored on a majority")
             .errors(&[404, 412]),
         patch(UPLOAD_PATH, "continueUpload", append)
+            .scope(Scope::Send)
             .audit(Audit::Never)
             .summary("Add bytes to an upload, at any node")
             .details("If the body ends early, the bytes that arrived are kept.")
@@ -72,11 +76,13 @@ pub(super) fn routes() -> Vec<Route> {
                 shape.raw_body = Some((UPLOAD_CONTENT_TYPE, binary()));
             }),
         delete(UPLOAD_PATH, "cancelUpload", cancel)
+            .scope(Scope::Send)
             .audit(Audit::Never)
             .summary("Delete an upload, or a file that was never sent")
             .ok(204, "It is deleted")
             .errors(&[404, 412]),
         post(UPLOAD_PATH, "overrideUploadMethod", overridden)
+            .scope(Scope::Send)
             .audit(Audit::Never)
             .summary("PATCH, HEAD or DELETE an upload, for clients that lack those methods")
             .ok(204, "As for the method that is named")

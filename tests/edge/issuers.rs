@@ -1,0 +1,111 @@
+//! Revoking a name ends what its tokens have issued, and only administrators end an administrator's access.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::attachments::try_upload;
+use crate::bots::wait_for_newest_version;
+use crate::concurrent::connect;
+use crate::revocation::{console, is_signed_in};
+use crate::support::TestNode;
+
+fn backend(node: &TestNode, name: &str) -> String {
+    node.with_claims(&json!({ "sub": name, "backend": true }))
+}
+
+pub(crate) async fn issue(node: &TestNode, by: &str, user: &str) -> String {
+    let (_, issued) =
+        node.http("POST", "/v1/tokens", Some(by), Some(json!({ "user": user }))).await;
+    issued["token"].as_str().unwrap().to_owned()
+}
+
+async fn status(node: &TestNode, path: &str, token: &str) -> u16 {
+    node.http("GET", path, Some(token), None).await.0
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_revocation_ends_the_tokens_and_urls_of_one_issuer_also_after_a_restart() {
+    let node = TestNode::start().await;
+    wait_for_newest_version(&node).await;
+    let file = try_upload(&node, "ann", "", vec![1]).await.1["file"]["id"].take();
+    let url_of = async |node: &TestNode, token: &str| {
+        let wanted = Some(json!({ "files": [{ "id": file }] }));
+        node.http("POST", "/v1/file-urls", Some(token), wanted).await.1["urls"][0]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    // A backend's token, a user's token that it issued, and a URL of each.
+    let obtain = async |node: &TestNode, name: &str| {
+        let own = backend(node, name);
+        let user = issue(node, &own, "ann").await;
+        [url_of(node, &own).await, url_of(node, &user).await, own, user]
+    };
+    let statuses = async |node: &TestNode, [own_url, user_url, own, user]: &[String; 4]| {
+        let of_urls = [status(node, own_url, "").await, status(node, user_url, "").await];
+        (of_urls, [status(node, "/v1/files", own).await, status(node, "/v1/files", user).await])
+    };
+    let (leaked, other) = (obtain(&node, "shop").await, obtain(&node, "other").await);
+    assert_eq!(obtain(&node, "shop").await[1], leaked[1], "later tokens get the same URL");
+    let mut thief = node.websocket().await;
+    thief.connect(&leaked[3], "phone", json!({})).await;
+    node.admin_request("POST", "/v1/revocations/names/shop", None).await;
+    assert_eq!(thief.end().await.0, "unauthorized");
+    let renewed = obtain(&node, "shop").await;
+
+    let peer = node.node.cluster().status().nodes[&1].peer_addr.parse().unwrap();
+    let (data, keys) = node.close().await;
+    let node = TestNode::start_on(data, keys, peer, Default::default(), |_| {}).await;
+    node.ready().await;
+    assert_eq!(statuses(&node, &leaked).await, ([403; 2], [401; 2]));
+    for valid in [&other, &renewed] {
+        assert_eq!(statuses(&node, valid).await, ([200; 2], [200; 2]));
+    }
+    node.admin_request("POST", "/v1/revocations/user-tokens", None).await;
+    assert_eq!(statuses(&node, &other).await, ([403; 2], [200, 401]));
+    assert!(connect(&node, &issue(&node, &other[2], "ann").await).await["ok"].is_object());
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_administrator_locks_an_administrator_out() {
+    let node = TestNode::start().await;
+    wait_for_newest_version(&node).await;
+    let shop = node.backend_token();
+    let own_console = console(&node, &node.mint("roost-cli", None, true)).await;
+    for (name, method, rest) in [
+        ("a", "PUT", "/suspension"),
+        ("b", "POST", "/sign-out"),
+        ("c", "DELETE", ""),
+        ("d", "DELETE", "/devices/phone?revoke=true"),
+    ] {
+        let (admin, user) =
+            (node.mint(name, Some("phone"), true), node.mint(name, Some("phone"), false));
+        assert!(connect(&node, &user).await["ok"].is_object());
+        for name in [name, "roost-cli", own_console["user"].as_str().unwrap()] {
+            node.http(method, &format!("/v1/users/{name}{rest}"), Some(&shop), None).await;
+        }
+        assert_eq!(status(&node, "/v1/files", &user).await, 401, "{rest}");
+        assert_eq!(status(&node, "/v1/policies", &admin).await, 200, "{rest}");
+        assert!(is_signed_in(&node, &own_console).await, "{rest}");
+
+        // Nor does a backend undo what an administrator did.
+        node.admin_request("PUT", &format!("/v1/users/{name}/suspension"), None).await;
+        node.http("DELETE", &format!("/v1/users/{name}/suspension"), Some(&shop), None).await;
+        sleep(Duration::from_millis(2)).await;
+        assert_eq!(
+            status(&node, "/v1/policies", &node.mint(name, None, true)).await,
+            401,
+            "{rest}"
+        );
+        node.admin_request("DELETE", &format!("/v1/users/{name}/suspension"), None).await;
+        assert_eq!(status(&node, "/v1/policies", &admin).await, 200, "{rest}");
+        node.admin_request("POST", &format!("/v1/revocations/names/{name}"), None).await;
+        assert_eq!(status(&node, "/v1/policies", &admin).await, 401, "{rest}");
+    }
+    node.admin_request("POST", "/v1/revocations/names/roost-cli", None).await;
+    assert!(!is_signed_in(&node, &own_console).await);
+    node.node.shutdown().await;
+}
