@@ -466,6 +466,11 @@ export class Backend {
     await this.request('POST', path('users', user, 'sign-out'))
   }
 
+  /** Revokes a name's tokens so far, and all that they have issued. It needs an admin token. @param {string} name */
+  async revokeName(name) {
+    await this.request('POST', path('revocations', 'names', name))
+  }
+
   /**
    * Closes a user's connections and refuses new ones, until `on: false`.
    * @param {string} user @param {{ on?: boolean }} [options]

@@ -213,6 +213,19 @@ test('a report reaches the feed, and its user is suspended, exported and deleted
   await backend.send('hello', { sender: 'eve', to: 'bob' })
 })
 
+test("an administrator revokes a backend's name", async () => {
+  const leaked = new Backend({ nodes: cluster.addresses, token: cluster.token('leaked', '1h', '--backend') })
+  await leaked.createToken('eve')
+  await admin.revokeName('leaked')
+  await until('it is refused', () =>
+    leaked.createToken('eve').then(
+      () => false,
+      ({ code }) => code === 'unauthorized',
+    ),
+  )
+  leaked.close()
+})
+
 test("a node's webhook requests are verified, and changed or old ones are not", async (test) => {
   /** @type {{ body: Buffer, headers: import('node:http').IncomingHttpHeaders }[]} */
   const requests = []

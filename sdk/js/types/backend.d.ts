@@ -308,6 +308,8 @@ export declare class Backend {
     }): Promise<void>;
     /** Closes a user's connections, removes its push tokens, and revokes its tokens so far. @param {string} user */
     signOut(user: string): Promise<void>;
+    /** Revokes a name's tokens so far, and all that they have issued. It needs an admin token. @param {string} name */
+    revokeName(name: string): Promise<void>;
     /**
      * Closes a user's connections and refuses new ones, until `on: false`.
      * @param {string} user @param {{ on?: boolean }} [options]

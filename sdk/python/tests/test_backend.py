@@ -277,6 +277,11 @@ def test_a_lost_phone_a_sign_out_and_a_suspension(cluster: Cluster, named: Named
     assert not connects(second, "laptop")
     backend.suspend(ann, on=False)
     assert backend.suspended_since_ms(ann) is None
+    with Backend(cluster.addresses, token=cluster.token(issuer := named("ops"), "--admin")) as ops:
+        third = ops.create_token(ann).token
+        assert connects(third, "laptop")
+        ops.revoke_name(issuer)
+    assert not connects(third, "laptop")
     assert connects(backend.create_token(ann).token, "laptop")
 
 

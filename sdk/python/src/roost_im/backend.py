@@ -639,6 +639,10 @@ class Backend(Files):
         """Closes a user's connections, removes its push tokens, and revokes its tokens so far."""
         self._http.request("POST", path("users", user, "sign-out"))
 
+    def revoke_name(self, name: str) -> None:
+        """Revokes a name's tokens so far, and all that they have issued. Needs an admin token."""
+        self._http.request("POST", path("revocations", "names", name))
+
     def suspend(self, user: str, *, on: bool = True) -> None:
         """Closes a user's connections and rejects new ones, or lifts the suspension."""
         self._http.request("PUT" if on else "DELETE", path("users", user, "suspension"))
@@ -782,6 +786,7 @@ class AsyncBackend(AsyncFiles):
     devices = in_thread(Backend.devices)
     remove_device = in_thread(Backend.remove_device)
     sign_out = in_thread(Backend.sign_out)
+    revoke_name = in_thread(Backend.revoke_name)
     suspend = in_thread(Backend.suspend)
     suspended_since_ms = in_thread(Backend.suspended_since_ms)
     delete_user = in_thread(Backend.delete_user)
