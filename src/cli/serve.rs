@@ -95,6 +95,7 @@ impl Serve {
         let extra =
             self.extra.clone().merged(self.config.as_deref(), self.settings.data.as_deref())?;
         check::connection_limit(&config)?;
+        check::metrics_port(&config, &extra)?;
         if self.check {
             return check::check(&config, &extra);
         }

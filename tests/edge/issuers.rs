@@ -94,6 +94,8 @@ async fn only_an_administrator_locks_an_administrator_out() {
         // Nor does a backend undo what an administrator did.
         node.admin_request("PUT", &format!("/v1/users/{name}/suspension"), None).await;
         node.http("DELETE", &format!("/v1/users/{name}/suspension"), Some(&shop), None).await;
+        let shown = node.admin_request("GET", &format!("/v1/users/{name}/suspension"), None).await;
+        assert_eq!(shown["suspended"], true, "{rest}");
         sleep(Duration::from_millis(2)).await;
         assert_eq!(
             status(&node, "/v1/policies", &node.mint(name, None, true)).await,
@@ -107,5 +109,33 @@ async fn only_an_administrator_locks_an_administrator_out() {
     }
     node.admin_request("POST", "/v1/revocations/names/roost-cli", None).await;
     assert!(!is_signed_in(&node, &own_console).await);
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_url_that_a_backend_requested_for_a_user_ends_with_that_users_sign_out() {
+    let node = TestNode::start().await;
+    wait_for_newest_version(&node).await;
+    let file = try_upload(&node, "ann", "", vec![1]).await.1["file"]["id"].take();
+    for _ in 0..2 {
+        let wanted = Some(json!({ "files": [{ "id": file, "user": "ann" }] }));
+        let signed = node.admin_request("POST", "/v1/file-urls", wanted).await;
+        let url = signed["urls"][0].as_str().unwrap();
+        assert_eq!(status(&node, url, "").await, 200);
+        node.admin_request("POST", "/v1/users/ann/sign-out", None).await;
+        assert_eq!(status(&node, url, "").await, 403);
+    }
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_issuers_fast_clock_does_not_save_what_it_has_issued() {
+    let node = TestNode::start().await;
+    wait_for_newest_version(&node).await;
+    let ahead_ms = roost_cluster::host::unix_ms() + 1_000_000;
+    let by = node.with_claims(&json!({ "sub": "shop", "backend": true, "roost_iat_ms": ahead_ms }));
+    let token = issue(&node, &by, "ann").await;
+    node.admin_request("POST", "/v1/revocations/names/shop", None).await;
+    assert_eq!(status(&node, "/v1/files", &token).await, 401);
     node.node.shutdown().await;
 }

@@ -157,6 +157,13 @@ fn a_token_key() {
     let offspring = Offspring::of(&cluster, &issued);
     follow(&cluster, "A token key", &[&forged, &issued, &console]);
     assert_eq!(offspring.statuses(&cluster), [403, 403]);
+
+    // The node's own key, which is now the cluster's last.
+    let forged = run(&cluster, 0, "token anybody --admin");
+    let kid = jsonwebtoken::decode_header(&forged).unwrap().kid.unwrap();
+    run(&cluster, 0, &format!("keys retire {kid}"));
+    assert!(!is_valid(&cluster, &forged));
+    assert!(is_valid(&cluster, &issue(&cluster, &open_console(&cluster, ""))));
 }
 
 #[test]

@@ -86,8 +86,8 @@ export const withoutCredentials = (url) => url.replace(/\/\/[^/?#]*@/, '//***@')
 function webhookFindings({ id: webhook, url, paused, lag, last_error: error, next_try_ms: next }) {
   if (paused) return [{ kind: 'paused', level: 'warn', values: { webhook, why: paused, lag } }]
   // An error without a scheduled retry concerns the webhook's reply; the delivery itself succeeded.
-  const values = { webhook, url: withoutCredentials(url), error, lag }
-  return error && next ? [{ kind: 'failing', level: 'warn', values }] : []
+  if (!error || !next) return []
+  return [{ kind: 'failing', level: 'warn', values: { webhook, url: withoutCredentials(url), error, lag } }]
 }
 
 /** @param {Node} node @param {Cluster} cluster @returns {Finding[]} */

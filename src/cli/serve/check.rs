@@ -90,6 +90,21 @@ pub(super) fn connection_limit(config: &NodeConfig) -> Result<(), Failure> {
     Err(Failure::new(Cause::Settings, message))
 }
 
+/// Refuses a `metrics_listen` that the node's other listeners take.
+pub(super) fn metrics_port(config: &NodeConfig, extra: &ExtraSettings) -> Result<(), Failure> {
+    let Some(own) = extra.metrics_listen.filter(|it| it.port() != 0) else { return Ok(()) };
+    let overlaps = |other: &SocketAddr| {
+        let is_any = own.ip().is_unspecified() || other.ip().is_unspecified();
+        other.port() == own.port() && (is_any || other.ip() == own.ip())
+    };
+    if [config.listen, config.peer_listen].iter().any(overlaps) {
+        let message =
+            format!("metrics-listen: {own} needs another port than listen and peer-listen");
+        return Err(Failure::new(Cause::Settings, message));
+    }
+    Ok(())
+}
+
 fn validate(config: &NodeConfig, extra: &ExtraSettings) -> anyhow::Result<()> {
     refuse_cluster_folder(&config.data)?;
     check_identity(&config.data, config.node_id)?;

@@ -7,7 +7,7 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use roost_config::auth::{Auth, AuthError, COMMAND_LINE, Credential, Scope};
+use roost_config::auth::{Auth, AuthError, COMMAND_LINE, Credential, Identity, Scope};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, UserId};
 use tokio::time::sleep;
@@ -26,8 +26,8 @@ const UNCHECKED: u64 = u64::MAX;
 #[derive(Debug)]
 pub struct Lease {
     credential: Credential,
-    /// For a file URL, the key that signed it.
-    url_key: Option<Box<SigningKey>>,
+    /// For a file URL: the key that signed it, and the user for whom a backend requested it.
+    url: Option<Box<(SigningKey, Option<Identity>)>>,
     /// The number of changes that could have revoked it, when it was last found valid.
     valid_at: AtomicU64,
 }
@@ -42,11 +42,15 @@ impl Deref for Lease {
 
 impl Lease {
     pub(crate) fn new(credential: Credential) -> Self {
-        Self { credential, url_key: None, valid_at: UNCHECKED.into() }
+        Self { credential, url: None, valid_at: UNCHECKED.into() }
     }
 
-    pub(crate) fn of_url(credential: Credential, key: SigningKey) -> Self {
-        Self { url_key: Some(Box::new(key)), ..Self::new(credential) }
+    pub(crate) fn of_url(
+        credential: Credential,
+        key: SigningKey,
+        reader: Option<Identity>,
+    ) -> Self {
+        Self { url: Some(Box::new((key, reader))), ..Self::new(credential) }
     }
 
     /// Checks that the credential has neither expired nor been revoked, as far as this node knows.
@@ -126,10 +130,11 @@ impl Lease {
         // Also by the last settings that could be read: a revocation is never undone.
         service.settings.get().revocations.check(self)?;
         service.reads.check_name(self, connected)?;
-        if let Some(key) = &self.url_key
-            && stored(service, &files::url_key_setting())? != Some(**key)
-        {
-            return Err(error(ErrorCode::Unauthorized, "this URL was revoked"));
+        if let Some((key, reader)) = self.url.as_deref() {
+            if stored(service, &files::url_key_setting())? != Some(*key) {
+                return Err(error(ErrorCode::Unauthorized, "this URL was revoked"));
+            }
+            reader.as_ref().map_or(Ok(()), |reader| service.reads.check_name(reader, None))?;
         }
         loaded.map(drop)
     }

@@ -21,8 +21,6 @@ use crate::{Admin, Service, devices, files};
 
 /// How long a revoked name is kept: a day longer than anything that it can have issued.
 const KEPT_MS: u64 = (MAX_TOKEN_TTL_S + 86_400) * 1_000;
-/// How long after a name's revocation a lagging node may still have issued tokens for it.
-const LAG_MS: u64 = 60_000;
 
 /// The cluster's setting. Times are in milliseconds since the Unix epoch.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,8 +67,12 @@ impl Revocations {
 
     fn add(&mut self, name: &str, at_ms: u64) -> Result<(), ErrorBody> {
         self.forget_up_to(at_ms.saturating_sub(KEPT_MS));
+        if self.issuers.len() >= MAX_REVOKED_NAMES {
+            self.forget_up_to(self.user_tokens_ms.unwrap_or(0));
+        }
         let hash = Issuer::hash_name(name);
-        if self.issuers.len() >= MAX_REVOKED_NAMES && !self.issuers.contains_key(&hash) {
+        let is_new = name != COMMAND_LINE && !self.issuers.contains_key(&hash);
+        if is_new && self.issuers.len() >= MAX_REVOKED_NAMES {
             let message = format!(
                 "the name is signed out, but what it has issued is still valid: {MAX_REVOKED_NAMES} names were revoked in \
                  the last month. Revoke all user tokens, which also empties that list"
@@ -109,11 +111,6 @@ impl Service {
         revoked.await?;
         // Afterwards, so that no revoked token gets a URL of the next key.
         self.revoke_file_urls(by).await?;
-        let forgotten = self.change_revocations(|all| {
-            all.forget_up_to(at_ms.saturating_sub(LAG_MS));
-            Ok(())
-        });
-        forgotten.await?;
         self.await_second_after(at_ms).await;
         Ok(revocation(at_ms))
     }
@@ -166,15 +163,18 @@ mod tests {
     const NOW_MS: u64 = 1_800_000_000_000;
 
     #[test]
-    fn a_full_list_fits_its_record_and_refuses_new_names_until_old_ones_expire() {
-        let mut all = Revocations { user_tokens_ms: Some(NOW_MS), ..Revocations::default() };
+    fn a_full_list_fits_its_record_and_refuses_new_names_until_old_ones_are_covered() {
+        let mut all = Revocations { user_tokens_ms: Some(NOW_MS - 1), ..Revocations::default() };
+        (0..MAX_REVOKED_NAMES).for_each(|name| all.add(&name.to_string(), NOW_MS).unwrap());
         all.add(COMMAND_LINE, NOW_MS).unwrap();
-        (1..MAX_REVOKED_NAMES).for_each(|name| all.add(&name.to_string(), NOW_MS).unwrap());
         assert!(serde_json::to_vec(&all).unwrap().len() + 2 * MAX_REVOKED_NAMES <= MAX_NOTE_BYTES);
         assert_eq!(all.add("new", NOW_MS + KEPT_MS - 1).unwrap_err().code, ErrorCode::TooLarge);
         all.add("1", NOW_MS + 1).unwrap();
-        all.add("new", NOW_MS + KEPT_MS).unwrap();
-        assert_eq!(all.issuers.len(), 3, "the command line, the repeated name and the new one");
+        let after_user_tokens = Revocations { user_tokens_ms: Some(NOW_MS), ..all.clone() };
+        for (mut all, at_ms) in [(all, NOW_MS + KEPT_MS), (after_user_tokens, NOW_MS + 2)] {
+            all.add("new", at_ms).unwrap();
+            assert_eq!(all.issuers.len(), 3, "the command line, the repeated name and the new one");
+        }
     }
 
     #[test]

@@ -93,8 +93,14 @@ impl Signers {
         Ok(())
     }
 
+    /// Whether this is the only valid key.
+    fn is_last(&self, kid: &str) -> bool {
+        let valid = self.keys().into_iter().filter(|(_, key)| !key.is_retired());
+        valid.map(|(kid, _)| kid).eq([kid])
+    }
+
     fn retire(&mut self, kid: &str) -> Result<(), ErrorBody> {
-        let is_last = self.keys().iter().all(|(other, key)| other == kid || key.is_retired());
+        let is_last = self.is_last(kid);
         match self.entry(kid) {
             None => Err(error(ErrorCode::NotFound, "no node of this cluster has such a key")),
             Some(_) if is_last => Err(bad_request("this is the only key that signs tokens")),
@@ -213,13 +219,20 @@ pub(crate) async fn signer(service: &Service) -> Result<&SigningKey, ErrorBody> 
 /// Gives this node a new key if it has no other left.
 async fn renew_if_all_retired(service: &Service, known: &Signers) -> anyhow::Result<()> {
     let known = known.keys();
-    if service.auth.signers().all(|key| known.get(key.kid()).is_some_and(Key::is_retired))
-        && let Some(kid) = service.auth.signers().last().map(|key| key.kid().to_owned())
+    if service.auth.signers().all(|key| known.get(key.kid()).is_some_and(Key::is_retired)) {
+        renew(service).await?;
+    }
+    Ok(())
+}
+
+/// Replaces this node's own key. The caller holds `changing_signer`.
+async fn renew(service: &Service) -> anyhow::Result<()> {
+    if let Some(kid) = service.auth.signers().last().map(|key| key.kid().to_owned())
         && let Some(data) = service.options.data.clone()
     {
         let new = host::run_blocking(move || keys::TokenKeys::renew(&data, &kid)).await??;
         service.auth.replace_own(&new)?;
-        tracing::info!(kid = new.kid, "made a new token key, since this node's were retired");
+        tracing::info!(kid = new.kid, "made a new token key, since this node has no other left");
     }
     Ok(())
 }
@@ -245,6 +258,18 @@ pub async fn all(service: &Service) -> Result<Signers, ErrorBody> {
 
 /// Permanently revokes a key's tokens on all nodes, and all file URLs: its holder could read their key in a backup.
 pub(crate) async fn retire(service: &Service, kid: &str) -> Result<(), ErrorBody> {
+    if all(service).await?.is_last(kid) {
+        // First its successor, so that the cluster always has a key.
+        let changing = service.changing_signer.lock().await;
+        renew(service).await.map_err(|why| {
+            error(
+                ErrorCode::Internal,
+                format!("cannot make a key to replace the last one: {why:#}"),
+            )
+        })?;
+        drop(changing);
+        Box::pin(follow(service)).await;
+    }
     update(service, || plan(service, |all| all.retire(kid))).await?;
     // The next request for a URL creates another.
     let discarded = keep(service, crate::files::url_key_setting(), None::<&()>).await;

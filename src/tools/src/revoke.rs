@@ -8,6 +8,7 @@ use roost_api::access::{
 };
 use roost_storage::model::UserId;
 
+use super::api::ApiError;
 use super::output::{name, say};
 use super::target::Target;
 
@@ -57,12 +58,17 @@ impl Revoke {
             let what = format!("the tokens of {}, and all that they issued", name(sub.as_str()));
             (REVOKE_NAME_PATH.fill([sub]), what)
         });
+        let mut result = Ok(());
         // The name first, since its tokens could replace what the others revoke.
         for (path, what) in named.chain(kinds) {
             // A new token each time: the last step may have revoked this command's own.
-            self.target.api()?.fetch::<Revocation>(Method::POST, &path).await?;
-            say!("revoked {what}");
+            match self.target.api()?.fetch::<Revocation>(Method::POST, &path).await {
+                Ok(_) => say!("revoked {what}"),
+                // The list of names is full. The name is signed out, and the next step revokes what it issued.
+                Err(ApiError::Refused { code, .. }) if code == "too_large" && self.user_tokens => {}
+                Err(why) => result = result.and(Err(why)),
+            }
         }
-        Ok(())
+        Ok(result?)
     }
 }

@@ -103,8 +103,12 @@ impl Folders {
     /// The key that signs tokens: the key folder's, or if that is retired the node's own.
     pub(crate) fn signing_key(&self) -> anyhow::Result<SigningKey> {
         let (keys, data) = (self.open_keys()?, self.data()?);
-        if is_retired(&data, &keys.token().kid) {
-            return Ok(SigningKey::new(&TokenKeys::of_node(&data)?)?);
+        // The nodes of `roost dev` have their own directories.
+        let nodes = Description::find(&data).ok().flatten().into_iter().flat_map(|it| it.nodes);
+        let of_nodes = nodes.map(|node| data.join(format!("node-{}", node.id)));
+        let mut folders = std::iter::once(data.clone()).chain(of_nodes);
+        if let Some(folder) = folders.find(|folder| is_retired(folder, &keys.token().kid)) {
+            return Ok(SigningKey::new(&TokenKeys::of_node(&folder)?)?);
         }
         Ok(SigningKey::new(keys.token())?)
     }

@@ -67,15 +67,13 @@ impl Hot {
     /// An empty hot tier on top of a cold tier in this state.
     pub(crate) fn from_cold(state: State, streams: Streams, thresholds: Thresholds) -> Self {
         let active = Generation::after(&state);
-        let settings_version = state.settings_version;
-        let last_deletion = state.assigned;
         Self {
+            settings_version: state.settings_version,
+            last_deletion: state.assigned,
             state,
             active,
             streams,
             thresholds,
-            settings_version,
-            last_deletion,
             ..Self::default()
         }
     }

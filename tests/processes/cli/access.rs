@@ -32,6 +32,7 @@ fn changes_and_bulk_reads_are_audited_without_content_and_ordinary_traffic_is_no
             json!({ "sender": "bob", "client_id": id, "body": "private" }),
         );
         call("POST /v1/tokens", &backend, json!({ "user": id }));
+        call("GET /v1/files?user=ann&after=private", &backend, Value::Null);
         call("GET /v1/users?prefix=private", &backend, Value::Null);
         call("GET /v1/files", &user, Value::Null);
         call("GET /v1/cluster", &admin, Value::Null);
@@ -61,6 +62,7 @@ fn changes_and_bulk_reads_are_audited_without_content_and_ordinary_traffic_is_no
         .collect();
     let expected = json!([
         ["shop", "createToken", 201, null],
+        ["shop", "listFiles", 400, "user=ann"],
         ["shop", "findUsers", 200, null],
         ["shop", "requestAsUser", 200, format!("add_members {group} [dan]")],
         ["shop", "requestAsUser", 200, "set_profile"],
@@ -88,5 +90,7 @@ fn with_their_own_port_metrics_need_an_administrator_on_the_client_port() {
         let response = http(&node, "GET /metrics", &node.lines(arguments)[0], "");
         assert!(response.lines().next().unwrap().contains(status), "{response}");
     }
+    let taken = node.failure(&["serve", "--check", "--listen", &address.to_string()]);
+    assert!(taken.contains("metrics-listen"), "{taken}");
     assert!(http(&node, "GET /metrics", "", "").contains("unauthorized"));
 }

@@ -109,6 +109,11 @@ fn a_cluster_survives_its_nodes_and_its_supervisor_and_continues_with_its_data()
     assert_eq!(tail.lines().count(), 2, "{tail}");
     eventually("search is on", || dev.stdout(&["search", "two"]).ends_with("alice: two\n"));
 
+    // Commands then sign with a node's own key.
+    dev.stdout(&["keys", "retire"]);
+    eventually("that key is known", || dev.run(&["revoke", "--user-tokens"]).status.success());
+    dev.stdout(&["open", "--console"]);
+
     // On SIGTERM, the supervisor stops all nodes and exits successfully.
     assert!(dev.process.stop(Signal::TERM).unwrap().success());
     assert!(dev.nothing_listens());

@@ -100,8 +100,10 @@ impl Credential {
         &self.issuers
     }
 
-    pub(super) fn issuers_of_offspring(&self) -> Vec<Issuer> {
+    pub(super) fn issuers_of_offspring(&self, now_ms: u64) -> Vec<Issuer> {
+        // An issuer's clock may be ahead.
         let own = (self.rights >= Rights::Backend).then(|| Issuer::of(self));
+        let own = own.map(|it| Issuer { issued_at_ms: it.issued_at_ms.min(now_ms), ..it });
         self.issuers.iter().copied().chain(own.filter(|own| !self.issuers.contains(own))).collect()
     }
 

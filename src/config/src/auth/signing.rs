@@ -98,7 +98,7 @@ impl SigningKey {
 
     /// Like [`Self::mint_at`], for a token that outlives its issuer's, unless that is [revoked](super::Issuer).
     pub fn issue(&self, by: &Credential, grant: &Grant, now_ms: u64) -> Result<String, KeyError> {
-        self.sign(&Claims { roost_by: by.issuers_of_offspring(), ..grant.claims(now_ms) })
+        self.sign(&Claims { roost_by: by.issuers_of_offspring(now_ms), ..grant.claims(now_ms) })
     }
 
     /// Like [`Self::issue`], for a token that also ends with its parent's keys, and at any sign-out that its parent precedes.
@@ -111,7 +111,7 @@ impl SigningKey {
         self.sign(&Claims {
             roost_iat_ms: Some(parent.issued_at_ms.unwrap_or(0).min(now_ms)),
             roost_keys: parent.keys.clone(),
-            roost_by: parent.issuers_of_offspring(),
+            roost_by: parent.issuers_of_offspring(now_ms),
             ..grant.claims(now_ms)
         })
     }

@@ -1,7 +1,7 @@
 //! The audit log: who made a privileged change or a bulk read, from where, and with which result.
 //!
 //! Each route declares its [`Audit`]: by default `Never` for `GET` and `HEAD`, and `Always` for other methods.
-//! Lines have IDs, and never a query string or content.
+//! Lines have IDs, and never content.
 
 use std::collections::HashSet;
 use std::hash::{BuildHasher as _, Hash};
@@ -26,6 +26,8 @@ use super::route::{Describe, Route};
 const TARGET: &str = "roost::audit";
 /// How long equal requests share a line.
 const PERIOD: Duration = Duration::from_secs(60);
+/// The query parameters that say what a request concerns. Others may have content.
+const SUBJECTS: [&str; 5] = ["conversation", "user", "messages", "revoke", "retire_keys"];
 /// The distinct lines that a route remembers in a period. Further ones are written every time.
 const MAX_REMEMBERED: usize = 10_000;
 
@@ -98,6 +100,7 @@ impl Drop for Line {
             Some((_, rights)) => *rights >= Rights::Backend,
             None => log.needed.is_none() && (200..300).contains(&status),
         };
+        let subject = subject.or_else(|| subject_of(uri).filter(|_| is_privileged));
         let by = by.as_ref().map(|(name, _)| name.as_str());
         let is_due = || match audit.unwrap_or(log.audit) {
             Audit::Never => false,
@@ -125,6 +128,13 @@ impl Drop for Line {
         let subject = subject.map(abridge);
         tracing::info!(target: TARGET, by, %method, path, status, operation, address, subject, forwarded_for, "{message}");
     }
+}
+
+fn subject_of(uri: &Uri) -> Option<String> {
+    let is_subject =
+        |pair: &&str| pair.split_once('=').is_some_and(|(name, _)| SUBJECTS.contains(&name));
+    let pairs: Vec<_> = uri.query()?.split('&').filter(is_subject).collect();
+    (!pairs.is_empty()).then(|| pairs.join(" "))
 }
 
 /// The middleware of an audited route, outside its guard.

@@ -35,7 +35,7 @@ pub(super) fn routes() -> Vec<Route> {
             .ok(200, "All keys, including retired ones"),
         delete(TOKEN_KEY_PATH, "retireTokenKey", bind!(retire_token_key(&by, path)))
             .summary("Permanently refuse the tokens of a key")
-            .details("The last key cannot be retired.")
+            .details("If it is the last one, this node first makes a new key.")
             .ok(200, "It is retired")
             .errors(&[404]),
     ];

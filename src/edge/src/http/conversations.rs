@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use axum::{Extension, Json};
 use roost_api::conversations::{
     BAN_PATH, CONVERSATION_PATH, CONVERSATIONS_PATH, MEMBER_PATH, MEMBERS_PATH, MESSAGE_PATH,
     MESSAGES_PATH, MUTE_PATH, NOTIFICATIONS_PATH, NewConversation, NewMute, READERS_PATH,
@@ -15,7 +15,7 @@ use roost_protocol::current::{Created, Done, Sent};
 use roost_service::Backend;
 
 use super::ApiError;
-use super::audit::Audit;
+use super::audit::{Audit, SharedDetails};
 use super::bind::bind;
 use super::input::{By, JsonBody, Path};
 use super::route::{Route, delete, get, group, patch, post, put};
@@ -163,9 +163,12 @@ fn created(duplicate: bool) -> StatusCode {
 async fn create(
     State(context): State<Arc<Context>>,
     By(by): By<Backend>,
+    Extension(details): Extension<SharedDetails>,
     JsonBody(request): JsonBody<NewConversation>,
 ) -> Result<(StatusCode, Json<Created>), ApiError> {
+    let members = request.members.join(",");
     let result = context.create_conversation(&by, request).await?;
+    details.lock().subject = Some(format!("{} [{members}]", result.conversation));
     Ok((created(result.duplicate), Json(result)))
 }
 

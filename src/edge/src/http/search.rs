@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
+use axum::{Extension, Json};
 use roost_api::search::{
     SEARCH_PATH, SEARCH_REBUILD_PATH, SEARCH_SETTINGS_PATH, SEARCH_STATUS_PATH, SearchRequest,
     SearchStatus,
@@ -15,7 +15,7 @@ use roost_protocol::current::SearchPage;
 use roost_service::{Admin, Backend};
 
 use super::ApiError;
-use super::audit::Audit;
+use super::audit::{Audit, SharedDetails};
 use super::bind::bind;
 use super::input::{By, JsonBody};
 use super::route::{Describe, Route, get, group, post, put};
@@ -68,8 +68,12 @@ async fn search(
     State(context): State<Arc<Context>>,
     By(by): By<Backend>,
     _: NoParams,
+    Extension(details): Extension<SharedDetails>,
     JsonBody(body): JsonBody<SearchRequest>,
 ) -> Result<Json<SearchPage>, ApiError> {
+    let named = [("conversation", &body.conversation), ("user", &body.user)];
+    let pairs = named.iter().filter_map(|(name, id)| Some(format!("{name}={}", id.as_ref()?)));
+    details.lock().subject = pairs.reduce(|one, other| format!("{one} {other}"));
     Ok(Json(context.search(&by, body).await?))
 }
 

@@ -7,8 +7,8 @@ use roost_api::files::{FileUrls, WantedUrls};
 use roost_config::auth::{Identity, Issuer, Rights};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, SettingId, UserId};
-use roost_storage::store::MetadataKey;
-use roost_storage::version;
+use roost_storage::store::{MetadataKey, View};
+use roost_storage::{Fault, version};
 use serde::{Deserialize, Serialize};
 
 use super::download::{Download, DownloadRequest};
@@ -36,6 +36,16 @@ struct Grant {
 struct Provenance {
     is_admin: bool,
     issuers: Vec<Issuer>,
+    /// If a backend has named the reader: a time of issue after that user's last sign-out.
+    reader_from_ms: Option<u64>,
+}
+
+/// The earliest time of issue that none of a user's sign-outs and deletions has revoked.
+fn valid_from_ms(view: &View<'_>, user: &UserId) -> Result<u64, Fault> {
+    let access = view.access(user)?;
+    let to_ms =
+        access.signed_out_ms.max(access.device_signed_out_ms).max(view.deleted_to_ms(user)?);
+    Ok(to_ms.map_or(0, |to_ms| to_ms.saturating_add(1)))
 }
 
 impl Service {
@@ -54,9 +64,14 @@ impl Service {
         self.read_barrier().await?;
         by.check_not_revoked(self)?;
         let now_ms = self.cluster.unix_ms();
+        let is_backend = by.rights >= Rights::Backend;
         let readable = self.reads.view(move |view| {
-            let found = readings.into_iter().map(|it| Ok(it.find(view, now_ms)?.map(|_| it)));
-            found.collect::<Result<Vec<_>, _>>()
+            let find = |request: DownloadRequest| {
+                let named = request.reader.as_ref().filter(|_| is_backend);
+                let reader_from_ms = named.map(|user| valid_from_ms(view, user)).transpose()?;
+                Ok(request.find(view, now_ms)?.map(|_| (request, reader_from_ms)))
+            };
+            readings.into_iter().map(find).collect::<Result<Vec<_>, _>>()
         });
         let (readable, key) =
             (readable.await?, SigningKey::get_or_create(self, about_key()).await?);
@@ -69,18 +84,17 @@ impl Service {
             by.rights == Rights::User,
         );
         let revocations = &self.settings.get().revocations;
-        let provenance = (self.version() >= version::ISSUERS).then(|| Provenance {
-            is_admin: by.rights == Rights::Admin,
-            issuers: by.issuers().iter().map(|issuer| revocations.earliest(issuer)).collect(),
-        });
+        let issuers: Vec<_> =
+            by.issuers().iter().map(|issuer| revocations.earliest(issuer)).collect();
+        let has_provenance = self.version() >= version::ISSUERS;
         let until_ms = now_ms.next_multiple_of(FILE_URL_MS) + FILE_URL_MS;
-        let sign = |download_request: DownloadRequest| {
+        let sign = |(download_request, reader_from_ms): (DownloadRequest, Option<u64>)| {
             let id = download_request.id;
             let grant = Grant { download_request, token: token.clone(), until_ms };
-            let grant = match &provenance {
-                Some(provenance) => key.sign(&(grant, provenance)),
-                None => key.sign(&grant),
-            };
+            let is_admin = by.rights == Rights::Admin;
+            let provenance = Provenance { is_admin, issuers: issuers.clone(), reader_from_ms };
+            let grant =
+                if has_provenance { key.sign(&(grant, provenance)) } else { key.sign(&grant) };
             format!("/v1/files/{id}/signed?grant={grant}")
         };
         let mut urls = FileUrls::default();
@@ -116,7 +130,8 @@ impl Service {
         let key: SigningKey = settings::read(self, about_key()).await?.ok_or_else(invalid)?;
         let signed =
             key.verify(grant).or_else(|| Some((key.verify(grant)?, Provenance::default())));
-        let (grant, Provenance { is_admin, issuers }) = signed.ok_or_else(invalid)?;
+        let (grant, Provenance { is_admin, issuers, reader_from_ms }) =
+            signed.ok_or_else(invalid)?;
         let Grant {
             download_request,
             token: (user, device, issued_at_ms, is_user_token),
@@ -134,8 +149,16 @@ impl Service {
             (false, true) => Rights::Admin,
         };
         let token = Identity { user, device, rights, expires_at_ms: until_ms, issued_at_ms };
+        let named = download_request.reader.clone().filter(|_| reader_from_ms.is_some());
+        let reader = named.map(|user| Identity {
+            user,
+            device: None,
+            rights: Rights::User,
+            expires_at_ms: until_ms,
+            issued_at_ms: reader_from_ms,
+        });
         settings::active::load(self)?;
-        let lease = Lease::of_url(self.auth.verifier.vouch_for(token, issuers), key);
+        let lease = Lease::of_url(self.auth.verifier.vouch_for(token, issuers), key, reader);
         lease.check_as(self, None).map_err(|why| match why.code {
             ErrorCode::Unauthorized => forbidden(&why.message),
             _ => why,

@@ -76,13 +76,19 @@ impl Service {
     /// Whether a user is suspended.
     pub async fn suspension(
         &self,
-        _: &Backend,
+        by: &Backend,
         user: &str,
         freshness: Freshness,
     ) -> Result<Suspension, ErrorBody> {
         let id = user_id(user)?;
         self.read_barrier_unless(freshness.local).await?;
-        let since_ms = self.reads.view(move |view| view.access(&id)).await?.suspended_at_ms;
+        let is_admin = by.rights == Rights::Admin;
+        let since_ms = self.reads.view(move |view| {
+            // A backend may have lifted the user's suspension, which leaves that of the administrator.
+            let of_admin = if is_admin { view.admin_access(&id)? } else { None };
+            Ok(view.access(&id)?.suspended_at_ms.or(of_admin.and_then(|it| it.suspended_at_ms)))
+        });
+        let since_ms = since_ms.await?;
         Ok(Suspension { user: user.to_owned(), suspended: since_ms.is_some(), since_ms })
     }
 }
