@@ -242,9 +242,7 @@ test('the hooks tell loading and refusal from emptiness, and keep nothing after 
     { name: 'own', target: { to: 'bob' } },
     { name: 'foreign', target: conversation },
   )
-  await holds(
-    'seen.foreign?.error?.code === "not_a_member" && !seen.foreign.loading && seen.own.bodies.length',
-  )
+  await holds('seen.foreign?.error?.code === "not_found" && !seen.foreign.loading && seen.own.bodies.length')
   assert.deepEqual(await page.evaluate('[...seen.lists]'), ['true 0', 'false 1'])
   assert.equal(await page.evaluate('seen.wasEmpty'), undefined)
   await page.evaluate('seen.own.client.logout()')

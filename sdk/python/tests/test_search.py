@@ -16,7 +16,7 @@ from roost_im import (
     BadRequest,
     Busy,
     Client,
-    NotAMember,
+    NotFound,
     SearchPage,
     TooLarge,
 )
@@ -113,7 +113,7 @@ def test_a_backend_searches_everything_or_as_a_user(
             return await other.search("refund7", after=backend.search("refund7", limit=1).next)
 
     assert asyncio.run(second_page()).items == backend.search("refund7").items[1:]
-    with pytest.raises(NotAMember):
+    with pytest.raises(NotFound):
         ann.search("refund7", conversation=hidden)
     with pytest.raises(BadRequest):
         backend.search("?!")
