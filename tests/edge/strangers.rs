@@ -45,8 +45,10 @@ async fn a_stranger_gets_the_same_errors_for_a_hidden_conversation_and_a_missing
     let follower = cluster.node(cluster.follower());
     let other = cluster.node((cluster.follower() + 1) % 3);
     wait_for_newest_version(other).await;
-    other.admin_request("PUT", "/v1/search/settings", Some(json!({ "enabled": true }))).await;
     let mut eve = follower.client("eve", "phone").await;
+    // The elements learn in this way that search is off.
+    assert_eq!(code(&eve.ask(2, "search", request(Kind::Search, "missing")).await), "forbidden");
+    other.admin_request("PUT", "/v1/search/settings", Some(json!({ "enabled": true }))).await;
     for (kind, members) in [("direct", json!(["bob"])), ("group", json!(["bob", "zoe"]))] {
         let created = json!({ "kind": kind, "members": members, "client_id": kind });
         let id = ask(other, "ann", "create_conversation", created).await["conversation"].take();
@@ -55,12 +57,18 @@ async fn a_stranger_gets_the_same_errors_for_a_hidden_conversation_and_a_missing
             let send = json!({ "conversation": id, "client_id": format!("{kind}{key}"), "body": "hi", key: value });
             ask(other, "ann", "send", send).await;
         }
+        ask(other, "ann", "set_relation", json!({ "user": "eve", "blocked": true })).await;
         if kind == "group" {
+            ask(other, "ann", "ban", json!({ "conversation": id, "user": "eve" })).await;
             assert_eq!(
                 code(&eve.ask(2, "history", json!({ "conversation": id })).await),
                 "not_a_member"
             );
-            set_policies(other, json!({ "group_visibility": "members" })).await;
+            set_policies(
+                other,
+                json!({ "group_visibility": "members", "edits": "writers", "add": "contacts" }),
+            )
+            .await;
         }
         let pairs = probes(id.as_str().unwrap(), &file).into_iter().zip(probes("missing", &file));
         for ((kind, existing), (_, missing)) in pairs {

@@ -9,14 +9,13 @@ use roost_storage::model::UserId;
 use serde_json::{Map, Value};
 use tokio::time::Instant;
 
-use super::conceal::conceal;
 use super::query::Reader;
 use super::write::response;
-use super::{access, table};
+use super::{access, conceal, table};
 use crate::convert::user_id;
 use crate::devices::turns::Turns;
 use crate::errors::{bad_request, error, field, needs_connection, unexpected_reply};
-use crate::requests::caller::Origin;
+use crate::requests::caller::{Caller, Origin};
 use crate::{Backend, Service, traces};
 
 /// An idempotency key that no other request has.
@@ -53,8 +52,18 @@ impl Service {
     async fn execute(&self, origin: Origin, request: Request) -> Result<Response, ErrorBody> {
         let command = self.encode(&origin, &table::row(&request)?, &self.settings.get(), None)?;
         let _charges = self.await_share(&origin.user, &command).await?;
+        let is_user = matches!(origin.caller, Caller::Backend { is_privileged: false });
+        let named = access::of(&request).conversation.filter(|_| is_user).map(CompactString::from);
+        let user = origin.user.clone();
         let started = self.start(origin, &mut Turns::default(), request, Instant::now())?;
-        let done = self.finish(started).await?;
+        let done = match self.finish(started).await {
+            Ok(done) => done,
+            Err(why) => {
+                return Err(Box::pin(conceal::of_write(self, &user, named.as_deref(), why))
+                    .await
+                    .into());
+            }
+        };
         traces::follow_request(&self.cluster, done.index);
         response(Ok(done))
     }
@@ -66,17 +75,12 @@ impl Service {
         user: &str,
         request: Request,
     ) -> Result<UserResponse, ErrorBody> {
-        let access = access::of(&request);
-        by.check_scope(access.scope)?;
+        by.check_scope(access::of(&request).scope)?;
         by.check_conversation(None)?;
         let user = field("user", user_id(user))?;
         let deadline = self.deadline();
         let response = if request.kind().is_write() {
-            let named = access.conversation.map(CompactString::from);
-            match self.execute(Origin::backend(user.clone(), false), request).await {
-                Ok(response) => response,
-                Err(why) => return Err(conceal(self, &user, named.as_deref(), why).await),
-            }
+            self.execute(Origin::backend(user, false), request).await?
         } else {
             self.read_barrier().await?;
             let notifier = Arc::default();

@@ -23,13 +23,12 @@ use roost_storage::version;
 use tokio::time::Instant;
 
 use self::check::Check;
-use super::access;
 use super::budget::Permit;
 use super::caller::{Caller, Checks};
-use super::conceal::conceal;
 use super::shares::{self, Charge, Sender};
 use super::table::{self, Row};
 use super::write::Encoder;
+use super::{access, conceal};
 use crate::convert::client_id;
 use crate::devices::session::DeviceSession;
 use crate::devices::turns::{Slot, Turn, Turns};
@@ -295,16 +294,9 @@ impl Service {
 
     /// The failure that a device may see.
     async fn conceal(&self, origin: &Origin, request: &Request, failure: Failure) -> Failure {
-        let why = match (&origin.caller, &failure) {
-            (Caller::Device(_), Failure::Denied(why)) => why.clone(),
-            (Caller::Device(_), Failure::Submit(why @ SubmitError::Rejected(_))) => {
-                submit_error(why)
-            }
-            _ => return failure,
-        };
-        let shown =
-            conceal(self, &origin.user, access::of(request).conversation, why.clone()).await;
-        if shown == why { failure } else { Failure::Denied(shown) }
+        let named =
+            access::of(request).conversation.filter(|_| origin.caller.checks().device.is_some());
+        conceal::of_write(self, &origin.user, named, failure).await
     }
 
     /// Checks a request, against fresh settings unless `cached_settings` suffice, and submits it in its turn.

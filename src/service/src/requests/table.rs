@@ -10,9 +10,8 @@ use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::version;
 use tokio::time::timeout_at;
 
-use super::access;
-use super::conceal::conceal;
 use super::query::{Query, Reader};
+use super::{access, conceal};
 use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::filter::question::Content;
 use crate::policies::Policy;
@@ -112,7 +111,7 @@ pub async fn answer(request: Request, by: Reader<'_>) -> Result<Response, ErrorB
         access::of(&request).conversation.map(|id| (by.user.clone(), CompactString::from(id)));
     match (timeout_at(by.deadline + GRACE, dispatch(request, by)).await, named) {
         (Ok(Err(why)), Some((user, id))) => {
-            Err(Box::pin(conceal(service, &user, Some(&id), why)).await)
+            Err(Box::pin(conceal::of_query(service, &user, &id, why)).await)
         }
         (Ok(result), _) => result,
         (Err(_), _) => {
