@@ -81,7 +81,9 @@ test('pages and filters, for a user, for a backend as that user, and across ever
     assert.deepEqual(bodies(await search('refund', { conversation: sent[2].conversation })), ['refund 2'])
     const { at_ms } = sent[1]
     assert.deepEqual(bodies(await search('refund', { from_ms: at_ms, to_ms: at_ms })), ['refund 1'])
-    await assert.rejects(search('refund', { conversation: sent[3].conversation }), { code: 'not_found' })
+    // Only a backend learns that the direct conversation exists.
+    const code = search === searches[0] ? 'not_found' : 'not_a_member'
+    await assert.rejects(search('refund', { conversation: sent[3].conversation }), { code })
     await assert.rejects(search('?!'), { code: 'bad_request' })
     await assert.rejects(search('文'.repeat(86)), { code: 'too_large' })
   }
