@@ -55,7 +55,7 @@ fuzz TIME="60s" *TARGETS:
 
 # Microbenchmarks of the hot paths.
 bench:
-    cargo bench --locked -p roost-storage -p roost-protocol --bench store --bench log --bench frames
+    cargo bench --locked -p roost-storage -p roost-storage-base -p roost-protocol --bench store --bench log --bench frames
 
 # Deliveries, sends and large channels beside ejabberd, NATS JetStream and Redis, as tables (`docs/benchmarks.md`).
 # Unpacks those into `target/peers`, which needs Debian and micromamba. `just compare --help` lists the options.
@@ -76,7 +76,7 @@ measure NAME *ARGS:
         PYTHONPATH=tests:tests/vendors:sdk/python/src python3 -B bench/{{ NAME }}_bench.py target/release/roost {{ ARGS }}; \
     else target/release/measure {{ NAME }} {{ ARGS }}; fi
 
-# Check that the simulation catches each deliberate bug in `storage/src/planted.rs`.
+# Check that the simulation catches each deliberate bug in `storage/base/src/planted.rs`.
 planted SEEDS="800":
     cargo run --locked --quiet -p roost-sim -- 1 --all-planted {{ SEEDS }}
 

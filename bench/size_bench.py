@@ -34,7 +34,7 @@ from harness.wire import Json
 from launcher import until
 from search.corpus import generated
 
-PHASES = ["store", "restart", "writes", "delete", "recover", "restore", "pace"]
+PHASES = ["store", "restart", "writes", "delete", "erase", "recover", "restore", "pace"]
 MB = 1e6
 #: The maximum number of messages in one import.
 IMPORT_MESSAGES = 1_000_000
@@ -263,6 +263,35 @@ class Bench:
             figure("deleting a fifth, extra disk", (peak - before) / MB, "MB")
             figure("deleting a fifth, extra disk", 100 * (peak - before) / store, "% of the store")
             figure("deleting a fifth, freed", 100 - 100 * after / store, "% of the store")
+
+    def erase(self) -> None:
+        """Measures what erasure passes write, after each kind of change."""
+        with self.node() as node:
+
+            def measure(name: str) -> None:
+                store = self.checkpoint_and_compact(node)
+                old, cpu, started = set(files(node.engine)), cpu_s(node), time.monotonic()
+                node.run("erasure", "now", "--wait")
+                seconds = time.monotonic() - started
+                new = sum(size for path, size in files(node.engine).items() if path not in old)
+                figure(f"erasure {name}, new tables", new / MB, "MB")
+                figure(f"erasure {name}, new tables", 100 * new / store, "% of the store")
+                figure(f"erasure {name}, CPU", cpu_s(node) - cpu, "s")
+                figure(f"erasure {name}, time", seconds, "s")
+
+            measure("after the import")
+            measure("without changes")
+            for group, user in (self.random_group(node) for _ in range(300)):
+                seq = self.rng.randrange(1, 101)
+                node.api.act(user, "react", conversation=group, seq=seq, reaction="+1")
+            measure("after 300 reactions")
+            senders = [self.random_group(node) for _ in range(10)]
+            recent = [(it, send(node.api, *it, "a mistake")) for it in senders]
+            self.send_traffic(node)
+            node.checkpoint()
+            for (group, _), sent in recent:
+                node.api.call("DELETE", f"/v1/conversations/{group}/messages/{sent['seq']}")
+            measure("after 10 recent recalls")
 
     def recover(self) -> None:
         """Measures a backup, joins with and without disconnects, a catch-up and a repair."""

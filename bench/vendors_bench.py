@@ -42,7 +42,7 @@ DEFAULT_TIMERS = ("--peer-latency", "70ms")
 
 
 class Counter(WebPush):
-    """A push service and a push webhook that only count, so that they are no bottleneck."""
+    """A push service that only counts, so that it is no bottleneck."""
 
     protocols = ("http/1.1",)
 
@@ -54,8 +54,7 @@ class Counter(WebPush):
 
     async def handle(self, request: Request) -> Response:
         """Counts and accepts every notification."""
-        count = request.body.count(b'"token":') if request.path == "/webhook" else 1
-        self.times += [time.monotonic()] * count
+        self.times.append(time.monotonic())
         self.size = len(request.body)
         return self.accepted
 
@@ -145,44 +144,6 @@ def web_push_rate(cluster: Cluster, seconds: int) -> None:
         compare("Web Push notifications/s", runs, WEB_PUSH)
 
 
-def send_rate(cluster: Cluster, seconds: int) -> None:
-    """The throughput of `roost bench`, while other users are notified."""
-    warmup = GRACE_S + 1
-    with closing(Counter(cluster)) as mock:
-        load = sends(cluster, [("ann", mock.device().user) for _ in range(RATE)])
-        # A node that has just started sends no notifications.
-        time.sleep(5)
-
-        async def measure() -> tuple[float, float]:
-            bench = "bench", "--json", "--users", "2000", "--warmup", str(warmup)
-            running = asyncio.create_task(
-                asyncio.to_thread(cluster.command, *bench, "--seconds", str(seconds))
-            )
-            meanwhile = itertools.takewhile(lambda _: not running.done(), load)
-            notifying = asyncio.create_task(post_open_loop(cluster, meanwhile))
-            printed, ended = await running, time.monotonic()
-            await notifying
-            notified = sum(ended - seconds <= at < ended for at in mock.times)
-            return json.loads(printed)["sends_per_s"], notified / seconds
-
-        def built_in() -> tuple[float, float]:
-            assert mock.set().status == 200
-            measured = run(measure())
-            cluster.command("push", "remove", mock.name)
-            return measured
-
-        def webhook() -> tuple[float, float]:
-            cluster.admin.set_webhook("gateway", f"{mock.url}/webhook", kinds=["push", "preview"])
-            measured = run(measure())
-            cluster.admin.remove_webhook("gateway")
-            return measured
-
-        results = alternate(ROUNDS, {"Web Push sender": built_in, "push webhook": webhook})
-        for index, title in enumerate(["Sends/s", "Notifications/s meanwhile"]):
-            runs = {name: [it[index] for it in rounds] for name, rounds in results.items()}
-            compare(title, runs, "push webhook")
-
-
 def callback_latency(cluster: Cluster, seconds: int) -> None:
     """The p99 of followers' messages, and of as many users' messages sent over HTTP."""
     with closing(Bridge(cluster)) as bridge:
@@ -208,7 +169,7 @@ def callback_latency(cluster: Cluster, seconds: int) -> None:
         print(f"each of {len(senders)} callbacks is stored once")
 
 
-PARTS = {"web-push": web_push_rate, "sends": send_rate, "callbacks": callback_latency}
+PARTS = {"web-push": web_push_rate, "callbacks": callback_latency}
 
 
 def main() -> None:

@@ -161,7 +161,15 @@ tests:
     input_series:
       - {series: 'roost_erasure_overdue{instance="a"}', values: '1x40'}
       - {series: 'roost_erasure_overdue{instance="b"}', values: '0x40'}
+      - {series: 'roost_no_recovery_copy{instance="b"}', values: '1x40'}
     alert_rule_test:
+      - eval_time: 20m
+        alertname: RoostNoRecoveryCopy
+        exp_alerts:
+          - exp_labels: {instance: 'b', severity: 'warning'}
+            exp_annotations:
+              summary: 'b runs on sled without a recovery copy, so a power loss can corrupt its store'
+              to_do: 'Add disk space, or raise max_disk'
       - eval_time: 20m
         alertname: RoostErasureOverdue
         exp_alerts:
@@ -371,6 +379,33 @@ tests:
               to_do: 'roost backup schedule shows what is wrong'
       - {eval_time: 75m, alertname: RoostBackupFailing, exp_alerts: []}
       - {eval_time: 75m, alertname: RoostBackupNeverSucceeded, exp_alerts: []}
+  - interval: 1m
+    input_series:
+      - {series: 'roost_backup_paused{instance="a"}', values: '1x70 0x10'}
+      - {series: 'roost_backup_at_risk{instance="a"}', values: '1x70 0x10'}
+      - {series: 'roost_cluster_certificate_expiry_timestamp_seconds{instance="a"}', values: '31539000x80'}
+    alert_rule_test:
+      - eval_time: 65m
+        alertname: RoostBackupPaused
+        exp_alerts:
+          - exp_labels: {severity: 'warning'}
+            exp_annotations:
+              summary: 'Scheduled backups are paused, as after a restore'
+              to_do: 'roost backup schedule paused=no'
+      - eval_time: 65m
+        alertname: RoostBackupAtRisk
+        exp_alerts:
+          - exp_labels: {instance: 'a', severity: 'warning'}
+            exp_annotations: {summary: 'a could not make or restore the backups', to_do: 'roost status shows why'}
+      - eval_time: 65m
+        alertname: RoostClusterCertificateExpiring
+        exp_alerts:
+          - exp_labels: {instance: 'a', severity: 'warning'}
+            exp_annotations:
+              summary: "The cluster's CA or the node certificate of a expires within a year"
+              to_do: 'roost keys rotate-ca start'
+      - {eval_time: 10m, alertname: RoostClusterCertificateExpiring, exp_alerts: []}
+      - {eval_time: 75m, alertname: RoostBackupPaused, exp_alerts: []}
   - interval: 30s
     input_series:
       - {series: 'roost_last_backup_time_ms{instance="a"}', values: '1000x9000'}

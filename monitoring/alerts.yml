@@ -68,6 +68,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} may keep deleted text past the erasure deadline"
           to_do: "roost erasure status shows what the node waits for"
+      - alert: RoostNoRecoveryCopy
+        expr: roost_no_recovery_copy > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} runs on sled without a recovery copy, so a power loss can corrupt its store"
+          to_do: "Add disk space, or raise max_disk"
       - alert: RoostFilesUnavailable
         expr: roost_file_parts_unavailable > 0
         for: 2m
@@ -132,6 +139,12 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           to_do: "Renew it. roost status shows why a renewal failed or was refused"
+      - alert: RoostClusterCertificateExpiring
+        expr: (roost_cluster_certificate_expiry_timestamp_seconds > 0) - time() < 365 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster's CA or the node certificate of {{ $labels.instance }} expires within a year"
+          to_do: "roost keys rotate-ca start"
       - alert: RoostCertificateExpired
         expr: (roost_certificate_expiry_timestamp_seconds > 0) <= time()
         labels: {severity: critical}
@@ -220,6 +233,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Scheduled backups are failing"
+          to_do: "roost status shows why"
+      - alert: RoostBackupPaused
+        expr: max(roost_backup_paused) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled backups are paused, as after a restore"
+          to_do: "roost backup schedule paused=no"
+      - alert: RoostBackupAtRisk
+        expr: roost_backup_at_risk > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not make or restore the backups"
           to_do: "roost status shows why"
       - alert: RoostBackupNeverSucceeded
         expr: max(roost_backup_scheduled) > 0 and max(roost_last_backup_time_ms) == 0

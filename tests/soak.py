@@ -1,9 +1,9 @@
 """Runs three nodes on nearly full disks, with deletions, recalls, eviction and kills. Needs root.
 
-Each node has 256 open files and a file system of its own, in memory. Large messages keep that about
-85 % full, where eviction begins. Backups run, and in each round a replica joins and a voter is
-repaired. No node may stop by itself, sends must go on, the checker must accept what the
-clients saw, and every large message must stay until it is deleted or evicted.
+Each node has 256 open files and a file system of its own, in memory. Other files take a fifth,
+and large messages keep it about 85 % full, where eviction begins. Backups run, and in each round
+a replica joins and a voter is repaired. No node may stop by itself, sends must go on, the checker
+must accept what the clients saw, and every large message must stay until it is deleted or evicted.
 """
 
 from __future__ import annotations
@@ -11,12 +11,15 @@ from __future__ import annotations
 import argparse
 import math
 import os
+import shutil
 import statistics
+import tempfile
 import threading
 import time
 from collections import Counter
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path
 from random import Random
 
@@ -29,8 +32,12 @@ from launcher import execute
 
 #: The disk usage above which writes slow down. Eviction begins at 85.5 %.
 FULL_RATIO = 0.84
+#: The share of each disk that other programs use.
+FOREIGN_RATIO = 0.2
 #: The share of a disk that is written in a whole run at the slow rate, and at the fast one.
 SLOW_WRITE_RATIO, FAST_WRITE_RATIO = 0.3, 3.0
+#: The least share of a disk that eviction leaves to messages. sled stores each three times over.
+KEPT_RATIO = {"fjall": 0.25, "sled": 0.08}
 #: The groups of large messages.
 GROUPS = 8
 #: The history check interval. A later eviction would mask the loss of old messages.
@@ -116,7 +123,8 @@ class Soak:
             corrupt_store(node := self.rng.choice(self.cluster.nodes))
             self.cluster.start()
         assert "has been repaired" in node.output()
-        (node.data / "quarantine").rmdir()
+        # What is left of sled is small, and may be kept.
+        (shutil.rmtree if self.options.engine == "sled" else Path.rmdir)(node.data / "quarantine")
         # Otherwise it would refuse a sixth repair in a day.
         (node.data / "repairs.toml").unlink()
         self.counts.update(["joins", "repairs"])
@@ -183,17 +191,23 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=os.environ.get("ROOST_TEST_SEED", "1"))
     parser.add_argument("--out", type=Path, default="target/soak", help="for the history and logs")
     parser.add_argument("--latency", help="that the nodes expect, on an overloaded machine")
+    parser.add_argument("--engine", choices=["fjall", "sled"], default="fjall")
     options = parser.parse_args()
-    settings = ["--peer-latency", options.latency] if options.latency else []
+    settings = [f"--engine={options.engine}"]
+    settings += ["--peer-latency", options.latency] if options.latency else []
     options.out.mkdir(parents=True, exist_ok=True)
     with (
         scratch() as folder,
         Cluster(options.binary, folder, 3, SMALL_MEMORY, *settings).running(
             options.mib * MIB
         ) as cluster,
+        ExitStack() as stack,
     ):
         for node in cluster.nodes:
             keep_log(node, options.out)
+            # A file without a name is on the disk, but outside the data directory.
+            foreign = stack.enter_context(tempfile.TemporaryFile(dir=node.data))
+            os.posix_fallocate(foreign.fileno(), 0, int(FOREIGN_RATIO * options.mib * MIB))
         cluster.start_upgraded()
         soak = Soak(cluster, options)
         soak.fill()
@@ -209,7 +223,7 @@ def main() -> None:
             node.assert_consistent()
         first.run("backup", "schedule", "paused=yes")
         print(first.run("backup", "verify", backups), end="")
-        assert retained_bytes > options.mib * MIB / 3, (
+        assert retained_bytes > options.mib * MIB * KEPT_RATIO[options.engine], (
             f"eviction has left only {retained_bytes // MIB} MiB"
         )
         assert all(soak.counts.values()), f"not everything happened: {dict(soak.counts)}"

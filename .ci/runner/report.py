@@ -55,6 +55,12 @@ def _output(job: Job, executor: Executor) -> list[str]:
     return log.read_text(errors="replace").splitlines() if job.seconds and log.exists() else []
 
 
+def _failures(lines: list[str]) -> list[str]:
+    """The lines that name a failure. A panic's message is on the line after its location."""
+    pairs = zip(["", *lines], lines, strict=False)
+    return [line for before, line in pairs if FAILURE.search(line) or "panicked at" in before]
+
+
 def summary(checks: list[Job], executor: Executor) -> None:
     """Prints all times. Failures come last, since some CI services keep only the last lines."""
     jobs = [job for job in [*executor.tools.values(), *checks] if job.state is not State.WAITING]
@@ -68,8 +74,8 @@ def summary(checks: list[Job], executor: Executor) -> None:
             continue
         print(f"FAILED: {_name(job)}: {job.note}")
         if job.seconds:
-            for line in list(filter(FAILURE.search, _output(job, executor)))[:8]:
-                print(f"    {line[:160]}")
+            for line in _failures(_output(job, executor))[:12]:
+                print(f"    {line[:300]}")
             print(f"    Output: {executor.log(job.row).relative_to(executor.root)}")
         if job.seconds and job.row.tier != "tool":
             needs_seed = job.row.tier == "long" or "ROOST_TEST_SEED" in os.environ

@@ -1,7 +1,8 @@
 //! Command batching: size limits, and the window of batches in flight.
 //!
-//! An entry costs about the same whatever it holds, so batches are spaced evenly over the measured commit time: round
-//! trips plus sync. With nothing in flight, a batch is sent at once.
+//! An entry costs about the same whatever it holds, so batches are spaced evenly over the measured commit time. Their
+//! number follows the delay of links and disks: without any, one batch waits for the other. With nothing in flight, a
+//! batch is sent at once. [Deferred](crate::deferral) items may wait longer, but delay no others.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -13,10 +14,14 @@ use roost_storage::limits::{
 };
 use roost_storage::messages::PostRequest;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// Batches sent per commit time. Half of the limit, so that jitter does not close the window.
-const BATCHES_PER_ROUND: u32 = MAX_BATCHES_IN_FLIGHT as u32 / 2;
+/// The most batches per commit time. Half of the limit, so that jitter does not close the window.
+pub(crate) const MAX_BATCHES_PER_ROUND: u32 = MAX_BATCHES_IN_FLIGHT as u32 / 2;
+/// With fewer batches per commit time, they are still no further apart than this: the delay may just have grown.
+const MAX_SHALLOW_SPACING: Duration = Duration::from_millis(10);
+/// The least time between a batch in flight and one that has only deferred items, so that those cannot fill the window.
+const DEFERRED_SPACING: Duration = Duration::from_millis(10);
 /// Yields before a batch is sent. Its first item wakes the batcher ahead of other tasks that are ready to add theirs.
 const YIELDS: usize = 4;
 /// The limit on bytes and references in flight, in full batches.
@@ -40,7 +45,9 @@ impl Size {
     pub(crate) fn of(replica: &Replica, command: &Command) -> Self {
         let joining = match command.unguarded() {
             Command::CreateConversation { members, .. } => members.len() + 1,
-            Command::Create(creation) => creation.members.len() + 1,
+            Command::Create(creation) | Command::CreateGoverned { creation, .. } => {
+                creation.members.len() + 1
+            }
             Command::AddMembers { members, .. } => members.len(),
             _ => 0,
         };
@@ -111,14 +118,23 @@ pub(crate) fn references(replica: &Replica, command: &Command) -> usize {
     }
 }
 
+/// A batch in flight.
+#[derive(Debug)]
+struct Sent {
+    at: Instant,
+    size: Size,
+    /// Whether all of its items were deferred.
+    is_deferred: bool,
+}
+
 /// Groups queued items into batches, in order.
 #[derive(Debug)]
 pub(crate) struct Batches<T> {
     queue: mpsc::Receiver<T>,
-    /// Taken from the queue: the first item of the next batch.
-    next_item: Option<T>,
-    /// Batches in flight, oldest first, with their send times.
-    in_flight: VecDeque<(Instant, Size)>,
+    /// Taken from the queue: the first items of the next batch.
+    waiting: VecDeque<T>,
+    /// Oldest first.
+    in_flight: VecDeque<Sent>,
     /// Whether the newest batch was full, so that waiting would not enlarge the next.
     was_full: bool,
     spacing: Duration,
@@ -127,14 +143,8 @@ pub(crate) struct Batches<T> {
 
 impl<T> Batches<T> {
     pub(crate) fn of(queue: mpsc::Receiver<T>, timing: Timing) -> Self {
-        Self {
-            queue,
-            next_item: None,
-            in_flight: VecDeque::new(),
-            was_full: false,
-            spacing: Duration::ZERO,
-            timing,
-        }
+        let (waiting, in_flight, was_full, spacing) = Default::default();
+        Self { queue, waiting, in_flight, was_full, spacing, timing }
     }
 
     /// Whether the window has space for another batch.
@@ -145,47 +155,74 @@ impl<T> Batches<T> {
     }
 
     fn total(&self, part: fn(&Size) -> usize) -> usize {
-        self.in_flight.iter().map(|(_, size)| part(size)).sum()
+        self.in_flight.iter().map(|sent| part(&sent.size)).sum()
     }
 
     /// The next batch, when it is due; `None` when the queue is closed and empty. An item that is over a bound by itself is
-    /// a batch of its own. Cancelling the call loses nothing.
-    pub(crate) async fn next(&mut self, size_of: impl Fn(&T) -> Size) -> Option<(Vec<T>, Size)> {
-        if self.next_item.is_none() {
-            self.next_item = Some(self.queue.recv().await?);
+    /// a batch of its own. `deferral` says how long a deferred item is to wait for others. Cancelling the call loses nothing.
+    pub(crate) async fn next(
+        &mut self,
+        size_of: impl Fn(&T) -> Size,
+        deferral: impl Fn(&T) -> Option<Instant>,
+    ) -> Option<(Vec<T>, Size)> {
+        if self.waiting.is_empty() {
+            self.waiting.push_back(self.queue.recv().await?);
         }
-        let due = self.in_flight.back().map(|(sent_at, _)| *sent_at + self.spacing);
-        if let Some(due) = due.filter(|due| !self.was_full && *due > Instant::now()) {
-            sleep_until(due).await;
-        }
-        for _ in 0..if self.was_full { 0 } else { YIELDS } {
-            tokio::task::yield_now().await;
+        if !self.was_full {
+            self.await_company(&deferral).await;
+            let last = self.in_flight.iter().rfind(|sent| !sent.is_deferred);
+            if let Some(due) =
+                last.map(|it| it.at + self.spacing).filter(|due| *due > Instant::now())
+            {
+                sleep_until(due).await;
+            }
+            for _ in 0..YIELDS {
+                tokio::task::yield_now().await;
+            }
         }
         // The store does not know the members yet that the batches in flight add.
         let joining = self.total(|size| size.joining);
         let mut size = Size { joining, ..Size::default() };
-        let mut items = Vec::with_capacity(MAX_BATCH_COMMANDS.min(1 + self.queue.len()));
-        while let Some(item) = self.next_item.take().or_else(|| self.queue.try_recv().ok()) {
+        let mut items =
+            Vec::with_capacity(MAX_BATCH_COMMANDS.min(self.waiting.len() + self.queue.len()));
+        while let Some(item) = self.waiting.pop_front().or_else(|| self.queue.try_recv().ok()) {
             let combined = size.plus(size_of(&item));
             if !items.is_empty() && !combined.fits() {
-                self.next_item = Some(item);
+                self.waiting.push_front(item);
                 break;
             }
             size = combined;
             items.push(item);
         }
         size.joining -= joining;
-        self.was_full = self.next_item.is_some();
-        self.in_flight.push_back((Instant::now(), size));
+        self.was_full = !self.waiting.is_empty();
+        let is_deferred = items.iter().all(|item| deferral(item).is_some());
+        self.in_flight.push_back(Sent { at: Instant::now(), size, is_deferred });
         Some((items, size))
     }
 
-    /// Removes the oldest batch from the window once it completes, and updates the spacing from its commit time.
-    pub(crate) fn done(&mut self) {
-        if let Some((sent_at, _)) = self.in_flight.pop_front() {
+    /// While only deferred items wait, takes more from the queue until the first of them is due.
+    async fn await_company(&mut self, deferral: &impl Fn(&T) -> Option<Instant>) {
+        // `None` is the least, so one item that is not deferred ends the wait.
+        let mut earliest = self.waiting.iter().map(deferral).min().flatten();
+        let spaced = self.in_flight.back().map(|it| it.at + DEFERRED_SPACING.max(2 * self.spacing));
+        while let Some(due) = earliest.max(earliest.and(spaced))
+            && due > Instant::now()
+            && self.waiting.len() < MAX_BATCH_COMMANDS
+            && let Ok(Some(item)) = timeout_at(due, self.queue.recv()).await
+        {
+            earliest = earliest.min(deferral(&item));
+            self.waiting.push_back(item);
+        }
+    }
+
+    /// Removes the oldest batch from the window once it completes. From now on, this many batches share its commit time.
+    pub(crate) fn done(&mut self, batches_per_round: u32) {
+        if let Some(sent) = self.in_flight.pop_front().filter(|sent| !sent.is_deferred) {
             // Cap the sample, so that a stall or an election does not inflate the spacing.
-            let commit_time = sent_at.elapsed().min(2 * self.timing.latency());
-            self.spacing = commit_time / BATCHES_PER_ROUND;
+            let commit_time = sent.at.elapsed().min(2 * self.timing.latency());
+            let spacing = MAX_SHALLOW_SPACING.min(commit_time / batches_per_round.max(1));
+            self.spacing = spacing.max(commit_time / MAX_BATCHES_PER_ROUND);
         }
     }
 }
@@ -211,14 +248,14 @@ mod tests {
             sender.try_send(item).unwrap();
         }
         drop(sender);
-        assert_eq!(batches.next(bytes).await.unwrap().0, [TARGET_BATCH_BYTES - 1, 1]);
-        assert_eq!(batches.next(bytes).await.unwrap().0, [1]);
-        assert_eq!(batches.next(bytes).await.unwrap().0, [3 * TARGET_BATCH_BYTES]);
+        assert_eq!(batches.next(bytes, |_| None).await.unwrap().0, [TARGET_BATCH_BYTES - 1, 1]);
+        assert_eq!(batches.next(bytes, |_| None).await.unwrap().0, [1]);
+        assert_eq!(batches.next(bytes, |_| None).await.unwrap().0, [3 * TARGET_BATCH_BYTES]);
         assert!(!batches.is_open());
-        batches.done();
+        batches.done(MAX_BATCHES_PER_ROUND);
         assert!(batches.is_open());
-        assert_eq!(batches.next(bytes).await.unwrap().0, [1]);
-        assert!(batches.next(bytes).await.is_none());
+        assert_eq!(batches.next(bytes, |_| None).await.unwrap().0, [1]);
+        assert!(batches.next(bytes, |_| None).await.is_none());
         assert_eq!(began.elapsed(), Duration::ZERO);
     }
 
@@ -228,23 +265,58 @@ mod tests {
         let wait = async |batches: &mut Batches<usize>| {
             let started = Instant::now();
             sender.try_send(1).unwrap();
-            batches.next(bytes).await;
+            batches.next(bytes, |_| None).await;
             started.elapsed().as_millis()
         };
         assert_eq!(wait(&mut batches).await, 0);
         tokio::time::sleep(Duration::from_millis(128)).await;
-        batches.done();
+        batches.done(MAX_BATCHES_PER_ROUND);
         assert_eq!([wait(&mut batches).await, wait(&mut batches).await], [0, 8]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn without_a_delay_a_batch_waits_for_the_one_before() {
+        for (commit_ms, wait_ms) in [(4, 4), (100, 10)] {
+            let (sender, mut batches) = queue();
+            let next = async |batches: &mut Batches<usize>| {
+                sender.try_send(1).unwrap();
+                batches.next(bytes, |_| None).await;
+                Instant::now()
+            };
+            next(&mut batches).await;
+            tokio::time::sleep(Duration::from_millis(commit_ms)).await;
+            batches.done(1);
+            let first = next(&mut batches).await;
+            assert_eq!(next(&mut batches).await - first, Duration::from_millis(wait_ms));
+        }
     }
 
     #[tokio::test(start_paused = true)]
     async fn members_that_a_batch_in_flight_adds_count_towards_the_next() {
         let (sender, mut batches) = queue();
         sender.try_send(Size { joining: TARGET_BATCH_REFERENCES / 2, ..Size::default() }).unwrap();
-        batches.next(Size::clone).await;
+        batches.next(Size::clone, |_| None).await;
         (0..9).for_each(|_| sender.try_send(Size { per_member: 1, ..Size::default() }).unwrap());
-        assert_eq!(batches.next(Size::clone).await.unwrap().0.len(), 2);
-        batches.done();
-        assert_eq!(batches.next(Size::clone).await.unwrap().0.len(), 7);
+        assert_eq!(batches.next(Size::clone, |_| None).await.unwrap().0.len(), 2);
+        batches.done(MAX_BATCHES_PER_ROUND);
+        assert_eq!(batches.next(Size::clone, |_| None).await.unwrap().0.len(), 7);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn deferred_items_wait_for_another_or_their_time_and_delay_nothing() {
+        let ((sender, mut batches), began) = (queue::<Option<Instant>>(), Instant::now());
+        let at = |ms| began + Duration::from_millis(ms);
+        let one = |_: &Option<Instant>| bytes(&1);
+        [Some(at(90)), Some(at(95))].into_iter().for_each(|it| sender.try_send(it).unwrap());
+        assert_eq!(batches.next(one, Option::clone).await.unwrap().0.len(), 2);
+        assert_eq!(Instant::now(), at(90));
+
+        sender.try_send(Some(at(180))).unwrap();
+        let later = async {
+            sleep_until(at(93)).await;
+            sender.try_send(None).unwrap();
+        };
+        let (batch, ()) = tokio::join!(batches.next(one, Option::clone), later);
+        assert_eq!((batch.unwrap().0, Instant::now()), (vec![Some(at(180)), None], at(93)));
     }
 }

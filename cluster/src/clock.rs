@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use crate::group::Group;
 use crate::health::agreement::{ClockComparison, ClockTrust};
+use crate::health::reached_time::ReachedTime;
 use crate::wire::{Answer, Call, millis};
 
 /// A wall clock within this many milliseconds of the cluster's time is used directly, so that synchronized machines
@@ -24,6 +25,8 @@ use crate::wire::{Answer, Call, millis};
 const TOLERANCE_MS: u64 = 20;
 /// How long the task that follows leaders may outlast its node.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// The same on an idle node, whose clocks are compared no more often.
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// Retry delay for reading the cluster's time after a start.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Timeout for reading the leader's clock.
@@ -59,6 +62,8 @@ pub(crate) struct ClusterClock {
     reference: RwLock<Option<Reading>>,
     /// Whether a reference clock has been selected since startup.
     is_set: AtomicBool,
+    /// The replicated record, and the time that it gave when it was read.
+    reached: RwLock<(ReachedTime, u64)>,
 }
 
 impl ClusterClock {
@@ -67,6 +72,25 @@ impl ClusterClock {
         let own_ms = host::unix_ms();
         let reference_ms = self.reference.read().map(Reading::now_ms);
         reference_ms.filter(|it| it.abs_diff(own_ms) > TOLERANCE_MS).unwrap_or(own_ms)
+    }
+
+    /// [`Self::unix_ms`], or the time that the log has reached if that is later.
+    pub(crate) fn token_time_ms(&self, store: &Store) -> u64 {
+        let (now_ms, (record, earlier_ms)) = (self.unix_ms(), *self.reached.read());
+        // The store's time may have gone back since, in the entry that changed the record.
+        now_ms.max(earlier_ms).max(record.at_least_ms(store.times(), now_ms))
+    }
+
+    /// Reads the record of the reached time, if a setting has changed since `version`.
+    pub(crate) async fn refresh_reached(&self, group: &Group, version: &mut Option<u64>) {
+        // In this order, so that the record is no older than the times.
+        let (times, current) = (group.store().times(), group.store().settings_version());
+        let mut record = self.reached.read().0;
+        if *version != current {
+            let Ok(read) = ReachedTime::read(group).await else { return };
+            (record, *version) = (read, current);
+        }
+        *self.reached.write() = (record, record.at_least_ms(times, self.unix_ms()));
     }
 
     fn is_set(&self) -> bool {
@@ -111,8 +135,9 @@ impl ClusterClock {
 
 /// Logs each new leader, and follows its clock at once.
 pub(crate) async fn follow_leaders(group: &Group, clock: &ClusterClock) {
-    let mut logged = None;
+    let (mut logged, mut settings_version) = (None, None);
     loop {
+        clock.refresh_reached(group, &mut settings_version).await;
         let current_leader = group.replica.leader();
         if let Some(leader) =
             current_leader.filter(|leader| logged.replace(*leader) != current_leader)
@@ -125,11 +150,14 @@ pub(crate) async fn follow_leaders(group: &Group, clock: &ClusterClock) {
         if let Some(leader) = current_leader.filter(|_| !clock.is_known(group.store())) {
             read_leader(group, clock, leader).await;
         }
-        jobs::idle(
-            group
-                .replica
-                .wait_leader(|leader| Some(leader) != current_leader, Instant::now() + pause),
-        )
+        let is_new = |leader| Some(leader) != current_leader;
+        jobs::idle(async {
+            tokio::select! {
+                biased;
+                _ = group.replica.wait_leader(is_new, Instant::now() + IDLE_POLL_INTERVAL) => {}
+                () = group.jobs().sleep(pause, IDLE_POLL_INTERVAL) => {}
+            }
+        })
         .await;
     }
 }

@@ -1,6 +1,5 @@
 //! Admits peers, and passes each of their calls to the component that answers it.
 
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,11 +7,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use roost_raft::{NodeId, ProposeError, host};
 use roost_storage::model::{ConversationId, UserId};
-use roost_storage::store::Thresholds;
+use roost_storage::store::{Thresholds, View};
 use tokio::time::Instant;
 
 use crate::authority::{self, Authority};
 use crate::barrier::ReadIndex;
+use crate::deferral::{Due, MAX_DEFERRAL};
 use crate::disk::Disks;
 use crate::files::bucket::peers;
 use crate::files::local::Files;
@@ -78,7 +78,7 @@ impl PeerHandler for Dispatcher {
     fn accept_greeting(&self, greeting: &Greeting) -> Result<Greeting, Answer> {
         let hello = &greeting.hello;
         self.admit(hello)?;
-        self.runs.check_runs(greeting).map_err(|refusal| match refusal {
+        self.runs.check_runs(greeting, None).map_err(|refusal| match refusal {
             Refusal::Late => Answer::Refused(refusal.reason(hello.node_id)),
             Refusal::Outdated => Answer::Outdated(refusal.reason(hello.node_id)),
         })?;
@@ -112,6 +112,7 @@ impl PeerHandler for Dispatcher {
             Call::Raft { shard, .. }
             | Call::Forward { shard, .. }
             | Call::ForwardAfter { shard, .. }
+            | Call::ForwardDeferred { shard, .. }
             | Call::ReadIndex { shard, .. }
             | Call::Typing { shard, .. }
             | Call::ChangeNodes { shard, .. }
@@ -138,11 +139,18 @@ impl PeerHandler for Dispatcher {
                 Answer::Raft(self.group.replica.handle(&message).await.into())
             }
             Call::Forward { origin, ttl_ms, commands, .. } => Answer::Forward(
-                self.senders.propose(from, origin, None, commands, deadline(ttl_ms)).await,
+                self.senders.propose(from, origin, None, commands, due(ttl_ms, None)).await,
             ),
             Call::ForwardAfter { origin, after, ttl_ms, commands, .. } => Answer::Forward(
-                self.senders.propose(from, origin, Some(after), commands, deadline(ttl_ms)).await,
+                self.senders.propose(from, origin, Some(after), commands, due(ttl_ms, None)).await,
             ),
+            Call::ForwardDeferred { origin, after, ttl_ms, wait_ms, commands, .. } => {
+                Answer::Forward(
+                    self.senders
+                        .propose(from, origin, after, commands, due(ttl_ms, Some(wait_ms)))
+                        .await,
+                )
+            }
             Call::ReadIndex { ttl_ms, .. } => Answer::ReadIndex(
                 self.read_index.confirm(deadline(ttl_ms)).await.map_err(|error| match error {
                     ProposeError::NotLeader(other) => LeaderError::NotLeader(other),
@@ -192,6 +200,7 @@ impl PeerHandler for Dispatcher {
                 )
                 .await
             }
+            Call::Usage => Answer::Usage(self.observer.usage().into()),
             Call::NodeHistory { .. } => Answer::NodeHistory(NodeHistory::of(&self.group)),
             Call::Traced { requests, .. } => {
                 self.traces.on_peer_traces(&requests);
@@ -269,10 +278,15 @@ impl Dispatcher {
     async fn typing(&self, conversation: ConversationId, user: &UserId) {
         let (store, id) = (self.group.store().clone(), conversation.clone());
         let (observer, typist) = (Arc::clone(&self.observer), user.clone());
-        let found = host::blocking(move || {
-            Ok::<_, io::Error>(store.try_view(|view| observer.typing_audience(view, &id, &typist)))
+        let audience = move |view: &View<'_>| observer.typing_audience(view, &id, &typist);
+        let cached = store.view_if_cached(|view| {
+            view.has_few_members(&conversation)?.then(|| audience(view)).transpose()
         });
-        if let Ok(Some(Ok(members))) = found.await {
+        let members = match cached {
+            None => host::run_blocking(move || store.try_view(audience)?.ok()).await.ok().flatten(),
+            cached => cached,
+        };
+        if let Some(members) = members {
             self.observer.typing(&conversation, user, &members);
         }
     }
@@ -280,4 +294,9 @@ impl Dispatcher {
 
 fn deadline(ttl_ms: u64) -> Instant {
     Instant::now() + Duration::from_millis(ttl_ms).min(MAX_TTL)
+}
+
+fn due(ttl_ms: u64, wait_ms: Option<u64>) -> Due {
+    let latest = |ms| Instant::now() + Duration::from_millis(ms).min(MAX_DEFERRAL);
+    Due { deadline: deadline(ttl_ms), deferred_until: wait_ms.map(latest) }
 }

@@ -65,7 +65,7 @@ struct PollState {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("eviction", POLL_INTERVAL).limit_minutes(30)
+    Job::every("eviction", POLL_INTERVAL).limit_minutes(30).sleeps_when_idle()
 }
 
 pub(crate) async fn run(evictor: &Evictor) {

@@ -82,12 +82,16 @@ fn is_full_replica(group: &Group, disks: &Disks) -> bool {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("fitness", CHECK_INTERVAL)
+    Job::every("fitness", CHECK_INTERVAL).when_idle(10 * CHECK_INTERVAL)
 }
 
 pub(crate) async fn watch(fitness: &Fitness, observer: &Arc<dyn Observer>) {
     let mut pause = CHECK_INTERVAL;
-    while jobs::tick_after(pause).await {
+    while jobs::tick_or_sleep(pause).await {
+        // A voter that is cut off wakes, since it then campaigns or its calls fail. A replica would not.
+        if fitness.group.replica.is_replica(fitness.group.node_id) || fitness.unfit().is_some() {
+            fitness.group.jobs().wake();
+        }
         if fitness.group.replica.is_replica(fitness.group.node_id)
             && fitness.group.replica.status().role == Role::Leader
         {

@@ -14,7 +14,7 @@
 use std::collections::VecDeque;
 use std::mem::take;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -29,7 +29,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::batch::{Batches, Size};
+use crate::deferral::Due;
 use crate::group::Group;
+use crate::latency::Latencies;
 use crate::outcome::{Committed, SubmitError};
 use crate::propose::{BatchId, Proposer};
 use crate::wire::{Answer, Call, LeaderError, Origin, Predecessor, millis};
@@ -46,7 +48,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// A command and its reply channel.
 struct QueuedCommand {
     command: Command,
-    deadline: Instant,
+    due: Due,
     reply: oneshot::Sender<Result<Committed, SubmitError>>,
 }
 
@@ -55,38 +57,50 @@ struct QueuedCommand {
 pub(crate) struct Forwarder {
     queue: mpsc::Sender<QueuedCommand>,
     waiting_bytes: Arc<AtomicUsize>,
+    /// The log index of the newest batch whose outcomes were reported, rejections too.
+    pub(crate) decided: Arc<AtomicU64>,
 }
 
 /// The route by which batches reach the leader.
 struct Route {
     group: Group,
     proposer: Proposer,
+    latencies: Arc<Latencies>,
     incarnation: u64,
+    decided: Arc<AtomicU64>,
 }
 
 impl Forwarder {
     /// Starts the task.
-    pub(crate) fn start(group: Group, proposer: Proposer, incarnation: u64) -> Self {
+    pub(crate) fn start(
+        group: Group,
+        proposer: Proposer,
+        latencies: Arc<Latencies>,
+        incarnation: u64,
+    ) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING_COMMANDS);
         let waiting_bytes = Arc::new(AtomicUsize::new(0));
         // It outlives the replica, to refuse commands with the right error.
         let jobs = group.jobs().new_group();
-        let run = run(Route { group, proposer, incarnation }, waiting, waiting_bytes.clone());
+        let decided = Arc::default();
+        let route =
+            Route { group, proposer, latencies, incarnation, decided: Arc::clone(&decided) };
+        let run = run(route, waiting, waiting_bytes.clone());
         jobs.spawn_critical(Job::on_demand("forwarder"), run.boxed());
-        Self { queue, waiting_bytes }
+        Self { queue, waiting_bytes, decided }
     }
 
     /// Queues a command. Its order is fixed by this call.
     pub(crate) fn submit(
         &self,
         command: Command,
-        deadline: Instant,
+        due: Due,
     ) -> Result<oneshot::Receiver<Result<Committed, SubmitError>>, SubmitError> {
         let bytes = command.encoded_len();
         // Count before queueing, since the task may dequeue and subtract it at once.
         let before = self.waiting_bytes.fetch_add(bytes, Ordering::Relaxed);
         let (reply, outcome) = oneshot::channel();
-        let waiting = QueuedCommand { command, deadline, reply };
+        let waiting = QueuedCommand { command, due, reply };
         let queued = match before + bytes > MAX_WAITING_BYTES {
             true => Err(SubmitError::Overloaded),
             false => self.queue.try_send(waiting).map_err(|error| match error {
@@ -105,13 +119,15 @@ async fn run(route: Route, queue: mpsc::Receiver<QueuedCommand>, waiting_bytes: 
     let mut batches = Batches::of(queue, route.group.timing());
     let mut window = Window::new(&route);
     let size_of = |waiting: &QueuedCommand| Size::of(&route.group.replica, &waiting.command);
+    // Only the leader knows whether waiting is worthwhile.
+    let deferral = |waiting: &QueuedCommand| waiting.due.deferred_until.map(|_| Instant::now());
     loop {
         let is_open = batches.is_open() && window.is_open();
         let is_running = jobs::idle(async {
             tokio::select! {
                 biased;
                 Some(event) = window.events.next() => window.on_event(event),
-                next = batches.next(size_of), if is_open => {
+                next = batches.next(size_of, deferral), if is_open => {
                     let Some((commands, size)) = next else { return false };
                     waiting_bytes.fetch_sub(size.bytes, Ordering::Relaxed);
                     window.add(commands, size.bytes);
@@ -123,7 +139,7 @@ async fn run(route: Route, queue: mpsc::Receiver<QueuedCommand>, waiting_bytes: 
             return;
         }
         while window.settle_oldest() {
-            batches.done();
+            batches.done(route.latencies.depths().forwarding);
         }
         window.send_from_oldest();
     }
@@ -200,7 +216,7 @@ impl<'a> Window<'a> {
         self.last_number += 1;
         let origin =
             Origin { incarnation: self.route.incarnation, batch: self.last_number, attempt: 0 };
-        let deadline = commands.iter().map(|it| it.deadline).max().unwrap_or_else(Instant::now);
+        let deadline = commands.iter().map(|it| it.due.deadline).max().unwrap_or_else(Instant::now);
         let index = self.batches.len();
         let is_deduplicated =
             self.route.group.store().active_version() >= version::FORWARDED_BATCHES;
@@ -271,6 +287,7 @@ impl<'a> Window<'a> {
         match &mut batch.state {
             State::InFlight => return false,
             State::Ended(Ok((index, outcomes))) => {
+                self.route.decided.fetch_max(*index, Ordering::AcqRel);
                 reply_all(take(commands), *index, take(outcomes), unknown);
             }
             State::Ended(Err(error)) => fail_all(take(commands), error),
@@ -327,14 +344,10 @@ impl<'a> Window<'a> {
                 batch.origin.attempt += 1;
                 batch.state = State::InFlight;
                 let origin = batch.origin;
-                let result = attempt(
-                    self.route,
-                    target,
-                    origin,
-                    after,
-                    commands,
-                    batch.deadline.min(timeout),
-                );
+                let deferred =
+                    batch.commands.iter().map(|it| it.due.deferred_until).min().flatten();
+                let due = Due { deadline: batch.deadline.min(timeout), deferred_until: deferred };
+                let result = attempt(self.route, target, origin, after, commands, due);
                 self.events.push(
                     result.map(move |it| Event::AttemptResult(origin.batch, target, it)).boxed(),
                 );
@@ -368,11 +381,11 @@ fn expire(batch: &mut Vec<QueuedCommand>, unknown: bool) {
     let now = Instant::now();
     // While an attempt may still be in the log, every command of the batch must stay in it, or a
     // later attempt would be another batch.
-    if unknown && batch.iter().any(|waiting| waiting.deadline > now) {
+    if unknown && batch.iter().any(|waiting| waiting.due.deadline > now) {
         return;
     }
     let error = if unknown { SubmitError::DeadlineExceeded } else { SubmitError::NotAvailable };
-    fail_all(batch.extract_if(.., |waiting| waiting.deadline <= now).collect(), &error);
+    fail_all(batch.extract_if(.., |waiting| waiting.due.deadline <= now).collect(), &error);
 }
 
 fn fail_all(batch: Vec<QueuedCommand>, error: &SubmitError) {
@@ -408,12 +421,12 @@ async fn attempt(
     origin: Origin,
     after: Option<Predecessor>,
     commands: Vec<Command>,
-    deadline: Instant,
+    due: Due,
 ) -> AttemptResult {
     if leader == route.group.node_id {
         return match route
             .proposer
-            .propose(Some(BatchId::of(leader, origin, after)), commands, deadline)
+            .propose(Some(BatchId::of(leader, origin, after)), commands, due)
             .await
         {
             Ok(proposed) => AttemptResult::Done(proposed.index, proposed.outcomes),
@@ -424,12 +437,14 @@ async fn attempt(
         };
     }
     let node = route.group.replica.members().get(&leader).cloned();
-    let ttl = deadline.saturating_duration_since(Instant::now());
-    let ttl_ms = millis(ttl);
-    let shard = route.group.shard;
-    let call = match after {
-        Some(after) => Call::ForwardAfter { shard, origin, after, ttl_ms, commands },
-        None => Call::Forward { shard, origin, ttl_ms, commands },
+    let until = |time: Instant| millis(time.saturating_duration_since(Instant::now()));
+    let (shard, deadline, ttl_ms) = (route.group.shard, due.deadline, until(due.deadline));
+    let call = match (after, due.deferred_until.map(until)) {
+        (_, Some(wait_ms)) => {
+            Call::ForwardDeferred { shard, origin, after, ttl_ms, wait_ms, commands }
+        }
+        (Some(after), None) => Call::ForwardAfter { shard, origin, after, ttl_ms, commands },
+        (None, None) => Call::Forward { shard, origin, ttl_ms, commands },
     };
     let is_new_leader = |newest| newest != leader && Some(newest) != known_leader;
     let answer = tokio::select! {

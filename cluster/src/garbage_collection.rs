@@ -57,6 +57,8 @@ pub(crate) struct Collector {
 /// A recurring, incremental scan of the store.
 struct Scan<S> {
     every: Duration,
+    /// Whether time alone can give it work, or a pass can outlast the last write. Otherwise it sleeps on an idle node.
+    is_timed: bool,
     /// The pause after a step that found nothing.
     pause: Duration,
     /// Describes its findings in log messages.
@@ -79,6 +81,7 @@ fn until_empty(found: impl IntoIterator<Item = Command>, is_done: &mut bool) -> 
 pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     Scan {
         every: expire_every.min(TRIM_INTERVAL),
+        is_timed: true,
         pause: STEP_INTERVAL,
         log_message: "deleted expired messages",
         begin: || ExpirySearch::default(),
@@ -88,6 +91,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "message_expiry");
     Scan {
         every: expire_every.min(TRIM_INTERVAL),
+        is_timed: true,
         pause: STEP_INTERVAL,
         log_message: "deleted messages that are no longer retained",
         begin: || match host::is_simulated() {
@@ -100,6 +104,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "retention");
     Scan {
         every: expire_every.min(TRIM_INTERVAL),
+        is_timed: true,
         pause: STEP_INTERVAL,
         log_message: "trimmed the oldest queue items",
         begin: || TrimSearch::default(),
@@ -109,6 +114,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "queue_limits");
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
+        is_timed: false,
         pause: STEP_INTERVAL,
         log_message: "removed deleted users from their conversations and relations",
         begin: || false,
@@ -118,6 +124,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "user_deletion");
     Scan {
         every: expire_every.min(STEP_INTERVAL),
+        is_timed: false,
         pause: URGENT_STEP_INTERVAL,
         log_message: "evicted the oldest messages and queue items",
         begin: Sweep::new,
@@ -127,6 +134,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "eviction_sweep");
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
+        is_timed: false,
         pause: STEP_INTERVAL,
         log_message: "indexed references to users in data from before the upgrade",
         begin: TraceSearch::default,
@@ -136,6 +144,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "user_index_migration");
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
+        is_timed: false,
         pause: STEP_INTERVAL,
         log_message: "converted large conversations to streams, or removed the members of deleted ones",
         begin: || false,
@@ -145,6 +154,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "large_conversations");
     Scan {
         every: expire_every.min(TRIM_INTERVAL),
+        is_timed: true,
         pause: STEP_INTERVAL,
         log_message: "created streams for large conversations, or deleted events that no queue has",
         begin: StreamSearch::default,
@@ -154,6 +164,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "stream_cleanup");
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
+        is_timed: true,
         pause: STEP_INTERVAL,
         log_message: "deleted files that nothing holds",
         begin: FileSearch::default,
@@ -163,6 +174,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "file_deletion");
     Scan {
         every: expire_every,
+        is_timed: true,
         pause: STEP_INTERVAL,
         log_message: "deleted reports that were open for too long",
         begin: || false,
@@ -172,6 +184,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "report_expiry");
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
+        is_timed: false,
         pause: STEP_INTERVAL,
         log_message: "indexed the names of users and conversations from before the upgrade",
         begin: || false,
@@ -183,6 +196,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "name_index_migration");
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
+        is_timed: false,
         pause: STEP_INTERVAL,
         log_message: "indexed the lifetimes of messages from before the upgrade",
         begin: || false,
@@ -192,6 +206,7 @@ pub(crate) fn start(collector: &Arc<Collector>, expire_every: Duration) {
     .start(collector, "expiry_index_migration");
     Scan {
         every: expire_every.min(ERASE_INTERVAL),
+        is_timed: false,
         pause: STEP_INTERVAL,
         log_message: "removed the records that deletions had left",
         begin: || false,
@@ -298,6 +313,7 @@ impl ScanState for TrimSearch {
 impl<S: ScanState> Scan<S> {
     fn start(self, collector: &Arc<Collector>, name: &str) {
         let job = Job::every(name, self.every).on_leader();
+        let job = if self.is_timed { job.when_idle(TRIM_INTERVAL) } else { job.sleeps_when_idle() };
         collector
             .group
             .jobs()
@@ -308,7 +324,7 @@ impl<S: ScanState> Scan<S> {
 async fn run<S: ScanState>(collector: &Collector, search: &Scan<S>) {
     // A new leader begins soon, or frequent elections would postpone a rare search for ever.
     let (mut delay, mut last) = (search.every.min(TRIM_INTERVAL), None);
-    while jobs::tick_after(delay).await {
+    while jobs::tick_or_sleep(delay).await {
         let started = Instant::now();
         let mut scan = last.take().and_then(S::next).unwrap_or_else(search.begin);
         scan.load(&collector.progress.positions.lock());

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_raft::jobs::{self, Job};
-use roost_raft::{MemberNode, NodeId, Replica, Role, host};
+use roost_raft::{MemberNode, NodeId, Replica, Role, Timing, host};
 use tokio::time::Instant;
 
-use self::figures::{LatencyStats, Samples};
+use self::figures::{Depths, LatencyStats, Samples};
 use crate::group::Group;
 use crate::health::agreement::ClockTrust;
 use crate::transport::Transport;
@@ -26,6 +26,8 @@ pub use self::figures::{LatencyAdvice, LatencyStatus, PeerLatency};
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
 /// The number and interval of the first probes after startup.
 const FIRST_PROBES: (usize, Duration) = (8, Duration::from_millis(250));
+/// From this round trip on, handshakes take long enough to be made in advance.
+const LONG_ROUND_TRIP: Duration = Duration::from_millis(5);
 /// A warning that still applies is repeated after this time.
 const REPEAT_AFTER: Duration = Duration::from_secs(10 * 60);
 /// A warning is withdrawn after it has not applied for this time.
@@ -37,9 +39,16 @@ pub(crate) struct Latencies {
     figures: Mutex<LatencyStats>,
     /// Peers with a probe in flight.
     probing: Mutex<BTreeSet<NodeId>>,
+    /// The latest result of [`LatencyStats::depths`].
+    depths: Mutex<Depths>,
 }
 
 impl Latencies {
+    /// How many batches are worth having in flight.
+    pub(crate) fn depths(&self) -> Depths {
+        *self.depths.lock()
+    }
+
     /// Whether a peer answered the latest probe.
     pub(crate) fn answers(&self, peer: NodeId) -> bool {
         self.figures.lock().peers.contains_key(&peer)
@@ -83,19 +92,19 @@ impl Latencies {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("latency_probes", PROBE_INTERVAL)
+    Job::every("latency_probes", PROBE_INTERVAL).when_idle(5 * PROBE_INTERVAL)
 }
 
 pub(crate) async fn run(group: &Group, latencies: &Arc<Latencies>) {
     let (mut sync_totals, mut warned) = ((0, 0.0), WarningState::default());
     for round in 0.. {
-        jobs::tick_after(if round < FIRST_PROBES.0 { FIRST_PROBES.1 } else { PROBE_INTERVAL })
-            .await;
+        if round < FIRST_PROBES.0 { jobs::tick_after(FIRST_PROBES.1) } else { jobs::tick() }.await;
         let peers = peers(group);
         {
             let mut figures = latencies.figures.lock();
             figures.peers.retain(|peer, _| peers.contains_key(peer));
             record_syncs(group, &mut sync_totals, &mut figures.syncs);
+            *latencies.depths.lock() = figures.depths(!peers.is_empty());
         }
         for (peer, member) in peers {
             if latencies.probing.lock().insert(peer) {
@@ -141,15 +150,20 @@ async fn probe_once(
     let answered = transport.probe(peer, member.as_ref()).await;
     let Some(replica) = replica.upgrade() else { return };
     latencies.probing.lock().remove(&peer);
-    let mut figures = latencies.figures.lock();
     let Some((round_trip, report)) = answered else {
-        figures.peers.remove(&peer);
+        latencies.figures.lock().peers.remove(&peer);
         return;
     };
-    let known = figures.peers.entry(peer).or_default();
-    known.round_trips.add(round_trip);
-    known.report = report;
+    latencies.figures.lock().peers.entry(peer).or_default().record(round_trip, report);
     replica.note_avoiding(peer, report.is_some_and(|report| report.avoids_leading));
+    let carries_log = replica.leader().is_some_and(|id| id == peer || id == replica.node_id());
+    let is_distant =
+        round_trip >= LONG_ROUND_TRIP || replica.timing().latency() > Timing::DEFAULT_LATENCY;
+    drop(replica);
+    // Otherwise the first burst would wait for three round trips of handshakes, which look like a long queue.
+    if carries_log && is_distant {
+        transport.prepare_large_calls(peer, member.as_ref()).await;
+    }
 }
 
 /// Asks a member for its report now.

@@ -65,15 +65,19 @@ mod scrub;
 mod erasure;
 mod garbage_collection;
 mod eviction;
+mod deferral;
 mod dispatch;
 mod facade;
 mod released;
 
 pub use authority::Authority;
+#[doc(hidden)]
+pub use deferral::MAX_DEFERRAL;
 pub use disk::MeasureDisk;
-pub use disk::shortage::{DiskUsage, EvictionBlocked};
+pub use disk::policy::{Consumer, DiskUsage, Measurement};
+pub use disk::shortage::EvictionBlocked;
 pub use disk::space::DiskSpace;
-pub use erasure::ErasureStatus;
+pub use erasure::{ErasureStatus, ErasureWait};
 pub use eviction::Forecast;
 pub use facade::Cluster;
 pub use facade::start::StartError;
@@ -97,14 +101,16 @@ pub use presence::{MAX_USERS_PER_CALL, Silent};
 pub use released::{MeasureRoom, REPLICA_RULES, Room};
 pub use repair::{fetch_state, leaders_offer, spool_state, state_part};
 #[doc(hidden)]
+pub use roost_raft::history::{DIFFERENT_FOLLOWER, DIFFERENT_HISTORY};
+#[doc(hidden)]
 pub use roost_raft::jobs;
 pub use roost_raft::log_store::entry_payload;
 #[doc(hidden)]
 pub use roost_raft::snapshot;
 pub use roost_raft::timeline::Step;
 pub use roost_raft::{
-    LOG_KEEP_ENTRIES, MemberNode, ReplicaOptions, Timing, TransportError, checkpoints, host,
-    recovery, replay,
+    LOG_KEEP_ENTRIES, MemberNode, ReplicaOptions, Timing, TransportError, checkpoints,
+    entry_time_ms, host, recovery, replay, replay_up_to,
 };
 pub use status::{ClusterStatus, NodeInfo, TimeStatus};
 pub use traces::TracedStep;

@@ -31,6 +31,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::clock::{ClusterClock, Reading};
 use crate::disk::Disks;
+use crate::disk::policy::Consumer;
 use crate::disk::space::DiskSpace;
 use crate::group::Group;
 use crate::health::agreement::{self, ClockComparison, ClockTrust};
@@ -55,9 +56,6 @@ const STARTUP_POLLS: usize = 20;
 const FORMATION_TIMEOUT: Duration = Duration::from_secs(10);
 /// Peer response timeout.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// How far the log may fill the disk, in percent: for any node that may return, and for those that are catching up.
-const MAX_LOG_PERCENT: [u64; 2] = [70, 95];
 
 /// Polls the peers, and passes their reports to the components that evaluate them.
 pub(crate) struct Monitor {
@@ -86,10 +84,18 @@ pub(crate) async fn run(monitor: &Monitor) {
         monitor.formed.store(true, Ordering::Relaxed);
     }
     let mut led_since = None;
+    let mut log_bytes = monitor.log_bytes();
     while jobs::tick_after(pause.min(FAST_POLL_INTERVAL)).await {
-        // A call that failed may be the first sign of a lost peer.
-        let call_failed = monitor.group.transport.wait_for_failure();
-        let _ = jobs::idle(timeout(pause.saturating_sub(FAST_POLL_INTERVAL), call_failed)).await;
+        let reason_to_poll = async {
+            tokio::select! {
+                biased;
+                // A call that failed may be the first sign of a lost peer.
+                _ = monitor.group.transport.wait_for_failure() => {}
+                () = monitor.await_growth(log_bytes) => {}
+            }
+        };
+        let _ = jobs::idle(timeout(pause.saturating_sub(FAST_POLL_INTERVAL), reason_to_poll)).await;
+        log_bytes = monitor.log_bytes();
         pause = monitor.poll().await;
         // Until then, a new cluster refuses what older versions do not know.
         if startup_polls > 0 && monitor.group.store().active_version() < version::NEWEST {
@@ -112,6 +118,17 @@ impl Monitor {
     pub(crate) fn is_forming(&self) -> bool {
         !self.formed.load(Ordering::Relaxed)
             && self.group.store().active_version() == version::INITIAL
+    }
+
+    fn log_bytes(&self) -> u64 {
+        self.group.replica.log().stats().written_bytes
+    }
+
+    /// Waits until the log has grown so much that the disks must be measured early.
+    async fn await_growth(&self, measured_bytes: u64) {
+        while !self.disks.is_significant(self.log_bytes() - measured_bytes) {
+            self.group.jobs().sleep(FAST_POLL_INTERVAL, POLL_INTERVAL).await;
+        }
     }
 
     /// Polls all nodes. Returns the delay until the next poll.
@@ -141,6 +158,9 @@ impl Monitor {
         // The first release sends no health report, and does not support address changes.
         address::announce(&self.membership, &reports.keys().copied().gather()).await;
         let scarce = self.check_disks(&reports).await;
+        if in_doubt || scarce {
+            self.group.jobs().wake();
+        }
         let pause = self.act_on_reports(&status, &voters, &reports, (clocks, began)).await;
         if in_doubt || scarce { pause.min(FAST_POLL_INTERVAL) } else { pause }
     }
@@ -161,10 +181,13 @@ impl Monitor {
         self.disks.record_replicas(replicas);
         let is_any_scarce = self.disks.record_space(disks) || is_scarce;
         if let Some(gauge) = own {
-            let DiskSpace { used, most } = gauge.with_more_stored(unwritten).usage.space();
-            let [spare, max] = MAX_LOG_PERCENT
-                .map(|percent| (most / 100 * percent + gauge.usage.log).saturating_sub(used));
+            let space = gauge.usage.space().with_more(unwritten);
+            let [spare, max] = [Consumer::SpareLog, Consumer::Transfer]
+                .map(|consumer| space.with_less(gauge.usage.log).available(consumer));
             self.group.replica.note_log_space(spare, max);
+            let [spare, max] =
+                [Consumer::Optional, Consumer::Transfer].map(|it| space.available(it));
+            self.group.store().note_copy_space(spare, max);
             let voters = reports.keys().copied().filter(|id| self.group.replica.has_vote(*id));
             self.disks.compare(gauge.usage, voters);
         }

@@ -58,6 +58,10 @@ pub trait Observer: Send + Sync + 'static {
     ) -> Result<Option<String>, Fault> {
         Ok(None)
     }
+    /// The users who cost this node most, for a peer's [`Cluster::ask_usage`](crate::Cluster::ask_usage).
+    fn usage(&self) -> Vec<u8> {
+        Vec::new()
+    }
     /// This node is [unfit](crate::Cluster::unfit) to serve, and must redirect its clients.
     fn turn_away(&self) {}
     /// Erases deleted text from files outside the store, and returns whether it has finished. It is called until then,

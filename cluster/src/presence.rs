@@ -49,6 +49,13 @@ impl Relay {
         }
     }
 
+    pub(crate) async fn ask_usage(&self, peer: NodeId) -> Result<Vec<u8>, Silent> {
+        match self.call_peer(peer, &Call::Usage, self.group.deadline(NOTIFY_TIMEOUT)).await? {
+            Answer::Usage(report) => Ok(report.into()),
+            _ => Err(Silent),
+        }
+    }
+
     /// Sends a peer these users' locally connected devices.
     pub(crate) async fn tell_online(
         &self,

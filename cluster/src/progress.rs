@@ -131,7 +131,7 @@ impl Progress {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("job_progress", POLL)
+    Job::every("job_progress", POLL).when_idle(SAVE_INTERVAL)
 }
 
 /// Keeps the file current.

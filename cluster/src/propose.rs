@@ -2,7 +2,7 @@
 //!
 //! An entry costs about the same for one command or a hundred: a sync on each disk, a message to each peer, a dozen
 //! wake-ups. So batches that arrive while the next entry is [not due](Batches) share it, in arrival order. Several
-//! entries may be in flight.
+//! entries may be in flight. [Deferred](crate::deferral) batches wait for the next one while sends are flowing.
 //!
 //! The leader measures each batch again, since its sender may have known fewer members or run an older build. An
 //! oversized batch is split across entries.
@@ -10,18 +10,22 @@
 //! Terminology: `Command::Life` begins an epoch; `knows_life` tests whether an epoch is recorded.
 
 use std::ops::Range;
+use std::sync::{Arc, Weak};
 
 use futures_util::stream::FuturesOrdered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use roost_raft::jobs::{self, Job};
-use roost_raft::{NodeId, ProposeError, Proposed, Replica};
+use roost_raft::{NodeId, ProposeError, Proposed, Replica, host, prefetch};
 use roost_storage::command::{Command, Forwarded, Outcome, Pipelined};
 use roost_storage::limits::MAX_BATCHES_IN_FLIGHT;
+use roost_storage::store::Store;
 use roost_storage::version;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::batch::{Batches, Size, fitting};
+use crate::deferral::{Due, Flow, Mix};
+use crate::latency::Latencies;
 use crate::wire::{MAX_NODES, Origin, Predecessor};
 
 /// Batches that may wait: each node's window, and as many late copies.
@@ -69,7 +73,7 @@ struct QueuedBatch {
     /// `None` for the leader's own proposals, which are not retried.
     id: Option<BatchId>,
     commands: Vec<Command>,
-    deadline: Instant,
+    due: Due,
     reply: oneshot::Sender<Result<Proposed, ProposeError>>,
 }
 
@@ -77,15 +81,28 @@ struct QueuedBatch {
 #[derive(Clone)]
 pub(crate) struct Proposer {
     queue: mpsc::Sender<QueuedBatch>,
+    store: Weak<Store>,
 }
 
 impl Proposer {
     /// Starts the task. `epoch` identifies this process in the log when it leads.
-    pub(crate) fn start(replica: Replica, epoch: u64) -> Self {
+    pub(crate) fn start(replica: Replica, epoch: u64, latencies: Arc<Latencies>) -> Self {
         let (queue, waiting) = mpsc::channel(MAX_WAITING);
-        let jobs = replica.jobs().new_group();
-        jobs.spawn_critical(Job::on_demand("proposer"), run(replica, epoch, waiting).boxed());
-        Self { queue }
+        let (jobs, store) = (replica.jobs().new_group(), Arc::downgrade(replica.store()));
+        jobs.spawn_critical(
+            Job::on_demand("proposer"),
+            run(replica, epoch, latencies, waiting).boxed(),
+        );
+        Self { queue, store }
+    }
+
+    /// Starts to read the sizes of a peer's conversations. The proposer would read them one after another.
+    pub(crate) fn prefetch_sizes(&self, commands: &[Command]) {
+        let Some(store) = self.store.upgrade() else { return };
+        let reads = store.reads_for_fan_out(commands);
+        if !reads.is_empty() {
+            host::spawn(async move { drop(prefetch::read_all(&store, reads).await) });
+        }
     }
 
     /// Queues a batch immediately. The result has the index of its last entry, and only this batch's outcomes.
@@ -93,11 +110,11 @@ impl Proposer {
         &self,
         id: Option<BatchId>,
         commands: Vec<Command>,
-        deadline: Instant,
+        due: Due,
     ) -> impl Future<Output = Result<Proposed, ProposeError>> + use<> {
         let (reply, outcome) = oneshot::channel();
         let queued =
-            self.queue.try_send(QueuedBatch { id, commands, deadline, reply }).map_err(|error| {
+            self.queue.try_send(QueuedBatch { id, commands, due, reply }).map_err(|error| {
                 match error {
                     mpsc::error::TrySendError::Full(_) => RESEND,
                     mpsc::error::TrySendError::Closed(_) => ProposeError::Stopped,
@@ -105,7 +122,7 @@ impl Proposer {
             });
         async move {
             queued?;
-            match tokio::time::timeout_at(deadline, outcome).await {
+            match tokio::time::timeout_at(due.deadline, outcome).await {
                 Ok(Ok(outcome)) => outcome,
                 Ok(Err(_)) => Err(ProposeError::Stopped),
                 Err(_) => Err(ProposeError::Unknown),
@@ -114,23 +131,41 @@ impl Proposer {
     }
 }
 
-async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<QueuedBatch>) {
+async fn run(
+    replica: Replica,
+    epoch: u64,
+    latencies: Arc<Latencies>,
+    queue: mpsc::Receiver<QueuedBatch>,
+) {
     let (mut batches, mut in_flight) =
         (Batches::of(queue, replica.timing()), FuturesOrdered::new());
     let size_of =
         |batch: &QueuedBatch| Size { batches: 1, ..Size::of_all(&replica, &batch.commands) };
+    let mut flow = Flow::default();
     loop {
+        let (depth, flow_now) = (latencies.depths().proposing, &flow);
+        let deferral = |batch: &QueuedBatch| {
+            let (until, now) = (batch.due.deferred_until?, Instant::now());
+            Some(if flow_now.is_flowing(now) { until } else { now })
+        };
         let next = jobs::idle(async {
             loop {
                 tokio::select! {
                     // An entry's log position is fixed when it is first polled.
                     biased;
-                    Some(()) = in_flight.next() => batches.done(),
-                    next = batches.next(size_of), if batches.is_open() => return next,
+                    Some(()) = in_flight.next() => batches.done(depth),
+                    next = batches.next(size_of, deferral), if batches.is_open() => return next,
                 }
             }
         });
         let Some((mut ready, size)) = next.await else { return };
+        let has =
+            |is_deferred| ready.iter().any(|it| it.due.deferred_until.is_some() == is_deferred);
+        flow.record(
+            ready.iter().flat_map(|it| &it.commands),
+            Mix { has_deferred: has(true), has_others: has(false) },
+            Instant::now(),
+        );
         // Do not propose batches whose callers have given up.
         ready.retain(|batch| !batch.reply.is_closed());
         if let Err(error) = begin_epoch(&replica, epoch, &ready).await {
@@ -142,12 +177,12 @@ async fn run(replica: Replica, epoch: u64, queue: mpsc::Receiver<QueuedBatch>) {
         }
         // Splitting reads fan-out sizes from the store, which must first apply all earlier entries.
         while in_flight.next().await.is_some() {
-            batches.done();
+            batches.done(depth);
         }
         for batch in ready {
             propose_split(&replica, batch).await;
         }
-        batches.done();
+        batches.done(depth);
     }
 }
 
@@ -169,7 +204,7 @@ async fn begin_epoch(
     batches: &[QueuedBatch],
 ) -> Result<(), ProposeError> {
     let store = replica.store();
-    let Some(deadline) = batches.iter().map(|batch| batch.deadline).max() else {
+    let Some(deadline) = batches.iter().map(|batch| batch.due.deadline).max() else {
         return Ok(());
     };
     if store.active_version() < version::EPOCHS
@@ -194,7 +229,7 @@ fn fail_all(batches: Vec<QueuedBatch>, error: &ProposeError) {
 
 /// Proposes several batches as one entry, and gives each its own outcomes.
 async fn propose_merged(replica: &Replica, mut batches: Vec<QueuedBatch>) {
-    let Some(deadline) = batches.iter().map(|batch| batch.deadline).max() else { return };
+    let Some(deadline) = batches.iter().map(|batch| batch.due.deadline).max() else { return };
     let mut commands =
         Vec::with_capacity(batches.iter().map(|batch| 1 + batch.commands.len()).sum());
     let mut counts = Vec::with_capacity(batches.len());
@@ -223,7 +258,7 @@ async fn propose_merged(replica: &Replica, mut batches: Vec<QueuedBatch>) {
 /// Proposes an oversized batch as consecutive entries within the size limits.
 async fn propose_split(
     replica: &Replica,
-    QueuedBatch { id, mut commands, deadline, reply }: QueuedBatch,
+    QueuedBatch { id, mut commands, due, reply }: QueuedBatch,
 ) {
     let mut done = Proposed { index: 0, outcomes: Vec::with_capacity(commands.len()) };
     // Decided once: the version may rise meanwhile, and the store rejects the rest of a batch whose start had no header.
@@ -233,7 +268,7 @@ async fn propose_split(
         let header = id.map(|id| id.header(first..first + count));
         let header_count = usize::from(header.is_some());
         let next = header.into_iter().chain(commands.drain(..count)).collect();
-        let proposed = replica.propose(next, deadline).await;
+        let proposed = replica.propose(next, due.deadline).await;
         match proposed
             .and_then(|it| Ok((it.index, without_header(it.outcomes.into_iter(), header_count)?)))
         {

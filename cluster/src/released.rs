@@ -2,7 +2,7 @@
 
 use roost_storage::version;
 
-use crate::disk::shortage::DiskUsage;
+use crate::disk::policy::DiskUsage;
 
 pub use crate::disk::MeasureDisk as MeasureRoom;
 pub use crate::disk::space::DiskSpace as Room;

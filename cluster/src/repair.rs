@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, FutureExt as _, join_all};
 use parking_lot::Mutex;
 use roost_raft::history::Elected;
 use roost_raft::snapshot::{Offer, Outgoing, Recipient};
@@ -31,6 +31,8 @@ const PART_TIMEOUT: Duration = Duration::from_secs(60);
 const OFFER_TIMEOUT: Duration = Duration::from_secs(3);
 /// For how long a download waits for its sender, before another peer's replaces it.
 const RESUME_FOR: Duration = Duration::from_secs(60);
+/// The same while the cluster has no leader, and so may need this node for a majority.
+const URGENT_RESUME_FOR: Duration = Duration::from_secs(5);
 const RESUME_PAUSE: Duration = Duration::from_millis(200);
 
 /// Reads the snapshot chunk at `offset` for peer `to`. The snapshot must include log index `min`.
@@ -154,7 +156,9 @@ async fn download(
     let (transport, mut fetched, mut refusals) = (caller(options, peers)?, None, Vec::new());
     for (peer, offset) in starts {
         let call = |offset| Call::State { shard: options.shard, min_index, offset };
-        match fetch_from(&transport, (peer, offset), call, &write).await {
+        let has_leader = || leaders_offer(options, peers).map(|it| it.is_some()).boxed();
+        let waits = (&has_leader as _, peers.len() > 1);
+        match fetch_from(&transport, (peer, offset), call, &write, waits).await {
             Ok(elected) => {
                 fetched = Some(elected);
                 break;
@@ -190,11 +194,15 @@ pub(crate) fn caller(
     Ok(Transport::new(link, own, peers.clone()))
 }
 
-async fn fetch_from(
+/// Asks whether any peer leads.
+type HasLeader<'a> = &'a (dyn Fn() -> BoxFuture<'a, bool> + Sync);
+
+async fn fetch_from<'a>(
     transport: &Transport,
     (peer, mut offset): (NodeId, u64),
     call: impl Fn(u64) -> Call,
     write: &ChunkWriter,
+    (has_leader, has_other_peer): (HasLeader<'a>, bool),
 ) -> Result<Option<Elected>, String> {
     let mut failed_at = None;
     loop {
@@ -203,15 +211,19 @@ async fn fetch_from(
                 Ok(Answer::State(part)) => part?,
                 Ok(Answer::Refused(why)) => return Err(why),
                 Ok(_) => return Err("unexpected response".to_owned()),
-                // Wait one millisecond for each kB that a restart would download again.
-                Err(_)
-                    if failed_at.get_or_insert_with(Instant::now).elapsed()
-                        < RESUME_FOR.min(Duration::from_micros(offset)) =>
-                {
+                Err(error) => {
+                    let waited = failed_at.get_or_insert_with(Instant::now).elapsed();
+                    // Wait one millisecond for each kB that a restart would download again.
+                    if waited >= RESUME_FOR.min(Duration::from_micros(offset))
+                        || has_other_peer
+                            && waited >= transport.scale(URGENT_RESUME_FOR)
+                            && !has_leader().await
+                    {
+                        return Err(error.to_string());
+                    }
                     tokio::time::sleep(RESUME_PAUSE).await;
                     continue;
                 }
-                Err(error) => return Err(error.to_string()),
             };
         let (write, len) = (write.clone(), part.bytes.len() as u64);
         host::blocking(move || write(peer, offset, &part.bytes))

@@ -9,8 +9,9 @@ use parking_lot::Mutex;
 use roost_raft::{NodeId, ProposeError, Timing};
 use roost_storage::command::{Command, Outcome};
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
+use crate::deferral::Due;
 use crate::propose::{BatchId, Proposer};
 use crate::wire::{LeaderError, Origin, Predecessor};
 
@@ -62,9 +63,10 @@ impl Senders {
         origin: Origin,
         after: Option<Predecessor>,
         commands: Vec<Command>,
-        deadline: Instant,
+        due: Due,
     ) -> Result<(u64, Vec<Outcome>), LeaderError> {
         let seen = self.seen.lock().entry(from).or_default().clone();
+        self.proposer.prefetch_sizes(&commands);
         let previous = origin.batch.saturating_sub(1);
         if let Some(attempt) = after.and_then(|it| it.attempt) {
             let mut seen = seen.subscribe();
@@ -80,7 +82,7 @@ impl Senders {
                 proposed = Some(self.proposer.propose(
                     Some(BatchId::of(from, origin, after)),
                     commands,
-                    deadline,
+                    due,
                 ));
             }
         });

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use roost_storage::command::{Command, Rejection, Reply};
 use roost_storage::planted::{self, Bug};
@@ -9,6 +10,7 @@ use roost_storage::timings::Timings;
 use roost_storage::version;
 use tokio::time::Instant;
 
+use crate::deferral::{Due, MAX_DEFERRAL};
 use crate::disk::Disks;
 use crate::forward::Forwarder;
 use crate::group::Group;
@@ -26,7 +28,7 @@ pub(crate) struct Submitter {
 /// The commands that this node has acknowledged.
 #[derive(Default)]
 pub(crate) struct Acknowledged {
-    /// The time from submitting each until its outcome was known.
+    /// The time from submitting each that was not deferred until its outcome was known.
     pub(crate) times: Timings,
     /// The highest log index among them.
     pub(crate) index: AtomicU64,
@@ -36,6 +38,18 @@ impl Submitter {
     /// Submits a command. Commands take effect in the order of these calls, not in the order in which their futures are
     /// polled.
     pub(crate) fn submit(&self, command: Command, deadline: Instant) -> Pending {
+        self.submit_when(command, Due::now(deadline))
+    }
+
+    /// Submits a command that may [wait for the next entry](crate::deferral), once all nodes support that.
+    pub(crate) fn defer(&self, command: Command, wait: Duration, deadline: Instant) -> Pending {
+        let is_supported = self.group.store().active_version() >= version::DEFERRAL;
+        let deferred_until =
+            (is_supported && !wait.is_zero()).then(|| Instant::now() + wait.min(MAX_DEFERRAL));
+        self.submit_when(command, Due { deadline, deferred_until })
+    }
+
+    fn submit_when(&self, command: Command, due: Due) -> Pending {
         let needed = command.required_version();
         if needed > version::INITIAL && self.group.store().active_version() < needed {
             return Box::pin(std::future::ready(Err(Rejection::NotYet(needed).into())));
@@ -48,16 +62,18 @@ impl Submitter {
             _ => None,
         };
         let (began, acknowledged) = (Instant::now(), self.acknowledged.clone());
-        let outcome = self.forwarder.submit(command, deadline);
+        let outcome = self.forwarder.submit(command, due);
         if let Some(cursor) = early {
             let index = self.group.applied();
             let committed = Committed { reply: Reply::Cursor { cursor }, index };
             return Box::pin(std::future::ready(Ok(committed)));
         }
         Box::pin(async move {
-            match tokio::time::timeout_at(deadline, outcome?).await {
+            match tokio::time::timeout_at(due.deadline, outcome?).await {
                 Ok(Ok(result)) => {
-                    acknowledged.times.took(began.elapsed());
+                    if due.deferred_until.is_none() {
+                        acknowledged.times.took(began.elapsed());
+                    }
                     result.inspect(|done| {
                         acknowledged.index.fetch_max(done.index, Ordering::AcqRel);
                     })

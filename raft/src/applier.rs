@@ -20,10 +20,10 @@ pub(crate) struct Applier(Option<Sender<Job>>);
 
 impl Applier {
     /// Runs work that may block, and waits for it.
-    pub(crate) async fn run(
+    pub(crate) async fn run<T: Send + 'static>(
         &mut self,
-        work: impl FnOnce() -> Result<(), Fault> + Send + 'static,
-    ) -> io::Result<()> {
+        work: impl FnOnce() -> Result<T, Fault> + Send + 'static,
+    ) -> io::Result<T> {
         if host::is_simulated() {
             return Ok(work()?);
         }
@@ -74,7 +74,7 @@ mod tests {
         let first = threads.recv().unwrap();
         assert_eq!(first.1.as_deref(), Some("roost-apply"));
         assert_eq!(threads.try_iter().collect::<Vec<_>>(), [first.clone(), first]);
-        let why = applier.run(|| Err(Fault::corrupt("a bad entry"))).await.unwrap_err();
+        let why = applier.run::<()>(|| Err(Fault::corrupt("a bad entry"))).await.unwrap_err();
         assert!(why.to_string().contains("a bad entry"), "{why}");
     }
 }

@@ -44,7 +44,7 @@ pub(crate) fn due_entries(node_id: NodeId) -> u64 {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("checkpoints", POLL_INTERVAL).limit_minutes(30)
+    Job::every("checkpoints", POLL_INTERVAL).limit_minutes(30).when_idle(10 * POLL_INTERVAL)
 }
 
 /// Runs until the store stops, or openraft does.

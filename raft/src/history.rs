@@ -3,24 +3,32 @@
 //! Applied entries are committed, so no leader truncates them, and a log purged only up to checkpoints agrees with the
 //! state. Restored files can break this: the whole directory may be from a history that the peers do not share, or the
 //! log and state from different times. Raft would continue with a diverged state, so the node stops before anything is
-//! truncated.
+//! truncated. A leader that is refused for this reason stops too.
 //!
 //! One difference is legitimate: **the log may end before the state does**. A node may have crashed between installing a
 //! snapshot and purging its log, or lost power after checkpointing entries that a majority had written but its own log
 //! had not. openraft then purges up to the state. However, a vote is durable before any entry of its term is accepted. A
 //! log whose vote is older than the state therefore does not belong to it, and has forgotten a vote.
 
+use openraft::raft::AppendEntriesRequest;
+use roost_storage::Fault;
 use roost_storage::log::Log;
 use roost_storage::model::LogPosition;
 use roost_storage::store::Store;
 
-use crate::types::{NodeId, Vote};
+use crate::types::{NodeId, TypeConfig, Vote, position};
 use crate::wire;
 
 /// Operator advice for every contradiction.
-const ADVICE: &str = "Files of this node, or of its peers, were restored from a backup. Remove this \
-                      node from the cluster and add a new one, with a new node ID and an empty data \
-                      directory";
+const ADVICE: &str = "Files of this node, or of its peers, were restored from a backup or a snapshot. \
+                      Remove this node from the cluster and add a new one, with a new node ID and \
+                      an empty data directory";
+
+/// What every fault about a leader's different history says.
+pub const DIFFERENT_HISTORY: &str = "the leader has a different history";
+
+/// What a leader's fault about such a follower says.
+pub const DIFFERENT_FOLLOWER: &str = "has a different history than this leader";
 
 /// An elected leader's term and node ID.
 pub type Elected = (u64, NodeId);
@@ -99,6 +107,50 @@ pub(crate) fn check_leader(log: &Log, vote: &Vote) -> Result<(), Contradiction> 
         }
         _ => Ok(()),
     }
+}
+
+/// Refuses a current leader whose log cannot contain the applied entries, since terms never fall along a log. openraft
+/// compares nothing below its commit index, and would append that leader's later entries to them.
+pub(crate) fn check_append(
+    log: &Log,
+    store: &Store,
+    append: &AppendEntriesRequest<TypeConfig>,
+) -> Result<(), Fault> {
+    let Some(applied) = store.applied_state().applied else { return Ok(()) };
+    let contradicts = |at: &LogPosition| {
+        at.index <= applied.index && at.term > applied.term
+            || at.index >= applied.index && at.term < applied.term
+    };
+    let ids = append.prev_log_id.iter().chain(append.entries.iter().map(|entry| &entry.log_id));
+    let Some(theirs) = ids.map(position).find(contradicts) else { return Ok(()) };
+    // A deposed leader may have entries that were never committed.
+    let vote = log.state().vote.and_then(|bytes| wire::decode::<Vote>("vote", &bytes).ok());
+    if vote.is_none_or(|own| append.vote.leader_id.term < own.leader_id.term.max(applied.term)) {
+        return Ok(());
+    }
+    Err(different_history(&format!(
+        "its entry {} has term {}, but this node has applied entry {} of term {}",
+        theirs.index, theirs.term, applied.index, applied.term
+    )))
+}
+
+/// The fault of a node whose leader lacks entries that it has applied.
+pub(crate) fn different_history(evidence: &str) -> Fault {
+    Fault::Foreign(format!(
+        "{DIFFERENT_HISTORY}: {evidence}. This directory may have acknowledged messages that the \
+         other nodes lack, so keep it. {ADVICE}"
+    ))
+}
+
+/// The leader's own fault, if a follower's refusal is about their different histories. Either may be the wrong one.
+pub(crate) fn check_refusal(follower: NodeId, refusal: &str) -> Result<(), Fault> {
+    if !refusal.contains(DIFFERENT_HISTORY) {
+        return Ok(());
+    }
+    Err(Fault::Foreign(format!(
+        "node {follower} {DIFFERENT_FOLLOWER}, and may have acknowledged messages that the others \
+         lack. Files of some nodes were restored from a backup or a snapshot"
+    )))
 }
 
 /// Refuses to truncate applied entries.

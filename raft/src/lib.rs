@@ -13,6 +13,7 @@
 //!
 //! Modules, in reading order: [`types`] (what openraft is told about us), [`history`] (what must never
 //! be cut off), [`log_store`] and [`state_machine`] (its storage traits), `applier` (the thread for large entries),
+//! `prefetch` (reading their records concurrently),
 //! [`host`] (the clock, and where to wait for the disk), `jobs` (the supervisor of background work), [`wire`]
 //! (peer messages as bytes), [`timing`] (timers for the expected latency), `pacing` (how
 //! much to send at a time), `precedence` (who goes first in an election), [`network`] (sending them), [`snapshot`] (moving a whole state),
@@ -45,6 +46,8 @@ pub mod network;
 pub mod snapshot;
 
 mod applier;
+#[doc(hidden)]
+pub mod prefetch;
 pub mod checkpoints;
 mod stopper;
 
@@ -55,7 +58,7 @@ mod replay;
 
 pub use network::{PeerTransport, TransportError};
 pub use released::{Patience, WaitBackoff};
-pub use replay::replay;
+pub use replay::{entry_time_ms, replay, replay_up_to};
 pub use replica::{
     LOG_KEEP_ENTRIES, ProposeError, Proposed, Replica, ReplicaOptions, ReplicaStatus, Role,
 };

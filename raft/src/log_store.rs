@@ -17,7 +17,7 @@ use bytes::Bytes;
 use openraft::entry::RaftEntry;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{EntryPayload, LogState, OptionalSend, RaftLogReader};
-use roost_storage::activity::Activity;
+use roost_storage::activity::{self, Activity};
 use roost_storage::log::{Done, Log, LogEntry};
 use roost_storage::planted::{self, Bug};
 use roost_storage::store::{Payload, Store};
@@ -25,6 +25,7 @@ use roost_storage::{Fault, codec};
 use tokio::sync::oneshot;
 
 use crate::history;
+use crate::jobs::Jobs;
 use crate::timeline::{Step, Timeline};
 use crate::types::{Entry, LogId, Membership, Proposal, TypeConfig, Vote, log_id, position};
 use crate::wire;
@@ -45,6 +46,7 @@ pub struct LogStore {
     log: Arc<Log>,
     store: Arc<Store>,
     timeline: Timeline,
+    jobs: Jobs,
     /// Each write, until it is durable.
     pub(crate) writes: Activity,
 }
@@ -52,12 +54,18 @@ pub struct LogStore {
 impl LogStore {
     /// Wraps an open log, whose entries this store applies.
     pub fn new(log: Arc<Log>, store: Arc<Store>) -> Self {
-        Self { log, store, timeline: Timeline::default(), writes: Activity::default() }
+        let (timeline, jobs, writes) = Default::default();
+        Self { log, store, timeline, jobs, writes }
     }
 
-    /// Records write times in `timeline`.
-    pub(crate) fn timed(self, timeline: Timeline) -> Self {
-        Self { timeline, ..self }
+    /// Records write times in `timeline`, and wakes `jobs` at each write.
+    pub(crate) fn of_replica(self, timeline: Timeline, jobs: Jobs) -> Self {
+        Self { timeline, jobs, ..self }
+    }
+
+    fn begin_write(&self) -> activity::Step {
+        self.jobs.wake();
+        self.writes.begin()
     }
 
     /// Waits for space in the log's write queue. The log would block a thread of the runtime instead.
@@ -69,7 +77,7 @@ impl LogStore {
 
     /// Runs a write that reports through a [`Done`], and waits until it is durable.
     async fn durable(&self, write: impl FnOnce(Done) -> Result<(), Fault>) -> io::Result<()> {
-        let _step = self.writes.begin();
+        let _step = self.begin_write();
         self.await_queue().await;
         let (sender, receiver) = oneshot::channel();
         write(Box::new(move |result| {
@@ -200,7 +208,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let written = entries.first().zip(entries.last()).map(|(first, last)| {
             self.timeline.begin(Step::Write, first.position.index..=last.position.index)
         });
-        let step = self.writes.begin();
+        let step = self.begin_write();
         self.await_queue().await;
         let done: Done = Box::new(move |result| {
             drop(step);

@@ -28,6 +28,8 @@ use roost_storage::store::Store;
 use tokio::time::Instant;
 
 use self::appends::{Appended, Kind};
+use crate::history;
+use crate::jobs::Jobs;
 use crate::pacing::Window;
 use crate::precedence::Precedence;
 use crate::purge::LogStart;
@@ -68,6 +70,7 @@ pub trait PeerTransport: Send + Sync + 'static {
 #[derive(Clone)]
 pub struct Network {
     pub(crate) own_id: NodeId,
+    pub(crate) jobs: Jobs,
     pub(crate) transport: Arc<dyn PeerTransport>,
     pub(crate) log: Arc<Log>,
     pub(crate) store: Weak<Store>,
@@ -121,7 +124,8 @@ impl Peer {
         pieces: Vec<Bytes>,
         deadline: Instant,
     ) -> Result<Bytes, TransportError> {
-        self.network.transport.call(self.target, &self.node, pieces, deadline).await
+        let reply = self.network.transport.call(self.target, &self.node, pieces, deadline).await;
+        reply.inspect_err(|_| self.network.jobs.wake())
     }
 
     /// Sends one append, in as many calls as the link needs.
@@ -136,7 +140,20 @@ impl Peer {
         deadline: Instant,
     ) -> Result<Reply, TransportError> {
         let reply = self.call_encoded(wire::encode_request(request), deadline).await?;
-        decoded(&reply)
+        self.decode(&reply)
+    }
+
+    /// Decodes a reply, and stops this node if it shows that the peer has a different history.
+    fn decode(&self, reply: &[u8]) -> Result<Reply, TransportError> {
+        let reply = wire::decode("peer reply", reply)
+            .map_err(|error| TransportError::Lost(error.to_string()))?;
+        if let Reply::Failed(refusal) = &reply
+            && let Err(fault) = history::check_refusal(self.target, refusal)
+            && let Some(store) = self.network.store.upgrade()
+        {
+            store.fail(&fault);
+        }
+        Ok(reply)
     }
 
     async fn rpc(
@@ -148,7 +165,7 @@ impl Peer {
         match self
             .call_encoded(request, Instant::now() + ttl)
             .await
-            .and_then(|reply| decoded(&reply))
+            .and_then(|reply| self.decode(&reply))
         {
             Ok(Reply::Failed(reason)) => Err(unreachable_error(reason)),
             Ok(reply) => Ok(reply),
@@ -192,10 +209,6 @@ fn unexpected(reply: &Reply) -> RPCError<TypeConfig> {
     RPCError::Network(NetworkError::new(&TransportError::Lost(format!("unexpected {name} reply"))))
 }
 
-fn decoded(reply: &[u8]) -> Result<Reply, TransportError> {
-    wire::decode("peer reply", reply).map_err(|error| TransportError::Lost(error.to_string()))
-}
-
 impl RaftNetworkV2<TypeConfig> for Peer {
     type SnapshotData = SnapshotData;
 
@@ -237,6 +250,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
+        self.network.jobs.wake();
         let asked = Instant::now();
         match self
             .rpc(RPCTypes::Vote, wire::encode_request(&Request::PreVote(rpc)), option.hard_ttl())

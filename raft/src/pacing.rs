@@ -66,11 +66,18 @@ pub(crate) struct Window {
     budget: Duration,
     /// An estimate of an append's time without queueing.
     baseline: Option<Duration>,
+    /// Whether an append has exceeded the tolerated delay. Until then, a full window doubles.
+    has_met_limit: bool,
 }
 
 impl Window {
     pub(crate) fn new(timing: Timing) -> Self {
-        Self { bytes: initial_bytes(timing), budget: timing.allowed() / 2, baseline: None }
+        Self {
+            bytes: initial_bytes(timing),
+            budget: timing.allowed() / 2,
+            baseline: None,
+            has_met_limit: false,
+        }
     }
 
     /// The most bytes that should be in flight. The first append is small, to measure the baseline.
@@ -88,10 +95,12 @@ impl Window {
             return;
         }
         let fitting = scaled(bytes, target, time);
+        self.has_met_limit |= time > target;
         let next = match time > target {
             // Halving drains the queue, so that peers on the same link do not include it in their baselines.
             true => fitting.min(bytes / 2),
-            false => fitting.min(2 * bytes).max(self.bytes),
+            false if self.has_met_limit => fitting.min(2 * bytes).max(self.bytes),
+            false => self.bytes.max(2 * bytes),
         };
         self.bytes = next.clamp(MIN_BYTES, MAX_WINDOW_BYTES);
     }

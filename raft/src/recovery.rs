@@ -9,7 +9,7 @@
 //! that membership, so they are committed. They are applied at the next start before any peer is heard, and openraft
 //! elects the node.
 //!
-//! A crash midway leaves the old membership, or the new one without the retired IDs. Both steps can be repeated.
+//! A crash midway leaves the old membership, or the new one without its first commands. Both steps can be repeated.
 //!
 //! Less is lost if only a node's state is corrupt: [`take_over`] makes its log continue from a peer's state.
 //!
@@ -25,7 +25,7 @@ use openraft::entry::RaftEntry as _;
 use roost_storage::command::{Batch, Command};
 use roost_storage::log::{Done, Log};
 use roost_storage::model::LogPosition;
-use roost_storage::store::Store;
+use roost_storage::store::{MetadataKey, Store};
 use roost_storage::{Fault, codec};
 
 use crate::history::Elected;
@@ -60,6 +60,14 @@ pub struct Survey {
     first: Vec<Command>,
 }
 
+impl Survey {
+    /// Makes [`stand_alone`] begin the new history with these commands.
+    #[must_use]
+    pub fn beginning_with(self, first: Vec<Command>) -> Self {
+        Self { first, ..self }
+    }
+}
+
 /// Bootstraps a single-node cluster from a restored state and an empty log. The log starts with the `first` commands.
 ///
 /// The old membership is discarded. The first entries are applied and checkpointed here, because new nodes receive the
@@ -73,6 +81,7 @@ pub fn restored(
     (log, store): (&Log, &Store),
     first: Vec<Command>,
 ) -> io::Result<()> {
+    store.forget_retired_nodes();
     let last = store.applied_state().applied;
     let last = last.ok_or_else(|| io::Error::other("the backup is empty"))?;
     let (others, stamp_ms) = (BTreeMap::new(), store.now_ms());
@@ -80,12 +89,55 @@ pub fn restored(
     let survey =
         Survey { last, message_ms: None, others, is_alone: false, id, own, term, stamp_ms, first };
     stand_alone(log, &survey)?;
-    store.forget_retired_nodes();
     for entry in log.read(last.index + 1, u64::MAX, usize::MAX)? {
         apply(store, &decode_entry(&entry)?)?;
     }
     store.checkpoint()?;
     Ok(())
+}
+
+/// The members of a store's applied state.
+///
+/// # Errors
+/// The record of them is corrupt.
+#[doc(hidden)]
+pub fn members_of(store: &Store) -> io::Result<BTreeMap<NodeId, MemberNode>> {
+    let stored = membership_of(&store.applied_state())?;
+    Ok(stored.membership().nodes().map(|(id, node)| (*id, node.clone())).collect())
+}
+
+/// The highest term in which a stopped node has voted.
+fn voted_term(log: &Log) -> io::Result<u64> {
+    let vote = log.state().vote.map(|bytes| wire::decode::<Vote>("vote", &bytes)).transpose()?;
+    Ok(vote.map_or(0, |vote| vote.leader_id.term))
+}
+
+/// The value that a stopped node's newest entry gives a metadata record, or else its store's. That entry may not be
+/// committed.
+///
+/// # Errors
+/// A read failed.
+#[doc(hidden)]
+pub fn newest_metadata(log: &Log, store: &Store, key: &MetadataKey) -> io::Result<Option<Bytes>> {
+    let mut newest = store.view(|view| view.metadata(key))?;
+    let mut next = store.applied_state().applied.map_or(0, |applied| applied.index + 1);
+    let end = log.state().last.map_or(0, |last| last.index + 1);
+    while next < end {
+        for entry in log.read(next, end.min(next + READ_ENTRIES), usize::MAX)? {
+            let EntryPayload::Normal(Proposal(batch)) = decode_entry(&entry)?.payload else {
+                continue;
+            };
+            for command in codec::decode_batch(&batch)?.commands {
+                if let Command::Note { about, value } = command.unguarded()
+                    && about == key
+                {
+                    newest.clone_from(value);
+                }
+            }
+        }
+        next += READ_ENTRIES;
+    }
+    Ok(newest)
 }
 
 /// Applies and purges a stopped node's committed entries in small batches. This works on a disk that has no space for
@@ -124,8 +176,7 @@ pub fn survey(id: NodeId, log: &Log, store: &Store) -> io::Result<Survey> {
     let (state, applied) = (log.state(), store.applied_state());
     let nothing = || io::Error::other("this node never belonged to a cluster");
     let last = state.last.max(applied.applied).ok_or_else(nothing)?;
-    let vote = state.vote.map(|bytes| wire::decode::<Vote>("vote", &bytes)).transpose()?;
-    let term = vote.map_or(0, |vote| vote.leader_id.term).max(last.term);
+    let term = voted_term(log)?.max(last.term);
 
     let mut memberships = BTreeMap::new();
     let (mut stamp_ms, mut message_ms) = (None, None);

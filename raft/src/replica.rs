@@ -4,6 +4,7 @@
 mod answer;
 mod config;
 mod election;
+mod leadership;
 mod nodes;
 mod options;
 mod roles;
@@ -147,6 +148,7 @@ pub struct ReplicaStatus {
 #[derive(Clone)]
 pub struct Replica {
     raft: Raft<TypeConfig, StateMachine>,
+    leadership: watch::Receiver<leadership::Leadership>,
     log: Arc<Log>,
     store: Arc<Store>,
     options: ReplicaOptions,
@@ -191,10 +193,12 @@ impl Replica {
             let outgoing = source.outgoing.clone();
             let timeline = Timeline::default();
             let machine = StateMachine::new(source.clone(), observer, Arc::new(applied))
-                .timed(timeline.clone());
+                .of_replica(timeline.clone(), log.clone());
             let log_start = LogStart::default();
             let precedence = Arc::new(Mutex::new(Precedence::new(&options)));
+            let jobs = Jobs::new(options.timing);
             let network = Network {
+                jobs: jobs.clone(),
                 own_id: options.node_id,
                 transport,
                 log: log.clone(),
@@ -203,7 +207,8 @@ impl Replica {
                 timing: options.timing,
                 precedence: precedence.clone(),
             };
-            let logs = LogStore::new(log.clone(), store.clone()).timed(timeline.clone());
+            let logs = LogStore::new(log.clone(), store.clone())
+                .of_replica(timeline.clone(), jobs.clone());
             let (writes, applying) = (logs.writes.clone(), machine.activity.clone());
             let has_checkpoint_job = machine.has_checkpoint_job.clone();
             let raft = Raft::new(options.node_id, config, network, logs, machine)
@@ -221,7 +226,6 @@ impl Replica {
                 (purge.is_short.clone(), purge.is_low_on_space.clone());
             let (erasing, log_space) = (purge.erasing.clone(), purge.space.clone());
             let schedule = Schedule::new(options.checkpoint_entries, options.log_keep_entries);
-            let jobs = Jobs::new(options.timing);
             let files = (store.clone(), log.clone());
             let run =
                 checkpoints::run(jobs.clone(), files, raft.clone(), schedule, purge, log_start);
@@ -231,6 +235,7 @@ impl Replica {
             let stopper = Stopper::new(raft.clone(), store.clone(), log.clone());
             let candidacy = Arc::new(Mutex::new(election::Candidacy::new(options.timing)));
             let replica = Self {
+                leadership: leadership::watch(&raft),
                 raft,
                 log,
                 store,
@@ -260,6 +265,12 @@ impl Replica {
     /// When its newest entries were written and applied.
     pub fn timeline(&self) -> &Timeline {
         &self.timeline
+    }
+
+    /// Its log.
+    #[doc(hidden)]
+    pub fn log(&self) -> &Log {
+        &self.log
     }
 
     /// The store that the replica applies to.
@@ -367,13 +378,13 @@ impl Replica {
         matches: impl Fn(NodeId) -> bool,
         deadline: Instant,
     ) -> Option<NodeId> {
-        let mut metrics = self.raft.server_metrics();
+        let mut changes = self.leadership.clone();
         loop {
-            let leader = metrics.borrow_watched().current_leader;
-            if let Some(leader) = leader.filter(|id| !self.has_resigned(*id) && matches(*id)) {
+            changes.mark_unchanged();
+            if let Some(leader) = self.leader().filter(|id| matches(*id)) {
                 return Some(leader);
             }
-            match tokio::time::timeout_at(deadline, metrics.changed()).await {
+            match tokio::time::timeout_at(deadline, changes.changed()).await {
                 Ok(Ok(())) => {}
                 Err(_) => return None,
                 // There will be no other leader. A caller that loops must not spin, nor keep the store open for long.
@@ -389,6 +400,7 @@ impl Replica {
     /// Waits until the replica stops, and says why.
     pub fn stopped(&self) -> BoxFuture<'_, String> {
         Box::pin(async move {
+            drop(self.leadership.clone().wait_for(|it| it.has_stopped).await);
             let mut metrics = self.raft.metrics();
             loop {
                 if let Err(fatal) = &metrics.borrow_watched().running_state {

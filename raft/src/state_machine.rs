@@ -1,10 +1,11 @@
 //! openraft's state machine over [`Store`].
 //!
 //! Entries are applied in order. Small ones are applied inline, since a thread switch would cost more. Large ones go to
-//! a dedicated thread (`applier`), as do all while the store is at its memory limit and awaits a checkpoint. The state
-//! is updated before anyone is notified: first the store, then the applied index, the observer, and the proposer's
-//! reply.
+//! a dedicated thread (`applier`), as do all while the store is at its memory limit and awaits a checkpoint. An entry
+//! whose records are only on the disk first has them [prefetched](crate::prefetch). The state is updated before anyone is
+//! notified: first the store, then the applied index, the observer, and the proposer's reply.
 
+use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -15,16 +16,18 @@ use openraft::type_config::alias::{SnapshotMetaOf, SnapshotOf};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use roost_storage::activity::Activity;
 use roost_storage::command::{Batch, Effect};
+use roost_storage::log::Log;
+use roost_storage::model::LogPosition;
 use roost_storage::planted::{self, Bug};
 use roost_storage::store::{Applied, AppliedState, Payload, Store};
 use roost_storage::{Fault, codec};
 use tokio::sync::watch;
 
 use crate::applier::Applier;
-use crate::host;
 use crate::snapshot::{SnapshotData, SnapshotSource, membership_of};
 use crate::timeline::{Step, Timeline};
 use crate::types::{Entry, LogId, Response, StoredMembership, TypeConfig, log_id, position};
+use crate::{host, prefetch};
 
 /// Entries applied between yields to the async runtime.
 const APPLY_CHUNK: usize = 64;
@@ -33,7 +36,15 @@ const APPLY_CHUNK: usize = 64;
 const INLINE_BYTES: usize = 64 * 1024;
 
 /// Entries to apply, with whoever waits for each.
-type Chunk = Vec<(Entry, Option<ApplyResponder<TypeConfig>>)>;
+type Chunk = VecDeque<(Entry, Option<ApplyResponder<TypeConfig>>)>;
+
+/// Why the first of the remaining entries was not applied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pause {
+    /// It needs the thread, or none remains.
+    Thread,
+    Prefetch,
+}
 
 /// Observes applied entries. Called in order on the apply path, so it must not block.
 pub trait ApplyObserver: Send + Sync + 'static {
@@ -52,6 +63,8 @@ pub struct StateMachine {
     /// The index after the newest snapshot that openraft was given.
     snapshot_end: Arc<AtomicU64>,
     timeline: Timeline,
+    /// Has the entries behind the one that is being applied.
+    log: Option<Arc<Log>>,
     applier: Applier,
     pub(crate) activity: Activity,
     /// Unset while openraft replays the log at startup. The replay can exceed the memory limit, and then has to
@@ -76,58 +89,69 @@ impl StateMachine {
             applied,
             snapshot_end: Arc::new(snapshot_end),
             timeline,
+            log: None,
             applier,
             activity,
             has_checkpoint_job: Arc::default(),
         }
     }
 
-    /// Records apply times in `timeline`.
-    pub(crate) fn timed(self, timeline: Timeline) -> Self {
-        Self { timeline, ..self }
+    /// Records apply times in `timeline`, and reads ahead in `log`.
+    pub(crate) fn of_replica(self, timeline: Timeline, log: Arc<Log>) -> Self {
+        Self { timeline, log: Some(log), ..self }
     }
 
     fn store(&self) -> &Arc<Store> {
         self.source.store()
     }
 
-    fn apply_one(&self, entry: &Entry) -> Result<Response, Fault> {
+    /// Applies the first entry. Unless it `is_prefetched`, returns `false` instead if it needs the disk.
+    fn apply_first(&self, chunk: &mut Chunk, is_prefetched: bool) -> Result<bool, Fault> {
+        let Some((entry, _)) = chunk.front() else { return Ok(false) };
         let index = entry.log_id.index();
         let ended = self.timeline.begin(Step::Apply, index..=index);
-        let applied = apply(self.store(), entry)?;
+        let applied = with_payload(entry, |position, payload| match is_prefetched {
+            true => self.store().apply(position, payload).map(Some),
+            false => self.store().apply_from_memory(position, payload),
+        });
+        let Some(applied) = applied? else { return Ok(false) };
         ended();
         self.applied.send_replace(Some(index));
         self.observer.applied(index, &applied.effects);
-        Ok(Response { outcomes: applied.outcomes })
+        if let Some((_, Some(responder))) = chunk.pop_front() {
+            responder.send(Response { outcomes: applied.outcomes });
+        }
+        Ok(true)
     }
 
-    /// Applies the leading entries that are fast and cannot block. Returns the rest.
-    fn apply_inline(&self, chunk: Chunk) -> Result<Chunk, Fault> {
+    /// Applies the leading entries that are fast and cannot block.
+    fn apply_inline(&self, chunk: &mut Chunk) -> Result<Pause, Fault> {
         let mut bytes = 0;
-        let mut chunk = chunk.into_iter();
-        while let Some((entry, _)) = chunk.as_slice().first() {
+        while let Some((entry, _)) = chunk.front() {
             if let EntryPayload::Normal(proposal) = &entry.payload {
                 bytes += proposal.0.len();
             }
             if bytes > INLINE_BYTES || !self.store().has_room() {
                 break;
             }
-            self.apply_chunk(chunk.by_ref().take(1).collect())?;
+            if !self.apply_first(chunk, false)? {
+                return Ok(Pause::Prefetch);
+            }
         }
-        Ok(chunk.collect())
+        Ok(Pause::Thread)
     }
 
-    fn apply_chunk(&self, chunk: Chunk) -> Result<(), Fault> {
-        for (entry, responder) in chunk {
+    /// Applies entries until one needs a prefetch. Returns those from that one on.
+    fn apply_on_thread(&self, mut chunk: Chunk, mut is_prefetched: bool) -> Result<Chunk, Fault> {
+        while !chunk.is_empty() {
             if !self.has_checkpoint_job.load(Ordering::Relaxed) && !self.store().has_room() {
                 self.store().checkpoint()?;
             }
-            let response = self.apply_one(&entry)?;
-            if let Some(responder) = responder {
-                responder.send(response);
+            if !self.apply_first(&mut chunk, std::mem::take(&mut is_prefetched))? {
+                break;
             }
         }
-        Ok(())
+        Ok(chunk)
     }
 
     fn snapshot(&self) -> io::Result<Option<SnapshotOf<TypeConfig, SnapshotData>>> {
@@ -144,16 +168,19 @@ impl StateMachine {
 
 /// Applies an entry to a store.
 pub(crate) fn apply(store: &Store, entry: &Entry) -> Result<Applied, Fault> {
+    with_payload(entry, |position, payload| store.apply(position, payload))
+}
+
+fn with_payload<T>(entry: &Entry, apply: impl FnOnce(LogPosition, Payload<'_>) -> T) -> T {
     let position = position(&entry.log_id);
     match &entry.payload {
-        EntryPayload::Blank => store.apply(position, Payload::Blank),
+        EntryPayload::Blank => apply(position, Payload::Blank),
         EntryPayload::Normal(proposal) => {
             let restamped = planted::is(Bug::ClockInApply).then(|| restamped(&proposal.0));
-            let bytes = restamped.as_deref().unwrap_or(&proposal.0);
-            store.apply(position, Payload::Batch(bytes))
+            apply(position, Payload::Batch(restamped.as_deref().unwrap_or(&proposal.0)))
         }
         EntryPayload::Membership(membership) => {
-            store.apply(position, Payload::Membership(&codec::encode(membership)))
+            apply(position, Payload::Membership(&codec::encode(membership)))
         }
     }
 }
@@ -192,12 +219,16 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         let mut chunks = entries.ready_chunks(APPLY_CHUNK);
         while let Some(chunk) = chunks.next().await {
-            let chunk = chunk.into_iter().collect::<io::Result<Vec<_>>>()?;
+            let mut chunk = chunk.into_iter().collect::<io::Result<Chunk>>()?;
             let _step = self.activity.begin();
-            let rest = self.apply_inline(chunk)?;
-            if !rest.is_empty() {
+            let mut is_cold = self.apply_inline(&mut chunk)? == Pause::Prefetch;
+            while let Some((entry, _)) = chunk.front() {
+                if is_cold {
+                    prefetch::for_entry(self.store(), self.log.clone(), entry).await?;
+                }
                 let machine = self.clone();
-                self.applier.run(move || machine.apply_chunk(rest)).await?;
+                chunk = self.applier.run(move || machine.apply_on_thread(chunk, is_cold)).await?;
+                is_cold = true;
             }
         }
         Ok(())

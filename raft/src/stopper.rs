@@ -66,7 +66,7 @@ impl Stopper {
 
     /// Starts the job that stops the replica at a fault, or after a critical job has panicked.
     pub(crate) fn start(&self, jobs: &Jobs) {
-        let job = Job::every("watchdog", POLL_INTERVAL);
+        let job = Job::every("watchdog", POLL_INTERVAL).when_idle(8 * POLL_INTERVAL);
         jobs.spawn(job, (self.clone(), jobs.clone()), |(it, jobs)| it.watch(jobs).boxed());
     }
 

@@ -37,8 +37,13 @@ await build({
   bundle: true,
   minify: true,
   lineLimit: 4000,
-  // This leaves out the browser's store.
-  define: { 'globalThis.indexedDB': 'undefined' },
+  // This leaves out the browser's store and its page events.
+  define: Object.fromEntries(
+    ['indexedDB', 'document', 'navigator', 'addEventListener', 'removeEventListener'].map((name) => [
+      `globalThis.${name}`,
+      'undefined',
+    ]),
+  ),
   format: 'cjs',
   // WeChat adds missing built-in functions to old phones, but no syntax.
   target: 'es2015',

@@ -74,6 +74,7 @@ CLASSES = [
                 ' for one in message.get("files", ()))'
             ),
             "reply_count": Field(default="0", doc="How many replies its thread has."),
+            "version": Field(default="0"),
         },
         properties={
             "text": Field(
@@ -86,7 +87,7 @@ CLASSES = [
     ),
     Class("PartialText", "text streaming", fields={"text": Field(key="body")}),
     Class("Sent", "conversation seq at_ms duplicate", parameters="ok: Json"),
-    Class("Terms", "write add change history join"),
+    Class("Terms", "write add change history join", fields={"managed": Field(default="None")}),
     Class("Changed", "version done", schema="ConversationVersion"),
     Class(
         "Conversation",
@@ -102,6 +103,7 @@ CLASSES = [
                 ' else Message.parse(found["id"], found["last"])'
             ),
             "other": Field(key="with"),
+            "may": Field(default="None"),
             "member_count": Field(default="None"),
             "notifications": Field(default="True", doc="Whether the user has notifications on."),
             **dict.fromkeys(("mentions", "version", "cleared_to"), Field(default="0")),
@@ -216,8 +218,9 @@ CLASSES = [
         "Policies",
         "direct groups add presence user_rate connection_rate profiles edits blocks push_tokens"
         " profile_readers group_visibility",
-        fields=dict.fromkeys(("groups", "profiles"), Field(default='"anyone"')),
+        fields=dict.fromkeys(("groups", "profiles", "contact_requests"), Field(default='"anyone"')),
     ),
+    Class("UserLimits"),
     Class(
         "Signal",
         "conversation user device type data",

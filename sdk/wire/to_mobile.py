@@ -10,6 +10,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from released import adjusted
+
 Schema = dict[str, Any]
 
 NOTICE = "// Generated from docs/reference/openapi.json by `just sdk-types`. Do not edit."
@@ -202,6 +204,8 @@ class Generator:
             kind = self.type_of(one)
             is_nullable = "oneOf" in one or isinstance(one.get("type"), list)
             default = kind.empty if is_nullable or key not in schema.get("required", []) else ""
+            if "x-optional" in one:
+                default = "null"
             given = one.get("default", DEFAULTS.get(key))
             if given is not None and one.get("type") in ("integer", "boolean"):
                 default = json.dumps(given)
@@ -223,5 +227,6 @@ class Generator:
 
 if __name__ == "__main__":
     languages: dict[str, Kotlin | Dart] = {"kotlin": Kotlin(), "dart": Dart()}
-    generator = Generator(languages[sys.argv[1]], json.load(sys.stdin)["components"]["schemas"])
+    schemas = adjusted(json.load(sys.stdin)["components"]["schemas"])
+    generator = Generator(languages[sys.argv[1]], schemas)
     sys.stdout.writelines(f"{line}\n" for line in generator.lines())

@@ -9,6 +9,8 @@ import textwrap
 from collections.abc import Iterator
 from typing import Any
 
+from released import adjusted
+
 Schema = dict[str, Any]
 
 HEADER = """// swift-format-ignore-file
@@ -94,7 +96,7 @@ class Generator:
                 empty = json.dumps(given)
             elif key in schema.get("required", []) and not is_nullable:
                 checks.append(f'{kind}(json: json["{key}"]) != nil')
-            elif empty not in ("false", "[]", "[:]", ".forever"):
+            elif "x-optional" in one or empty not in ("false", "[]", "[:]", ".forever"):
                 kind, empty = f"{kind}?", ""
             yield from doc(one, "    ")
             read = f'json.get("{key}") ?? {empty}'.removesuffix(" ?? ")
@@ -116,5 +118,5 @@ class Generator:
 
 
 if __name__ == "__main__":
-    generator = Generator(json.load(sys.stdin)["components"]["schemas"])
+    generator = Generator(adjusted(json.load(sys.stdin)["components"]["schemas"]))
     sys.stdout.writelines(f"{line}\n" for line in generator.lines())

@@ -64,6 +64,9 @@ pub struct Status {
     pub problem: Option<String>,
 }
 
+/// A search need not find what others have changed within this time.
+const RECENT: Duration = Duration::from_millis(250);
+
 /// The index as searches see it.
 #[derive(Clone, Default)]
 pub(crate) struct Published {
@@ -147,6 +150,12 @@ impl Index {
         applied < covered && lag <= MAX_LAG && self.published().state == State::Ready
     }
 
+    /// Whether a search that begins now may miss a change that is no longer recent.
+    #[doc(hidden)]
+    pub fn is_outdated(&self) -> bool {
+        self.journal.covered().1 > RECENT
+    }
+
     /// Wakes the indexer to process pending changes. Returns whether the index may soon be complete, which is false
     /// during a long build.
     pub fn hurry(&self) -> bool {
@@ -210,7 +219,7 @@ impl Index {
             messages: published.parts.iter().map(Part::live).sum(),
             bytes: on_disk().map(|part| part.segment.bytes).sum(),
             live_bytes: on_disk().map(Part::live_bytes).sum(),
-            lag: self.journal.covered().1,
+            lag: self.journal.lag(),
             purge_age: stale_since.map(|since| since.elapsed()).unwrap_or_default(),
             repairs,
             problem,

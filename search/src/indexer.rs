@@ -38,6 +38,8 @@ pub struct Options {
     pub save_every: Duration,
     /// The messages that one batch reads. The segments in memory are saved once they have half as many.
     pub batch_messages: u64,
+    /// How long a few changes wait for more, while nobody searches.
+    pub gather_for: Duration,
 }
 
 impl Default for Options {
@@ -47,6 +49,7 @@ impl Default for Options {
             purge_deadline: PURGE_DEADLINE,
             save_every: Duration::from_secs(2),
             batch_messages: 64_000,
+            gather_for: Duration::from_secs(30),
         }
     }
 }
@@ -209,6 +212,21 @@ impl Indexer {
         self.start_merge(space)?;
         self.publish();
         Ok(!is_caught_up || has_built || !self.unverified.is_empty())
+    }
+
+    /// Whether a step is due, this long after the last one, although nobody searches and few changes wait.
+    pub(crate) fn is_due(&self, elapsed: Duration) -> bool {
+        let stale_since =
+            self.stale_since().into_iter().chain(self.index.journal.stale_since()).min();
+        let purge_before = self.index.control.lock().purge_before;
+        elapsed >= self.options.gather_for
+            || self.catch_up_target.is_some()
+            || self.scan.is_some()
+            || self.merge.is_some()
+            || self.is_save_due()
+            || stale_since.is_some_and(|since| {
+                since.elapsed() >= self.options.purge_after || Some(since) <= purge_before
+            })
     }
 
     /// Whether a rebuild is wanted, and the disk space.

@@ -13,6 +13,8 @@ use crate::limits::MAX_PENDING_RANGES;
 
 /// With more ranges, a conversation has a single one that spans them.
 const MAX_RANGES_PER_CONVERSATION: usize = 4_096;
+/// This many changes are worth a segment although nobody searches. A search waits for no more than these.
+const ENOUGH_CHANGES: usize = 1_000;
 
 /// How long changes have been waiting.
 #[derive(Debug, Clone, Copy)]
@@ -30,12 +32,15 @@ pub(crate) struct Changes {
     /// The first and last sequences. The ranges are in no order, and may overlap.
     pub(crate) ranges: BTreeMap<ConversationId, Vec<(u64, u64)>>,
     count: usize,
+    /// How many changes were added.
+    added: usize,
     /// Whether any message may differ.
     pub(crate) all_changed: bool,
 }
 
 impl Changes {
     fn add(&mut self, conversation: &ConversationId, first: u64, last: u64) {
+        self.added += 1;
         if self.all_changed {
             return;
         }
@@ -73,6 +78,10 @@ struct Inner {
     next: u64,
     /// Whether the indexer should skip its batching delay.
     is_urgent: bool,
+    /// When the indexer last ended a pause.
+    resumed_at: Option<Instant>,
+    /// Whether it lets changes gather.
+    is_paused: bool,
 }
 
 impl Inner {
@@ -118,7 +127,7 @@ impl Journal {
 
     pub(crate) fn applied(&self, index: u64, effects: &[Effect]) {
         let Some(mut inner) = self.recording() else { return };
-        let was_idle = inner.pending.is_none();
+        let was_short = inner.changes.added < ENOUGH_CHANGES;
         for effect in effects {
             if let Effect::MessagesChanged { conversation, first, last, removes } = effect {
                 inner.changes.add(conversation, *first, *last);
@@ -126,7 +135,7 @@ impl Journal {
             }
         }
         inner.next = inner.next.max(index + 1);
-        let wakes = was_idle && inner.pending.is_some();
+        let wakes = was_short && inner.changes.added >= ENOUGH_CHANGES;
         drop(inner);
         if wakes {
             self.changed.notify_one();
@@ -177,6 +186,15 @@ impl Journal {
         oldest.map_or((inner.next, Duration::ZERO), |it| (it.entry, it.since.elapsed()))
     }
 
+    /// How long the oldest change has been waiting, without the time for which the indexer let changes gather.
+    pub(crate) fn lag(&self) -> Duration {
+        let inner = self.inner.lock();
+        let oldest = inner.taken.or(inner.pending).filter(|_| !inner.is_paused);
+        oldest.map_or(Duration::ZERO, |it| {
+            it.since.max(inner.resumed_at.unwrap_or(it.since)).elapsed()
+        })
+    }
+
     /// The time of the oldest pending deletion.
     pub(crate) fn stale_since(&self) -> Option<Instant> {
         let inner = self.inner.lock();
@@ -189,15 +207,24 @@ impl Journal {
         self.changed.notify_one();
     }
 
-    /// Pauses until `earliest` if there are changes, and otherwise until `latest`.
-    pub(crate) fn pause(&self, earliest: Instant, latest: Instant) {
-        let mut inner = self.inner.lock();
+    /// Pauses until it is [hurried](Self::hurry), enough changes have gathered by `earliest`, or `is_due` says so. That is
+    /// asked at each `interval`.
+    pub(crate) fn pause(&self, earliest: Instant, interval: Duration, is_due: impl Fn() -> bool) {
+        let (mut inner, mut next_check) = (self.inner.lock(), Instant::now() + interval);
+        inner.is_paused = true;
         while !std::mem::take(&mut inner.is_urgent) {
-            let until = if inner.pending.is_some() { earliest } else { latest };
-            if Instant::now() >= until {
-                return;
+            let (has_enough, now) = (inner.changes.added >= ENOUGH_CHANGES, Instant::now());
+            if has_enough && now >= earliest {
+                break;
             }
-            self.changed.wait_until(&mut inner, until);
+            if now < next_check {
+                self.changed.wait_until(&mut inner, if has_enough { earliest } else { next_check });
+            } else if MutexGuard::unlocked(&mut inner, &is_due) {
+                break;
+            } else {
+                next_check = now + interval;
+            }
         }
+        (inner.is_paused, inner.resumed_at) = (false, Some(Instant::now()));
     }
 }

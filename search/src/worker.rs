@@ -11,10 +11,10 @@ use roost_storage::store::Store;
 use crate::index::Published;
 use crate::{Error, Index, Indexer, Options, State, folder};
 
-/// Changes gather for this long after a step, unless a search waits for them.
-const BATCH_DELAY: Duration = Duration::from_millis(250);
-/// The time between two steps without any changes.
-const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+/// Unless a search waits for them, changes gather for at least this long after a step.
+const MIN_BATCH_DELAY: Duration = Duration::from_millis(250);
+/// How often it looks for other work meanwhile.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// All files are verified this often, as the store's are.
 const SCRUB_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 /// The pause after a failure. It doubles with each that follows soon.
@@ -80,7 +80,7 @@ fn run(index: &Arc<Index>, store: &Arc<Store>, folder: &Path, options: &Options)
             control.stop_requested || std::mem::take(&mut control.rebuild_requested)
         };
         while Instant::now() < until && !is_interrupted() {
-            index.journal.pause(until, until);
+            index.journal.pause(until, until.saturating_duration_since(Instant::now()), || true);
         }
         retry = (2 * retry).min(MAX_RETRY_DELAY);
     }
@@ -98,7 +98,8 @@ fn maintain(index: &Index, mut indexer: Indexer) -> Result<(), Error> {
         indexer.finish_merge(false)?;
         if !indexer.step()? {
             drop(step);
-            index.journal.pause(started + BATCH_DELAY, started + IDLE_INTERVAL);
+            let is_due = || indexer.is_due(started.elapsed());
+            index.journal.pause(started + MIN_BATCH_DELAY, POLL_INTERVAL, is_due);
         }
     }
     indexer.close()

@@ -73,7 +73,7 @@ enum BackupCommand {
 
 /// Verify a backup by restoring it into a temporary directory
 ///
-/// The temporary directory (TMPDIR) needs about twice the backup's size, and that of its files. Given a directory, this verifies the
+/// The temporary directory (TMPDIR) needs the backup's size, and that of its files. Given a directory, this verifies the
 /// newest full backup and all log parts after it. Given a log part, it also verifies the full backup and the parts
 /// before it.
 #[derive(Debug, Args)]
@@ -178,19 +178,23 @@ pub(super) fn reach_buckets(proxy: Option<reqwest::Url>, authorities: &[PathBuf]
     roost_backups::reach_buckets(network.unwrap_or_default(), Default::default());
 }
 
+/// Uses the network settings that a node started here would use.
+pub(super) fn reach_buckets_as_node() {
+    let file = Settings::default().merged(None).unwrap_or_default();
+    let proxy = std::env::var("ROOST_OUTBOUND_PROXY").ok().or(file.outbound_proxy);
+    let authorities = std::env::var("ROOST_WEBHOOK_AUTHORITIES").ok();
+    let authorities =
+        authorities.map(|list| list.split_terminator(',').map(|it| it.trim().into()).collect());
+    reach_buckets(
+        proxy.and_then(|url| url.parse().ok()),
+        &authorities.or(file.webhook_authorities).unwrap_or_default(),
+    );
+}
+
 impl Backup {
     /// Makes, lists, verifies or schedules backups.
     pub(crate) async fn run(mut self) -> anyhow::Result<()> {
-        // Use the network settings that a node started here would use.
-        let file = Settings::default().merged(None).unwrap_or_default();
-        let proxy = std::env::var("ROOST_OUTBOUND_PROXY").ok().or(file.outbound_proxy);
-        let authorities = std::env::var("ROOST_WEBHOOK_AUTHORITIES").ok();
-        let authorities =
-            authorities.map(|list| list.split_terminator(',').map(|it| it.trim().into()).collect());
-        reach_buckets(
-            proxy.and_then(|url| url.parse().ok()),
-            &authorities.or(file.webhook_authorities).unwrap_or_default(),
-        );
+        reach_buckets_as_node();
         match self.command.take() {
             Some(BackupCommand::Schedule(schedule)) => schedule.run().await,
             Some(BackupCommand::List(list)) => list.run().await,

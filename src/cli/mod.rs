@@ -183,7 +183,18 @@ fn run_boxed(command: LocalBoxFuture<'_, anyhow::Result<()>>) -> anyhow::Result<
     let outcome = runtime.block_on(command);
     // A blocked read of stdin must not hold up the end.
     runtime.shutdown_background();
+    await_sled();
     outcome
+}
+
+/// Gives the runtime's last threads up to five seconds to close sled.
+fn await_sled() {
+    for _ in 0..500 {
+        if !roost_storage::engine::sled::SledEngine::is_any_open() {
+            return;
+        }
+        thread::sleep(std::time::Duration::from_millis(10));
+    }
 }
 
 /// One core is left to what has threads of its own: the log's writer, checkpoints, the engine. With

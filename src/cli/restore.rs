@@ -1,5 +1,6 @@
 //! `roost restore`: creates a cluster from a backup and the log saved after it.
 
+pub(super) mod checklist;
 pub(super) mod chosen;
 
 use std::cell::Cell;
@@ -29,7 +30,7 @@ use super::serve::Serve;
 /// `roost push resume`, `roost wechat resume` and `roost backup schedule paused=no`.
 /// Start it with `roost serve` and the same settings, then invite more nodes.
 ///
-/// The command fails if a file is missing, or no saved log reaches the time of --until. If it fails or is interrupted while
+/// The command fails if a file is missing, or the time of --until is ambiguous or beyond the saved log. If it fails or is interrupted while
 /// it copies files, repeat it to resume, or start the node, which fetches the rest.
 ///
 /// With --check, the backup is verified in a temporary directory, and nothing else is written.
@@ -48,6 +49,9 @@ pub(crate) struct Restore {
     /// The point in time to restore to, in UTC; the log saved next to the backup is applied up to it
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     until: Option<u64>,
+    /// The last log entry to restore, if a wrong clock made the time of --until ambiguous; the error names the candidates
+    #[arg(long, value_name = "ENTRY", requires = "until")]
+    until_entry: Option<u64>,
     /// The ID of the cluster whose backups to restore, if several share the directory; see `roost backup list`
     #[arg(long, value_name = "ID", value_parser = chosen::cluster)]
     cluster: Option<String>,
@@ -84,7 +88,8 @@ impl Restore {
         if unfinished.is_none() {
             check_empty(&config.data)?;
         }
-        let chosen = Selection::find(&self.file, self.cluster.as_deref(), self.until).await?;
+        let mut chosen = Selection::find(&self.file, self.cluster.as_deref(), self.until).await?;
+        chosen.until_entry = self.until_entry;
         let request = self.request(&chosen);
         if let Some(unfinished) = unfinished {
             ensure!(
@@ -115,6 +120,9 @@ impl Restore {
             .latest_restorable_ms()
             .map_or_else(String::new, |ms| format!(", up to {}", time(ms)));
         note!("reading {} and {} log parts{reach}", chosen.backup, chosen.log.len());
+        if let (None, Ok(lineage)) = (self.until, chosen.lineage(&key).await) {
+            chosen.newer_backups(&lineage).await.iter().for_each(|newer| note!("warning: {newer}"));
+        }
         let data = config.data.display();
         if self.node.is_check() {
             let Restored { counts, missing_files, .. } = tokio::select! {
@@ -160,6 +168,7 @@ impl Restore {
         say!(
             "{data} has {messages} messages of {users} users now. Start it: roost serve --data {data}"
         );
+        checklist::lines(true).iter().for_each(|line| note!("{line}"));
         fetched
     }
 
@@ -171,8 +180,9 @@ impl Restore {
             .until
             .map(|ms| humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms)));
         let until = until.map(|it| format!(" --until {it}"));
+        let entry = self.until_entry.map(|it| format!(" --until-entry {it}"));
         let files_to = self.files_to.as_ref().map(|it| format!(" --files-to {it}"));
-        [Some(last), until, files_to].into_iter().flatten().collect()
+        [Some(last), until, entry, files_to].into_iter().flatten().collect()
     }
 
     async fn fetch_files(&self, config: &NodeConfig) -> anyhow::Result<()> {

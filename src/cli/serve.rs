@@ -9,19 +9,21 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::{Args, CommandFactory as _};
 use roost_cluster::host;
-use roost_config::disk::{DiskLimits, is_full_disk};
+use roost_config::disk::{DiskFull, DiskLimits, is_full_disk};
 use roost_config::{
     ExtraSettings, LogFormat, NodeConfig, PlainHttp, Settings, open_files, path_parser,
     unknown_parts, variables,
 };
 use roost_edge::{EdgeOptions, Supervisor};
-use roost_node::{self as node, MetDamage, Node, Renumbered, is_repair_due};
+use roost_node::{self as node, MetDamage, Node, Phase, Renumbered, is_repair_due};
 use roost_service::warnings::SET_ISSUERS;
+use roost_storage::engine::sled::SledEngine;
 use roost_tools::dev::{KILL, READY};
 use roost_tools::folder::{Description, NODE_FILE, NodeEntry, refuse_cluster_folder};
 use roost_tools::open::invite;
 use roost_tools::output::{announce, data_flag, invocation, note};
 use roost_tools::target::reachable;
+use rustls::pki_types::CertificateDer;
 use sd_notify::NotifyState;
 use tokio::io::AsyncReadExt as _;
 use tokio::signal::unix::{SignalKind, signal};
@@ -32,6 +34,7 @@ use tracing_subscriber::fmt::format::JsonFields;
 
 use self::full_disk::{Backoff, FreeSpace};
 use super::join;
+use super::recover::request;
 use crate::log_lines::{Escaped, Journal, JsonLines, RateLimited};
 
 mod check;
@@ -43,6 +46,15 @@ const LOW_FILE_LIMIT: usize = 16_384;
 const READY_INTERVAL: Duration = Duration::from_millis(20);
 /// Timeout of the readiness read barrier.
 const BARRIER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Why a node has stopped.
+enum End {
+    /// A signal, or the end of stdin.
+    Requested,
+    /// `roost recover` has asked for its data directory.
+    Paused,
+    Fault(String),
+}
 
 /// Run a node
 ///
@@ -61,7 +73,8 @@ pub(crate) struct Serve {
     /// The configuration file [default: ./roost.toml, else DATA/roost.toml, if it exists]
     #[arg(long, env = "ROOST_CONFIG", value_name = "FILE", value_parser = path_parser())]
     config: Option<PathBuf>,
-    /// Validate and print the settings, without starting or changing anything
+    /// Only check, without starting or changing anything: `serve` validates and prints the settings, and `restore`
+    /// verifies the backup
     #[arg(long)]
     check: bool,
     #[command(flatten)]
@@ -86,14 +99,19 @@ impl Serve {
 
     /// Loads the node's configuration.
     pub(super) fn load(&self) -> anyhow::Result<NodeConfig> {
-        Ok(self.settings.clone().load(self.config.as_deref())?)
+        let config = self.settings.clone().load(self.config.as_deref())?;
+        self.extra()?.check_encryption(&config.data, &config.keys_folder())?;
+        Ok(config)
+    }
+
+    pub(super) fn extra(&self) -> anyhow::Result<ExtraSettings> {
+        Ok(self.extra.clone().merged(self.config.as_deref(), self.settings.data.as_deref())?)
     }
 
     /// Runs the node until a signal stops it or it fails.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         let mut config = self.load()?;
-        let extra =
-            self.extra.clone().merged(self.config.as_deref(), self.settings.data.as_deref())?;
+        let extra = self.extra()?;
         check::connection_limit(&config)?;
         check::metrics_port(&config, &extra)?;
         if self.check {
@@ -115,15 +133,26 @@ impl Serve {
         refuse_cluster_folder(&config.data)?;
         let mut stop = std::pin::pin!(stop_requested(self.stop_on_stdin_eof)?);
         let limits = DiskLimits::from(&config);
-        let mut backoff = Backoff::default();
+        let mut backoff = Backoff::inherited();
         loop {
+            if request::is_made(&config.data) {
+                tracing::warn!("waiting for `roost recover` to end");
+                notify_systemd(&[NotifyState::Status("waiting for roost recover")]);
+                tokio::select! {
+                    () = request::ended(&config.data) => {}
+                    () = answer(Phase::Recovering, &config) => {}
+                    () = &mut stop => return Ok(()),
+                }
+            }
             let started = Instant::now();
             let failure =
                 match run_node(&config, &extra, self.stop_on_stdin_eof, stop.as_mut()).await {
-                    Ok(None) => return Ok(()),
+                    Ok(End::Requested) => return Ok(()),
+                    Ok(End::Paused) => continue,
+                    _ if request::is_made(&config.data) => continue,
                     // The next start repairs it from a peer.
-                    Ok(Some(_)) if is_repair_due(&config.data) => continue,
-                    Ok(Some(reason)) => anyhow!("the node stopped: {reason}"),
+                    Ok(End::Fault(_)) if is_repair_due(&config.data) => continue,
+                    Ok(End::Fault(reason)) => anyhow!("the node stopped: {reason}"),
                     Err(damage) if damage.is::<MetDamage>() => {
                         tracing::error!("{damage:#}");
                         continue;
@@ -136,7 +165,11 @@ impl Serve {
                     }
                     Err(failure) => failure,
                 };
-            if !is_full_disk(&failure) {
+            if !is_full_disk(&failure) && !full_disk::is_exhausted(&limits) {
+                // Another node's directory is not this one's to describe.
+                if config.data.join(NODE_FILE).exists() && !request::is_in_use(&config.data) {
+                    node::record_exit(&config, &failure).await;
+                }
                 return Err(failure);
             }
             tracing::error!(
@@ -146,47 +179,95 @@ impl Serve {
             node::release_quarantine(&limits, u64::MAX);
             let retry_at = backoff.after_failure(started.elapsed());
             let space_check = async {
+                if SledEngine::needs_new_process() {
+                    tokio::time::sleep_until(retry_at).await;
+                    return tracing::error!(
+                        "cannot restart the process: {}",
+                        backoff.execute_again()
+                    );
+                }
                 let config = config.clone();
                 drop(host::run_blocking(move || node::remove_leftovers(&config)).await);
-                full_disk::wait(retry_at, || FreeSpace::measure(&limits)).await;
+                let parts_bytes = limits.parts_bytes();
+                full_disk::wait(retry_at, || FreeSpace::measure(&limits, parts_bytes)).await;
             };
             tokio::select! {
                 () = space_check => tracing::info!("disk space is available again: starting the node"),
+                () = answer(Phase::DiskFull, &config) => {}
                 () = &mut stop => return Ok(()),
             }
         }
     }
 }
 
-/// Runs the node until it is told to stop, or stops at a fault, which is returned.
+/// Answers on the client port until the future is dropped.
+async fn answer(phase: Phase, config: &NodeConfig) {
+    match node::keys(config) {
+        Ok(keys) => match phase.answer(config, &keys).await {},
+        // The next start reports that.
+        Err(_) => std::future::pending().await,
+    }
+}
+
+/// Runs the node once. Afterwards, this process can open its store again.
 async fn run_node(
     config: &NodeConfig,
     extra: &ExtraSettings,
     supervised: bool,
     mut stop: Pin<&mut impl Future<Output = ()>>,
-) -> anyhow::Result<Option<String>> {
+) -> anyhow::Result<End> {
     join::refuse_unfinished(config)?;
     let keys = node::keys(config)?;
     let authority = keys.trusted.clone();
+    // A node that has moved must be found while it repairs itself. A full disk must not keep it from freeing space.
+    if config.listen.port() != 0 && !request::is_in_use(&config.data) {
+        drop(Description::move_node(&config.data, reachable(config.listen).to_string()));
+    }
     // Recovery may be slow, and is safe to interrupt.
     let mut edge = EdgeOptions::from(config);
     edge.supervisor = supervised.then(supervisor);
     let node = tokio::select! {
         node = Node::start_with_extra(config, keys, edge, extra.clone()) => node?,
-        () = &mut stop => return Ok(None),
+        () = request::granted(&config.data, async || !is_repair_due(&config.data)) => return Ok(End::Paused),
+        () = &mut stop => return Ok(End::Requested),
     };
-    write_node_file(config, &node)?;
+    let end = supervise(&node, config, authority, supervised, stop.as_mut()).await;
+    // STOPPING=1 starts systemd's stop timer for good, and after a fault this process may go on.
+    notify_systemd(&[match &end {
+        Ok(End::Requested) => NotifyState::Stopping,
+        Err(why) if why.is::<Renumbered>() => NotifyState::Status("rejoining the cluster"),
+        _ => NotifyState::Status("recovering from a fault"),
+    }]);
+    match end {
+        Ok(End::Requested) => node.shutdown().await,
+        _ => tokio::select! {
+            () = node.shutdown_for_restart() => {}
+            () = stop => return Ok(End::Requested),
+        },
+    }
+    end
+}
+
+/// Announces a started node, and waits until it has to stop.
+async fn supervise(
+    node: &Node,
+    config: &NodeConfig,
+    authority: Vec<CertificateDer<'static>>,
+    supervised: bool,
+    stop: Pin<&mut impl Future<Output = ()>>,
+) -> anyhow::Result<End> {
+    write_node_file(config, node)?;
     // The other nodes may be started only once this one reports readiness.
     notify_systemd(&[NotifyState::Ready, NotifyState::Status("waiting for the other nodes")]);
     let ready = async {
-        while !is_ready(&node).await {
+        while !is_ready(node).await {
             sleep(READY_INTERVAL).await;
         }
         notify_systemd(&[NotifyState::Status("serving")]);
         if supervised {
             announce!("{READY}");
         } else {
-            print_welcome(config, &node).await;
+            print_welcome(config, node).await;
         }
         std::future::pending::<()>().await;
     };
@@ -205,27 +286,17 @@ async fn run_node(
         .await;
         std::future::pending::<()>().await;
     };
-    let failure = tokio::select! {
-        () = &mut stop => Ok(None),
-        () = join => Ok(None),
-        reason = node.failed() => Ok(Some(reason)),
-        renumbered = node.rejoined(config) => Err(renumbered.into()),
-        () = ready => Ok(None),
-    };
-    // STOPPING=1 starts systemd's stop timer for good, and after a fault this process may go on.
-    notify_systemd(&[match &failure {
-        Ok(None) => NotifyState::Stopping,
-        Ok(Some(_)) => NotifyState::Status("recovering from a fault"),
-        Err(_) => NotifyState::Status("rejoining the cluster"),
-    }]);
-    match failure {
-        Ok(None) => node.shutdown().await,
-        _ => tokio::select! {
-            () = node.shutdown_for_restart() => {}
-            () = stop => return Ok(None),
+    tokio::select! {
+        () = stop => Ok(End::Requested),
+        () = join => Ok(End::Requested),
+        reason = node.failed() => match node.cluster().ran_out_of_space() {
+            true => Err(DiskFull(format!("the node stopped: {reason}")).into()),
+            false => Ok(End::Fault(reason)),
         },
+        () = request::granted(&config.data, async || node.can_send().await) => Ok(End::Paused),
+        renumbered = node.rejoined(config) => Err(renumbered.into()),
+        () = ready => Ok(End::Requested),
     }
-    failure
 }
 
 /// Notifies systemd, if it supervises this process.

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::{Attempt, Rejection, Reply, check_extended, copied};
 use crate::limits::MAX_FAN_OUT;
+use crate::members::rights::as_backend;
 use crate::messages::send::{Content, send};
 use crate::messages::{Extras, Target};
 use crate::model::{ClientId, UserId, WebhookId};
@@ -113,7 +114,7 @@ fn send_all(
             original_fingerprint: None,
             keeps_unread: false,
         };
-        match send(tx, user, target, &client_id, Attempt(0), content) {
+        match as_backend(tx, |tx| send(tx, user, target, &client_id, Attempt(0), content)) {
             Ok(_) => tx.expire_dedup()?,
             Err(Refusal::Rejected(why)) => rejections.push(why),
             Err(Refusal::Fault(fault)) => return Err(fault),

@@ -133,6 +133,20 @@ pub mod version {
     pub const CONCEALMENT: u32 = ADMIN_ACCESS;
     /// Tokens and file URLs name their issuer, and all nodes enforce its revocation.
     pub const ISSUERS: u32 = ADMIN_ACCESS;
+    /// A revocation makes only its user's writes stale.
+    pub const OWN_REVOCATIONS: u32 = ADMIN_ACCESS;
+    /// Users can have limits of their own, and all nodes enforce the policies for open sign-up.
+    pub const USER_LIMITS: u32 = ADMIN_ACCESS;
+    /// At the device limit, devices that can be notified are replaced last.
+    pub const NOTIFIED_DEVICES: u32 = ADMIN_ACCESS;
+    /// The text of a reaction that nobody uses any more can be erased.
+    pub const REACTION_ERASURE: u32 = ADMIN_ACCESS;
+    /// A forwarded batch may wait at the leader for the next entry.
+    pub const DEFERRAL: u32 = ADMIN_ACCESS;
+    /// Managed conversations, a permission for every action, slow mode, labels, and direct conversations with a key.
+    pub const GOVERNANCE: u32 = ADMIN_ACCESS;
+    /// An edit can depend on a message's version or stream it again, and a reply's sources have their own limit.
+    pub const MESSAGE_VERSIONS: u32 = ADMIN_ACCESS;
 
     /// The newest version that this build supports.
     pub const NEWEST: u32 = ADMIN_ACCESS;
@@ -246,6 +260,13 @@ pub(crate) enum Kind {
     DiscardedImport = 137,
     DeliveredTo = 138,
     AdminAccess = 139,
+    Revocations = 140,
+    UserLimits = 141,
+    UnusedReactions = 142,
+    Controls = 143,
+    MemberLabel = 144,
+    LastSend = 145,
+    ProtectedFile = 146,
 }
 
 /// Removes a bounded number of a deleted user's records, and returns how many.

@@ -5,6 +5,7 @@
 //! [`Effect`]s that tell the node which queues grew.
 
 mod table;
+mod names;
 mod facts;
 mod batch;
 mod condition;
@@ -12,7 +13,7 @@ mod outcome;
 mod parts;
 
 pub use self::batch::{Batch, Forwarded, Pipelined};
-pub use self::condition::{Condition, Ground, Guarded};
+pub use self::condition::{Condition, Ground, Guarded, Privileged};
 pub use self::facts::Reach;
 pub(crate) use self::facts::check_extended;
 pub use self::outcome::{Effect, Outcome, Rejection, Reply};

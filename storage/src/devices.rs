@@ -6,11 +6,11 @@ use crate::command::{Effect, Rejection, Reply};
 use crate::model::{DeviceId, UserId};
 use crate::store::lookup::Lookup;
 use crate::store::tx::{Refusal, Tx};
-use crate::store::{MetadataKey, View, metadata};
+use crate::store::{MetadataKey, View, keys, metadata};
 use crate::users::delete::check_not_deleted;
 use crate::{Fault, notifications, version, wechat};
 
-/// Maximum devices per user. A further one replaces the least recently used.
+/// Maximum devices per user. A further one replaces the least recently used, preferably one without a push token.
 pub const MAX_DEVICES_PER_USER: usize = 64;
 /// Minimum interval between records of a device's use, in milliseconds (a day).
 pub const DEVICE_USE_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -112,14 +112,24 @@ pub(crate) fn register(
     Ok(Reply::Cursor { cursor: new.cursor })
 }
 
-/// Removes the least recently used device. If it is still in use, it registers again.
+/// Removes the least recently used device, preferably one that cannot be notified.
 fn evict_least_used(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
-    let devices = tx.devices(user)?;
-    let unused = devices.into_iter().min_by_key(|(_, record)| record.used_at_ms);
-    if let Some((device, record)) = unused {
+    let mut ranked = Vec::new();
+    for (device, record) in tx.devices(user)? {
+        let token = keys::metadata(&MetadataKey::Device(user.clone(), device.clone()));
+        let is_notified = tx.ledger.state.since(version::NOTIFIED_DEVICES)
+            && (tx.metadata_at(&token)?.is_some() || wechat::is_linked(tx, user, &device)?);
+        ranked.push((is_notified, device, record));
+    }
+    let unused =
+        ranked.into_iter().min_by_key(|(is_notified, _, it)| (*is_notified, it.used_at_ms));
+    if let Some((_, device, record)) = unused {
         forget_metadata(tx, user, &device)?;
         let slot = tx.user_slot(user)?;
-        tx.write(|to| to.set_device(slot, &device, Some(record), None));
+        tx.write(|to| {
+            to.set_device(slot, &device, Some(record), None);
+            to.emit(Effect::CursorMoved { user: user.clone(), device, cursor: 0 });
+        });
     }
     Ok(())
 }

@@ -10,12 +10,9 @@
 //! 2. `catalogue`: the state machine [versions](version), and the kinds of metadata records;
 //! 3. [`command`]: the table of commands, their replies and their effects;
 //! 4. [`codec`]: how all of it becomes versioned, checked bytes;
-//! 5. [`fs`]: the file trait below the log, the journal and the snapshots, real and simulated;
-//! 6. [`log`]: the durable, ordered Raft log;
-//! 7. [`engine`]: the cold tier's engine trait and its implementations;
-//! 8. `cold`: the cold tier: atomic checkpoints and snapshots over such an engine;
-//! 9. [`store`]: the hot tier, `apply`, queries, checkpoints, snapshots;
-//! 10. [`parts`]: the bytes of files, which are not in the log or the store.
+//! 5. [`roost_storage_base`]: the file system, the log, the engines and file parts, which know nothing about chat;
+//! 6. `cold`: the cold tier: atomic checkpoints and snapshots over such an engine;
+//! 7. [`store`]: the hot tier, `apply`, queries, checkpoints, snapshots.
 //!
 //! Each feature has one module with its types, limits, keys, handlers and queries; [`reports`] is a small example. [`legacy`] holds
 //! what only old versions reach, and `released` the former public paths.
@@ -25,15 +22,8 @@ pub mod limits;
 pub mod model;
 pub mod command;
 pub mod codec;
-pub mod activity;
-pub mod background;
-pub mod timings;
-pub mod fs;
-pub mod log;
-pub mod engine;
 pub(crate) mod cold;
 pub mod store;
-pub mod parts;
 
 // The features.
 pub mod messages;
@@ -42,6 +32,7 @@ pub mod reactions;
 pub mod receipts;
 pub mod conversations;
 pub mod members;
+pub mod governance;
 pub mod relations;
 mod profiles;
 pub mod devices;
@@ -62,14 +53,10 @@ pub mod streams;
 pub mod imports;
 pub mod legacy;
 
-pub mod planted;
-
-mod buffers;
-mod fault;
-mod gather;
 mod released;
 
 pub use catalogue::version;
-pub use fault::Fault;
-pub use gather::Gather;
 pub use released::{access, eviction, feed, note};
+pub use roost_storage_base::{
+    Fault, Gather, activity, background, engine, fs, log, parts, planted, timings,
+};

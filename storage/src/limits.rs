@@ -2,6 +2,11 @@
 //!
 //! A bound that depends on another is proven at compile time at the end of this file.
 
+pub use roost_storage_base::limits::{
+    ENGINE_CACHE_BYTES, MAX_DECODE_BYTES, MAX_ENGINE_BATCH_KEYS, MAX_ENTRY_BYTES,
+    TARGET_ENGINE_BATCH_BYTES,
+};
+
 pub use crate::released::limits::*;
 
 /// Longest user, device, conversation or client id, in bytes.
@@ -52,8 +57,6 @@ pub const MAX_BATCHES_IN_FLIGHT: usize = 32;
 pub const MAX_SKIPPED_IDS: u64 = 1 << 44;
 /// Most commands in one log entry.
 pub const MAX_BATCH_COMMANDS: usize = 1_024;
-/// Largest log entry payload, in bytes.
-pub const MAX_ENTRY_BYTES: usize = 4 * 1024 * 1024;
 /// Commands are gathered into one entry up to this many bytes of bodies.
 pub const TARGET_BATCH_BYTES: usize = 1024 * 1024;
 /// Commands are gathered into one entry up to about this many references, over all queues.
@@ -72,8 +75,6 @@ pub const MESSAGE_SEGMENT_MESSAGES: usize = 1_000;
 pub const DEDUP_SEGMENT_RECORDS: usize = 128;
 /// Decoded message segments that queries keep for each other, in bytes.
 pub const SEGMENT_CACHE_BYTES: usize = 16 * 1024 * 1024;
-/// Largest value that the codec decodes, whatever its caller allows, in bytes.
-pub const MAX_DECODE_BYTES: usize = 16 * 1024 * 1024;
 /// Longest key of the cold tier, without the shard in front, in bytes.
 pub const MAX_KEY_BYTES: usize = 512;
 /// Largest value of the cold tier, in bytes: the one bound of its writer and of all its readers. Stores of layouts 6 and 7
@@ -81,12 +82,6 @@ pub const MAX_KEY_BYTES: usize = 512;
 pub const MAX_VALUE_BYTES: usize = 1024 * 1024 + MESSAGE_SEGMENT_MESSAGES * EMPTIED_GROWTH_BYTES;
 /// What emptying adds to a message at most: a deleted sender's successor, an end, and when it changed.
 const EMPTIED_GROWTH_BYTES: usize = 64;
-/// Most keys in one write batch of an engine: sled's memory explodes with large ones.
-pub const MAX_ENGINE_BATCH_KEYS: usize = 32;
-/// Bytes of keys and values at which an engine's write batch is closed.
-pub const TARGET_ENGINE_BATCH_BYTES: usize = 1024 * 1024;
-/// Memory that an engine may use for its block cache, in bytes.
-pub const ENGINE_CACHE_BYTES: usize = 64 * 1024 * 1024;
 /// A store gives back room on the disk once it let go of one byte in so many there.
 pub const RECLAIM_SHARE: u64 = 16;
 /// Nor does it for less than this, in bytes.
@@ -104,7 +99,6 @@ const _: () = assert!(DEDUP_EXPIRE_PER_COMMAND > 1);
 const _: () = assert!(TARGET_BATCH_BYTES + 2 * MAX_BODY_BYTES <= MAX_ENTRY_BYTES);
 const _: () = assert!(TARGET_BATCH_BYTES + MAX_ANSWERS * 2 * MAX_BODY_BYTES <= MAX_ENTRY_BYTES);
 const _: () = assert!(MAX_ENTRY_BYTES * 4 <= DEFAULT_DIRTY_BYTES);
-const _: () = assert!(MAX_ENTRY_BYTES <= MAX_DECODE_BYTES);
 const _: () =
     assert!(TARGET_FRAME_BYTES + MAX_KEY_BYTES + MAX_VALUE_BYTES + 64 * 1024 <= MAX_FRAME_BYTES);
 const _: () = assert!(MAX_FRAME_BYTES <= MAX_DECODE_BYTES);

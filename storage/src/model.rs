@@ -5,6 +5,7 @@
 
 mod id;
 
+pub use roost_storage_base::model::LogPosition;
 use serde::{Deserialize, Serialize};
 
 pub use self::id::{ClientId, ConversationId, DeviceId, InvalidId, SettingId, UserId, WebhookId};
@@ -13,12 +14,3 @@ pub use crate::released::model::*;
 /// One Raft group with its own log, state and queues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ShardId(pub u16);
-
-/// A position in the replicated log.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct LogPosition {
-    /// The leader's term.
-    pub term: u64,
-    /// The entry's index; the first entry has index 0 (openraft's convention).
-    pub index: u64,
-}

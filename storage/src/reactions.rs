@@ -1,8 +1,11 @@
 //! Reactions: counted in the message, and recorded for each member who reacts.
 
+pub(crate) mod unused;
+
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
+pub use self::unused::{MAX_ERASED_REACTIONS, UnusedReactionScan};
 use crate::command::{Rejection, Reply};
 use crate::members::rights::{Action, check_visible, permit};
 use crate::messages::Message;
@@ -31,7 +34,7 @@ pub const MAX_MEMBERS_TOLD_OF_REACTIONS: usize = 1_000;
 /// A distinct reaction to a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reaction {
-    /// An emoji, or the application's own word.
+    /// An emoji, or the application's own word. It is empty once it has been erased.
     pub text: CompactString,
     /// How many members currently use it.
     pub count: u32,
@@ -90,6 +93,9 @@ pub(crate) fn react(
     }
     let count = &mut reactions[index].count;
     *count = if on { *count + 1 } else { count.saturating_sub(1) };
+    if *count == 0 {
+        unused::record(tx, &conversation, seq)?;
+    }
     let new_mask = old_mask ^ bit;
     metadata::put(tx, key, (new_mask != 0).then(|| codec::encode(&new_mask).into()))?;
     let conversation_slot = tx.conversation_slot(&conversation)?;

@@ -10,7 +10,7 @@ use crate::store::{View, records};
 pub struct Streaming {
     pub conversation: ConversationId,
     pub seq: u64,
-    /// When it was sent, in milliseconds since the Unix epoch.
+    /// When it began to stream, in milliseconds since the Unix epoch.
     pub at_ms: u64,
 }
 

@@ -38,7 +38,7 @@ impl IndexEntries {
     pub(crate) fn of(message: &Message) -> Option<Self> {
         let (seq, root, ends_ms) = (message.seq, message.thread(), message.expires_at_ms);
         let streaming_since_ms =
-            (message.progress() == Progress::Streaming).then_some(message.at_ms);
+            (message.progress() == Progress::Streaming).then(|| message.streaming_since_ms());
         let is_recorded = root.is_some() || streaming_since_ms.is_some();
         is_recorded.then_some(Self { seq, root, ends_ms, streaming_since_ms })
     }

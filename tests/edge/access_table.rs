@@ -41,7 +41,7 @@ const ROUTES: &[(Level, &str, &str)] = &[
     (Level::Backend, "conversations", "createConversation changeConversation deleteConversation setRetention dryRunRetention \
         addMember removeMember setRole muteMember unmuteMember banUser unbanUser setNotifications"),
     (Level::Backend, "users", "signOut showSuspension suspendUser unsuspendUser listDevices removeDevice setPush removePush \
-        setFileQuota"),
+        setFileQuota showUserLimits setUserLimits"),
     (Level::Backend, "delete_users", "deleteUser showDeletion restoreUser"),
     (Level::Backend, "reports", "listReports getReport closeReport"),
     (Level::Backend, "wechat", "listFollowers readFollower bindFollower unbindFollower"),
@@ -53,8 +53,14 @@ const ROUTES: &[(Level, &str, &str)] = &[
         dryRunDisk showErasure setErasure requestErasure backup backupTransfer backupPart setBackupHold endBackupHold \
         showBackups setBackups getCluster addNode moveNode removeNode promoteNode demoteNode moveLeader checkNode getCa \
         startCaRotation cancelCaRotation finishCaRotation tokenKeys retireTokenKey revokeName revokeUserTokens revokeFileUrls \
-        revokeLogoutKeys"),
+        revokeLogoutKeys showPreset showUsage getVerdict acceptClock"),
 ];
+
+/// Whether a user can call the route with this `operationId`.
+pub(crate) fn admits_users(id: &str) -> bool {
+    let rows = ROUTES.iter().filter(|(level, ..)| *level <= Level::User);
+    rows.flat_map(|(.., ids)| ids.split(' ')).any(|it| it.trim_end_matches('*') == id)
+}
 
 /// Each scope, with the operations that it allows in a user's name.
 #[rustfmt::skip]

@@ -18,7 +18,8 @@ use crate::support::{TestNode, bodies, eventually};
 /// A mock webhook receiver, which records the events of accepted calls.
 pub(crate) struct Hook {
     pub(crate) url: String,
-    events: Arc<Mutex<Vec<Value>>>,
+    /// The events of each.
+    calls: Arc<Mutex<Vec<Vec<Value>>>>,
 }
 
 impl Hook {
@@ -29,12 +30,12 @@ impl Hook {
         mut settings: Value,
         respond: fn(&[Value]) -> (u16, String),
     ) -> Self {
-        let events = Arc::new(Mutex::new(Vec::new()));
-        let recorded = Arc::clone(&events);
+        let calls = Arc::new(Mutex::new(Vec::new()));
+        let recorded = Arc::clone(&calls);
         let handler = move |Json(call): Json<Value>| async move {
             let events = call["events"].as_array().unwrap();
             let (status, body) = respond(events);
-            recorded.lock().extend(events.iter().filter(|_| status == 200).cloned());
+            recorded.lock().extend((status == 200).then(|| events.clone()));
             (StatusCode::from_u16(status).unwrap(), [("retry-after", "1800")], body)
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -46,11 +47,15 @@ impl Hook {
         let path = format!("/v1/webhooks/{name}");
         let (status, created) = node.http("PUT", &path, Some(&node.admin()), Some(settings)).await;
         assert!(status < 300, "{created}");
-        Self { url, events }
+        Self { url, calls }
     }
 
     pub(crate) fn events(&self) -> Vec<Value> {
-        self.events.lock().clone()
+        self.calls.lock().concat()
+    }
+
+    pub(crate) fn call_sizes(&self) -> Vec<usize> {
+        self.calls.lock().iter().map(Vec::len).collect()
     }
 
     fn message_ids(&self) -> Vec<String> {
@@ -211,5 +216,21 @@ async fn a_call_that_is_too_large_is_split_and_a_receiver_can_ask_for_a_pause() 
     send_message(&node, "bot", "busy").await;
     eventually("the call fails", async || status(&node).await["next_try_ms"].is_u64()).await;
     assert!(status(&node).await["next_try_ms"].as_u64() >= Some(asked_ms + 1_800_000));
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slow_mode_drops_none_of_a_bots_replies() {
+    let node = TestNode::start().await;
+    wait_for_newest_version(&node).await;
+    Hook::set(&node, "bot", json!({ "user": "bot" }), echo).await;
+    let group = json!({ "kind": "group", "client_id": "g", "members": ["bot"], "terms": { "slow_ms": 60_000 } });
+    let id = ask(&node, "alice", "create_conversation", group).await["conversation"].take();
+    for body in ["one", "two"] {
+        let fields = json!({ "conversation": id, "client_id": body, "body": body });
+        ask(&node, "alice", "send", fields).await;
+        wait_for_webhooks(&node).await;
+    }
+    assert_eq!(bodies(&replies(&node).await), ["one", "two"]);
     node.node.shutdown().await;
 }

@@ -32,7 +32,7 @@ async fn an_edited_message_is_pushed_with_its_new_body_and_later_reads_return_it
         let items = client.items(1).await;
         let message = json!({
             "seq": 1, "sender": "alice", "at_ms": sent["ok"]["at_ms"], "body": "hello", "client_id": "1",
-            "edited_at_ms": edited["ok"]["at_ms"]
+            "edited_at_ms": edited["ok"]["at_ms"], "version": 2
         });
         let edited = json!({ "seq": 2, "kind": "edit", "conversation": id, "message": message });
         assert_eq!(items[0], edited);

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::support::TestNode;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_login_over_the_limit_is_admitted_and_the_evicted_device_continues() {
+async fn a_login_over_the_limit_is_admitted_and_the_evicted_device_is_closed_as_replaced() {
     let node = TestNode::start().await;
     // `Rules` activates a state machine version.
     let rules = Command::Rules { version: 2 };
@@ -25,17 +25,9 @@ async fn a_login_over_the_limit_is_admitted_and_the_evicted_device_continues() {
     let devices = || store.devices(&"alice".parse().unwrap()).unwrap();
     let has_phone = || devices().iter().any(|(id, _)| id.as_str() == "phone");
     assert!(devices().len() == MAX_DEVICES_PER_USER && !has_phone());
+    assert_eq!(phone.end().await, ("replaced".to_owned(), 4002));
 
-    let mut bob = node.websocket().await;
-    bob.connect(&node.token("bob"), "phone", json!({})).await;
-    let hello = json!({ "to": "alice", "client_id": "1", "body": "hello" });
-    bob.ask(2, "send", hello).await;
-    assert_eq!(phone.items(1).await[0]["message"]["body"], "hello");
-    let acknowledged = phone.ask(2, "ack", json!({ "seq": 1 })).await;
-    assert_eq!(acknowledged["ok"]["cursor"], 1, "{acknowledged}");
-    assert!(devices().len() == MAX_DEVICES_PER_USER && has_phone());
-
-    // An acknowledgement does not restore a removed device.
+    let mut phone = node.client("alice", "phone").await;
     let admin = node.admin();
     let (status, _) =
         node.http("DELETE", "/v1/users/alice/devices/phone", Some(&admin), None).await;
@@ -43,4 +35,23 @@ async fn a_login_over_the_limit_is_admitted_and_the_evicted_device_continues() {
     assert_eq!(phone.end().await.0, "unauthorized");
     assert!(!has_phone());
     node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_user_has_no_more_connections_than_devices_at_all_nodes_and_keeps_its_phone() {
+    let cluster = crate::cluster::Cluster::start(3).await;
+    crate::bots::wait_for_newest_version(cluster.node(0)).await;
+    let mut phone = cluster.node(0).client("eve", "phone").await;
+    assert!(phone.ask(2, "set_push", json!({ "token": "t" })).await["ok"].is_object());
+    let mut pages = Vec::new();
+    for n in 0..MAX_DEVICES_PER_USER + 20 {
+        pages.push(cluster.node(n % 3).client("eve", &format!("page {n:03}")).await);
+    }
+    let mut kept = pages.split_off(21);
+    for mut page in pages {
+        assert_eq!(page.end().await.0, "replaced");
+    }
+    for client in kept.iter_mut().chain([&mut phone]) {
+        assert!(client.ask(3, "ping", json!({})).await["ok"].is_object());
+    }
 }

@@ -1,4 +1,4 @@
-//! The released public paths of the `roost` crate still compile, wherever their items are defined.
+//! The released public paths of `roost` and `roost_storage` still compile, wherever their items are defined.
 
 #[expect(unused_imports, reason = "the imports are the check")]
 mod released {
@@ -21,4 +21,17 @@ mod released {
     };
     use roost::node::{GRACE, Node};
     use roost::open_files::{for_clients, limit, raise_limit};
+}
+
+#[expect(unused_imports, reason = "the imports are the check")]
+mod storage {
+    use roost_storage::engine::fjall::FjallEngine;
+    use roost_storage::engine::memory::MemoryEngine;
+    use roost_storage::engine::sled::SledEngine;
+    use roost_storage::limits::{
+        ENGINE_CACHE_BYTES, MAX_DECODE_BYTES, MAX_ENGINE_BATCH_KEYS, MAX_ENTRY_BYTES,
+        MAX_PART_BYTES, TARGET_ENGINE_BATCH_BYTES,
+    };
+    use roost_storage::model::{FileId, InvalidFileId, LogPosition, PICTURE_PREFIX, Part};
+    use roost_storage::{Fault, Gather, activity, background, fs, log, parts, planted, timings};
 }

@@ -171,3 +171,54 @@ async fn a_notified_device_gets_badge_updates_under_any_leader() {
         .await;
     assert_eq!(hook.events().len(), 2 * ways.len() + 2, "{:?}", hook.events());
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn calls_are_full_however_many_other_events_lie_between_theirs() {
+    let node = TestNode::start().await;
+    wait_for_newest_version(&node).await;
+    drop(connect_with_push_token(&node, "away", "phone", "away").await);
+    let group = group(&node, &["away", "bob", "cat", "dan"]).await;
+    let paused = |kind| json!({ "kinds": [kind], "paused": true });
+    let accept = |_: &[Value]| (200, String::new());
+    let messages = Hook::set(&node, "message", paused("message"), accept).await;
+    let notifications = Hook::set(&node, "push", paused("push"), accept).await;
+    for seq in 1..=150 {
+        send_message(&node, "alice", &group, json!({})).await;
+        for reader in ["bob", "cat", "dan"] {
+            ask(&node, reader, "read", json!({ "conversation": group, "seq": seq })).await;
+        }
+    }
+    // All notifications are then due.
+    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+    for (kind, hook) in [("message", &messages), ("push", &notifications)] {
+        let resumed = json!({ "url": hook.url, "kinds": [kind] });
+        node.admin_request("PUT", &format!("/v1/webhooks/{kind}"), Some(resumed)).await;
+    }
+    wait_for_webhooks(&node).await;
+    assert_eq!((messages.call_sizes(), notifications.call_sizes()), (vec![100, 50], vec![150]));
+    node.node.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_pending_call_whose_kinds_are_widened_still_has_at_most_100_events() {
+    let node = TestNode::start().await;
+    wait_for_newest_version(&node).await;
+    let group = group(&node, &["bob"]).await;
+    let settings = json!({ "kinds": ["message"], "paused": true });
+    let refusing = Hook::set(&node, "all", settings, |_| (429, String::new())).await;
+    for seq in 1..=80 {
+        send_message(&node, "alice", &group, json!({})).await;
+        ask(&node, "bob", "read", json!({ "conversation": group, "seq": seq })).await;
+    }
+    let resumed = json!({ "url": refusing.url, "kinds": ["message"] });
+    node.admin_request("PUT", "/v1/webhooks/all", Some(resumed)).await;
+    eventually("a call fails", async || {
+        node.admin_request("GET", "/v1/webhooks", None).await["webhooks"][0]["last_error"]
+            .is_string()
+    })
+    .await;
+    let hook = Hook::set(&node, "all", json!({}), |_| (200, String::new())).await;
+    wait_for_webhooks(&node).await;
+    assert_eq!(hook.call_sizes(), [100, 60]);
+    node.node.shutdown().await;
+}

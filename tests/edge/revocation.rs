@@ -5,7 +5,6 @@ use std::time::{Duration, UNIX_EPOCH};
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt as _};
 use rand::rngs::StdRng;
-use rand::seq::SliceRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use reqwest::{Body, Client, Method, RequestBuilder};
 use roost::auth::{Grant, LEEWAY_MS, Rights, SigningKey};
@@ -100,7 +99,7 @@ async fn insist(node: &TestNode, method: &str, path: &str, body: Option<Value>) 
     .await;
 }
 
-/// Guarantee 23. `ROOST_TEST_SEED` chooses the moments, and pairs the revocations with the faults.
+/// Guarantee 23. `ROOST_TEST_SEED` chooses the moments. Five consecutive seeds pair each revocation with each fault.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nothing_after_a_revocation_reaches_a_connection_or_a_feed_at_lagging_nodes_and_across_elections()
  {
@@ -117,7 +116,7 @@ async fn nothing_after_a_revocation_reaches_a_connection_or_a_feed_at_lagging_no
         format!("/v1/conversations/{}/messages", group["conversation"].as_str().unwrap());
     let mut faults =
         [Fault::None, Fault::Lags, Fault::Lags, Fault::LagsAcrossHandover, Fault::IsDeposed];
-    faults.shuffle(&mut rng);
+    faults.rotate_left((seed % 5) as usize);
     let revocations = [
         ("u0", "POST", "/v1/users/u0/sign-out"),
         ("u1", "PUT", "/v1/users/u1/suspension"),

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shutil
+
 from launcher import Field, Relay, until
 
 from harness.nodes import Cluster, Node
@@ -50,10 +52,22 @@ class JoiningReplica(Node):
 
 
 def corrupt_store(node: Node) -> None:
-    """Stops a node, and removes the largest table that its store uses."""
-    node.checkpoint()
+    """Stops a node, and removes its largest table, or sled's large values and its copy."""
+    # On sled, that needs space for a snapshot.
+    if not (is_sled := (node.engine / "sled").exists()):
+        node.checkpoint()
     until("it knows its peers", (node.data / "neighbours.toml").exists)
     node.stop()
+    if is_sled:
+        shutil.rmtree(node.data / "shards/0/state")
+        for blob in (node.engine / "sled/blobs").iterdir():
+            blob.unlink()
+    else:
+        remove_table(node)
+
+
+def remove_table(node: Node) -> None:
+    """Removes the largest table that a stopped node's store uses."""
     # A compaction can leave table files that the store does not use.
     while True:
         tables = node.engine.glob("fjall/keyspaces/*/tables/*")

@@ -123,6 +123,8 @@ class SingleNode(Node):
         for it in messages:
             it |= {link: names.get(it.get(link)) for link in ("reply_to", "thread")}
             it.pop("last_reply", None)
+            # Only its own cluster gives a version a meaning.
+            it.pop("version", None)
             it["reactions"] = [
                 reaction for reaction in it.get("reactions", []) if reaction["count"]
             ]

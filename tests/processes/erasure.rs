@@ -9,16 +9,30 @@ use crate::harness::{Cluster, eventually, output_text};
 
 // The search index shares the beginnings and endings of words, so these have none in common.
 const KEPT: &str = "kqzvwxjkeptm";
-const ERASED: [&str; 4] = ["rxqjzrecalledq", "uzqxjauthorz", "xjqzvgroupx", "nvqzxtitlej"];
+const ERASED: [&str; 6] = [
+    "rxqjzrecalledq",
+    "uzqxjauthorz",
+    "xjqzvgroupx",
+    "nvqzxtitlej",
+    "bwqzjundonew",
+    "dzqjvreactedv",
+];
+
+/// A word as the search index stores it: its middle backwards, with a code for each letter.
+fn indexed(word: &str) -> Vec<u8> {
+    const LETTERS: &[u8] = b"te/oasripcnw.hlm-du012g=:bf3y5&_4v9678k%?xCDASFIBEjPTzRNM+LOqHG";
+    let code = |letter| 0xC1 + LETTERS.iter().position(|it| *it == letter).unwrap() as u8;
+    word[3..word.len() - 3].bytes().rev().map(code).collect()
+}
 
 /// Which of a node's storage components contain a word.
 fn parts_with(cluster: &Cluster, node: usize, word: &str) -> BTreeSet<String> {
-    let (data, mut found) = (cluster.data(node), BTreeSet::new());
-    // The index stores a word's middle backwards.
-    let backwards: String = word[2..word.len() - 2].chars().rev().collect();
+    let (data, mut found, indexed) = (cluster.data(node), BTreeSet::new(), indexed(word));
     visit_contents(&data, &mut |path, content| {
+        let is_index = path.starts_with(data.join("shards/0/search"));
         let text = String::from_utf8_lossy(content);
-        if text.contains(word) || text.contains(&backwards) {
+        if text.contains(word) || is_index && content.windows(indexed.len()).any(|it| it == indexed)
+        {
             let part =
                 path.strip_prefix(data.join("shards/0")).or_else(|_| path.strip_prefix(&data));
             found.insert(part.unwrap().iter().next().unwrap().to_string_lossy().into_owned());
@@ -36,7 +50,16 @@ fn erasure(cluster: &Cluster, node: usize, arguments: &[&str]) -> (Option<i32>, 
 
 #[test]
 fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
-    let mut cluster = Cluster::start(3, &[]);
+    erase_on_request("fjall");
+}
+
+#[test]
+fn so_it_does_on_sled() {
+    erase_on_request("sled");
+}
+
+fn erase_on_request(engine: &str) {
+    let mut cluster = Cluster::start(3, &["--engine", engine]);
     cluster.admin_request(0, "PUT", "/v1/search/settings", &json!({ "enabled": true }));
     let [kept, deleted] = ["team", ERASED[3]].map(|name| {
         let group = json!({ "kind": "group", "owner": "ann", "members": ["bob"], "name": name, "client_id": name.len().to_string() });
@@ -54,16 +77,27 @@ fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
         let message = json!({ "sender": sender, "body": body, "client_id": format!("m{number}") });
         cluster.admin_request(0, "POST", &format!("{to}/messages"), &message);
     }
+    let conversation = kept.rsplit('/').next().unwrap();
+    let react = |cluster: &Cluster, node, user: &str, reaction, on| {
+        let react =
+            json!({ "conversation": conversation, "seq": 3, "reaction": reaction, "on": on });
+        cluster.admin_request(
+            node,
+            "POST",
+            &format!("/v1/users/{user}/requests"),
+            &json!({ "react": react }),
+        );
+    };
+    react(&cluster, 0, "ann", ERASED[4], true);
+    react(&cluster, 0, "bob", ERASED[5], true);
     cluster.await_equal_states();
     for node in 0..3 {
         // It writes a checkpoint.
         cluster.admin_request(node, "GET", "/v1/check", &Value::Null);
-        eventually("the text is in the tables and the log", || {
-            let parts = parts_with(&cluster, node, ERASED[0]);
-            ["engine", "log"].iter().all(|part| parts.contains(*part)).then_some(())
-        });
-        eventually("the index is saved", || {
-            (search(&cluster, node)["bytes"].as_u64() > Some(0)).then_some(())
+        eventually("the texts are in the tables, the log and the index", || {
+            let parts = ERASED.map(|word| parts_with(&cluster, node, word));
+            let is_stored = parts.iter().all(|it| it.contains("engine") && it.contains("log"));
+            (is_stored && parts[..3].iter().all(|it| it.contains("search"))).then_some(())
         });
     }
     let (leader, away) = (cluster.leader(), (cluster.leader() + 1) % 3);
@@ -71,6 +105,7 @@ fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
     std::fs::create_dir_all(&quarantine).unwrap();
     std::fs::write(quarantine.join("table"), ERASED[0]).unwrap();
     cluster.kill(away);
+    react(&cluster, leader, "ann", ERASED[4], false);
     cluster.admin_request(leader, "DELETE", &format!("{kept}/messages/1"), &Value::Null);
     cluster.admin_request(leader, "DELETE", "/v1/users/bob?messages=remove", &Value::Null);
     cluster.admin_request(leader, "DELETE", &deleted, &Value::Null);
@@ -85,7 +120,10 @@ fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
         for word in ERASED {
             assert_eq!(parts_with(&cluster, node, word), BTreeSet::new(), "{word} at node {node}");
         }
-        assert!(parts_with(&cluster, node, KEPT).contains("engine"));
+        eventually("the search finds what is kept", || {
+            let parts = parts_with(&cluster, node, KEPT);
+            (parts.contains("engine") && parts.contains("search")).then_some(())
+        });
         assert_eq!(search(&cluster, node)["purge_age_ms"], 0);
     }
     let before = cluster.admin_request(leader, "GET", "/v1/erasure", &Value::Null);
@@ -98,10 +136,26 @@ fn deleted_text_leaves_every_file_on_request_also_at_a_node_that_was_down() {
 }
 
 #[test]
+fn a_node_that_is_briefly_down_gets_the_log_and_needs_no_snapshot() {
+    let mut cluster = Cluster::start(3, &[]);
+    let (leader, away) = (cluster.leader(), (cluster.leader() + 1) % 3);
+    cluster.kill(away);
+    cluster.admin_request(leader, "POST", "/v1/erasure", &Value::Null);
+    eventually("the leader waits for it", || {
+        let status = cluster.admin_request(leader, "GET", "/v1/erasure", &Value::Null);
+        status["waiting_for"].as_str()?.contains("a peer that is down").then_some(())
+    });
+    cluster.restart(away);
+    cluster.await_ready(away);
+    assert_eq!(erasure(&cluster, leader, &["status", "--wait"]).0, Some(0));
+    assert!(!cluster.log_output(away).contains("snapshot"), "{}", cluster.log_output(away));
+}
+
+#[test]
 fn erasure_triggers_an_early_log_backup_and_erases_the_names_of_files() {
     let cluster = Cluster::start(1, &[]);
     let (file, backups) = (cluster.folder().join(ERASED[0]), cluster.folder().join("backups"));
-    std::fs::write(&file, "content").unwrap();
+    std::fs::write(&file, ERASED[1]).unwrap();
     std::fs::create_dir(&backups).unwrap();
     let mut send = crate::harness::roost();
     send.args(["send", "--as", "ann", "--to", "bob", "--json", "--file"]).arg(file);
@@ -111,6 +165,7 @@ fn erasure_triggers_an_early_log_backup_and_erases_the_names_of_files() {
     cluster.admin_request(0, "PUT", "/v1/backups", &schedule);
     eventually("a backup", || cluster.log_output(0).contains("created the backup").then_some(()));
     assert!(parts_with(&cluster, 0, ERASED[0]).contains("engine"));
+    assert!(parts_with(&cluster, 0, ERASED[1]).contains("files"));
 
     let conversation = format!("/v1/conversations/{}", sent["conversation"].as_str().unwrap());
     cluster.admin_request(0, "DELETE", &conversation, &Value::Null);
@@ -156,8 +211,8 @@ fn search(cluster: &Cluster, node: usize) -> Value {
 }
 
 #[test]
-fn the_deadline_has_limits_and_sled_says_what_it_cannot_erase() {
-    let cluster = Cluster::start(1, &["--engine", "sled"]);
+fn the_deadline_has_limits() {
+    let cluster = Cluster::start(1, &[]);
     assert!(erasure(&cluster, 0, &["status"]).1.contains("deadline: 30d"));
     for (deadline, is_valid) in [("599s", false), ("10min", true), ("365d", true), ("366d", false)]
     {
@@ -165,8 +220,5 @@ fn the_deadline_has_limits_and_sled_says_what_it_cannot_erase() {
         assert_eq!(code == Some(0), is_valid, "{output}");
     }
     let (code, output) = erasure(&cluster, 0, &["now", "--wait"]);
-    assert!(
-        code == Some(7) && output.contains("deadline: 365d") && output.contains("sled"),
-        "{output}"
-    );
+    assert!(code == Some(0) && output.contains("deadline: 365d"), "{output}");
 }

@@ -197,7 +197,8 @@ impl Cluster {
         })
     }
 
-    /// Makes an admin request that must succeed, and returns the response.
+    /// Makes an admin request that must succeed, and returns the response. Like a client, it repeats one that had no
+    /// effect because the node was not available.
     pub(crate) fn admin_request(
         &self,
         node: usize,
@@ -205,7 +206,10 @@ impl Cluster {
         path: &str,
         body: &Value,
     ) -> Value {
-        let (status, response) = self.ask(node, method, path, body).expect("the node answers");
+        let (status, response) = eventually(path, || {
+            let answer = self.ask(node, method, path, body).expect("the node answers");
+            (answer.1["error"]["code"] != "not_available").then_some(answer)
+        });
         assert!(status < 300, "{method} {path}: {status} {response}");
         response
     }

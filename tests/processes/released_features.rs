@@ -205,13 +205,16 @@ fn assert_logout_keys_work(cluster: &Cluster, stored: &Path) {
 }
 
 /// The cluster has its erasure setting, and the node knows its last pass until the next one is due.
-fn assert_erasure_is_remembered(cluster: &Cluster, stored: &Path) {
+fn assert_erasure_is_remembered(cluster: &Cluster, stored: &Path, engine: &str) {
     let recorded = read_json(&stored.join("erasure.json"));
     let found = cluster.admin_request(0, "GET", "/v1/erasure", &Value::Null);
     for name in ["deadline_ms", "requested_ms"] {
         assert_eq!(found[name], recorded[name], "{name}");
     }
-    if now_ms() + 3_600_000 < recorded["next_pass_ms"].as_u64().unwrap() {
+    if engine == "sled" {
+        // The release's pass left out sled's files, so it does not count.
+        assert_ne!(found["erased_before_ms"], recorded["erased_before_ms"]);
+    } else if now_ms() + 3_600_000 < recorded["next_pass_ms"].as_u64().unwrap() {
         assert_eq!(found["erased_before_ms"], recorded["erased_before_ms"]);
     }
 }
@@ -240,7 +243,7 @@ fn a_killed_nodes_directory_opens_and_is_rewritten_in_the_newest_layout() {
             assert_expired_text_is_erased(&cluster);
         }
         if is_since(release, WITH_CORRECTIONS) {
-            assert_erasure_is_remembered(&cluster, stored.path());
+            assert_erasure_is_remembered(&cluster, stored.path(), engine);
             assert_relocation_is_remembered(&cluster);
             assert_logout_keys_work(&cluster, stored.path());
             for half in ["first", "second"] {

@@ -40,6 +40,8 @@ class Store:
         self.requests: list[Request] = []
         #: A hook that can replace the response to any request.
         self.fault: Callable[[Request], Response | None] = lambda _: None
+        #: The `Retry-After` of responses with status 503.
+        self.retry_after_s = 0
         self._parts: dict[str, dict[int, bytes]] = {}
 
     def keys(self, prefix: str) -> list[str]:
@@ -65,10 +67,12 @@ class Store:
         request = Request(method, unquote(url.path).strip("/"), query, headers, body)
         self.requests.append(request)
         status, body = self.fault(request) or self._respond(request)
+        if status == 503 and self.retry_after_s:
+            return status, body, {"retry-after": str(self.retry_after_s)}
         if status != 200 or "range" not in headers:
             return status, body, ETAG
         first, last = headers["range"].removeprefix("bytes=").split("-")
-        end = int(last or len(body) - 1)
+        end = min(int(last or len(body)), len(body) - 1)
         span = {"content-range": f"bytes {first}-{end}/{len(body)}"}
         return 206, body[int(first) : end + 1], ETAG | span
 

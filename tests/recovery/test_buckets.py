@@ -22,6 +22,7 @@ from harness.wire import Json
 from launcher import default_binary, until
 
 from recovery.s3 import Request, Response, Service, error
+from recovery.site import await_log_saved
 
 PNG = b"\x89PNG\r\n\x1a\n"
 DENIED = error(403, "AccessDenied", "not now")
@@ -71,13 +72,7 @@ class SingleNode(Node):
 
     def await_log(self) -> None:
         """Waits until all writes so far are backed up."""
-        applied = self.status()["applied"]
-
-        def saved() -> int:
-            last = self.api.call("GET", "/v1/backups")["last_log"]
-            return int(last["upto"]["index"]) if last and last["upto"] else 0
-
-        until("the log is saved", lambda: saved() >= applied)
+        await_log_saved(self)
 
 
 @pytest.fixture(autouse=True)
@@ -302,6 +297,11 @@ def test_object_lock_and_an_error_with_status_200(s3: Service, old: SingleNode) 
         digest = b64encode(hashlib.md5(request.body, usedforsecurity=False).digest()).decode()
         if request.method == "PUT" and request.headers.get("content-md5") != digest:
             return error(400, "InvalidRequest", "Content-MD5 is required")
+        if (
+            "content-md5" in request.headers
+            and "content-md5" not in request.headers["authorization"]
+        ):
+            return error(403, "AccessDenied", "There were headers present which were not signed")
         is_end = request.method == "POST" and "uploadId" in request.query
         return failures.pop() if is_end and failures else None
 
@@ -309,6 +309,52 @@ def test_object_lock_and_an_error_with_status_200(s3: Service, old: SingleNode) 
     old.run("backup", "s3://locked/roost")
     old.run("backup", "verify", "s3://locked/roost")
     assert not failures
+
+
+def test_a_restore_needs_no_space_for_its_download(old: SingleNode, tmp_path: Path) -> None:
+    (ledger := Ledger()).create(old.api)
+    while ledger.live_bytes() < 60 * MIB:
+        ledger.send_to_all(old.api)
+    old.run("backup", "s3://saved/roost", "--encrypt")
+    with mounted(disk := tmp_path / "disk", 110 * MIB):
+        key = old.data / "keys/backup.key"
+        SingleNode(disk / "data").run("restore", "s3://saved/roost", "--backup-key", key)
+
+
+def test_new_credentials_for_the_same_folder_leave_nothing_to_delete(
+    s3: Service, new: SingleNode
+) -> None:
+    os.environ.update(s3.variables("OTHER_"))
+    new.serve().move_to_bucket(2)
+    s3.requests.clear()
+    said = new.attempt("files", "store", "to=s3://OTHER@chat/files")
+    assert said.returncode == 0, said
+    assert not status(new).get("previous_folder"), said
+    assert new.serves_files(new.files)
+    written = [it.key for it in s3.requests if it.method == "PUT"]
+    assert not [key for key in written if any(file in key for file in new.files)], "only probes"
+
+
+def test_an_erasure_waits_for_the_bucket(s3: Service, old: SingleNode) -> None:
+    old.move_to_bucket(1)
+    (file,) = old.files
+    s3.fault = lambda it: DENIED if it.method in ("DELETE", "POST") else None
+    old.run("user", "delete", "ann", "--messages", "remove")
+    old.run("erasure", "now")
+    until("it waits", lambda: "leave the bucket" in old.run("erasure", "status"))
+    assert old.api.call("GET", "/v1/erasure")["erased_before_ms"] is None
+    assert any(file in key for key in s3.objects)
+    s3.fault = lambda _: None
+    until("it ends", lambda: old.api.call("GET", "/v1/erasure")["erased_before_ms"], 120)
+    assert not any(file in key for key in s3.objects)
+
+
+def test_a_request_is_signed_again_after_a_long_wait(s3: Service, old: SingleNode) -> None:
+    failures = [error(503, "SlowDown")]
+    s3.fault = lambda it: failures.pop() if it.method == "LIST" and failures else None
+    s3.retry_after_s = 2
+    old.run("backup", "list", "s3://saved/roost")
+    assert len({it.headers["x-amz-date"] for it in s3.requests}) == len(s3.requests) == 2
 
 
 def test_a_backup_leaves_the_space_for_sends(tmp_path: Path) -> None:

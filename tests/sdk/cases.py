@@ -21,6 +21,7 @@ from stored import on_cluster
 # isort: split
 import cases_cache
 import cases_examples
+import cases_governed
 import cases_phone
 import cases_store
 import cases_sync
@@ -31,7 +32,7 @@ from run import HERE
 
 def cases_of(adapter: str) -> dict[str, Callable[[Rig], Awaitable[None]]]:
     """Those in `cases_ADAPTER.py` replace the shared ones of the same name."""
-    modules = [cases_store, cases_sync, cases_cache, cases_phone]
+    modules = [cases_store, cases_sync, cases_cache, cases_phone, cases_governed]
     if adapter != "swift":
         modules.append(cases_examples)
     if (HERE / f"cases_{adapter}.py").exists():

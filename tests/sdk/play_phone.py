@@ -70,15 +70,34 @@ class PhoneScriptRunner(ScriptRunner):
         await self._call(name, "accept", body=body, **fields)
         path.unlink(missing_ok=True)
 
-    async def do_begin(self, operation: str, of: str, by: str, **fields: str) -> None:
+    async def do_begin(
+        self, operation: str, of: str, by: str, may_fail: bool = False, **fields: str
+    ) -> None:
         """Starts an operation on a message without awaiting its result."""
 
         async def call() -> None:
-            with suppress(AdapterExited):
+            with suppress(AdapterExited, *[Refused] * may_fail):
                 await self.devices[by].call(operation, **self._message_ref(of), **fields)
 
         self.send_tasks.append(asyncio.create_task(call()))
         await asyncio.sleep(0)
+
+    async def do_edit_elsewhere(self, known_as: str, by: str, body: str) -> None:
+        """A user edits a message on another device."""
+        self.cluster.backend.act(self.user(by), "edit", body=body, **self._message_ref(known_as))
+
+    async def do_conflict(self, name: str, body: str, then: str = "") -> None:
+        """Waits until the outbox has only this edit, as a conflict. `then` retries or discards."""
+
+        async def check() -> None:
+            outbox = (await self._call(name, "view"))["outbox"]
+            found = [(entry.get("body"), entry.get("conflict")) for entry in outbox]
+            assert found == [(body, True)], outbox
+
+        await eventually(check, TIMEOUT_S)
+        if then:
+            [entry] = (await self._call(name, "view"))["outbox"]
+            await self._call(name, then, client_id=entry["client_id"])
 
     async def do_fill(self, to: str, by: str, count: int = 1, body: str = "") -> None:
         """A user without an adapter sends messages."""

@@ -154,8 +154,9 @@ def test_a_streamed_reply_is_sent_when_it_ends(
     cluster: Cluster, bridge: Bridge, follower: Follower
 ) -> None:
     def begin() -> tuple[str, int]:
-        start = {"to": follower.user, "body": "让我", "client_id": unique("c"), "streaming": True}
-        sent = cluster.backend.act(bridge.shop, "send", **start)
+        sent = cluster.backend.act(
+            bridge.shop, "send", to=follower.user, body="让我", streaming=True
+        )
         return sent["conversation"], sent["seq"]
 
     follower.send_text("你好")

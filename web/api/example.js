@@ -35,6 +35,9 @@ const BY_FORMAT = {
   uuid: '5f0c8f3e-8a53-4a2e-9f0c-3a1d2b4c5d6e',
 }
 
+/** Optional fields whose valid values depend on other fields or on stored data, or that would restrict the next request. */
+const CONDITIONAL = new Set(['labels', 'managed', 'follows', 'slow_ms'])
+
 const EXAMPLE_TIME_MS = 1_760_000_000_000
 const DAY_MS = 86_400_000
 
@@ -86,9 +89,10 @@ function object(api, resolved, lineage) {
    */
   const isExpiry = (name) =>
     /^(ttl|expires)_/.test(name) && api.resolve(properties[name]).default === undefined
-  const names = Object.keys(properties).filter(
-    (name) => required.includes(name) || !(excluded.includes(name) || isBytes(name) || isExpiry(name)),
-  )
+  /** @param {string} name */
+  const isOmitted = (name) =>
+    excluded.includes(name) || isBytes(name) || isExpiry(name) || CONDITIONAL.has(name)
+  const names = Object.keys(properties).filter((name) => required.includes(name) || !isOmitted(name))
   const fields = names.map((name) => [name, example(api, properties[name], name, lineage)])
   if (!fields.length && typeof others === 'object') fields.push(['1', example(api, others, '', lineage)])
   return Object.fromEntries(fields.filter(([, value]) => value !== undefined))

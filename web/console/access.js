@@ -1,4 +1,4 @@
-// A user's access: buttons to sign out everywhere, to suspend, to end a suspension, and to delete the user.
+// A user's access: buttons to sign out everywhere, to revoke after a leak, to suspend, to end a suspension, and to delete the user.
 
 import { el } from '../shared/dom.js'
 import { path } from './api.js'
@@ -7,11 +7,12 @@ import { confirmChange, setText } from './parts.js'
 import { time } from './words.js'
 import { say } from './words-access.js'
 
-/** The method and the last part of the path of each change. */
+/** The method and the path of each change. */
 const CHANGES = /** @type {const} */ ({
-  sign_out: ['POST', 'sign-out'],
-  suspend: ['PUT', 'suspension'],
-  unsuspend: ['DELETE', 'suspension'],
+  sign_out: ['POST', (/** @type {string} */ user) => path`/v1/users/${user}/sign-out`],
+  revoke_name: ['POST', (/** @type {string} */ user) => path`/v1/revocations/names/${user}`],
+  suspend: ['PUT', (/** @type {string} */ user) => path`/v1/users/${user}/suspension`],
+  unsuspend: ['DELETE', (/** @type {string} */ user) => path`/v1/users/${user}/suspension`],
 })
 
 /**
@@ -25,7 +26,7 @@ export function changeAccess(api, user, action) {
     says: say(`${action}_says`),
     action: say(action),
     danger: action !== 'unsuspend',
-    run: () => api.change(method, path`/v1/users/${user}/${route}`),
+    run: () => api.change(method, route(user)),
   })
 }
 
@@ -55,7 +56,8 @@ export function accessOf(api, user) {
   const signOut = el('button', { class: 'button', type: 'button' }, `${say('sign_out')}…`)
   const toggle = el('button', { class: 'button danger', type: 'button', hidden: true })
   const remove = el('button', { class: 'button danger', type: 'button' }, `${say('delete')}…`)
-  const buttons = [signOut, toggle, remove]
+  const revoke = el('button', { class: 'button', type: 'button' }, `${say('revoke_name')}…`)
+  const buttons = [signOut, revoke, toggle, remove]
   let deleted = false
 
   /** @param {keyof typeof CHANGES} action */
@@ -77,6 +79,7 @@ export function accessOf(api, user) {
   }
 
   signOut.onclick = () => change('sign_out')
+  revoke.onclick = () => change('revoke_name')
   remove.onclick = async () => {
     deleted = await deleteUser(api, user)
     if (!deleted) return

@@ -1,4 +1,4 @@
-// The console's card for a conversation's details: name, picture, custom data, pins, permissions and banned users.
+// The console's card for a conversation's details: name, picture, custom data, labels, pins, permissions and banned users.
 
 import { isolate } from '/sdk/elements/direction.js'
 import { el } from '../shared/dom.js'
@@ -10,9 +10,52 @@ import { say } from './words-members.js'
 /**
  * @typedef {{
  *   kind: 'direct' | 'group' | 'channel', name: string | null, picture?: string | null, data?: Record<string, string>,
- *   pins?: number[], terms?: Partial<Record<'write' | 'add' | 'change' | 'history', string>>, banned?: string[],
+ *   pins?: number[], terms?: Terms, banned?: string[], label?: string, labels?: Record<string, string>,
  * }} Conversation
+ * @typedef {Partial<Record<(typeof PERMISSIONS)[number] | 'history', string>> & { slow_ms?: number, managed?: boolean }} Terms
+ * @typedef {[string, import('../shared/dom.js').Child]} Property
  */
+
+/** The first three are always shown for a group or channel, and the others if they are set. */
+const PERMISSIONS = /** @type {const} */ ([
+  'write',
+  'add',
+  'change',
+  'pin',
+  'attach',
+  'edit',
+  'recall',
+  'react',
+  'remove',
+  'leave',
+  'clear',
+  'delete',
+])
+
+/** @param {Conversation} conversation @returns {Property[]} */
+function termsOf({ kind, terms = {} }) {
+  /** @type {Property[]} */
+  const properties = terms.managed ? [[say('managed_by'), say('managed')]] : []
+  const usual = kind === 'channel' ? 'admins' : 'members'
+  for (const [at, act] of PERMISSIONS.entries()) {
+    const who = terms[act] ?? (at < 3 && kind !== 'direct' && usual)
+    const name = say(act === 'change' && terms.pin ? 'may_rename' : `may_${act}`)
+    if (who) properties.push([name, say(who === 'admins' || who === 'backend' ? who : 'all')])
+  }
+  if (terms.slow_ms)
+    properties.push([say('slow_mode'), say('slow_every', { n: String(terms.slow_ms / 1_000) })])
+  if (kind !== 'direct')
+    properties.push([say('newcomers'), say(terms.history === 'joined' ? 'since_joined' : 'whole_history')])
+  return properties
+}
+
+/** @param {Record<string, string>} texts */
+const listOf = (texts) =>
+  el(
+    'ul',
+    {},
+    ...Object.entries(texts).map(([name, text]) => el('li', {}, `${isolate(name)}: ${isolate(text)}`)),
+  )
 
 /**
  * @param {import('./api.js').Api} api @param {string} conversation
@@ -69,26 +112,14 @@ export function detailsCard(api, conversation, { open, changed }) {
     node,
     /** @param {Conversation} details */
     show(details) {
-      const { kind, picture, data = {}, pins = [], terms = {}, banned = [] } = details
-      /** @type {[string, import('../shared/dom.js').Child][]} */
+      const { kind, picture, data = {}, pins = [], banned = [], label, labels = {} } = details
+      /** @type {Property[]} */
       const properties = []
       if (picture) properties.push([say('picture'), picture])
-      const texts = Object.entries(data).map(([name, text]) =>
-        el('li', {}, `${isolate(name)}: ${isolate(text)}`),
-      )
-      if (texts.length) properties.push([say('data'), el('ul', {}, ...texts)])
-      if (kind !== 'direct') {
-        const defaultRole = kind === 'channel' ? 'admins' : 'members'
-        for (const act of /** @type {const} */ (['write', 'add', 'change']))
-          properties.push([
-            say(`may_${act}`),
-            say((terms[act] ?? defaultRole) === 'admins' ? 'admins' : 'all'),
-          ])
-        properties.push([
-          say('newcomers'),
-          say(terms.history === 'joined' ? 'since_joined' : 'whole_history'),
-        ])
-      }
+      if (Object.keys(data).length) properties.push([say('data'), listOf(data)])
+      if (label) properties.push([say('label'), label])
+      if (Object.keys(labels).length) properties.push([say('labels'), listOf(labels)])
+      properties.push(...termsOf(details))
       const message = (/** @type {number} */ seq) => say('pinned_message', { seq: count(seq) })
       if (pins.length) properties.push([say('pins'), buttons(pins, message, open)])
       if (banned.length) properties.push([say('banned'), buttons(banned, (user) => user, unban)])

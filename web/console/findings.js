@@ -23,6 +23,9 @@ const LOW_CAPACITY = 0.2
 /** How many metric samples count as recent: half a minute. */
 const RECENT_SAMPLES = 15
 
+/** The verdicts that can hold while all nodes are ready. */
+const WHILE_READY = ['disk_full', 'store_corrupt', 'clock_behind']
+
 const ORDER = { bad: 0, warn: 1, info: 2 }
 
 /** @param {Cluster} cluster @returns {Finding[]} */
@@ -32,11 +35,24 @@ export function findings(cluster) {
 }
 
 /** @param {Cluster} cluster @returns {Finding[]} */
-function clusterFindings({ nodes, isAvailable, up, voters, needed, view, webhooks = [] }) {
+function clusterFindings({ nodes, isAvailable, up, voters, needed, view, verdict, webhooks = [] }) {
   /** @type {Finding[]} */
   const found = []
-  if (nodes.every((node) => node.polled && !node.up)) return [{ kind: 'nobody', level: 'bad', values: {} }]
-  if (!isAvailable && view)
+  const isWell = isAvailable && nodes.every((node) => node.up && !node.readyError)
+  // A verdict is a few seconds old, so one about nodes that have since returned is not shown.
+  const shown = verdict?.next && (!isWell || WHILE_READY.includes(verdict.code)) ? verdict : undefined
+  if (shown) {
+    const { sends, reason, advice, next, node } = shown
+    found.push({
+      kind: sends ? 'degraded' : 'verdict',
+      level: sends ? 'warn' : 'bad',
+      values: { reason, advice, next: next ?? '', node: node ?? '' },
+    })
+  }
+  const isExplained = shown?.sends === false
+  if (!isExplained && nodes.every((node) => node.polled && !node.up))
+    return [{ kind: 'nobody', level: 'bad', values: {} }]
+  if (!isExplained && !isAvailable && view)
     found.push({ kind: up < needed ? 'majority' : 'election', level: 'bad', values: { up, voters, needed } })
   const alarm = nodes.find((node) => node.up && node.view?.alarm)?.view?.alarm
   if (alarm) found.push({ kind: 'alarm', level: 'bad', values: { alarm } })

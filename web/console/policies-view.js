@@ -15,6 +15,8 @@ const CHOICES = {
   profiles: ANYONE_OR_BACKEND,
   profile_readers: AUDIENCES,
   group_visibility: /** @type {const} */ (['anyone', 'members']),
+  contact_requests: /** @type {const} */ (['anyone', 'shared', 'back_end']),
+  recipients: /** @type {const} */ (['anyone', 'known']),
   edits: /** @type {const} */ (['senders', 'writers']),
   blocks: /** @type {const} */ (['basic', 'strict']),
   push_tokens: /** @type {const} */ (['shared', 'exclusive']),
@@ -27,11 +29,21 @@ const NAMES = /** @type {const} */ ([
   'profiles',
   'profile_readers',
   'group_visibility',
+  'contact_requests',
+  'recipients',
   'edits',
   'blocks',
   'push_tokens',
   'user_rate',
   'connection_rate',
+  'user_request_rate',
+  'user_upload_rate',
+  'user_bytes_per_day',
+  'user_file_bytes_per_day',
+  'user_conversations_per_day',
+  'user_recipients_per_day',
+  'user_contact_requests_per_day',
+  'user_devices_per_day',
 ])
 
 /** @typedef {Record<string, string | number | null>} Policies */
@@ -60,7 +72,10 @@ export function policiesView({ api }) {
     fields[index].setAttribute('aria-describedby', hint.id)
     return el('div', {}, el('label', { class: 'labelled' }, say(name), fields[index]), hint)
   })
-  const form = el('form', { class: 'card form', hidden: true }, ...rows, save)
+  const preset = el('button', { class: 'button', type: 'button' }, say('preset'))
+  const presetResult = el('div', { role: 'status' })
+  const offer = el('div', {}, preset, el('p', { class: 'hint' }, say('preset_says')), presetResult)
+  const form = el('form', { class: 'card form', hidden: true }, offer, ...rows, save)
   /** The policies as last loaded into the form. @type {Policies} */
   let policies = {}
 
@@ -68,6 +83,7 @@ export function policiesView({ api }) {
   function show(current) {
     policies = current
     for (const field of fields) field.value = String(current[field.name] ?? '')
+    presetResult.replaceChildren()
     form.hidden = false
   }
 
@@ -80,6 +96,19 @@ export function policiesView({ api }) {
     }
   }
 
+  // It only fills the form in, so that the operator sees what would change.
+  preset.onclick = async () => {
+    try {
+      /** @type {Policies} */
+      const safe = await api.get('/v1/policies/presets/public')
+      const changed = fields.filter(({ name }) => safe[name] !== policies[name])
+      for (const field of changed) field.value = String(safe[field.name] ?? '')
+      const names = changed.map(({ name }) => name).join(', ')
+      presetResult.replaceChildren(el('p', { class: 'note' }, say(names ? 'filled' : 'as_strict', { names })))
+    } catch (error) {
+      presetResult.replaceChildren(errorNotice(error))
+    }
+  }
   form.oninput = () => result.replaceChildren()
   form.onsubmit = async (event) => {
     event.preventDefault()

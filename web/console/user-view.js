@@ -21,7 +21,7 @@ import { count, say, time } from './words.js'
  *   relation?: { user: string, contact?: 'asked' | 'asks' | 'yes', blocked?: boolean, text?: string },
  * }} Item
  * @typedef {{
- *   id: string, kind: string, name: string | null, with?: string, unread: number, member_count?: number,
+ *   id: string, kind: string, name: string | null, with?: string, label?: string, unread: number, member_count?: number,
  *   last: import('./body.js').Message | null,
  * }} Conversation
  */
@@ -216,7 +216,7 @@ function conversationList(api, user) {
       const page = await api.get(`${path`/v1/users/${user}/conversations`}?order=activity&limit=200${from}`)
       return { items: page.conversations, next: page.next }
     },
-    draw: ({ id, name, kind, with: other, last, unread }) => [
+    draw: ({ id, name, kind, with: other, label, last, unread }) => [
       el(
         'span',
         { class: 'entry-head' },
@@ -226,7 +226,7 @@ function conversationList(api, user) {
       el(
         'span',
         { class: 'entry-text' },
-        el('span', { class: 'hint' }, say(/** @type {'group'} */ (kind))),
+        el('span', { class: 'hint' }, say(/** @type {'group'} */ (kind)), label && ` · ${label}`),
         last ? messagePreview(last) : null,
         unread ? el('span', { class: 'badge' }, say('unread', { n: count(unread) })) : null,
       ),

@@ -5,6 +5,7 @@ import { changeAccess, deleteUser } from './access.js'
 import { input, labelled } from './fields.js'
 import { listWithMore } from './more.js'
 import { setText } from './parts.js'
+import { costliestUsers } from './usage.js'
 import { say as common, time } from './words.js'
 import { say as access } from './words-access.js'
 import { say } from './words-moderation.js'
@@ -59,6 +60,7 @@ export function usersView({ api }) {
     { class: 'record' },
     el('header', { class: 'title' }, el('h1', { tabIndex: -1 }, common('users'))),
     el('p', { class: 'summary' }, say('users_says')),
+    costliestUsers(api),
     form,
     outcome,
     list.node,

@@ -31,6 +31,11 @@ import { increase, parse, toSample } from './metrics.js'
  *
  * @typedef {import('./metrics.js').Sample} Sample
  *
+ * A node's conclusion about its cluster: `GET /v1/cluster/verdict`.
+ * @typedef {{
+ *   sends: boolean, code: string, reason: string, advice: string, next: string | null, node: number | null, rank: number[],
+ * }} Verdict
+ *
  * @typedef {{
  *   id: string, url: string, user: string | null, kinds: string[], paused: string | null, lag: number,
  *   calls: { taken: number, failed: number }, last_error: string | null, next_try_ms: number | null,
@@ -45,7 +50,9 @@ import { increase, parse, toSample } from './metrics.js'
  * @property {boolean} voter
  * @property {boolean} [replica] whether it never votes
  * @property {boolean} polled whether its first poll has finished
- * @property {boolean} up whether the last poll succeeded
+ * @property {boolean} up whether one of the last two polls succeeded
+ * @property {number} [failures] how many polls in a row were not answered
+ * @property {number} [unready] how many polls in a row found it not ready
  * @property {boolean} replicating unreachable from this browser, but still replicating from the leader
  * @property {NodeStatus} [view] its last reported status
  * @property {string} [readyError] its `/readyz` error; empty if it is ready
@@ -63,11 +70,16 @@ import { increase, parse, toSample } from './metrics.js'
  * @property {number} needed the quorum size
  * @property {number} up how many voters are up
  * @property {boolean} isAvailable whether the cluster accepts writes
+ * @property {Verdict} [verdict] the one that `roost status` shows
  * @property {Webhook[]} [webhooks] undefined until first fetched
  */
 
 const POLL_MS = 2_000
 const TIMEOUT_MS = 1_800
+/** A node that cannot send first waits for an election. */
+const VERDICT_TIMEOUT_MS = 20_000
+/** How often the verdict is fetched while all is well. */
+const VERDICT_INTERVAL_MS = 15_000
 /** The number of samples kept: five minutes. */
 const MAX_SAMPLES = 150
 
@@ -82,6 +94,10 @@ export class ClusterMonitor {
   #rateHistory = []
   /** @type {Webhook[] | undefined} */
   #webhooks
+  /** @type {Verdict | undefined} */
+  #verdict
+  #isJudging = false
+  #judgedAt = -Infinity
   /** @type {Set<(cluster: Cluster) => void>} */
   #listeners = new Set()
   /** @type {ReturnType<typeof setTimeout> | undefined} */
@@ -127,8 +143,30 @@ export class ClusterMonitor {
     )
     this.#webhooks = (await this.#fetchWebhooks()) ?? this.#webhooks
     this.#publish()
+    void this.#judge()
     clearTimeout(this.#timer)
     if (!document.hidden) this.#timer = setTimeout(() => this.#poll(), POLL_MS)
+  }
+
+  /** Fetches the verdict beside the polls, since it takes seconds. */
+  async #judge() {
+    if (this.#isJudging) return
+    const nodes = [...this.#nodes.values()]
+    const isWell = nodes.every((node) => node.up && !node.readyError && !isFull(node))
+    const isRecent = performance.now() - this.#judgedAt < VERDICT_INTERVAL_MS
+    if (isWell && isRecent && !this.#verdict?.next) return
+    this.#judgedAt = performance.now()
+    this.#isJudging = true
+    /** @param {Node} node @returns {Promise<Verdict | undefined>} */
+    const ask = (node) =>
+      this.api
+        .at(this.#origin(node), '/v1/cluster/verdict', {
+          timeoutMs: node.up ? VERDICT_TIMEOUT_MS : TIMEOUT_MS,
+        })
+        .catch(() => undefined)
+    const verdicts = await Promise.all(nodes.map(ask))
+    this.#verdict = verdicts.reduce((best, other) => (outranks(other, best) ? other : best), undefined)
+    this.#isJudging = false
   }
 
   /** @param {Node} node */
@@ -165,10 +203,14 @@ export class ClusterMonitor {
       ),
     ])
     // A different node may now be serving this page's address.
-    node.up = view?.node === node.id
-    if (!view || !node.up) return
+    const answers = view?.node === node.id
+    // One slow poll is no outage.
+    node.failures = answers ? 0 : (node.failures ?? 0) + 1
+    node.up = answers || (node.up && !view && node.failures < 2)
+    if (!view || !answers) return
     node.view = view
-    node.readyError = readyError
+    node.unready = readyError ? (node.unready ?? 0) + 1 : 0
+    node.readyError = view.ready && node.unready < 2 ? '' : readyError
     if (metrics) node.samples = [...node.samples.slice(1 - MAX_SAMPLES), toSample(parse(metrics))]
   }
 
@@ -231,6 +273,7 @@ export class ClusterMonitor {
       needed,
       up: voters.filter((node) => node.up || node.replicating || !node.polled).length,
       isAvailable: members.some((node) => node.view?.leader != null && !node.readyError),
+      verdict: this.#verdict,
       webhooks: this.#webhooks,
     }
     this.api.isAvailable = this.#cluster.isAvailable || nodes.some((node) => !node.polled)
@@ -239,6 +282,16 @@ export class ClusterMonitor {
     )
     for (const listener of this.#listeners) listener(this.#cluster)
   }
+}
+
+/** @param {Node} node */
+const isFull = ({ view }) => Boolean(view?.room && view.room.used >= view.room.most)
+
+/** @param {Verdict | undefined} one @param {Verdict | undefined} other */
+function outranks(one, other) {
+  if (!one || !other) return Boolean(one)
+  const place = one.rank.findIndex((number, index) => number !== other.rank[index])
+  return place >= 0 && (one.rank[place] ?? 0) > (other.rank[place] ?? -1)
 }
 
 /** @param {Node} node */

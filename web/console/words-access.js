@@ -8,6 +8,10 @@ export const { say } = words(
     sign_out_title: 'Sign {user} out everywhere?',
     sign_out_says:
       'All connections close, push tokens are removed, and the tokens issued so far stop working. A new token works.',
+    revoke_name: 'Revoke leaked tokens',
+    revoke_name_title: 'Revoke the tokens of {user}, and all that they have issued?',
+    revoke_name_says:
+      'The name is signed out. If it is a backend or an administrator, the user tokens, consoles and file URLs that it has obtained stop working too.',
     suspend: 'Suspend',
     suspend_title: 'Suspend {user}?',
     suspend_says:
@@ -30,6 +34,10 @@ export const { say } = words(
     sign_out: '退出所有设备',
     sign_out_title: '让 {user} 退出所有设备？',
     sign_out_says: '所有连接都会关闭，推送令牌会被移除，已签发的令牌失效。新令牌可以使用。',
+    revoke_name: '吊销泄露的令牌',
+    revoke_name_title: '吊销 {user} 的令牌及其签发的一切？',
+    revoke_name_says:
+      '该名称会退出所有设备。如果它是后端或管理员，它获得的用户令牌、控制台和文件链接也会失效。',
     suspend: '停用',
     suspend_title: '停用 {user}？',
     suspend_says: '所有连接都会关闭，解除停用之前任何令牌都无效。消息不会丢失。',

@@ -27,6 +27,30 @@ export const FINDINGS = {
       ],
     },
   },
+  verdict: {
+    en: {
+      title: 'Sends do not work: {reason}',
+      means: 'Clients keep new messages, and send them later. The command is for the machine of node {node}.',
+      todo: ['{advice}:', '$ {next}'],
+    },
+    zh: {
+      title: '无法发送消息：{reason}',
+      means: '客户端会保留新消息，稍后再发送。请在节点 {node} 所在的机器上运行下面的命令。',
+      todo: ['{advice}:', '$ {next}'],
+    },
+  },
+  degraded: {
+    en: {
+      title: 'Sends work, but {reason}',
+      means: 'The command is for the machine of node {node}.',
+      todo: ['{advice}:', '$ {next}'],
+    },
+    zh: {
+      title: '可以发送消息，但是：{reason}',
+      means: '请在节点 {node} 所在的机器上运行下面的命令。',
+      todo: ['{advice}:', '$ {next}'],
+    },
+  },
   majority: {
     en: {
       title: 'Quorum lost: {up} of {voters} nodes respond',
@@ -34,18 +58,13 @@ export const FINDINGS = {
         'A quorum needs {needed}. Messages already sent are safe, and clients queue new ones in the meantime.',
       todo: [
         'Start the nodes that are down, or repair the network between the hosts. The cluster recovers automatically within seconds.',
-        'Only if their disks are permanently lost: stop the remaining node and recover it as a single-node cluster. Data that only the other nodes had is lost.',
-        '$ roost recover --data /var/lib/roost',
+        '$ roost status',
       ],
     },
     zh: {
       title: '应答的节点太少：{up}/{voters}',
       means: '至少要有 {needed} 个运行。已发送的消息是安全的，客户端会保留期间写下的内容。',
-      todo: [
-        '启动停掉的节点，或修复机器之间的网络。几秒内会自动恢复。',
-        '只有当它们的磁盘永久丢失时：停下剩下的节点，让它独自继续。只存在于其他节点上的内容会丢失。',
-        '$ roost recover --data /var/lib/roost',
-      ],
+      todo: ['启动停掉的节点，或修复机器之间的网络。几秒内会自动恢复。', '$ roost status'],
     },
   },
   election: {

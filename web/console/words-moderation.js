@@ -26,7 +26,7 @@ export const { say } = words(
     close_says:
       'The report is deleted, with its copy of the message. The message and the user are not affected. This can’t be undone.',
 
-    users_says: 'IDs must match in case. Names ignore the case of the letters A to Z.',
+    users_says: 'IDs must match in case. Names ignore case, accents, separators and spelling variants.',
     find_by: 'Find by',
     by_id: 'ID',
     by_name: 'Name',
@@ -58,7 +58,7 @@ export const { say } = words(
     close_title: '关闭举报 {id}？',
     close_says: '举报及其中的消息副本会被删除，消息和用户不受影响。此操作无法撤销。',
 
-    users_says: 'ID 区分大小写。名字不区分字母 A 到 Z 的大小写。',
+    users_says: 'ID 区分大小写。名字不区分大小写、重音符号、分隔符和异体写法。',
     find_by: '查找方式',
     by_id: 'ID',
     by_name: '名字',

@@ -118,6 +118,35 @@ test('an operator says what users may do', async () => {
   await page.close()
 })
 
+test('an operator finds a costly user, revokes its tokens, and applies the preset for open sign-up', async (t) => {
+  const token = await nodes.run('token', 'mallory')
+  const mallory = new Roost({ nodes: nodes.addresses, token })
+  t.after(() => mallory.close())
+  await mallory.send({ to: 'mallory', body: 'x'.repeat(60_000) })
+  assert.match(await nodes.run('user', 'top'), /mallory +\d+ +60,\d+/)
+  const page = await visit(browser, await nodes.link('console'))
+  await page.evaluate(() => location.assign('#/users'))
+  await page.getByText('Users who cost most').click()
+  await page.getByRole('table').getByRole('link', { name: 'mallory' }).click()
+  await page.getByRole('button', { name: 'Revoke leaked tokens…' }).click()
+  await page.getByRole('dialog').locator('[type=submit]').click()
+  await until('the connection has ended', () => mallory.status.value.state === 'closed')
+
+  const admin = await nodes.run('token', 'ops', '--admin')
+  const before = await nodes.ask('GET', '/v1/policies', undefined, admin)
+  t.after(() => nodes.ask('PUT', '/v1/policies', before, admin))
+  await page.getByRole('link', { name: 'Policies' }).click()
+  await page.getByRole('button', { name: /preset/ }).click()
+  await page.getByText(/Changed in the form: .*user_bytes_per_day/).waitFor()
+  await page.getByRole('button', { name: 'Save' }).click()
+  await page.getByText('Saved.').waitFor()
+  assert.match(await nodes.run('policy', 'preset', 'public'), /nothing changed/)
+  await nodes.run('policy', 'recipients=anyone', 'user_rate=5')
+  assert.equal(await nodes.run('policy', 'preset', 'public'), 'recipients: anyone -> known')
+  assert.deepEqual(errorsOf(page), [])
+  await page.close()
+})
+
 nightly('an operator revokes a lost phone, signs a user out, and suspends them for a while', async () => {
   const connects = async (/** @type {string} */ token, /** @type {string} */ device) => {
     const roost = new Roost({ nodes: nodes.addresses, token, device })

@@ -262,3 +262,29 @@ nightly('a moderator sets a quota, and removes files of a user and of a conversa
   const { files: left, custom_quota } = await backend.setFileQuota('max', null)
   assert.deepEqual([left, custom_quota, unexpectedErrors()], [0, false, []])
 })
+
+test("the console shows a conversation's labels and permissions, and a rename keeps them", async () => {
+  const governed = {
+    terms: { managed: true, write: 'backend', recall: 'admins', slow_ms: 30_000 },
+    label: 'orders',
+    labels: { ann: MARKUP },
+  }
+  const id = await backend.createConversation(['ann', 'bob'], /** @type {object} */ (governed))
+  await page.evaluate((id) => location.assign(`#/conversations/${id}`), id)
+  const card = page.locator('.about')
+  for (const text of [
+    'it has no owner',
+    'only the backend',
+    'May recall',
+    /every .?30.? s/,
+    'orders',
+    MARKUP,
+  ])
+    await card.getByText(text).waitFor()
+  await press('Rename…')
+  await field('Name').fill('Orders')
+  await confirm('Rename')
+  const { terms, label, labels } = await backend.conversation(id)
+  assert.deepEqual({ terms, label, labels }, governed)
+  assert.equal(await horizontalOverflow(page), 0)
+})

@@ -7,6 +7,7 @@
 //! Terminology: `most` is a disk's usage limit.
 
 pub(crate) mod space;
+pub(crate) mod policy;
 pub(crate) mod shortage;
 
 use std::collections::BTreeMap;
@@ -18,11 +19,18 @@ use parking_lot::Mutex;
 use roost_raft::{NodeId, host};
 use roost_storage::store::Store;
 
-use self::shortage::{DiskGauge, DiskUsage, EvictionBlocked};
+use self::policy::{Consumer, DiskUsage};
+use self::shortage::{DiskGauge, EvictionBlocked};
 use self::space::DiskSpace;
+use crate::record_file::RecordFile;
 
 /// Measures this node's disk. It may read a folder for that.
 pub type MeasureDisk = Arc<dyn Fn(&Store) -> DiskUsage + Send + Sync>;
+
+/// The file in a shard's directory that keeps the [baseline](DiskGauge::baseline_foreign) across restarts.
+pub(crate) const BASELINE_FILE: &str = "disk";
+/// It is written when the baseline has moved by the allowance divided by this.
+const BASELINE_PRECISION: u64 = 200;
 
 /// The known disk space of all members.
 #[derive(Default)]
@@ -35,6 +43,9 @@ pub(crate) struct Disks {
     full: AtomicU64,
     /// This node's own disk in detail.
     gauge: Mutex<Option<DiskGauge>>,
+    /// The file of its baseline, and the baseline that it has.
+    baseline_file: Option<RecordFile>,
+    saved_baseline: Mutex<Option<u64>>,
     /// Why this node evicts nothing although it is short of space.
     blocked: Mutex<Option<EvictionBlocked>>,
     /// Set while this node is full but a voter's data would fit: the size of its other files at that time.
@@ -42,16 +53,27 @@ pub(crate) struct Disks {
 }
 
 impl Disks {
-    /// Without `measure`, this node's own disk never counts as full.
-    pub(crate) fn new(measure: Option<MeasureDisk>) -> Self {
-        Self { measure, ..Self::default() }
+    /// Without `measure`, this node's own disk never counts as full. Blocks on the disk.
+    pub(crate) fn open(measure: Option<MeasureDisk>, file: RecordFile) -> io::Result<Self> {
+        let saved_baseline = Mutex::new(file.read::<Option<u64>>()?.flatten());
+        Ok(Self { measure, baseline_file: Some(file), saved_baseline, ..Self::default() })
+    }
+
+    /// Waits for a write of the baseline, and allows no more.
+    pub(crate) fn close(&self) {
+        self.baseline_file.iter().for_each(RecordFile::close);
     }
 
     /// Measures this node's disk, if it has a way to.
-    pub(crate) async fn measure(&self, store: &Arc<Store>) -> Option<DiskGauge> {
-        let (measure, store) = (self.measure.clone()?, store.clone());
-        let usage = host::blocking(move || Ok::<_, io::Error>(measure(&store))).await;
-        Some(self.record_usage(usage.ok()?))
+    pub(crate) async fn measure(self: &Arc<Self>, store: &Arc<Store>) -> Option<DiskGauge> {
+        let (measure, store, this) = (self.measure.clone()?, store.clone(), self.clone());
+        host::blocking(move || Ok::<_, io::Error>(this.record_usage(measure(&store)))).await.ok()
+    }
+
+    /// Whether this many bytes of new log could bring a disk near its limit before the next regular measurement.
+    pub(crate) fn is_significant(&self, log_bytes: u64) -> bool {
+        let disks = self.non_replicas.lock();
+        disks.values().any(|space| log_bytes > space.available(Consumer::Optional) / 32)
     }
 
     /// Records the reported disk space. Returns whether any node is low on space.
@@ -87,11 +109,22 @@ impl Disks {
         Some(self.full.load(Ordering::Relaxed)).filter(|node| *node > 0)
     }
 
-    /// Records a measurement of this node's disk.
+    /// Records a measurement of this node's disk. Blocks on the disk.
     fn record_usage(&self, usage: DiskUsage) -> DiskGauge {
-        let mut gauge = self.gauge.lock();
-        let before = *gauge;
-        *gauge.insert(DiskGauge::after(before, usage))
+        let saved = *self.saved_baseline.lock();
+        let gauge = {
+            let mut gauge = self.gauge.lock();
+            let baseline = gauge.map(|before| before.baseline_foreign).or(saved);
+            *gauge.insert(DiskGauge::after(baseline, usage))
+        };
+        let moved = saved.unwrap_or(0).abs_diff(gauge.baseline_foreign);
+        if let Some(file) = &self.baseline_file
+            && moved > usage.allowance(gauge.baseline_foreign) / BASELINE_PRECISION
+        {
+            let current = || self.gauge().map(|gauge| gauge.baseline_foreign);
+            file.save(current, |baseline| *self.saved_baseline.lock() = baseline);
+        }
+        gauge
     }
 
     /// The newest measurement of this node's disk.
@@ -160,7 +193,33 @@ impl Disks {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
+    use roost_storage::engine::memory::MemoryEngine;
+    use roost_storage::fs::sim::{CrashPolicy, SimDisk};
+    use roost_storage::model::ShardId;
+    use roost_storage::store::StoreOptions;
+
+    use super::shortage::DiskAction;
     use super::*;
+
+    #[test]
+    fn files_that_were_there_before_do_not_block_eviction_after_a_restart() {
+        let mut disk = SimDisk::new();
+        for (store, is_evicted) in [(0, false), (590, true), (600, true)] {
+            let (files, engine) = (Arc::new(disk.clone()), Arc::new(MemoryEngine::new()));
+            let opened =
+                Store::open(files.clone(), Path::new("s"), engine, StoreOptions::default());
+            let file =
+                RecordFile::new(files, ShardId(0), BASELINE_FILE, &Arc::new(opened.unwrap()));
+            let (foreign, capacity, limit) = (400, 1_000, u64::MAX);
+            let usage = DiskUsage { store, foreign, capacity, limit, ..DiskUsage::default() };
+            let need = Disks::open(None, file).unwrap().record_usage(usage).need();
+            assert_eq!(matches!(need, DiskAction::Evict { .. }), is_evicted, "{store}: {need:?}");
+            disk = disk.crash(CrashPolicy::LoseUnsynced);
+        }
+        assert_eq!(roost_storage::codec::encode(&Some(400_u64)), [1, 1, 251, 144, 1]);
+    }
 
     #[test]
     fn the_fullest_member_counts_as_long_as_it_is_there() {

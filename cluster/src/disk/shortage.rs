@@ -10,68 +10,8 @@ use roost_storage::log::LogOptions;
 use roost_storage::planted::{self, Bug};
 use serde::{Deserialize, Serialize};
 
+use super::policy::{Consumer, DiskUsage};
 use super::space::DiskSpace;
-
-/// Eviction begins when store and log take this much of the allowance, in percent.
-const EVICT_FROM: u64 = 90;
-/// Eviction's target usage, in percent.
-const EVICT_TO: u64 = 75;
-/// The fallback target if there are too few messages. Freeing less is not worthwhile.
-const FALLBACK_EVICT_TO: u64 = 85;
-/// Below this usage, in percent, other programs' files are taken as the disk's baseline.
-const BASELINE_BELOW: u64 = 80;
-
-/// A breakdown of a node's disk usage, in bytes.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct DiskUsage {
-    /// The store's current files, the parts of uploaded files, and the search index.
-    pub store: u64,
-    /// The search index's part of `store`, without what it is about to purge.
-    pub search: u64,
-    /// The log.
-    pub log: u64,
-    /// Everything else in the data folder: unfinished backups and snapshots, replaced files and foreign files.
-    pub other: u64,
-    /// Files outside the data folder.
-    pub foreign: u64,
-    /// The size of the disk, less what has to stay free.
-    pub capacity: u64,
-    /// The configured size limit of the data folder; `u64::MAX` without one.
-    pub limit: u64,
-}
-
-impl DiskUsage {
-    /// The usage that decides whether writes are rejected. It includes every file.
-    pub fn space(self) -> DiskSpace {
-        DiskSpace {
-            used: self.own().saturating_add(self.other),
-            most: self.allowance(self.foreign),
-        }
-    }
-
-    /// Returns a copy with `bytes` of the other files attributed to the search index.
-    #[must_use]
-    pub fn with_search(self, bytes: u64) -> Self {
-        let search = bytes.min(self.other);
-        Self { store: self.store + search, search, other: self.other - search, ..self }
-    }
-
-    /// The size of the store plus the log.
-    pub(crate) fn own(self) -> u64 {
-        self.store.saturating_add(self.log)
-    }
-
-    /// The bytes of messages that must be deleted to free this many. Their share of the search index goes with them.
-    pub(crate) fn without_search(self, bytes: u64) -> u64 {
-        let share = u128::from(bytes) * u128::from(self.search.min(self.store))
-            / u128::from(self.store.max(1));
-        (bytes - share as u64).max(1)
-    }
-
-    fn allowance(self, foreign: u64) -> u64 {
-        self.limit.min(self.capacity.saturating_sub(foreign))
-    }
-}
 
 /// Why a node that is short of disk space evicts nothing, although eviction is enabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,21 +58,17 @@ pub(crate) enum DiskAction {
 pub(crate) struct DiskGauge {
     pub(crate) usage: DiskUsage,
     /// The foreign bytes when the node last had ample space. Eviction does not compensate for later growth.
-    baseline_foreign: u64,
+    pub(super) baseline_foreign: u64,
 }
 
 impl DiskGauge {
-    /// Records a measurement. A node that starts on a nearly full disk cannot tell what filled it, so all foreign files
-    /// then count as new.
-    pub(crate) fn after(before: Option<Self>, usage: DiskUsage) -> Self {
-        let baseline_threshold = if before.is_some() { BASELINE_BELOW } else { EVICT_FROM };
-        let has_ample_space =
-            usage.own() < percent(usage.allowance(usage.foreign), baseline_threshold);
-        let previous_baseline = before.map_or(0, |before| before.baseline_foreign);
-        Self {
-            usage,
-            baseline_foreign: if has_ample_space { usage.foreign } else { previous_baseline },
-        }
+    /// Records a measurement, given the [baseline](Self::baseline_foreign) before it. Without one, a node on a nearly
+    /// full disk cannot tell what filled it, so all foreign files then count as new.
+    pub(crate) fn after(baseline: Option<u64>, usage: DiskUsage) -> Self {
+        let ample = if baseline.is_some() { Consumer::Optional } else { Consumer::Data };
+        let has_ample_space = usage.own() < ample.share_of(usage.allowance(usage.foreign));
+        let baseline_foreign = if has_ample_space { usage.foreign } else { baseline.unwrap_or(0) };
+        Self { usage, baseline_foreign }
     }
 
     /// What store and log may take, had no other files been added.
@@ -154,17 +90,19 @@ impl DiskGauge {
 
     /// Whether store and log take no more than eviction aims for.
     pub(crate) fn is_relieved(self) -> bool {
-        self.usage.own() <= percent(self.allowance(), EVICT_TO)
+        self.usage.own() <= Consumer::AfterEviction.share_of(self.allowance())
     }
 
     /// Whether store and log take enough for eviction to begin.
     pub(crate) fn is_short(self) -> bool {
-        self.usage.own() >= percent(self.allowance(), EVICT_FROM)
+        self.usage.own() >= Consumer::Data.share_of(self.allowance())
     }
 
     /// Whether this many bytes are significant: more than half of what the smallest eviction round frees.
     pub(crate) fn is_progress(self, bytes: u64) -> bool {
-        bytes > percent(self.allowance(), EVICT_FROM - FALLBACK_EVICT_TO) / 2
+        let [from, to] =
+            [Consumer::Data, Consumer::AfterSmallEviction].map(|it| it.share_of(self.allowance()));
+        bytes > (from - to) / 2
     }
 
     /// The log's size beyond its active and spare segments, if worth purging.
@@ -184,10 +122,10 @@ impl DiskGauge {
 
     pub(crate) fn need(self) -> DiskAction {
         let DiskSpace { used, most: limit } = self.usage.space();
-        let is_nearly_full = used >= percent(limit, EVICT_FROM);
+        let is_nearly_full = used >= Consumer::Data.share_of(limit);
         if planted::is(Bug::EvictsForForeignFiles) && is_nearly_full {
             return DiskAction::Evict {
-                target_bytes: used - percent(limit, EVICT_TO),
+                target_bytes: used - Consumer::AfterEviction.share_of(limit),
                 min_bytes: 1,
             };
         }
@@ -201,11 +139,11 @@ impl DiskGauge {
                 DiskAction::Nothing
             };
         }
-        let excess_over = |share| self.usage.own() - percent(self.allowance(), share);
+        let excess_over = |share: Consumer| self.usage.own() - share.share_of(self.allowance());
         // It helps only if writes are accepted afterwards.
-        let min_bytes =
-            excess_over(FALLBACK_EVICT_TO).max(used.saturating_add(1).saturating_sub(limit));
-        let target_bytes = excess_over(EVICT_TO);
+        let min_bytes = excess_over(Consumer::AfterSmallEviction)
+            .max(used.saturating_add(1).saturating_sub(limit));
+        let target_bytes = excess_over(Consumer::AfterEviction);
         if min_bytes <= target_bytes {
             DiskAction::Evict { target_bytes, min_bytes }
         } else {
@@ -214,27 +152,24 @@ impl DiskGauge {
     }
 }
 
-fn percent(bytes: u64, share: u64) -> u64 {
-    (u128::from(bytes) * u128::from(share) / 100) as u64
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     /// The need after these measurements of store, other and foreign bytes, on a disk of 1,000.
     fn need(measured: &[(u64, u64, u64)]) -> DiskAction {
-        let gauge = measured.iter().fold(None, |before, &(store, other, foreign)| {
-            let usage = DiskUsage {
-                store,
-                other,
-                foreign,
-                capacity: 1_000,
-                limit: u64::MAX,
-                ..DiskUsage::default()
-            };
-            Some(DiskGauge::after(before, usage))
-        });
+        let gauge =
+            measured.iter().fold(None, |before: Option<DiskGauge>, &(store, other, foreign)| {
+                let usage = DiskUsage {
+                    store,
+                    other,
+                    foreign,
+                    capacity: 1_000,
+                    limit: u64::MAX,
+                    ..DiskUsage::default()
+                };
+                Some(DiskGauge::after(before.map(|it| it.baseline_foreign), usage))
+            });
         gauge.unwrap().need()
     }
 
@@ -270,7 +205,7 @@ mod tests {
     fn files_that_are_added_never_cause_eviction() {
         for added in [(860, 100, 0), (860, 900, 0), (860, 0, 100), (500, 0, 480), (10, 0, 999)] {
             assert_eq!(need(&[(added.0, 0, 0), added]), DiskAction::OtherFiles, "{added:?}");
-            assert_eq!(need(&[added]), DiskAction::OtherFiles, "{added:?} after a restart");
+            assert_eq!(need(&[added]), DiskAction::OtherFiles, "{added:?} without a baseline");
         }
         let slowly: Vec<_> = (0..=600).map(|foreign| (400, 0, foreign)).collect();
         assert_eq!(need(&slowly), DiskAction::OtherFiles);

@@ -11,20 +11,3 @@ pub struct DiskSpace {
     /// space.
     pub most: u64,
 }
-
-impl DiskSpace {
-    /// Whether nothing may be added.
-    pub fn is_full(self) -> bool {
-        self.used >= self.most
-    }
-
-    /// Whether replacing all of its data with this many bytes would leave a tenth free.
-    pub(crate) fn holds(self, bytes: u64) -> bool {
-        bytes < self.most - self.most / 10
-    }
-
-    /// Whether at least 80% is used.
-    pub fn is_scarce(self) -> bool {
-        self.used >= self.most - self.most / 5
-    }
-}

@@ -86,6 +86,16 @@ impl Cluster {
         Box::pin(peers::probe_all(&self.inner.group, &self.inner.files, at))
     }
 
+    /// Whether a new destination is another name for the old one's folder.
+    #[doc(hidden)]
+    pub fn is_same_folder<'a>(
+        &'a self,
+        new: &'a Destination,
+        old: &'a Destination,
+    ) -> BoxFuture<'a, bool> {
+        Box::pin(peers::is_same_folder(&self.inner.files, new, old))
+    }
+
     /// Refuses to bring `bytes` back from the bucket if a member has too little disk space.
     ///
     /// # Errors

@@ -40,7 +40,7 @@ pub(super) fn start(node: &Arc<Components>, observer: &Arc<dyn Observer>, expire
     start(scrub::job(), |it| scrub::run(&it.reconciler, &it.progress).boxed());
     start(progress::job(), |it| progress::run(it.group.store(), &it.progress).boxed());
     start(fill::job(), |it| fill::run(&it.reconciler).boxed());
-    start(Job::on_demand("removal"), |it| removal::watch(&it.group).boxed());
+    start(Job::on_demand("removal").sleeps_when_idle(), |it| removal::watch(&it.group).boxed());
     start(latency::job(), |it| latency::run(&it.group, &it.latencies).boxed());
     if node.group.replica.avoids_leading() {
         start(handover::job(), |it| handover::hand_back(&it.handover).boxed());

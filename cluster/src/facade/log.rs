@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use roost_storage::command::Command;
 use roost_storage::store::Store;
@@ -20,6 +21,13 @@ impl Cluster {
         self.inner.submitter.submit(command, deadline)
     }
 
+    /// Like [`Self::submit`], for bookkeeping. While sends are flowing, it waits up to `wait`, and at most
+    /// [`MAX_DEFERRAL`](crate::MAX_DEFERRAL), for the next entry, or for any later command that is not deferred.
+    #[doc(hidden)]
+    pub fn defer(&self, command: Command, wait: Duration, deadline: Instant) -> Pending {
+        self.inner.submitter.defer(command, wait, deadline)
+    }
+
     /// Latency of the commands submitted here, from submission to outcome.
     pub fn acknowledged(&self) -> &Timings {
         &self.inner.submitter.acknowledged.times
@@ -28,6 +36,12 @@ impl Cluster {
     /// The highest log index of a command that this node has acknowledged. A follower may not have applied it yet.
     pub fn acknowledged_index(&self) -> u64 {
         self.inner.submitter.acknowledged.index.load(Ordering::Acquire)
+    }
+
+    /// Like [`Self::acknowledged_index`], including rejected commands.
+    #[doc(hidden)]
+    pub fn decided_index(&self) -> u64 {
+        self.inner.submitter.forwarder.decided.load(Ordering::Acquire)
     }
 
     /// This node's log sync latency.

@@ -42,6 +42,12 @@ impl Cluster {
         self.inner.runs.has_recorded(peer, incarnation)
     }
 
+    /// The steps of a node's start that this node has recorded durably.
+    #[doc(hidden)]
+    pub fn recorded_steps(&self, node: NodeId, incarnation: u64) -> Option<u64> {
+        self.inner.runs.recorded_steps(Some(node).filter(|it| *it != self.node_id()), incarnation)
+    }
+
     /// Adds or removes a node, or transfers leadership and waits until this node sees the new leader.
     ///
     /// # Errors

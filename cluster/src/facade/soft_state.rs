@@ -91,6 +91,14 @@ impl Cluster {
         self.inner.relay.ask_shown(peer, message).await
     }
 
+    /// A peer's [`Observer::usage`](crate::Observer::usage). Only from [`USER_LIMITS`](roost_storage::version::USER_LIMITS) on.
+    ///
+    /// # Errors
+    /// [`Silent`] if it does not answer within a second.
+    pub async fn ask_usage(&self, peer: NodeId) -> Result<Vec<u8>, Silent> {
+        self.inner.relay.ask_usage(peer).await
+    }
+
     /// Reports from now on what this node does for traced requests, whichever node took them. `report` must not block.
     pub fn report_steps(&self, report: StepReporter) {
         self.inner.traces.report_steps(report);

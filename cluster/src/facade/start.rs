@@ -25,7 +25,7 @@ use crate::barrier::{Barrier, ReadIndex};
 use crate::bootstrap;
 use crate::claims::Claims;
 use crate::clock::ClusterClock;
-use crate::disk::Disks;
+use crate::disk::{BASELINE_FILE, Disks};
 use crate::dispatch::Dispatcher;
 use crate::erasure::Eraser;
 use crate::eviction::Evictor;
@@ -50,6 +50,7 @@ use crate::options::{ClusterOptions, NodeOptions};
 use crate::presence::Relay;
 use crate::progress::Progress;
 use crate::propose::{Proposer, process_id};
+use crate::record_file::RecordFile;
 use crate::runs::Runs;
 use crate::senders::Senders;
 use crate::submit::Submitter;
@@ -171,15 +172,23 @@ impl Cluster {
             let measure = options.measure_room.clone().map(|measure| files.counted_in(measure));
             let progress = {
                 let (shard, disk, store) = (options.shard, disk.clone(), store.clone());
-                host::blocking(move || Progress::open(disk, shard, &store)).await
+                let baseline = RecordFile::new(disk.clone(), shard, BASELINE_FILE, &store);
+                host::blocking(move || {
+                    Ok::<_, std::io::Error>((
+                        Progress::open(disk, shard, &store)?,
+                        Disks::open(measure, baseline)?,
+                    ))
+                })
+                .await
             };
             let unreadable =
                 |why| StartError::Replica(format!("cannot read the progress of its jobs: {why}"));
+            let (progress, disks) = progress.map_err(unreadable)?;
             let local = LocalState {
-                progress: Arc::new(progress.map_err(unreadable)?),
+                progress: Arc::new(progress),
                 runs,
                 files,
-                disks: Arc::new(Disks::new(measure)),
+                disks: Arc::new(disks),
                 digests: Arc::default(),
             };
             let applied = ApplyFanOut {
@@ -245,9 +254,9 @@ impl Cluster {
             self.inner.group.replica.shutdown().await;
             self.inner.group.transport.close().await;
             self.inner.progress.clone().close(self.inner.group.store()).await;
-            let runs = self.inner.runs.clone();
+            let (runs, disks) = (self.inner.runs.clone(), self.inner.disks.clone());
             // Fails only if the runtime ends, and then nothing writes either.
-            let _ = host::run_blocking(move || runs.close()).await;
+            let _ = host::run_blocking(move || (runs.close(), disks.close())).await;
         })
     }
 }
@@ -270,11 +279,17 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
     let latencies = Arc::new(Latencies::default());
     let fault = OnceLock::new();
 
-    let proposer = Proposer::start(Replica::clone(&group.replica), epoch(options));
+    let proposer =
+        Proposer::start(Replica::clone(&group.replica), epoch(options), latencies.clone());
     let submitter = Submitter {
         group: group.clone(),
         disks: disks.clone(),
-        forwarder: Forwarder::start(group.clone(), proposer.clone(), options.incarnation),
+        forwarder: Forwarder::start(
+            group.clone(),
+            proposer.clone(),
+            latencies.clone(),
+            options.incarnation,
+        ),
         acknowledged: Arc::default(),
     };
     let read_index = Arc::new(ReadIndex::new(group.clone()));
@@ -346,6 +361,8 @@ fn assemble(options: &NodeOptions, group: Group, local: LocalState) -> Component
             clock: clock.clone(),
             reachability: reachability.clone(),
             progress: progress.clone(),
+            files: files.clone(),
+            submitter: submitter.clone(),
             latest: Mutex::default(),
         },
         relay: Relay { group: group.clone(), reachability: reachability.clone() },

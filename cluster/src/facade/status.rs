@@ -5,10 +5,12 @@ use std::time::Duration;
 use roost_raft::{NodeId, Timing};
 use roost_storage::Gather as _;
 use roost_storage::activity::Activity;
+use roost_storage::command::Command;
 use roost_storage::store::Times;
 
 use super::Cluster;
 use crate::fitness::Unfit;
+use crate::health::reached_time::ReachedTime;
 use crate::latency::LatencyStatus;
 use crate::status::{ClusterStatus, NodeInfo, TimeStatus};
 
@@ -68,6 +70,17 @@ impl Cluster {
     /// The cluster's time, in milliseconds since the Unix epoch: the leader's clock, unless a majority contradicts it.
     pub fn unix_ms(&self) -> u64 {
         self.inner.clock.unix_ms()
+    }
+
+    /// The time by which tokens expire: the cluster's, or the latest that the log has reached while the clocks are behind it.
+    pub fn token_time_ms(&self) -> u64 {
+        self.inner.clock.token_time_ms(self.store())
+    }
+
+    /// The command that makes the cluster's time count for tokens again, although the log has reached a later one.
+    #[doc(hidden)]
+    pub fn accept_time_command(&self) -> Command {
+        ReachedTime::accepting(self.store().times(), self.unix_ms()).command()
     }
 
     /// Why this node stopped, if it did.

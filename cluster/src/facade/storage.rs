@@ -52,6 +52,18 @@ impl Cluster {
         self.inner.disks.gauge().map(|gauge| gauge.usage)
     }
 
+    /// Whether a full disk has stopped this node's log or store.
+    #[doc(hidden)]
+    pub fn ran_out_of_space(&self) -> bool {
+        self.store().ran_out_of_space() || self.inner.group.replica.log().ran_out_of_space()
+    }
+
+    /// A voter whose disk is full, so that sends are refused.
+    #[doc(hidden)]
+    pub fn full_node(&self) -> Option<roost_raft::NodeId> {
+        self.inner.disks.full()
+    }
+
     /// Writes the applied log entries after a given one. Returns the last, or `None` if the log does not reach back that
     /// far. Earlier releases can read the output only without `names_history`. Blocks on disk I/O.
     ///

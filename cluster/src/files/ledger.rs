@@ -222,7 +222,7 @@ impl ReconcileQueue {
     }
 
     /// Whether this node has every part that was committed up to an entry, as far as any node has it.
-    pub(super) fn is_replicated(&self, index: u64) -> bool {
+    pub(crate) fn is_replicated(&self, index: u64) -> bool {
         let state = self.state.lock();
         let mut missing = state
             .due

@@ -15,14 +15,10 @@ use tokio::sync::{RwLock, Semaphore};
 use super::bucket::store::Bucket;
 use super::ledger::{FileStatus, ReconcileQueue};
 use super::pace::Throttle;
-use crate::disk::shortage::DiskUsage;
+use crate::disk::policy::{Consumer, DiskUsage};
 use crate::disk::{Disks, MeasureDisk};
 use crate::group::Group;
 use crate::outcome::SubmitError;
-
-/// The percentage of a voter's disk limit beyond which uploads are rejected. It is above the threshold for eviction, and
-/// below the one for rejecting messages.
-const MAX_UPLOAD_PERCENT: u64 = 95;
 
 /// This node's file parts and their replication state.
 pub(crate) struct Files {
@@ -77,10 +73,9 @@ impl Files {
     pub(crate) fn counted_in(self: &Arc<Self>, measure: MeasureDisk) -> MeasureDisk {
         let (files, was_low_on_inodes) = (self.clone(), AtomicBool::new(false));
         Arc::new(move |store| {
-            let (mut usage, bytes) = (measure(store), files.parts.bytes());
+            let (usage, bytes) = (measure(store), files.parts.bytes());
+            let usage = usage.with_parts(bytes);
             files.measured_bytes.store(bytes, Ordering::Relaxed);
-            (usage.store, usage.foreign) =
-                (usage.store + bytes, usage.foreign.saturating_sub(bytes));
             let adjusted = files.parts.inodes().map_or(usage, |inodes| with_inodes(usage, inodes));
             if !was_low_on_inodes.swap(adjusted != usage, Ordering::Relaxed) && adjusted != usage {
                 tracing::warn!(
@@ -102,7 +97,7 @@ impl Files {
             self.parts.bytes().saturating_sub(self.measured_bytes()).saturating_add(size);
         for node in group.replica.status().voters {
             if let Some(space) = disks.of(node)
-                && space.used.saturating_add(incoming_bytes) > space.most / 100 * MAX_UPLOAD_PERCENT
+                && incoming_bytes.max(1) > space.available(Consumer::Uploads)
             {
                 return Err(SubmitError::NoRoom(node));
             }
@@ -125,7 +120,7 @@ impl Files {
 /// other files, so it triggers no eviction.
 fn with_inodes(usage: DiskUsage, (free, all): (u64, u64)) -> DiskUsage {
     let space = usage.space();
-    let rejection_threshold = u128::from(space.most / 100 * MAX_UPLOAD_PERCENT + 1);
+    let rejection_threshold = u128::from(Consumer::Uploads.share_of(space.most) + 1);
     let used = rejection_threshold
         - rejection_threshold * u128::from(free.min(all)) / u128::from(all.max(1));
     let adjusted =
@@ -145,7 +140,7 @@ mod tests {
         assert_eq!(with_inodes(usage, (30, 100)), usage);
         assert!(with_inodes(usage, (10, 100)).space().is_scarce());
         let none = with_inodes(usage, (0, 100));
-        assert!(none.space().used > 10 * MAX_UPLOAD_PERCENT && !none.space().is_full());
+        assert!(none.space().available(Consumer::Uploads) == 0 && !none.space().is_full());
         assert_eq!(DiskGauge::after(None, none).need(), DiskAction::OtherFiles);
     }
 }

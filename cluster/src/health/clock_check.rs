@@ -12,6 +12,7 @@ use roost_storage::version;
 use tokio::time::Instant;
 
 use super::agreement::{ClockComparison, ClockTrust};
+use super::reached_time::ReachedTime;
 use crate::group::Group;
 use crate::wire::millis;
 
@@ -101,7 +102,12 @@ impl ClockCheck {
         };
         let (now, Some(reported_at)) = (Instant::now(), reported_at) else { return false };
         let ran_ms = millis(now.saturating_duration_since(reported_at));
-        let is_committed = group.propose_as_leader(vec![Command::Clock { shared, ran_ms }]).await;
+        let Ok(reached) = ReachedTime::read(group).await else { return false };
+        let next = reached.after_report(group.store().times(), host::unix_ms(), ran_ms);
+        let is_changed = next != reached && group.store().settings_version().is_some();
+        let commands = is_changed.then(|| next.command()).into_iter();
+        let commands = commands.chain([Command::Clock { shared, ran_ms }]).collect();
+        let is_committed = group.propose_as_leader(commands).await;
         if is_committed {
             self.observations.lock().reported_at = Some(now);
         }

@@ -30,7 +30,7 @@ impl Stall {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("disk_monitor", POLL)
+    Job::every("disk_monitor", POLL).sleeps_when_idle()
 }
 
 pub(crate) async fn watch(handover: &Handover, stall: &Stall) {
@@ -41,6 +41,9 @@ pub(crate) async fn watch(handover: &Handover, stall: &Stall) {
         let pending = replica.disk_writes().pending();
         time = if pending.is_some() && pending == before { time + POLL } else { Duration::ZERO };
         before = pending;
+        if !time.is_zero() {
+            replica.jobs().wake();
+        }
         let (is_stalled, is_hung) = (time >= timing.scale(STALLED), time >= timing.scale(HUNG));
         *stall.0.lock() = if is_stalled { time } else { Duration::ZERO };
         if is_hung == replica.is_disk_hung() {

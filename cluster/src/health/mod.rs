@@ -4,4 +4,5 @@ pub(crate) mod agreement;
 pub(crate) mod clock_check;
 pub(crate) mod digests;
 pub(crate) mod reachability;
+pub(crate) mod reached_time;
 pub(crate) mod hung_disk;

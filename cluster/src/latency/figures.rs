@@ -6,12 +6,15 @@ use std::time::Duration;
 
 use roost_raft::{NodeId, Timing};
 
+use crate::batch::MAX_BATCHES_PER_ROUND;
 use crate::wire::{Report, millis};
 
 /// Each statistic is the median of this many recent samples.
 const SAMPLES: usize = 7;
 /// Minimum samples for a recommendation.
 const MIN_SAMPLES: usize = 3;
+/// One more batch is worth its cost for each delay of this length that it overlaps.
+const DELAY_PER_BATCH: Duration = Duration::from_millis(3);
 
 /// The measured round trips and syncs of a node, and whether its timers fit them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,6 +66,21 @@ pub struct PeerLatency {
     pub avoids_leading: bool,
 }
 
+/// The batches that are in flight at a time, under steady load.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Depths {
+    /// From a node to the leader.
+    pub(crate) forwarding: u32,
+    /// From the leader into the logs.
+    pub(crate) proposing: u32,
+}
+
+impl Default for Depths {
+    fn default() -> Self {
+        Self { forwarding: MAX_BATCHES_PER_ROUND, proposing: MAX_BATCHES_PER_ROUND }
+    }
+}
+
 /// A sliding window of latency samples.
 #[derive(Default)]
 pub(super) struct Samples(VecDeque<Duration>);
@@ -79,6 +97,11 @@ impl Samples {
         sorted.get(sorted.len().checked_sub(1)? / 2).copied()
     }
 
+    /// The least sample, which a busy processor has inflated least.
+    fn least(&self) -> Option<Duration> {
+        self.0.iter().min().copied()
+    }
+
     /// The median, once there are enough samples to give advice.
     pub(super) fn settled(&self) -> Option<Duration> {
         self.median().filter(|_| self.0.len() >= MIN_SAMPLES)
@@ -90,6 +113,13 @@ impl Samples {
 pub(super) struct Peer {
     pub(super) round_trips: Samples,
     pub(super) report: Option<Report>,
+}
+
+impl Peer {
+    pub(super) fn record(&mut self, round_trip: Duration, report: Option<Report>) {
+        self.round_trips.add(round_trip);
+        self.report = report;
+    }
 }
 
 #[derive(Default)]
@@ -112,6 +142,22 @@ impl LatencyStats {
             Some(peer.round_trips.settled()? + sync.unwrap_or_default())
         };
         self.voting_peers(voters).filter_map(with_sync).max()
+    }
+
+    /// The depths that the round trip and the sync time call for; the greatest while the round trip is unknown.
+    pub(super) fn depths(&self, has_peers: bool) -> Depths {
+        let round_trip = self.peers.values().filter_map(|peer| peer.round_trips.least()).max();
+        let Some(round_trip) = round_trip.or((!has_peers).then_some(Duration::ZERO)) else {
+            return Depths::default();
+        };
+        let reported = self.peers.values().filter_map(|peer| peer.report?.sync);
+        let sync = self.syncs.least().max(reported.min()).unwrap_or_default();
+        let depth = |delay: Duration, step| 1 + delay.div_duration_f64(step) as u32;
+        Depths {
+            forwarding: depth(round_trip + sync, DELAY_PER_BATCH),
+            // Entries that follow each other faster than half a sync mostly share one.
+            proposing: depth(round_trip, DELAY_PER_BATCH.max(sync / 2)),
+        }
     }
 
     pub(super) fn status(
@@ -274,5 +320,17 @@ mod tests {
         let advice = status(70, [(2, peer(&[3_000; 3], 70, 2, 0))]).advice.unwrap();
         assert_eq!(advice.value, ms(2_000));
         assert!(advice.action.contains("the largest value"));
+    }
+
+    #[test]
+    fn batches_overlap_only_as_far_as_links_and_disks_delay_them() {
+        for (round_trips, sync, expected) in
+            [([0, 9, 30], 1, [1, 1]), ([0, 0, 0], 20, [7, 1]), ([100, 100, 300], 20, [41, 11])]
+        {
+            let peers = [(2, peer(&round_trips, 70, sync, 0))].into();
+            let depths = LatencyStats { syncs: samples(&[sync]), peers }.depths(true);
+            assert_eq!([depths.forwarding, depths.proposing], expected, "{round_trips:?}");
+        }
+        assert_eq!(LatencyStats::default().depths(true), Depths::default());
     }
 }

@@ -36,6 +36,12 @@ pub(crate) async fn announce(membership: &Membership, responsive: &BTreeSet<Node
         return;
     }
     let mut members = fetch_members(group).await;
+    // The leader may have moved too, while this node was off.
+    for (id, member) in members.iter().filter(|(id, _)| **id != node) {
+        if local.get(id).is_some_and(|known| known.peer_addr != member.peer_addr) {
+            group.transport.record_moved(*id, &member.peer_addr);
+        }
+    }
     members.extend(local.clone());
     let Some(old) = members.remove(&node).filter(|own| own.peer_addr != peer_addr) else { return };
 
@@ -65,7 +71,7 @@ pub(crate) async fn announce(membership: &Membership, responsive: &BTreeSet<Node
     }
 }
 
-/// Merges the connected peers' copies of the membership. Connecting is left to the health poll and, on a node that is no
+/// Merges the connected peers' copies of the membership, with the addresses that differ from this node's last. Connecting is left to the health poll and, on a node that is no
 /// member yet, to [`removal`](super::removal): waiting for a peer that is down would delay a new cluster's start.
 async fn fetch_members(group: &Group) -> Members {
     let deadline = group.deadline(RESPONSE_TIMEOUT);
@@ -76,5 +82,8 @@ async fn fetch_members(group: &Group) -> Members {
             _ => Members::new(),
         }
     });
-    join_all(copies).await.into_iter().flatten().collect()
+    let (mut all, local): (Vec<_>, _) =
+        (join_all(copies).await.into_iter().flatten().collect(), group.replica.members());
+    all.sort_by_key(|(id, member)| local.get(id).is_none_or(|it| it.peer_addr != member.peer_addr));
+    all.into_iter().collect()
 }

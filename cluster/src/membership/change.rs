@@ -14,6 +14,7 @@ use super::checks::{check_remaining_quorum, find, highest_node_id};
 use super::handover::Handover;
 use super::request::{ask_leader, await_leader};
 use super::roles;
+use crate::deferral::Due;
 use crate::files::local::Files;
 use crate::files::members::check_leaving;
 use crate::group::Group;
@@ -154,8 +155,10 @@ impl Membership {
         if self.group.store().active_version() < version::EPOCHS {
             return Ok(());
         }
-        let retired =
-            self.proposer.propose(None, vec![Command::RetireNode { node }], deadline).await;
+        let retired = self
+            .proposer
+            .propose(None, vec![Command::RetireNode { node }], Due::now(deadline))
+            .await;
         let outcomes = retired.map_err(MembershipError::from)?.outcomes;
         match outcomes.into_iter().find_map(Result::err) {
             Some(why) => Err(NodeChangeError::Refused(why.to_string())),

@@ -172,14 +172,14 @@ impl Handover {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("avoid_leading", CHECK_INTERVAL)
+    Job::every("avoid_leading", CHECK_INTERVAL).when_idle(10 * CHECK_INTERVAL)
 }
 
 /// Hands leadership back whenever this node has it. Its backoff must outlast the election after a failed attempt.
 pub(crate) async fn hand_back(handover: &Handover) {
     let (mut pause, mut timeouts) = (CHECK_INTERVAL, 1);
     let mut term = 0;
-    while jobs::tick_after(std::mem::replace(&mut pause, CHECK_INTERVAL)).await {
+    while jobs::tick_or_sleep(std::mem::replace(&mut pause, CHECK_INTERVAL)).await {
         let status = handover.group.replica.status();
         // The first check of a term leaves time for the former leader's request to arrive.
         if status.role != Role::Leader || std::mem::replace(&mut term, status.term) != status.term {

@@ -13,7 +13,6 @@ use futures_util::future::join_all;
 use roost_raft::NodeId;
 use roost_raft::jobs::{self};
 use roost_storage::planted::{self, Bug};
-use tokio::time::timeout;
 
 use crate::group::Group;
 use crate::transport::removal_reason;
@@ -33,8 +32,11 @@ pub(crate) async fn watch(group: &Group) {
     }
     let mut notices = group.transport.removal().subscribe();
     loop {
-        // Poll after a notification or a timeout.
-        let _ = jobs::idle(timeout(POLL_INTERVAL, notices.changed())).await;
+        tokio::select! {
+            biased;
+            _ = jobs::tick_or_sleep(POLL_INTERVAL) => {}
+            _ = notices.changed() => {}
+        }
         let notice = notices.borrow_and_update().clone();
         // Ignore such claims from nodes that were themselves removed.
         if let Some((_, reason)) = notice.filter(|(peer, _)| !group.replica.has_left(*peer)) {
@@ -44,6 +46,7 @@ pub(crate) async fn watch(group: &Group) {
             return stop(group, &removal_reason(group.node_id)).await;
         }
         if !group.replica.is_member(group.node_id) {
+            group.jobs().wake();
             ask(group).await;
         }
     }

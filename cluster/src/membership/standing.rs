@@ -56,6 +56,7 @@ impl Standing {
             | Call::ExtendPart { .. } => Self::Unconfirmed,
             Call::Forward { .. }
             | Call::ForwardAfter { .. }
+            | Call::ForwardDeferred { .. }
             | Call::ReadIndex { .. }
             | Call::ChangeNodes { .. }
             | Call::State { .. }
@@ -70,6 +71,7 @@ impl Standing {
             | Call::Typing { .. }
             | Call::Live { .. }
             | Call::Text { .. }
+            | Call::Usage
             | Call::Traced { .. } => Self::Member,
         }
     }

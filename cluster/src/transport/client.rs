@@ -255,6 +255,11 @@ impl Transport {
         Some(live.ok()?.ok()?.connection.version())
     }
 
+    /// Opens the connection for large calls, unless it is open. A failure shows in the next call.
+    pub(crate) async fn prepare_large_calls(&self, target: NodeId, node: Option<&MemberNode>) {
+        drop(self.connection(target, node, Lane::Long).await);
+    }
+
     fn on_outdated_notice(&self, peer: NodeId, reason: &str) {
         if let Some(runs) = &self.inner.own.runs {
             runs.on_notice(peer, reason);
@@ -369,7 +374,9 @@ impl Transport {
 
 fn encoded(call: &Call) -> Vec<Bytes> {
     let bytes = match call {
-        Call::Forward { commands, .. } | Call::ForwardAfter { commands, .. } => {
+        Call::Forward { commands, .. }
+        | Call::ForwardAfter { commands, .. }
+        | Call::ForwardDeferred { commands, .. } => {
             codec::encode_about(call, commands.iter().map(Command::encoded_len).sum())
         }
         _ => codec::encode(call),

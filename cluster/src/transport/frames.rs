@@ -13,6 +13,19 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use crate::wire::MAX_FRAME_BYTES;
 
+/// A long frame, such as a part of a file, yields the thread after each slice of this size. Copying and encrypting all of
+/// it takes milliseconds, for which every send on that thread would wait.
+const SLICE_BYTES: usize = 128 * 1024;
+
+/// Counts bytes of a frame, and yields between its slices.
+async fn pace(since_yield: &mut usize, bytes: usize) {
+    *since_yield += bytes;
+    if *since_yield >= SLICE_BYTES {
+        *since_yield = 0;
+        tokio::task::yield_now().await;
+    }
+}
+
 /// A frame header.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Header {
@@ -40,9 +53,11 @@ pub(super) async fn read_body(
     let len = header.len as usize;
     // Skip zeroing the buffer, since large bodies make up much of the traffic.
     let mut body = Vec::with_capacity(len).limit(len);
+    let mut since_yield = 0;
     while body.has_remaining_mut() {
-        if from.read_buf(&mut body).await? == 0 {
-            return Err(io::ErrorKind::UnexpectedEof.into());
+        match from.read_buf(&mut body).await? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            read => pace(&mut since_yield, read).await,
         }
     }
     Ok(body.into_inner().into())
@@ -58,18 +73,22 @@ pub(super) async fn write(
     let call = call.to_be_bytes();
     let buffers = [&len[..], &call].into_iter().chain(body.iter().map(|buffer| &buffer[..]));
     let mut slices: Vec<_> = buffers.map(IoSlice::new).collect();
-    let mut rest = &mut slices[..];
+    let (mut rest, mut since_yield) = (&mut slices[..], 0);
     while !rest.is_empty() {
-        match to.write_vectored(rest).await? {
-            0 => return Err(io::ErrorKind::WriteZero.into()),
-            written => IoSlice::advance_slices(&mut rest, written),
+        let written = to.write_vectored(rest).await?;
+        if written == 0 {
+            return Err(io::ErrorKind::WriteZero.into());
         }
+        IoSlice::advance_slices(&mut rest, written);
+        pace(&mut since_yield, written).await;
     }
     to.flush().await
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+
     use super::*;
 
     async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(u64, Bytes)> {
@@ -100,6 +119,15 @@ mod tests {
         }
         writing.await.unwrap();
         assert_eq!(read(&mut from).await.unwrap_err().kind(), io::ErrorKind::UnexpectedEof);
+    }
+
+    #[tokio::test]
+    async fn a_long_frame_lets_other_tasks_run_although_its_stream_is_ready() {
+        let (mut written, long) = (Vec::new(), [Bytes::from(vec![0; 2 * SLICE_BYTES])]);
+        assert!(write(&mut Vec::new(), 1, &long).now_or_never().is_none());
+        write(&mut written, 1, &long).await.unwrap();
+        assert!(read(&mut &written[..]).now_or_never().is_none());
+        assert!(write(&mut written, 1, &[long[0].slice(..1_000)]).now_or_never().is_some());
     }
 
     #[tokio::test]

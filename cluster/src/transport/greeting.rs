@@ -10,7 +10,7 @@ use roost_storage::planted::{self, Bug};
 use roost_storage::store::Thresholds;
 
 use super::link::LinkConnection;
-use crate::runs::{Refusal, Runs};
+use crate::runs::{Expected, Refusal, Runs};
 use crate::wire::{self, Answer, Call, Greeting, Hello, peer_version};
 
 /// This node's identity.
@@ -68,8 +68,10 @@ pub(super) async fn check_runs(
     connection: &dyn LinkConnection,
     own: &LocalIdentity,
     (target, greeting): (NodeId, &Greeting),
+    expected: Option<&Expected>,
 ) -> Result<(), String> {
-    let Some(Err(refusal)) = own.runs.as_ref().map(|runs| runs.check_runs(greeting)) else {
+    let Some(Err(refusal)) = own.runs.as_ref().map(|runs| runs.check_runs(greeting, expected))
+    else {
         return Ok(());
     };
     let reason = refusal.reason(target);

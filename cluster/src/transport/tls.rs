@@ -2,11 +2,13 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use roost_raft::NodeId;
 use rustls::RootCertStore;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
+use rustls::time_provider::TimeProvider;
 
 use crate::wire::peer_version;
 
@@ -33,6 +35,27 @@ pub struct PeerTls {
     roots: Arc<RootCertStore>,
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
+    time: Arc<NotBefore>,
+}
+
+/// The machine's clock, but no earlier than this node's own certificates begin: without a battery, it starts in 1970.
+#[derive(Debug)]
+struct NotBefore(UnixTime);
+
+impl NotBefore {
+    fn of<'a>(certificates: impl Iterator<Item = &'a CertificateDer<'static>>) -> Self {
+        let parsed = certificates.filter_map(|it| x509_parser::parse_x509_certificate(it).ok());
+        let starts = parsed.map(|(_, it)| it.validity().not_before.timestamp());
+        let latest = u64::try_from(starts.max().unwrap_or(0)).unwrap_or(0);
+        // Peers may have certificates of an earlier release, which begin on 1 January 2000.
+        Self(UnixTime::since_unix_epoch(Duration::from_secs(latest.max(946_684_800))))
+    }
+}
+
+impl TimeProvider for NotBefore {
+    fn current_time(&self) -> Option<UnixTime> {
+        Some(UnixTime::now().max(self.0))
+    }
 }
 
 impl PeerTls {
@@ -49,7 +72,8 @@ impl PeerTls {
         for authority in authorities {
             roots.add(authority.clone()).map_err(setup)?;
         }
-        Ok(Self { roots: Arc::new(roots), chain, key })
+        let time = Arc::new(NotBefore::of(authorities.iter().chain(&chain)));
+        Ok(Self { roots: Arc::new(roots), chain, key, time })
     }
 
     pub(crate) fn server_config(&self) -> Result<rustls::ServerConfig, TlsError> {
@@ -58,7 +82,7 @@ impl PeerTls {
             WebPkiClientVerifier::builder_with_provider(self.roots.clone(), provider.clone())
                 .build()
                 .map_err(setup)?;
-        let mut config = rustls::ServerConfig::builder_with_provider(provider)
+        let mut config = rustls::ServerConfig::builder_with_details(provider, self.time.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(setup)?
             .with_client_cert_verifier(verifier)
@@ -72,7 +96,7 @@ impl PeerTls {
 
     pub(crate) fn client_config(&self) -> Result<rustls::ClientConfig, TlsError> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let mut config = rustls::ClientConfig::builder_with_provider(provider)
+        let mut config = rustls::ClientConfig::builder_with_details(provider, self.time.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(setup)?
             .with_root_certificates(self.roots.clone())

@@ -35,6 +35,6 @@ pub(crate) struct Greeting {
     pub(crate) hello: Hello,
     /// Its durable runs, the oldest first.
     pub(crate) runs: Vec<Run>,
-    /// The index of the newest entry in its log or its state.
+    /// The index of the newest entry in its log or its state. A leader names the newest that it has committed.
     pub(crate) last_index: u64,
 }

@@ -94,7 +94,7 @@ macro_rules! operations {
             SetNotifications(SetNotifications) = "set_notifications" => Done
                 { effect: Logged, policy: None, filter: None, budget: Changes, since: METADATA }
             SetRelation(SetRelation) = "set_relation" => Done
-                { effect: Logged, policy: None, filter: Relation, budget: Changes, since: METADATA }
+                { effect: Logged, policy: Relation, filter: Relation, budget: Changes, since: METADATA }
             Relations(Relations) = "relations" => RelationsPage
                 { effect: Query, policy: None, filter: None, budget: None, since: INITIAL }
             Conversation(OneConversation) = "conversation" => ConversationShown

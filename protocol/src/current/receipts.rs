@@ -3,6 +3,7 @@
 use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
+use crate::current::conversations::Label;
 use crate::wire::limits::{MAX_ID_BYTES, MAX_PAGE};
 use crate::wire::request::request;
 #[cfg(feature = "schema")]
@@ -51,6 +52,8 @@ request! {
     pub struct Unread {
         /// A log index that the node must apply before it responds.
         applied: optional_number,
+        /// Only in the conversations with this label.
+        label: label,
     }
 }
 

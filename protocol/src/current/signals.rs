@@ -80,6 +80,10 @@ pub struct Append {
     /// The piece.
     #[cfg_attr(feature = "schema", schema(value_type = schema::Text))]
     pub body: String,
+    /// In a message that streams again: its `edited_at_ms`, which is the `at_ms` of the edit that restarted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub edited_at_ms: Option<u64>,
 }
 
 impl FromFields for Append {
@@ -88,6 +92,7 @@ impl FromFields for Append {
             conversation: f.id("conversation")?,
             seq: f.u64("seq")?,
             offset: f.u64("offset")?,
+            edited_at_ms: f.optional_u64("edited_at_ms")?,
             body: f.text("body", MAX_BODY_BYTES)?.ok_or_else(|| Refusal::missing("body"))?.into(),
         })
     }
@@ -120,4 +125,8 @@ pub struct PartialText {
     pub body: String,
     /// Whether more may follow.
     pub streaming: bool,
+    /// While the message streams again: its `edited_at_ms`, as in each of its pieces.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub edited_at_ms: Option<u64>,
 }

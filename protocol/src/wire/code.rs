@@ -43,7 +43,7 @@ error_codes! {
     NotConnected = "not_connected", retry: false;
     /// The token is missing, invalid or expired, or its user was deleted, signed out or suspended.
     Unauthorized = "unauthorized", retry: false;
-    /// The user lacks permission for this operation.
+    /// The user lacks permission for this operation. In slow mode, `retry_after_ms` says for how long.
     Forbidden = "forbidden", retry: false;
     /// The user is not a member of the conversation.
     NotAMember = "not_a_member", retry: false;
@@ -51,7 +51,7 @@ error_codes! {
     Blocked = "blocked", retry: false;
     /// The conversation, message or other object does not exist.
     NotFound = "not_found", retry: false;
-    /// The object already exists.
+    /// The object already exists, or a newer version of the message that an edit depends on.
     AlreadyExists = "already_exists", retry: false;
     /// This `client_id` was already used for a different request.
     ClientIdReused = "client_id_reused", retry: false;
@@ -139,7 +139,7 @@ close_codes! {
     ShuttingDown = 4000, "shutting_down", reconnect: true;
     /// The token is missing, invalid or expired, or access was revoked. Reconnect only with a new token.
     Unauthorized = 4001, "unauthorized", reconnect: false;
-    /// The same device opened another connection.
+    /// The same device opened another connection, or a new device has taken its place.
     Replaced = 4002, "replaced", reconnect: false;
     /// A frame exceeded the size limit.
     FrameTooLarge = 4003, "frame_too_large", reconnect: false;

@@ -9,7 +9,8 @@ use compact_str::CompactString;
 
 use crate::wire::code::ErrorCode;
 use crate::wire::limits::{
-    MAX_ID_BYTES, MAX_MARK_BYTES, MAX_REQUEST_VALUES, MAX_USERS_PER_REQUEST,
+    MAX_DATA_BYTES, MAX_ID_BYTES, MAX_MARK_BYTES, MAX_REQUEST_VALUES, MAX_SOURCES_BYTES,
+    MAX_USERS_PER_REQUEST, SOURCES_KEY,
 };
 use crate::wire::value::Value;
 
@@ -134,6 +135,30 @@ impl<'de> Fields<'de> {
         name: &str,
         max: usize,
     ) -> Result<Option<BTreeMap<CompactString, CompactString>>, Refusal> {
+        self.sized_texts(name, max, |key, text| key.len() + text.len())
+    }
+
+    /// A message's optional `data`.
+    pub(crate) fn message_data(
+        &mut self,
+    ) -> Result<Option<BTreeMap<CompactString, CompactString>>, Refusal> {
+        let size =
+            |key: &str, text: &str| if key == SOURCES_KEY { 0 } else { key.len() + text.len() };
+        let data = self.sized_texts("data", MAX_DATA_BYTES, size)?;
+        match data.as_ref().and_then(|data| data.get(SOURCES_KEY)) {
+            Some(sources) if sources.len() > MAX_SOURCES_BYTES => {
+                Err(Refusal::too_large(SOURCES_KEY, MAX_SOURCES_BYTES, "bytes"))
+            }
+            _ => Ok(data),
+        }
+    }
+
+    fn sized_texts(
+        &mut self,
+        name: &str,
+        max: usize,
+        size: fn(&str, &str) -> usize,
+    ) -> Result<Option<BTreeMap<CompactString, CompactString>>, Refusal> {
         let Some(value) = self.take(name) else { return Ok(None) };
         let Value::Object(fields) = value else {
             return Err(Refusal::unreadable(name, "an object"));
@@ -144,7 +169,7 @@ impl<'de> Fields<'de> {
             let Value::Text(text) = value else {
                 return Err(Refusal::bad(name, "has a value that is not a string"));
             };
-            bytes += key.len() + text.len();
+            bytes += size(&key, &text);
             texts.insert(CompactString::from(key), CompactString::from(text));
         }
         if bytes > max { Err(Refusal::too_large(name, max, "bytes")) } else { Ok(Some(texts)) }

@@ -28,6 +28,14 @@ pub const MAX_FILES_PER_MESSAGE: usize = 10;
 pub const MAX_MENTIONS: usize = 50;
 /// Maximum size of a message's application data including keys, in bytes.
 pub const MAX_DATA_BYTES: usize = 2 * 1024;
+/// The key in a message's data for the sources of a reply.
+pub const SOURCES_KEY: &str = "roost.sources";
+/// Maximum bytes of its value, which do not count towards [`MAX_DATA_BYTES`].
+pub const MAX_SOURCES_BYTES: usize = 16 * 1024;
+/// Longest label of a conversation, in bytes.
+pub const MAX_LABEL_BYTES: usize = 64;
+/// Longest interval of slow mode, in milliseconds (a day).
+pub const MAX_SLOW_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Longest reaction, in bytes.
 pub const MAX_REACTION_BYTES: usize = 64;
 /// Longest key of a conversation, in bytes.
@@ -76,7 +84,7 @@ pub const MAX_DEPTH: usize = 32;
 pub const MAX_REQUEST_VALUES: usize = 4 * MAX_USERS_PER_REQUEST;
 
 // The longest body fits into a frame in its longest form: JSON, each byte escaped as \u00XX.
-const _: () = assert!(MAX_BODY_BYTES * 6 + 64 * 1024 <= MAX_FRAME_BYTES);
+const _: () = assert!((MAX_BODY_BYTES + MAX_SOURCES_BYTES) * 6 + 64 * 1024 <= MAX_FRAME_BYTES);
 const _: () = assert!(DEFAULT_PAGE <= MAX_PAGE);
 const _: () = assert!(DEFAULT_WINDOW <= MAX_WINDOW);
 const _: () = assert!(KEEP_ALIVE_MS * 2 < IDLE_TIMEOUT_MS);
@@ -84,4 +92,9 @@ const _: () = assert!(KEEP_ALIVE_MS * 2 < IDLE_TIMEOUT_MS);
 /// The effective limit on unacknowledged items for the `window` requested in `connect`.
 pub fn window_size(window: Option<u32>) -> u32 {
     window.map_or(DEFAULT_WINDOW, |window| window.min(MAX_WINDOW))
+}
+
+/// The bytes of one entry of a message's data that count towards [`MAX_DATA_BYTES`].
+pub fn counted_data_bytes(key: &str, value: &str) -> usize {
+    if key == SOURCES_KEY && value.len() <= MAX_SOURCES_BYTES { 0 } else { key.len() + value.len() }
 }

@@ -44,6 +44,9 @@ macro_rules! request {
     (@kind $state:tt optional_text($schema:ident, $max:ident)) => {
         request!(@field $state [Option<CompactString>] [skip_serializing_if = "Option::is_none"] [value_type = schema::$schema] optional_text($max));
     };
+    (@kind $state:tt label) => {
+        request!(@field $state [Option<Label>] [skip_serializing_if = "Option::is_none"] [value_type = schema::LabelText] label());
+    };
     (@kind $state:tt word($type:ident)) => {
         request!(@field $state [$type] [] [] word($type::from_text));
     };

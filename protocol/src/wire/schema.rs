@@ -9,10 +9,11 @@ use utoipa::openapi::{Ref, RefOr};
 
 use crate::wire::limits::{
     DEFAULT_PAGE, DEFAULT_SEARCH_HITS, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES,
-    MAX_CONVERSATION_KEY_BYTES, MAX_DATA_BYTES, MAX_GREETING_BYTES, MAX_ID_BYTES, MAX_MARK_BYTES,
-    MAX_MENTIONS, MAX_NAME_BYTES, MAX_PAGE, MAX_PICTURE_BYTES, MAX_PROFILES, MAX_PUSH_TOKEN_BYTES,
-    MAX_REACTION_BYTES, MAX_REASON_BYTES, MAX_SEARCH_BYTES, MAX_SEARCH_CURSOR_BYTES,
-    MAX_SEARCH_HITS, MAX_SIGNAL_BYTES, MAX_USERS_PER_REQUEST,
+    MAX_CONVERSATION_KEY_BYTES, MAX_DATA_BYTES, MAX_GREETING_BYTES, MAX_ID_BYTES, MAX_LABEL_BYTES,
+    MAX_MARK_BYTES, MAX_MENTIONS, MAX_NAME_BYTES, MAX_PAGE, MAX_PICTURE_BYTES, MAX_PROFILES,
+    MAX_PUSH_TOKEN_BYTES, MAX_REACTION_BYTES, MAX_REASON_BYTES, MAX_SEARCH_BYTES,
+    MAX_SEARCH_CURSOR_BYTES, MAX_SEARCH_HITS, MAX_SIGNAL_BYTES, MAX_SOURCES_BYTES,
+    MAX_USERS_PER_REQUEST,
 };
 
 /// The name prefix of schemas that the OpenAPI document inlines instead of referencing.
@@ -78,7 +79,7 @@ values! {
     /// The application's own data.
     Data = of(Type::Object)
         .additional_properties(Some(of(Type::String)))
-        .description(Some(format!("At most {MAX_DATA_BYTES} bytes, keys included.")));
+        .description(Some(format!("At most {MAX_DATA_BYTES} bytes, keys included. A message's `roost.sources` may have {MAX_SOURCES_BYTES} more.")));
     /// The data of a signal.
     SignalData = of(Type::Object)
         .additional_properties(Some(of(Type::String)))
@@ -87,6 +88,10 @@ values! {
     Reason = text(MAX_REASON_BYTES);
     /// The application's own name for a conversation.
     Key = text(MAX_CONVERSATION_KEY_BYTES).min_length(Some(1));
+    /// A backend's label for a conversation.
+    LabelText = text(MAX_LABEL_BYTES);
+    /// Single members' labels, by user.
+    Labels = of(Type::Object).additional_properties(Some(text(MAX_LABEL_BYTES)));
     /// The users that a request names.
     Users = ids(MAX_USERS_PER_REQUEST);
     /// The users that a message mentions.

@@ -1,6 +1,6 @@
 //! Linearizability checks of two small registers: a device's cursor and a dedup key.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::marker::PhantomData;
 
 use crate::history::{Answer, Op, Stage};
@@ -121,6 +121,8 @@ fn check_cursors(index: &Index<'_>, report: &mut Report) {
 fn check_dedup_keys(index: &Index<'_>, report: &mut Report) {
     // A message stored twice either outlived the dedup window or is reported separately.
     for (key, attempts) in index.attempts.iter().filter(|(key, _)| index.is_stored_once(**key)) {
+        // The first unanswered attempt can do all that its repeats can, and each repeat doubles the search.
+        let mut unanswered = HashSet::new();
         let calls: Vec<_> = attempts
             .calls
             .iter()
@@ -138,7 +140,9 @@ fn check_dedup_keys(index: &Index<'_>, report: &mut Report) {
                         DedupAnswer::Reused
                     }
                     (Stage::Fail, _) => return None,
-                    _ => DedupAnswer::Unknown,
+                    (Stage::Ok, _) => DedupAnswer::Unknown,
+                    _ if unanswered.insert(body) => DedupAnswer::Unknown,
+                    _ => return None,
                 };
                 Some(timed(call, DedupCall { body, answer }))
             })

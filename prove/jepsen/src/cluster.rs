@@ -102,7 +102,7 @@ impl Cluster {
             first_version: 0,
             settings: options.settings(),
             clocks: options.kinds().contains(&Kind::Clock),
-            // A simulated power cut does not reboot the machine, so a node on sled would not detect it.
+            // As by default.
             verifying: AtomicBool::new(options.engine == "sled"),
             disks: Vec::new(),
             links,

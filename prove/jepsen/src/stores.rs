@@ -4,6 +4,7 @@
 //! the store's applied index, checkpoints under pressure on a separate thread as a node does, and occasionally installs
 //! its own snapshot. The reader verifies the store (`StoreOptions::verify`) and prints its digest and index, which are
 //! compared with those of an in-memory store. The engine's trace (`engine_trace`) shows which layer is at fault.
+//! sled may lose anything, so it is not traced. Its store is opened as a node does, and is also rebuilt now and then.
 
 use std::fs;
 use std::io::Write as _;
@@ -16,15 +17,15 @@ use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use roost_storage::command::{Actor, Attempt, Batch, Command, Target};
-use roost_storage::engine;
 use roost_storage::engine::memory::MemoryEngine;
+use roost_storage::engine::{self, Engine, EngineKind, Goal};
 use roost_storage::fs::Disk;
 use roost_storage::fs::real::RealDisk;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::model::{
     ConversationId, ConversationKind, DeviceId, DeviceKind, LogPosition, Retention, UserId,
 };
-use roost_storage::store::{AppliedState, Payload, Store, StoreOptions};
+use roost_storage::store::{AppliedState, Payload, SledStore, Store, StoreOptions};
 use roost_storage::{Fault, codec};
 
 use crate::crash_cycles::{Part, Subject};
@@ -34,6 +35,8 @@ use crate::engine_trace::{ExpectedContents, TracedEngine};
 const DIRTY_BYTES: usize = 256 * 1024;
 /// Entries, on average, between two snapshots.
 const SNAPSHOT_EVERY: u32 = 3_000;
+/// Entries, on average, between two rebuilds of sled.
+const REBUILD_EVERY: u32 = 1_000;
 /// Lost keys that are shown for each disk.
 const MAX_SHOWN: usize = 3;
 /// Printed once the reader has dumped the engine, before it opens the store.
@@ -139,7 +142,10 @@ impl Subject for Reported {
 
 /// Applies and checkpoints until it is killed or fails; says how many entries are durable.
 pub(crate) fn write(part: &Part) -> anyhow::Result<()> {
-    let store = Arc::new(open(part, engine(part)?)?);
+    let store = Arc::new(match part.engine {
+        EngineKind::Fjall => open(part, Arc::new(TracedEngine(engine(part)?)))?,
+        EngineKind::Sled => open_on_sled(part)?,
+    });
     // Installing a snapshot must not roll back a newer checkpoint.
     let alone = Arc::new(Mutex::new(()));
     let (checkpointed, alone_too) = (store.clone(), alone.clone());
@@ -170,33 +176,48 @@ fn apply_entries(part: &Part, store: &Store, alone: &Mutex<()>) -> anyhow::Resul
             fs::copy(exported, part.folder.join(&incoming))?;
             store.import_snapshot(&incoming)?;
         }
+        if part.engine == EngineKind::Sled
+            && entry_rng(!part.seed, next).random_ratio(1, REBUILD_EVERY)
+        {
+            store.compact(&[], Goal::Erasure)?;
+        }
     }
 }
 
 /// Dumps the engine, verifies the store, and prints its position and the engine's later changes.
 pub(crate) fn read(part: &Part) -> anyhow::Result<()> {
-    let engine = engine(part)?;
-    engine.dump()?;
+    let is_traced = part.engine == EngineKind::Fjall;
+    let traced = is_traced.then(|| engine(part).map(TracedEngine)).transpose()?;
+    traced.iter().try_for_each(TracedEngine::dump)?;
     write!(std::io::stdout().lock(), "{DUMPED}")?;
-    let output = match open(part, engine.clone()) {
+    let opened = traced.clone().map_or_else(|| open_on_sled(part), |it| open(part, Arc::new(it)));
+    let output = match opened {
         Ok(store) => format!("stands {} {}", entries(&store.applied_state()), store.digest().1),
         Err(why) => format!("refused {why}"),
     };
     writeln!(std::io::stdout().lock(), "{output}")?;
-    engine.dump()?;
-    Ok(())
+    Ok(traced.iter().try_for_each(TracedEngine::dump)?)
 }
 
-fn engine(part: &Part) -> Result<TracedEngine, Fault> {
-    engine::open(part.engine, &part.folder.join("engine")).map(TracedEngine)
+fn engine(part: &Part) -> Result<Arc<dyn Engine>, Fault> {
+    engine::open(part.engine, &part.folder.join("engine"))
 }
 
-fn open(part: &Part, engine: TracedEngine) -> Result<Store, Fault> {
-    let disk =
-        RealDisk::open(part.folder.clone()).map_err(|error| Fault::io("open the folder", error))?;
+fn disk(part: &Part) -> Result<RealDisk, Fault> {
+    RealDisk::open(part.folder.clone()).map_err(|error| Fault::io("open the folder", error))
+}
+
+fn open(part: &Part, engine: Arc<dyn Engine>) -> Result<Store, Fault> {
     let options =
         StoreOptions { dirty_bytes: DIRTY_BYTES, verify: true, ..StoreOptions::default() };
-    Store::open(Arc::new(disk), Path::new(DIR), Arc::new(engine), options)
+    Store::open(Arc::new(disk(part)?), Path::new(DIR), engine, options)
+}
+
+fn open_on_sled(part: &Part) -> Result<Store, Fault> {
+    let (files, shard) = (part.folder.join("engine/sled"), StoreOptions::default().shard);
+    let store =
+        SledStore { disk: &disk(part)?, dir: Path::new(DIR), shard, files: &files, purged: None };
+    store.open(|| open(part, engine(part)?))
 }
 
 /// The number of applied entries, which is also the next index.

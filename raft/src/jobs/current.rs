@@ -117,23 +117,33 @@ pub async fn end_step() {
 /// Ends a step, and waits for the job's trigger. On `false` the job must clean up and return.
 pub fn tick() -> BoxFuture<'static, bool> {
     let interval = CURRENT.try_with(|entry| entry.job.interval).ok().flatten();
-    tick_after(interval.unwrap_or(Duration::MAX))
+    tick_or_sleep(interval.unwrap_or(Duration::MAX))
 }
 
 /// Like [`tick`], with a one-off interval.
+pub fn tick_or_sleep(interval: Duration) -> BoxFuture<'static, bool> {
+    wait(interval, true)
+}
+
+/// Like [`tick`], with a one-off interval that also holds on an idle node.
 pub fn tick_after(interval: Duration) -> BoxFuture<'static, bool> {
+    wait(interval, false)
+}
+
+fn wait(interval: Duration, may_sleep: bool) -> BoxFuture<'static, bool> {
     Box::pin(async move {
         let Ok(entry) = CURRENT.try_with(Arc::clone) else {
             sleep(interval).await;
             return true;
         };
+        let idle_interval = if may_sleep { entry.job.idle_interval } else { Duration::ZERO };
         idle(async {
             tokio::select! {
                 biased;
                 () = entry.jobs.stopped(), if entry.job.finishes_step => {}
                 () = until(&entry.jobs.shared.leads, false), if entry.job.needs_leader => {}
                 () = entry.changed() => {}
-                () = sleep(interval) => {}
+                () = entry.jobs.sleep(interval, idle_interval) => {}
             }
         })
         .await;

@@ -5,6 +5,7 @@
 
 mod current;
 mod health;
+mod idleness;
 #[cfg(test)]
 mod tests;
 
@@ -25,13 +26,16 @@ use self::current::Entry;
 use crate::{Timing, host};
 
 pub(crate) use current::record_progress;
-pub use current::{Injected, end_step, idle, is_wanted, report, tick, tick_after};
+pub use current::{Injected, end_step, idle, is_wanted, report, tick, tick_after, tick_or_sleep};
 pub use health::{JobProblem, JobStatus};
 
 /// How long a step may make no progress, unless its job declares another limit. It is [scaled](Timing::scale).
 const STEP_LIMIT: Duration = Duration::from_secs(120);
-/// How often a thread's activity is read.
+/// How often a thread's activity is read, and the same on an idle node.
 const THREAD_POLL: Duration = Duration::from_secs(1);
+const IDLE_THREAD_POLL: Duration = Duration::from_secs(20);
+/// How long a job [sleeps](Job::sleeps_when_idle) at most, in case its work has a cause that wakes nobody.
+const MAX_SLEEP: Duration = Duration::from_secs(60);
 
 /// A job's declaration. By default it runs on every node, and restarts with backoff after a panic.
 #[derive(Debug)]
@@ -39,6 +43,7 @@ const THREAD_POLL: Duration = Duration::from_secs(1);
 pub struct Job {
     name: String,
     interval: Option<Duration>,
+    idle_interval: Duration,
     changes: Option<watch::Receiver<()>>,
     limit: Option<Duration>,
     needs_leader: bool,
@@ -49,11 +54,12 @@ pub struct Job {
 impl Job {
     /// A job that waits for its own work, in [`idle`].
     pub fn on_demand(name: impl Into<String>) -> Self {
-        let (interval, changes, limit, needs_leader, is_critical, finishes_step) =
+        let (interval, idle_interval, changes, limit, needs_leader, is_critical, finishes_step) =
             Default::default();
         Self {
             name: name.into(),
             interval,
+            idle_interval,
             changes,
             limit,
             needs_leader,
@@ -70,6 +76,16 @@ impl Job {
     /// It is also triggered when it starts, and by each of these changes.
     pub fn and_on(self, changes: watch::Receiver<()>) -> Self {
         Self { changes: Some(changes), ..self }
+    }
+
+    /// On an [idle](Jobs::is_idle) node, [`tick`] waits this long, or until the node has work.
+    pub fn when_idle(self, idle_interval: Duration) -> Self {
+        Self { idle_interval, ..self }
+    }
+
+    /// It has nothing to do on an [idle](Jobs::is_idle) node.
+    pub fn sleeps_when_idle(self) -> Self {
+        self.when_idle(MAX_SLEEP)
     }
 
     /// It starts whenever this node becomes the leader, and [`tick`] returns `false` once that ends.
@@ -106,7 +122,14 @@ struct Shared {
     /// Each job's task owns its entry.
     entries: Mutex<Vec<Weak<Entry>>>,
     leads: watch::Sender<bool>,
+    idleness: idleness::Idleness,
     fatal: OnceLock<String>,
+}
+
+impl std::fmt::Debug for Jobs {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Jobs").finish_non_exhaustive()
+    }
 }
 
 impl Jobs {
@@ -135,7 +158,9 @@ impl Jobs {
 
     /// Supervises a thread through its steps. Unless the job is critical, the thread restarts its own work.
     pub fn watch_thread(&self, job: Job, activity: Activity) {
-        self.spawn(job, activity, |activity| follow_thread(activity).boxed());
+        self.spawn(job.when_idle(IDLE_THREAD_POLL), activity, |activity| {
+            follow_thread(activity).boxed()
+        });
     }
 
     fn spawn_boxed(&self, job: Job, body: Box<dyn Body>) -> JoinHandle<()> {
@@ -253,7 +278,7 @@ async fn supervise(entry: Arc<Entry>, mut body: Box<dyn Body>) -> Option<()> {
 
 /// Mirrors the thread's steps and panics.
 async fn follow_thread(activity: &Activity) {
-    while tick_after(THREAD_POLL).await {
+    while tick_or_sleep(THREAD_POLL).await {
         let step = activity.pending();
         while step.is_some() && activity.pending() == step {
             sleep(THREAD_POLL).await;

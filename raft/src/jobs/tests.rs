@@ -132,3 +132,25 @@ async fn a_thread_that_hangs_is_overdue_and_its_panic_stops_the_node() {
     sleep(2 * SECOND).await;
     assert_eq!(jobs.review().unwrap(), "the background job a panicked");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_job_sleeps_while_the_node_is_idle_and_resumes_with_its_work() {
+    let jobs = Jobs::default();
+    jobs.spawn(Job::on_demand("idleness"), jobs.clone(), |it| it.follow_idleness(|| true).boxed());
+    let sleeping = ticking(&jobs, Job::every("a", SECOND).sleeps_when_idle());
+    let timed = ticking(&jobs, Job::every("b", SECOND));
+    let steps_in = async |seconds: u32| {
+        [&sleeping, &timed].into_iter().for_each(|it| it.lock().clear());
+        sleep(seconds * SECOND).await;
+        [&sleeping, &timed].map(|it| it.lock().len())
+    };
+    sleep(10 * SECOND + SECOND / 2).await;
+    assert_eq!((steps_in(120).await, jobs.is_idle()), ([2, 120], true));
+    for _ in 0..10 {
+        jobs.wake();
+        assert_eq!(steps_in(3).await[1], 3);
+        assert!(!jobs.is_idle() && sleeping.lock().len() >= 2);
+    }
+    sleep(6 * SECOND).await;
+    assert!(jobs.is_idle());
+}

@@ -50,7 +50,9 @@ impl Replica {
     async fn answer(&self, request: Request) -> Reply {
         // openraft logs an error for each message that reaches it later.
         if self.raft.metrics().borrow_watched().running_state.is_err() {
-            return failed("this replica has stopped");
+            // The leader may have missed the first refusal.
+            let reason = self.stopper.reason().filter(|it| it.contains(history::DIFFERENT_HISTORY));
+            return failed(reason.as_deref().unwrap_or("this replica has stopped"));
         }
         // Requests would pile up behind the write that hangs.
         if self.is_disk_hung() {
@@ -60,6 +62,10 @@ impl Replica {
             Request::Append(rpc) => {
                 if let Err(error) = history::check_leader(&self.log, &rpc.vote) {
                     return failed(error);
+                }
+                if let Err(fault) = history::check_append(&self.log, &self.store, &rpc) {
+                    self.stopper.stop(&fault).await;
+                    return failed(fault);
                 }
                 self.append(rpc).await
             }

@@ -1,7 +1,6 @@
 //! The replica's background jobs, and its behaviour while its disk hangs.
 
 use futures_util::FutureExt as _;
-use openraft::async_runtime::WatchReceiver as _;
 use roost_storage::activity::Activity;
 
 use super::Replica;
@@ -47,6 +46,9 @@ impl Replica {
         self.stopper.start(&self.jobs);
         self.jobs
             .spawn(Job::on_demand("leadership"), self.clone(), |it| it.follow_leadership().boxed());
+        self.jobs.spawn(Job::on_demand("idleness"), self.clone(), |it| {
+            it.jobs.follow_idleness(|| it.is_settled()).boxed()
+        });
         // Applying may wait for a checkpoint, and that for a compaction.
         for (name, minutes, activity) in [
             ("log_writer", 2, self.writes.clone()),
@@ -59,15 +61,22 @@ impl Replica {
         }
     }
 
+    /// Whether it has a leader, and has applied its whole log.
+    fn is_settled(&self) -> bool {
+        let status = self.status();
+        status.leader.is_some() && status.applied >= status.last_log && self.incoming().is_none()
+    }
+
     /// Tells the supervisor whether this node leads, and when the replica has stopped.
     async fn follow_leadership(&self) {
-        let (mut metrics, mut disk) = (self.raft.server_metrics(), self.disk.subscribe());
+        let (mut leadership, mut disk) = (self.leadership.clone(), self.disk.subscribe());
         loop {
             self.jobs.set_leading(self.leader() == Some(self.node_id()));
+            self.jobs.wake();
             let is_running = jobs::idle(async {
                 tokio::select! {
                     biased;
-                    changed = metrics.changed() => changed.is_ok(),
+                    changed = leadership.changed() => changed.is_ok(),
                     _ = disk.changed() => true,
                 }
             });

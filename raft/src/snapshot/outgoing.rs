@@ -138,11 +138,24 @@ impl Transfer {
 pub struct Outgoing {
     store: Arc<Store>,
     all: Arc<Mutex<BTreeMap<Recipient, Arc<Transfer>>>>,
+    /// When each follower last refused a snapshot for lack of disk space.
+    without_space: Arc<Mutex<BTreeMap<NodeId, Instant>>>,
 }
 
 impl Outgoing {
     pub(crate) fn new(store: Arc<Store>) -> Self {
-        Self { store, all: Arc::default() }
+        Self { store, all: Arc::default(), without_space: Arc::default() }
+    }
+
+    /// Whether a follower has recently refused a snapshot for lack of disk space.
+    pub fn lacks_space(&self, node: NodeId) -> bool {
+        // Longer than the pause between two attempts.
+        const RECENT: Duration = Duration::from_secs(10);
+        self.without_space.lock().get(&node).is_some_and(|at| at.elapsed() < RECENT)
+    }
+
+    pub(crate) fn record_no_space(&self, node: NodeId) {
+        self.without_space.lock().insert(node, Instant::now());
     }
 
     /// Begins a transfer of everything that is applied by now.
@@ -188,6 +201,12 @@ impl Outgoing {
     /// The unfinished transfers.
     pub fn progress(&self) -> Vec<Progress> {
         self.all.lock().values().map(|it| it.progress()).filter(|it| !it.is_finished).collect()
+    }
+
+    /// Closes the transfers whose short lease has ended, for an erasure that waits for them.
+    #[doc(hidden)]
+    pub fn expire_early(&self) {
+        self.expire(true, |_, _| false);
     }
 
     /// Closes the transfers that have expired, or whose node is past them. Returns where the log continues for the other nodes.

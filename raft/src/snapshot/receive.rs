@@ -16,7 +16,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::Instant;
 
 use super::offer::{Offer, Position};
-use crate::host;
+use crate::{history, host};
 
 /// For how long after the leader's last message a transfer counts as running.
 const ACTIVE_FOR: Duration = Duration::from_secs(30);
@@ -86,7 +86,7 @@ impl Incoming {
     /// Discards the spool after a fault that the node survives.
     fn reject(&mut self, fault: Fault, len: u64) -> ReceiveError {
         let error = match fault {
-            _ if is_full(&fault) => {
+            _ if fault.is_out_of_space() => {
                 self.required_bytes = self.required_bytes.max(len);
                 ReceiveError::NoSpace
             }
@@ -97,11 +97,6 @@ impl Incoming {
         };
         self.spool().and_then(Spool::discard).map_or_else(Into::into, |()| error)
     }
-}
-
-fn is_full(fault: &Fault) -> bool {
-    use io::ErrorKind::{QuotaExceeded, StorageFull};
-    matches!(fault, Fault::Io { source, .. } if [StorageFull, QuotaExceeded].contains(&source.kind()))
 }
 
 /// Receives a snapshot in chunks.
@@ -142,7 +137,9 @@ impl SnapshotReceiver {
     ) -> Result<T, ReceiveError> {
         let incoming = self.incoming.clone().lock_owned().await;
         match host::run_blocking(move || work(incoming)).await {
-            Ok(Err(ReceiveError::Fault(fault))) if is_full(&fault) => Err(ReceiveError::NoSpace),
+            Ok(Err(ReceiveError::Fault(fault))) if fault.is_out_of_space() => {
+                Err(ReceiveError::NoSpace)
+            }
             done => done.unwrap_or(Err(ReceiveError::OutOfOrder("this node is shutting down"))),
         }
     }
@@ -204,6 +201,10 @@ impl SnapshotReceiver {
             let checked = it.store.clone().check_spool(it.spool()?);
             let state = checked.map_err(|fault| it.reject(fault, len + len / 8))?;
             it.required_bytes = 0;
+            if it.store.clone().is_contradicted_by(it.spool()?)? {
+                let evidence = "its snapshot lacks entries that this node has applied";
+                return Err(ReceiveError::Fault(history::different_history(evidence)));
+            }
             Ok(ReceivedFile { incoming: it, state })
         });
         let file = verify.await?;

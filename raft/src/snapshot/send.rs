@@ -38,6 +38,8 @@ const REFUSED_PAUSE: Duration = Duration::from_secs(2);
 /// Linear backoff per failed transfer, measured between starts, up to [`REFUSED_PAUSE`].
 const BACKOFF_STEP: Duration = Duration::from_millis(100);
 
+const NO_SPACE: &str = "it has too little disk space for the snapshot";
+
 type Sent<T> = Result<T, StreamingError<TypeConfig>>;
 
 impl SnapshotSource {
@@ -53,6 +55,9 @@ impl SnapshotSource {
         let sent = self.send(peer, vote, last_log_id).await;
         let before = self.failures.lock().remove(&target).unwrap_or(0);
         if let Err(error) = &sent {
+            if error.to_string().contains(NO_SPACE) {
+                self.outgoing.record_no_space(target);
+            }
             self.failures.lock().insert(target, before.saturating_add(1));
             match before {
                 0 => tracing::warn!(target, %error, "failed to send a snapshot; retrying"),
@@ -271,7 +276,7 @@ async fn refused_for_now(reply: Reply) -> StreamingError<TypeConfig> {
 fn refused(reply: Reply) -> StreamingError<TypeConfig> {
     let reason = match reply {
         Reply::Failed(reason) => reason,
-        Reply::NoRoom => "it has too little disk space for the snapshot".to_owned(),
+        Reply::NoRoom => NO_SPACE.to_owned(),
         _ => "unexpected reply to a snapshot".to_owned(),
     };
     StreamingError::Unreachable(Unreachable::new(&TransportError::Unreachable(reason)))

@@ -3,9 +3,13 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use openraft::storage::RaftLogStorage;
+use roost_launcher::DEADLINE;
+use roost_launcher::nonblocking::eventually;
+use roost_raft::history::{DIFFERENT_FOLLOWER, DIFFERENT_HISTORY};
 use roost_raft::log_store::LogStore;
 use roost_raft::recovery::take_over;
 use roost_raft::types::{Vote, log_id};
@@ -17,9 +21,10 @@ use roost_storage::fs::sim::SimDisk;
 use roost_storage::log::{Log, LogEntry, LogOptions};
 use roost_storage::model::LogPosition;
 use roost_storage::store::{Payload, Store, StoreOptions};
+use tokio::time::Instant;
 
-use crate::common::NoopObserver;
-use crate::common::net::Net;
+use crate::common::net::{LAGGING, Net};
+use crate::common::{NoopObserver, replica};
 
 /// The contents of a node's data folder.
 struct Folder {
@@ -169,4 +174,41 @@ fn a_peers_state_that_contradicts_committed_entries_is_refused_and_the_log_kept(
     assert_eq!(folder.log.state(), before, "the state is a part of this log");
     take_over(2, &folder.log, at(3, 4), Some((3, 3))).unwrap();
     assert_eq!(folder.log.state().last, Some(at(2, 3)), "only uncommitted entries go");
+}
+
+/// Three nodes, of which the third is offline, and their leader.
+async fn cluster() -> (Arc<Net>, Replica) {
+    let net = Arc::new(Net::default());
+    for id in 1..=3 {
+        let replica = replica(&SimDisk::new(), ReplicaOptions::new(id), net.clone()).await;
+        net.replicas.lock().insert(id, replica);
+    }
+    let leader = net.of(net.initialize().await);
+    (net, leader)
+}
+
+#[tokio::test]
+async fn a_leader_and_a_follower_that_meet_with_different_histories_both_stop() {
+    let ((first, first_leader), (second, mut leader)) = (cluster().await, cluster().await);
+    first.offline.store(false, Ordering::Relaxed);
+    for _ in 0..50 {
+        first_leader.propose(Vec::new(), Instant::now() + DEADLINE).await.unwrap();
+    }
+    let follower = first.of(LAGGING);
+    assert!(follower.wait_applied(50, Instant::now() + DEADLINE).await);
+    first.replicas.lock().clear();
+    while leader.status().term <= follower.status().term + 2 {
+        let next = second.of(3 - leader.node_id());
+        leader.transfer_leader(next.node_id()).await;
+        let write = async || next.propose(Vec::new(), Instant::now() + DEADLINE).await.ok();
+        eventually("a later term", write).await;
+        leader = next;
+    }
+
+    second.replicas.lock().insert(LAGGING, follower.clone());
+    second.offline.store(false, Ordering::Relaxed);
+    let both = async { (follower.stopped().await, leader.stopped().await) };
+    let (of_follower, of_leader) = tokio::time::timeout(DEADLINE, both).await.unwrap();
+    assert!(of_follower.contains(DIFFERENT_HISTORY), "{of_follower}");
+    assert!(of_leader.contains(&format!("node 3 {DIFFERENT_FOLLOWER}")), "{of_leader}");
 }

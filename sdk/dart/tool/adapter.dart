@@ -87,7 +87,7 @@ final class Client {
       'retry' => roost.retry(fields.string('client_id')).then((one) => one.sent),
       'discard' => roost.discard(fields.string('client_id')).then((done) => {'done': done}),
       'create' => roost.createConversation(fields.list('members')).then((id) => {'conversation': id}),
-      'edit' => roost.edit(id, seq, body: fields.string('body')),
+      'edit' => roost.edit(id, seq, body: fields.string('body'), version: fields['version'] as int?),
       'recall' => roost.recall(id, seq),
       'react' => roost.react(id, seq, fields.string('reaction')),
       'stop' => roost.stop(id, seq),
@@ -104,6 +104,11 @@ final class Client {
       'history' =>
         roost.call('history', {'conversation': id}).then((ok) => {'count': HistoryPage.fromJson(ok).messages.length}),
       'call' => roost.call(fields.string('name'), fields.object('fields')),
+      'unread' => roost.unreadCount(label: fields['label'] as String?).then((count) => {'unread': count}),
+      'set_terms' => roost.changeConversation(
+        id,
+        terms: NewTerms(react: Who.admins, slowMs: fields['slow_ms'] as int?),
+      ),
       'set_profile' => roost.setProfile(name: fields.string('name')),
       'set_push' => roost.setPush(fields.string('token'), service: fields.string('service')),
       'typing' => Future<void>.sync(() => roost.sendTyping(id)),
@@ -169,7 +174,8 @@ final class Client {
 
   Future<Json> view(int older, {required bool timelines}) async {
     for (final one in timelines ? roost.conversations.value : <Conversation>[]) {
-      final history = histories[one.id] ??= roost.history(to: one.peer, conversation: one.peer == null ? one.id : null);
+      final peer = one.terms?.managed == true ? null : one.peer;
+      final history = histories[one.id] ??= roost.history(to: peer, conversation: peer == null ? one.id : null);
       if (older > 0) await history.older(older);
     }
     Json lists(Map<String, Set<String>> sets) => sets.map((key, values) => MapEntry(key, values.toList()));
@@ -185,6 +191,7 @@ final class Client {
             'client_id': one.clientId,
             'body': one.body,
             'error': one.error?.code,
+            'conflict': one.isConflict,
           },
       ],
       'status': roost.status.value.phase.name,
@@ -211,6 +218,9 @@ Json conversationJson(Conversation one, Timeline? timeline) => {
   'cleared_to': one.clearedTo,
   'pinned': one.pinned,
   'pins': one.pins,
+  'label': one.label,
+  'may': one.may,
+  'terms': {'react': one.terms?.react?.name, 'slow_ms': one.terms?.slowMs},
   'marked_unread': one.markedUnread,
   'last': one.last == null ? null : messageJson(one.last!),
   ...timelineJson(timeline),
@@ -234,6 +244,7 @@ Json messageJson(Message one) => {
   'expires_at_ms': one.expiresAtMs,
   'reply_count': one.replyCount,
   'streaming': one.streaming,
+  'version': one.version,
   'files': [
     for (final it in one.files) {'id': it.id, 'name': it.name, 'size': it.size},
   ],

@@ -33,14 +33,15 @@
 /** @typedef {{ after?: string, limit?: number }} PageOptions */
 
 /**
- * A conversation's name, picture, custom data and permissions (`terms`).
- * @typedef {{ name?: string, picture?: string | Attachment, data?: Data, terms?: Terms }} Details
+ * A conversation's name, picture, custom data and permissions (`terms`). `label` is for all members' lists, and `labels` for single members'.
+ * @typedef {{ name?: string, picture?: string | Attachment, data?: Data, terms?: Terms, label?: string, labels?: Record<string, string> }} Details
  */
 
 /**
  * @typedef {object} NewConversation
  * @property {ConversationKind} [kind] `group` by default
  * @property {string} [owner] the first member by default
+ * @property {boolean} [managed] it has no owner, and only the backend sets its permissions and roles
  * @property {string} [key] your own unique key. If a conversation already has it, that conversation is returned unchanged
  * @property {number} [ttl_ms] each message's lifetime
  * @property {string} [client_id] an idempotency key, valid for a day
@@ -73,6 +74,11 @@
  * @property {string[]} [mentions]
  * @property {Data} [data]
  * @property {import('./types.js').FileRef[]} [files] the sender's uploads, or files of messages that the sender sees
+ */
+
+/**
+ * `regenerate` lets readers ask for another text.
+ * @typedef {Omit<MessageOptions, 'files'> & { sender: string, to?: string, conversation?: string, silent?: boolean, regenerate?: boolean }} StreamOptions
  */
 
 /** @typedef {Omit<Wire['Sent'], 'applied'>} Sent */
@@ -113,6 +119,8 @@
 /** @typedef {With<Wire['Webhook'], { kinds: string[] }>} Webhook */
 
 /** @typedef {Wire['PolicyScope']} Whom */
+
+/** A user's own values for the policies' limits. @typedef {Wire['UserLimits']} UserLimits */
 
 /** The cluster-wide permissions of users. @typedef {Required<Wire['Policies']>} Policies */
 

@@ -3,12 +3,16 @@
 import { downloadFields, pictureText, sendFields, withFileRefs } from './attachments.js'
 import { downloadChunks, save, upload } from './backend-files.js'
 import { parse, path, readText, Transport } from './backend-http.js'
+import { backendChannel, readMessage } from './backend-stream.js'
 import { lost, RoostError } from './errors.js'
 import { randomId } from './random.js'
+import { firstData } from './reply.js'
 import { searchPage } from './search.js'
+import { Stream } from './stream.js'
 
 export { pictureFile } from './attachments.js'
 export { verifyWebhook } from './backend-webhook.js'
+export { REGENERATE } from './reply.js'
 export { RoostError }
 
 /**
@@ -34,6 +38,7 @@ export { RoostError }
  * @typedef {import('./backend-types.js').Sent} Sent
  * @typedef {import('./backend-types.js').UploadOptions} UploadOptions
  * @typedef {import('./backend-types.js').User} User
+ * @typedef {import('./backend-types.js').UserLimits} UserLimits
  * @typedef {import('./backend-types.js').Webhook} Webhook
  * @typedef {import('./backend-types.js').WebhookRequest} WebhookRequest
  * @typedef {import('./search.js').SearchHit} SearchHit
@@ -95,12 +100,13 @@ export class Backend {
    * @returns {Promise<string>}
    */
   async createConversation(members, options = {}) {
-    const { kind = 'group', owner, key, ttl_ms, client_id } = options
+    const { kind = 'group', owner, managed, key, ttl_ms, client_id } = options
     const created = await this.request('POST', path('conversations'), {
       ...details(options),
       kind,
       members: listOf(members),
       owner,
+      managed,
       key,
       retention: ttl_ms === undefined ? undefined : { ttl_ms },
       client_id: client_id || randomId(),
@@ -132,12 +138,12 @@ export class Backend {
 
   /**
    * A user's conversations, as the user sees them.
-   * @param {string} user @param {{ newest_first?: boolean } & PageOptions} [options]
+   * @param {string} user @param {{ newest_first?: boolean, label?: string } & PageOptions} [options]
    * @returns {Promise<Page<Conversation>>}
    */
-  async conversations(user, { after, limit, newest_first } = {}) {
+  async conversations(user, { after, limit, newest_first, label } = {}) {
     const order = newest_first ? 'activity' : undefined
-    const page = await this.#get(path('users', user, 'conversations'), { after, limit, order })
+    const page = await this.#get(path('users', user, 'conversations'), { after, limit, order, label })
     const withLast = (/** @type {Conversation} */ row) => ({
       ...row,
       last: row.last ? messageIn(row.id, row.last) : null,
@@ -264,14 +270,49 @@ export class Backend {
   }
 
   /**
-   * Changes a message's body, its data or both, whoever sent it. `data` is replaced as a whole.
-   * @param {string} conversation @param {number} seq
-   * @param {{ body?: string | Uint8Array, data?: Record<string, string> }} changes
+   * Streams a user's message, as the client's `stream` does. Repeating it with the same `client_id` completes an
+   * interrupted message, and leaves a complete one as it is.
+   * @param {import('./stream.js').Pieces} pieces @param {import('./backend-types.js').StreamOptions} options
+   * @returns {Promise<Message>}
    */
-  async editMessage(conversation, seq, { body, data }) {
+  async sendStream(pieces, options) {
+    const { sender, to, conversation, silent } = options
+    const stream = new Stream(backendChannel(this, sender), pieces)
+    const fields = { ...messageFields('', options), data: firstData(options), silent, streaming: true }
+    const start = async () => {
+      const { duplicate, applied, ...sent } = await this.act(sender, 'send', { ...fields, to, conversation })
+      if (!duplicate) return { ...fields, ...sent, sender }
+      const found = await readMessage(this, sent)
+      if (!found) throw new RoostError('not_found', 'the message was recalled')
+      if (found.edited_at_ms || !(found.streaming || found.interrupted)) stream.skip()
+      return found
+    }
+    return stream.write(start())
+  }
+
+  /**
+   * Streams a message again, in place. An earlier call that still writes it, in any process, ends with `forbidden`.
+   * @param {string} conversation @param {number} seq @param {import('./stream.js').Pieces} pieces
+   * @param {{ client_id?: string }} [options] an idempotency key, valid for a day
+   * @returns {Promise<Message>}
+   */
+  async restream(conversation, seq, pieces, { client_id } = {}) {
+    const found = await readMessage(this, { conversation, seq })
+    const stream = new Stream(backendChannel(this, found?.sender ?? ''), pieces)
+    return stream.write(stream.restart(found, client_id))
+  }
+
+  /**
+   * Changes a message's body, its data or both, whoever sent it. `data` is replaced as a whole. With `version` (0 for a
+   * message that has none), it fails with `already_exists` if the message has changed, and resolves with the new one.
+   * @param {string} conversation @param {number} seq
+   * @param {{ body?: string | Uint8Array, data?: Record<string, string>, version?: number }} changes
+   * @returns {Promise<number | undefined>}
+   */
+  async editMessage(conversation, seq, { body, data, version }) {
     if (body === undefined && data === undefined) throw new TypeError('an edit needs `body` or `data`')
-    const change = { ...(body !== undefined && bodyFields(body)), data, client_id: randomId() }
-    await this.request('PATCH', path('conversations', conversation, 'messages', seq), change)
+    const change = { ...(body !== undefined && bodyFields(body)), data, version, client_id: randomId() }
+    return (await this.request('PATCH', path('conversations', conversation, 'messages', seq), change)).version
   }
 
   /**
@@ -337,11 +378,12 @@ export class Backend {
   /**
    * Performs an operation of the client protocol for a user: `act('ann', 'set_profile', { name: 'Ann' })`.
    * @param {string} user @param {string} operation @param {Record<string, unknown>} [fields]
+   * @param {{ as_backend?: boolean }} [options] `as_backend` gives a write the backend's permissions
    * @returns {Promise<any>} the operation's `ok`
    */
-  async act(user, operation, fields = {}) {
+  async act(user, operation, fields = {}, { as_backend } = {}) {
     const request = { [operation]: { ...fields, client_id: fields.client_id ?? randomId() } }
-    return this.request('POST', path('users', user, 'requests'), request)
+    return this.request('POST', path('users', user, 'requests'), request, { as_backend })
   }
 
   /**
@@ -464,6 +506,16 @@ export class Backend {
   /** Closes a user's connections, removes its push tokens, and revokes its tokens so far. @param {string} user */
   async signOut(user) {
     await this.request('POST', path('users', user, 'sign-out'))
+  }
+
+  /** A user's own values for the policies' limits. @param {string} user @returns {Promise<UserLimits>} */
+  async userLimits(user) {
+    return this.#get(path('users', user, 'limits'))
+  }
+
+  /** Replaces them: one that is left out returns to the policy's value. @param {string} user @param {UserLimits} limits */
+  async setUserLimits(user, limits) {
+    await this.request('PUT', path('users', user, 'limits'), limits)
   }
 
   /** Revokes a name's tokens so far, and all that they have issued. It needs an admin token. @param {string} name */
@@ -687,7 +739,14 @@ function switchMethod(options) {
 const pageOf = (items, { more, next }) => ({ items, more, next: next ?? undefined })
 
 /** @param {Details} details */
-const details = ({ name, picture, data, terms }) => ({ name, picture: pictureText(picture), data, terms })
+const details = ({ name, picture, data, terms, label, labels }) => ({
+  name,
+  picture: pictureText(picture),
+  data,
+  terms,
+  label,
+  labels,
+})
 
 /** @param {Retention | number} retention */
 const retentionBody = (retention) => ({

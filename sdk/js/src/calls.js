@@ -80,7 +80,9 @@ export class Calls {
         // The next connection asks again.
         if (error.code === 'lost') return
         // Repeated searches, which the user has typed past, would use up the allowance of the newest.
-        const isFinal = call.operation === 'search' && error.code === 'rate_limited'
+        // And a daily limit lasts too long for a caller to wait unawares.
+        const isFinal =
+          error.code === 'rate_limited' && (call.operation === 'search' || error.limit?.endsWith('_per_day'))
         if (error.retry && !isFinal) await sleep(pause(tries, error.retry_after_ms))
         else {
           call.reject(error)

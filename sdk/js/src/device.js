@@ -121,8 +121,9 @@ export class Device {
   /**
    * Stores an outbox entry. Entries keep the order of the calls, however long their files take to copy.
    * @param {Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>} message @param {unknown[]} [given] its files, if one is local
+   * @param {() => Promise<object>} [condition] further `fields` of an edit, which depend on the entries before it
    */
-  async enqueue(message, given) {
+  async enqueue(message, given, condition) {
     await this.ready
     if (this.#ended) throw closed()
     const at_ms = Date.now() + this.tokens.ahead_ms
@@ -131,6 +132,7 @@ export class Device {
     const { user: sender, restores } = this.state
     const accept = async () => {
       const { copies, ...files } = given ? await prepare(this, given) : { copies: undefined }
+      if (condition) message.fields = { ...message.fields, ...(await condition()) }
       if (this.#ended) throw closed()
       this.#tell({
         outbox: [
@@ -138,7 +140,7 @@ export class Device {
         ],
       })
     }
-    if (!given && !this.#accepting) {
+    if (!given && !condition && !this.#accepting) {
       this.#storing = accept()
       return this.#storing
     }
@@ -161,10 +163,12 @@ export class Device {
   }
 
   /** @type {Sync['parts']['upload']} */
-  #upload = async (file, client_id, signal) => {
+  #upload = async (file, client_id, signal, onError) => {
     const { content, ...options } = await reopen(this, file)
-    const onProgress = (/** @type {import('./types.js').Progress} */ { sent, total }) =>
+    const onProgress = (/** @type {import('./types.js').Progress} */ { sent, total, error }) => {
       this.notify({ upload: { id: file.id, sent, total } })
+      onError(error)
+    }
     return upload(this.http, content, { ...options, client_id, signal, onProgress }, true)
   }
 
@@ -241,10 +245,13 @@ export class Device {
   async #read(reset) {
     const places = [...this.state.outbox.keys()]
     const { device, ...stored } = await this.#store.load()
+    const { position } = stored
     const left = new Set(stored.outbox.map(({ place }) => place))
     this.state.device = this.options.device ?? device
     this.hearer.changed({
       ...stored,
+      // Versions up to 0.1.4 did not keep `label` and `may` current, so all conversations are read again.
+      ...(position && !position.has_labels && { position: { ...position, review: true, has_labels: true } }),
       reset,
       // What an older version of the SDK stored has no mentions.
       conversations: stored.conversations.map(({ mentions = 0, mentioned = [], ...row }) => ({

@@ -10,10 +10,12 @@ export { RoostChat, RoostConversations }
 /**
  * @typedef {import('./elements/chat.js').Annotation} Annotation
  * @typedef {import('./elements/extensions.js').AvatarSubject} AvatarSubject
+ * @typedef {import('./elements/extensions.js').CodeSubject} CodeSubject
  * @typedef {import('./elements/extensions.js').HeaderSubject} HeaderSubject
  * @typedef {import('./elements/extensions.js').MessageAction} MessageAction
  * @typedef {import('./elements/extensions.js').Outgoing} Outgoing
  * @typedef {import('./elements/extensions.js').Person} Person
+ * @typedef {import('./elements/extensions.js').RowSubject} RowSubject
  * @typedef {import('./elements/words.js').Labels} Labels
  * @typedef {import('./elements/tags.js').RoostEventMap} RoostEventMap
  */

@@ -18,6 +18,8 @@ export class RoostError extends Error {
     /** Whether the same request may succeed later. */
     this.retry = retry
     this.retry_after_ms = retry_after_ms
+    /** The policy whose limit was reached, such as `user_bytes_per_day`. */
+    this.limit = code === 'rate_limited' ? /^(\w+): /.exec(message)?.[1] : undefined
   }
 }
 

@@ -6,6 +6,7 @@ export { Excerpt } from './excerpt.js'
 export { Files } from './files.js'
 export { History } from './history.js'
 export { Live } from './live.js'
+export { REGENERATE } from './reply.js'
 export { Roost } from './roost.js'
 export { MemoryStore } from './store.js'
 
@@ -32,6 +33,8 @@ export { MemoryStore } from './store.js'
  * @typedef {import('./types.js').UploadOptions} UploadOptions
  * @typedef {import('./platform.js').Platform} Platform
  * @typedef {import('./push.js').PushOptions} PushOptions
+ * @typedef {import('./reply.js').Source} Source
+ * @typedef {import('./reply.js').Update} Update
  * @typedef {import('./roost.js').Options} Options
  * @typedef {import('./search.js').SearchHit} SearchHit
  * @typedef {import('./search.js').SearchOptions} SearchOptions

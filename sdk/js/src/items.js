@@ -41,6 +41,9 @@ export function conversation(told, user) {
   return titled(row)
 }
 
+/** Whether it is the direct conversation that `to` addresses, and not one with a backend's key. @param {Conversation} row */
+export const isPair = ({ kind, terms }) => kind === 'direct' && !terms?.managed
+
 /** Its place in the list: higher is further up. @param {Conversation} row */
 export const rank = (row) => row.rank_ms ?? row.active_ms
 
@@ -82,6 +85,8 @@ const SHOWN = [
   'data',
   'version',
   'terms',
+  'may',
+  'label',
   'pins',
   'muted_until_ms',
   'notifications',

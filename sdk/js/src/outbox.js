@@ -7,6 +7,7 @@
 import { sendFields } from './attachments.js'
 import { pause, sleep } from './backoff.js'
 import { RESTORED } from './errors.js'
+import { isPair } from './items.js'
 import { isLocal, localFiles } from './local-files.js'
 import { queueTail } from './lookups.js'
 
@@ -25,6 +26,10 @@ const SKEW = 3_600_000
 const MAX_UPLOADS = 2
 /** So many failed edits, recalls and reactions stay for an application that does not discard them. */
 const MAX_FAILED = 20
+/** A wait for a limit is shown from this length on, in milliseconds. */
+const SHOWN_WAIT = 2_000
+/** The longest wait between two attempts, since a backend may raise the limit. */
+const LONGEST_WAIT = 60_000
 /** The `seq` of an answered reaction, until the queue's tail is known. */
 const UNKNOWN = Number.MAX_SAFE_INTEGER
 
@@ -38,6 +43,8 @@ const AFTER_RESTORE = { error: RESTORED.code, error_message: RESTORED.message }
 export class Outbox {
   /** @type {Set<Outgoing>} */
   #sending = new Set()
+  /** The places of those that wait for their next attempt. @type {Set<number>} */
+  #paused = new Set()
   /** @type {Connection | undefined} */
   #connection
   /** Counts the `expired` items and recalls of own messages: each may have stood for one that is under way. */
@@ -63,9 +70,19 @@ export class Outbox {
     for (const [place, aborter] of this.#uploads) if (!this.#isWaiting(place)) aborter.abort()
     const connection = this.#connection
     if (!connection) return
-    const busy = new Set([...this.#sending].map((entry) => this.state.lane(entry)))
-    for (const entry of this.state.outbox.values()) {
+    const { outbox } = this.state
+    const waitsForHours = (/** @type {Outgoing} */ entry) =>
+      !entry.error && !withdraws(entry) && entry.limited?.limit.endsWith('_per_day')
+    const held = new Set([...outbox.values()].filter(waitsForHours).map((entry) => this.state.lane(entry)))
+    // A recall or a leave passes the entries that a daily limit holds.
+    const laneOf = (/** @type {Outgoing} */ entry) => {
       const lane = this.state.lane(entry)
+      return withdraws(entry) && held.has(lane) ? `past ${lane}` : lane
+    }
+    const active = [...this.#sending].filter(({ place }) => outbox.has(place) || !this.#paused.has(place))
+    const busy = new Set(active.map(laneOf))
+    for (const entry of outbox.values()) {
+      const lane = laneOf(entry)
       if (entry.seq || entry.error || busy.has(lane)) continue
       busy.add(lane)
       if (entry.uploaded || !localFiles(entry).length) this.#send(connection, entry)
@@ -79,12 +96,25 @@ export class Outbox {
     return entry && !entry.error
   }
 
+  /** Shows which limit an entry waits for, or that it no longer does. @param {number} place @param {RoostError} [error] */
+  async #showLimit(place, { limit, retry_after_ms = 0 } = Object()) {
+    const limited =
+      limit && retry_after_ms >= SHOWN_WAIT ? { limit, until_ms: Date.now() + retry_after_ms } : undefined
+    if (!limited && !this.state.outbox.get(place)?.limited) return
+    const change = () => {
+      const entry = this.state.outbox.get(place)
+      return entry && !entry.error && !entry.seq ? { outbox: [{ ...entry, limited }] } : {}
+    }
+    await this.parts.commit(change).catch(() => {})
+  }
+
   /** Commits the files' IDs before the send, so that each repeat is the same request. @param {Outgoing} entry */
   async #upload(entry) {
     const { upload, commit, platform } = this.parts
     const aborter = platform.abortController()
     this.#sending.add(entry)
     this.#uploads.set(entry.place, aborter)
+    const onError = (/** @type {RoostError | undefined} */ error) => this.#showLimit(entry.place, error)
     /** @type {Answer} */
     let outcome
     try {
@@ -92,7 +122,7 @@ export class Outbox {
       for (const file of entry.files ?? [])
         uploaded.push(
           isLocal(file)
-            ? await upload(file, entry.reuploaded ? `${file.id}-2` : file.client_id, aborter.signal)
+            ? await upload(file, entry.reuploaded ? `${file.id}-2` : file.client_id, aborter.signal, onError)
             : file,
         )
       outcome = { uploaded }
@@ -106,7 +136,8 @@ export class Outbox {
     // The entry waits for a client with a valid token.
     if (outcome.error === 'unauthorized') outcome = await sleep(pause(4)).then(() => ({}))
     this.#uploads.delete(entry.place)
-    const change = () => (this.#isWaiting(entry.place) ? { outbox: [{ ...entry, ...outcome }] } : {})
+    const change = () =>
+      this.#isWaiting(entry.place) ? { outbox: [{ ...withoutLimit(entry), ...outcome }] } : {}
     await commit(change).catch((error) => this.#connection?.end(error))
     this.#sending.delete(entry)
     if (!this.#connection?.why) this.pump()
@@ -121,14 +152,20 @@ export class Outbox {
     const isStale = (entry.restores ?? restores) < restores && isUnsafe(entry, position?.reused)
     let outcome = isStale ? AFTER_RESTORE : await ask(connection, entry)
     for (let tries = 0; outcome instanceof Error && outcome.code !== 'lost'; tries++) {
-      await sleep(pause(tries, outcome.retry_after_ms))
+      this.#paused.add(entry.place)
+      await this.#showLimit(entry.place, outcome)
+      await sleep(pause(tries, Math.min(outcome.retry_after_ms, LONGEST_WAIT)))
+      this.#paused.delete(entry.place)
       // The answer to a discarded entry is ignored below.
       outcome = this.state.outbox.has(entry.place) ? await ask(connection, entry) : {}
     }
     const lost = outcome instanceof Error
     if (!lost) {
       const answer = /** @type {Answer} */ (outcome)
-      const { duplicate, ...sent } = { ...entry, ...(entry.uploaded ? unlessExpired(entry, answer) : answer) }
+      const { duplicate, ...sent } = {
+        ...withoutLimit(entry),
+        ...(entry.uploaded ? unlessExpired(entry, answer) : answer),
+      }
       const change = () => {
         const { outbox, position } = this.state
         // The queue may have brought it meanwhile, or passed it as recalled or expired.
@@ -180,7 +217,7 @@ export class Outbox {
   /** @param {Connection} connection @param {Outgoing} entry @param {Conversation[]} conversations */
   async #find(connection, entry, conversations) {
     const conversation =
-      entry.conversation || conversations.find((row) => row.kind === 'direct' && row.with === entry.to)?.id
+      entry.conversation || conversations.find((row) => isPair(row) && row.with === entry.to)?.id
     for (let before; conversation; ) {
       /** @type {{ messages: Message[], more?: boolean }} */
       const page = await connection
@@ -202,6 +239,12 @@ export class Outbox {
   }
 }
 
+/** @param {Outgoing} entry */
+const withdraws = ({ operation }) => operation === 'recall' || operation === 'leave'
+
+/** @param {Outgoing} entry @returns {Outgoing} */
+const withoutLimit = ({ limited: _, ...entry }) => entry
+
 /** Replaces a refusal by one more upload, if the first may have expired. @param {Outgoing} entry @param {Answer} answer @returns {Answer} */
 const unlessExpired = ({ reuploaded, uploaded }, answer) =>
   !reuploaded && (answer.error === 'not_found' || (!uploaded && answer.error === 'client_id_reused'))
@@ -210,9 +253,10 @@ const unlessExpired = ({ reuploaded, uploaded }, answer) =>
 
 /** Returns the queue position that shows the effect, if that is waited for. @param {Connection} connection @param {Outgoing} entry */
 async function perform(connection, { operation, conversation, client_id, fields }) {
-  const { seq, body, data, reaction, on } = fields ?? {}
+  const { seq, body, data, version, follows, reaction, on } = fields ?? {}
   if (operation === 'edit')
-    return (await connection.request('edit', { conversation, seq, body, data, client_id })).seq
+    return (await connection.request('edit', { conversation, seq, body, data, version, follows, client_id }))
+      .seq
   if (operation === 'recall')
     return (await connection.request('recall', { conversation, seq, client_id })).seq
   if (operation === 'leave') return void (await connection.request('leave', { conversation }))
@@ -266,6 +310,7 @@ async function ask(connection, entry) {
     }
   } catch (failed) {
     const error = /** @type {RoostError} */ (failed)
-    return error.retry ? error : { error: error.code, error_message: error.message }
+    const { retry, code, message, retry_after_ms } = error
+    return retry ? error : { error: code, error_message: message, ...(retry_after_ms && { retry_after_ms }) }
   }
 }

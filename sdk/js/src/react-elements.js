@@ -22,7 +22,13 @@ import { useOptionalRoost } from './react.js'
  * @typedef {Live<Map<Node, import('react').ReactPortal>>} Portals by their containers
  */
 
-const RENDERERS = /** @type {const} */ (['renderMessage', 'renderHeader', 'renderAvatar'])
+const RENDERERS = /** @type {const} */ ([
+  'renderMessage',
+  'renderHeader',
+  'renderAvatar',
+  'renderRow',
+  'renderCode',
+])
 const PROPERTIES = /** @type {const} */ ([
   'client',
   'token',
@@ -35,6 +41,8 @@ const PROPERTIES = /** @type {const} */ ([
   'messageActions',
   'beforeSend',
   'reactions',
+  'filter',
+  'hideEmpty',
 ])
 const EVENTS = /** @type {const} */ ([
   ['onOpen', 'roost-open'],

@@ -2,7 +2,7 @@
 
 import type { HTMLAttributes, ReactNode, Ref } from 'react'
 import type { RoostChat } from './elements/chat.js'
-import type { AvatarSubject, HeaderSubject } from './elements/extensions.js'
+import type { AvatarSubject, CodeSubject, HeaderSubject, RowSubject } from './elements/extensions.js'
 import type { ChatAttributes, RoostEventMap } from './elements/tags.js'
 import type { Message, Optional } from './types.js'
 
@@ -11,6 +11,8 @@ interface OwnProps {
   renderMessage: (message: Message) => ReactNode
   renderHeader: (subject: HeaderSubject) => ReactNode
   renderAvatar: (subject: AvatarSubject) => ReactNode
+  renderRow: (subject: RowSubject) => ReactNode
+  renderCode: (subject: CodeSubject) => ReactNode
   onOpen: (event: RoostEventMap['roost-open']) => void
   onSelect: (event: RoostEventMap['roost-select']) => void
   onSend: (event: RoostEventMap['roost-send']) => void

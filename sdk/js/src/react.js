@@ -21,6 +21,7 @@ import { userOf } from './token.js'
 
 /**
  * @typedef {import('./roost.js').Events} Events
+ * @typedef {import('./roost.js').Filter} Filter
  * @typedef {import('./roost.js').Options} Options
  * @typedef {import('./roost.js').Target} Target
  * @typedef {import('./types.js').Conversation} Conversation
@@ -198,14 +199,22 @@ export function useStatus() {
   return useLive(useClient()?.status, CONNECTING)
 }
 
-/** The user's conversations, by latest activity. @returns {Conversation[]} */
-export function useConversations() {
-  return useLive(useClient()?.conversations, NONE)
+/** The user's conversations, by latest activity. @param {Filter} [filter] @returns {Conversation[]} */
+export function useConversations(filter) {
+  return useLive(useClient()?.list(filter), NONE)
 }
 
-/** The user's conversations, with whether an empty list is still loading or has failed. @returns {{ conversations: Conversation[], loading: boolean, error: Failure }} */
-export function useConversationList() {
-  const [conversations, status] = [useConversations(), useStatus()]
+/** How many messages the user has not read. @param {Filter} [filter] @returns {number} */
+export function useUnread(filter) {
+  return useLive(useClient()?.badge(filter), 0)
+}
+
+/**
+ * The user's conversations, with whether an empty list is still loading or has failed.
+ * @param {Filter} [filter] @returns {{ conversations: Conversation[], loading: boolean, error: Failure }}
+ */
+export function useConversationList(filter) {
+  const [conversations, status] = [useConversations(filter), useStatus()]
   const error = failureOf(status, conversations)
   const loading = !error && !conversations.length && status.state === 'connecting'
   return useMemo(() => ({ conversations, loading, error }), [conversations, loading, error])

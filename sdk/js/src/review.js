@@ -27,6 +27,8 @@ const REVIEWED = [
   'marked_unread',
   'member_count',
   'role',
+  'may',
+  'label',
   'pins',
 ]
 

@@ -5,18 +5,22 @@ import { changesWithFileRefs, handedOut, pendingFile, pictureText, rowWithFileRe
 import { within } from './backoff.js'
 import { Device } from './device.js'
 import { Display } from './display.js'
+import { Edits, isConflict } from './edits.js'
 import { RoostError } from './errors.js'
 import { Excerpt, fetchMessage, storedMessage } from './excerpt.js'
 import { Files } from './files.js'
 import { History } from './history.js'
 import { conversation, readBy } from './items.js'
+import { Labels } from './labels.js'
 import { Live, tell } from './live.js'
 import { isLocal, isUploaded } from './local-files.js'
 import { Presence } from './presence.js'
 import { subscribe, unsubscribe } from './push.js'
 import { randomId } from './random.js'
+import { firstData, forwarded, REGENERATE } from './reply.js'
 import { searchPage } from './search.js'
 import { Stream } from './stream.js'
+import { deviceChannel } from './stream-device.js'
 import { same } from './variant.js'
 import { inBatches } from './watches.js'
 
@@ -38,6 +42,7 @@ import { inBatches } from './watches.js'
  * @typedef {import('./types.js').Optional<Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, keep_unread?: boolean, files?: (FileRef | string)[] }>} SendOptions
  * @typedef {Pick<Message, 'body' | 'body_base64'> & Omit<SendOptions, 'files'> & { files?: (FileRef | string | import('./types.js').NewFile)[] | undefined }} NewMessage
  * @typedef {{ onAccepted?: () => void }} WriteOptions `onAccepted` is called once the write is stored in the outbox
+ * @typedef {{ label?: string | undefined }} Filter only the conversations to which the backend gave this label
  * @typedef {object} NewConversation
  * @property {'group' | 'channel'} [kind]
  * @property {string} [name]
@@ -121,6 +126,8 @@ export class Roost {
 
   #device
   #display
+  #edits
+  #labels
   #presence
   #isLoggedOut = false
   /** @type {Map<string, History | Excerpt>} */
@@ -145,6 +152,8 @@ export class Roost {
       for (const history of this.#histories.values())
         if (conversation && this.#device.state.lane(history.target) === conversation) history.refresh()
     })
+    this.#edits = new Edits(this.#device)
+    this.#labels = new Labels(this.conversations, this.#device.state)
     this.#presence = new Presence(this.#device)
     /** Who is online, of those that were given to `watch`. @type {Live<Record<string, boolean>>} */
     this.online = this.#presence.online
@@ -177,13 +186,41 @@ export class Roost {
    * Sends a message whose text members see grow. If `pieces` throws or passes 64 KiB, the message is marked as
    * interrupted. If the message is recalled or stopped, `pieces` is closed.
    * @param {Target | string} target
-   * @param {import('./stream.js').Pieces} pieces of its text
-   * @param {SendOptions} [options]
+   * @param {import('./stream.js').Pieces} pieces of its text, and objects that change its `status`, `sources` or `data`
+   * @param {SendOptions & { regenerate?: boolean }} [options] `regenerate` lets readers ask for another text
    * @returns {Promise<Message>} resolves when the cluster has stored the whole text; rejects in all other cases
    */
-  async stream(target, pieces, options) {
-    const stream = new Stream(this, this.#device, pieces)
-    return stream.write(this.#send({ ...options, ...targetOf(target), body: '' }, {}, true))
+  async stream(target, pieces, options = {}) {
+    const stream = new Stream(deviceChannel(this, this.#device), pieces)
+    const message = { ...options, ...targetOf(target), body: '', data: firstData(options) }
+    return stream.write(this.#send(message, {}, true))
+  }
+
+  /**
+   * Streams one of the user's messages again, in place. A `stream` that still writes it ends with `forbidden`.
+   * @param {Place} message
+   * @param {import('./stream.js').Pieces} pieces
+   * @returns {Promise<Message>}
+   */
+  async restream({ conversation, seq }, pieces) {
+    const stream = new Stream(deviceChannel(this, this.#device), pieces)
+    return stream.write(fetchMessage(this.#device, conversation, seq).then((found) => stream.restart(found)))
+  }
+
+  /** Asks a bot to write its reply again. @param {Place} message */
+  async regenerate({ conversation, seq }) {
+    // Adding a reaction that the user already has would not reach the bot.
+    await Promise.all([false, true].map((on) => this.react(conversation, seq, REGENERATE, on)))
+  }
+
+  /**
+   * Sends a copy of a message. Its files are not uploaded again.
+   * @param {Message} message @param {Target | string} target @param {WriteOptions} [options]
+   * @returns {Promise<Message>}
+   */
+  forward({ body, body_base64, content_type, files, data }, target, options) {
+    const copy = { body, body_base64, content_type, files, data: forwarded(data) }
+    return this.#send({ ...copy, ...targetOf(target) }, options)
   }
 
   /** @param {Parameters<Roost['send']>[0]} given @param {WriteOptions} [write] @param {true} [streaming] */
@@ -213,15 +250,18 @@ export class Roost {
     return this.#enqueue({ conversation, ...given, ...attached }, write, local)
   }
 
-  /** @param {Partial<import('./types.js').Outgoing>} fields @param {WriteOptions} [options] @param {unknown[]} [files] if one is local */
-  #enqueue(fields, options, files) {
+  /**
+   * @param {Partial<import('./types.js').Outgoing>} fields @param {WriteOptions} [options]
+   * @param {unknown[]} [files] if one is local @param {() => Promise<object>} [condition] of an edit
+   */
+  #enqueue(fields, options, files, condition) {
     // A copy: each repeat must be the same request, even if the caller changes its object.
     const entry = JSON.parse(JSON.stringify({ ...fields, client_id: randomId(this.#device.platform) }))
     /** @type {Promise<Message>} */
     const sent = new Promise((resolve, reject) => this.#sends.set(entry.client_id, { resolve, reject }))
     // A caller that does not wait finds a refused message in the history.
     sent.catch(() => {})
-    this.#device.enqueue(entry, files).then(
+    this.#device.enqueue(entry, files, condition).then(
       () => options?.onAccepted && tell(options.onAccepted, undefined),
       (error) => this.#settle(entry, error),
     )
@@ -311,8 +351,9 @@ export class Roost {
 
   /**
    * Gives a message another `body`, other `data` as a whole, or both. In `{ ...message, body }` and
-   * `{ ...message, data }`, only the field that was replaced changes.
-   * @param {Place & Pick<Message, 'body' | 'data'>} message
+   * `{ ...message, data }`, only the field that was replaced changes. If the message has changed since `version`,
+   * by default the one that this device has, it fails with `already_exists`, and stays in `outbox` for `overwrite`.
+   * @param {Place & Pick<Message, 'body' | 'data' | 'version'>} message
    */
   async edit(message) {
     const { conversation, seq } = message
@@ -322,7 +363,26 @@ export class Roost {
       else if ('streaming' in message || body === (await this.message(conversation, seq))?.body)
         body = undefined
     }
-    await this.#enqueue({ conversation, operation: 'edit', fields: { seq, body, data } })
+    await this.#edit({ ...message }, { seq, body, data })
+  }
+
+  /** Repeats an edit that failed with `already_exists`, for the message as it is now. @param {import('./types.js').Outgoing} entry */
+  async overwrite(entry) {
+    const { conversation, fields: { seq = 0, body, data } = {} } = entry
+    if (!isConflict(entry)) throw new TypeError('`overwrite` takes an edit that failed with `already_exists`')
+    const current = (await this.message(conversation, seq)) ?? { conversation, seq }
+    await this.#edit(current, { seq, body, data }, { onAccepted: () => this.discard(entry).catch(() => {}) })
+  }
+
+  /** @param {Place & Partial<Message>} seen @param {import('./types.js').Outgoing['fields']} fields @param {WriteOptions} [options] */
+  #edit(seen, fields, options) {
+    const condition = () => this.#edits.condition(seen)
+    return this.#enqueue(
+      { conversation: seen.conversation, operation: 'edit', fields },
+      options,
+      undefined,
+      condition,
+    )
   }
 
   /** Ends a streaming message for good, with its text so far. @param {Place} message */
@@ -446,9 +506,19 @@ export class Roost {
     return { ...this.#display.conversation(row), typing, banned }
   }
 
-  /** How many messages the user has not read, in all conversations. @returns {Promise<number>} */
-  async unread() {
-    return (await this.request('unread')).unread
+  /** `conversations` with one label, live. @param {Filter} [filter] @returns {Live<Conversation[]>} */
+  list({ label = '' } = {}) {
+    return this.#labels.list(label)
+  }
+
+  /** How many messages the user has not read, live. @param {Filter} [filter] @returns {Live<number>} */
+  badge({ label = '' } = {}) {
+    return this.#labels.total(label)
+  }
+
+  /** Asks a node how many messages the user has not read. @param {Filter} [filter] @returns {Promise<number>} */
+  async unread({ label } = {}) {
+    return (await this.request('unread', { label: label || undefined })).unread
   }
 
   /**
@@ -693,18 +763,24 @@ export class Roost {
     const { reset, conversations = [], gone = [], outbox = [], settled = [] } = changes
     const answered = settled.flatMap((place) => state.outbox.get(place) ?? [])
     state.merge(changes)
+    this.#edits.changed(outbox)
     this.#display.restore(conversations)
     this.#display.texts.changed(changes)
     if (reset || conversations.length || gone.length || outbox.length || settled.length) this.#showList()
     for (const history of this.#histories.values()) history.changed(changes)
     for (const entry of outbox) {
-      // Its caller gets the error. Without one, as after a restart, it stays in the outbox.
-      if (entry.error && entry.operation && this.#sends.has(entry.client_id)) {
+      // Its caller gets the error. Without one, as after a restart, it stays in the outbox, as a conflict always does.
+      if (entry.error && entry.operation && !isConflict(entry) && this.#sends.has(entry.client_id)) {
         state.outbox.delete(entry.place)
         this.#device.discard(entry.place, entry).catch(() => {})
       }
       if (entry.error)
-        this.#settle(entry, new RoostError(entry.error, entry.error_message ?? 'the message was not taken'))
+        this.#settle(
+          entry,
+          new RoostError(entry.error, entry.error_message ?? 'the message was not taken', {
+            retry_after_ms: entry.retry_after_ms,
+          }),
+        )
       else if (entry.seq) this.#settle(entry, stored(entry))
     }
     for (const entry of answered) {
@@ -733,6 +809,7 @@ export class Roost {
   #showList() {
     const list = this.#display.list(this.#device.state.list())
     if (!same(list, this.conversations.value)) this.conversations.set(list)
+    this.#labels.refresh()
   }
 
   /** Settles the promise of an outbox entry. @param {{ client_id?: string }} sent @param {Message | Error} outcome */

@@ -4,7 +4,7 @@
 // has a gap. Older messages are fetched again when they are displayed. See docs/clients.md.
 
 import { RESTORED, UNKNOWN_DEVICE } from './errors.js'
-import { keptTo, readUpTo } from './items.js'
+import { isPair, keptTo, readUpTo } from './items.js'
 import * as lookups from './lookups.js'
 import { usersOf } from './names.js'
 import { isUnsafe } from './outbox.js'
@@ -78,16 +78,17 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
     await parts.commit(() => preview(state, rows, { ...loginOf(state, start), after: from }))
     onPreview()
   })
-  const isReusedId = (/** @type {Conversation} */ { id, kind, name, version }) => {
+  const isReusedId = (/** @type {Conversation} */ row) => {
+    const { id, kind, name, version } = row
     const local = state.conversations.get(id)
+    if (local?.with && !isPair(row) && local.with !== row.with) return true
     return local && (local.kind !== kind || (!local.version && !version && local.name !== name))
   }
   const reusedIds = new Set(restored ? listed.filter(isReusedId).map(({ id }) => id) : [])
   // Deleting a user removes their devices, queue and direct conversations. So if the server knows neither this device
   // nor any stored direct conversation, the user ID may now belong to someone else.
   const mayBeAnotherUser =
-    isNewOwner ||
-    (isUnknownDevice && !listed.some(({ id, kind }) => kind === 'direct' && state.conversations.has(id)))
+    isNewOwner || (isUnknownDevice && !listed.some((row) => isPair(row) && state.conversations.has(row.id)))
   const refusal = restored ? RESTORED : mayBeAnotherUser ? UNKNOWN_DEVICE : undefined
   const now = Date.now() + parts.tokens.ahead_ms
   const load = (/** @type {Conversation} */ row) =>
@@ -126,6 +127,7 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
       applied,
       replay: replay < after ? replay : undefined,
       review: undefined,
+      has_labels: true,
       emptied: undefined,
     }
     return {

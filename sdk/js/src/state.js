@@ -1,7 +1,7 @@
 // What a tab knows in memory: all conversations and the outbox, but only the messages on screen.
 
 import { amended } from './amend.js'
-import { rank } from './items.js'
+import { isPair, rank } from './items.js'
 
 /**
  * @typedef {import('./types.js').Changes} Changes
@@ -35,7 +35,7 @@ export class State {
     if (position) this.position = position
     for (const row of conversations) {
       this.conversations.set(row.id, row)
-      if (row.kind === 'direct' && row.with) this.#direct.set(row.with, row.id)
+      if (isPair(row) && row.with) this.#direct.set(row.with, row.id)
     }
     for (const id of gone) this.conversations.delete(id)
     for (const entry of outbox) this.outbox.set(entry.place, entry)

@@ -1,13 +1,30 @@
 // Sends a streamed message, such as a bot's reply. The text goes to a node in `append` requests, and a final `edit`
 // stores it.
 
-import { pause } from './backoff.js'
+import { pause, sleep } from './backoff.js'
 import { RoostError } from './errors.js'
 import { randomId } from './random.js'
+import { REGENERABLE, SOURCES, STATUS, updated, without } from './reply.js'
 
 /**
  * @typedef {import('./types.js').Message} Message
- * @typedef {AsyncIterable<string> | Iterable<string>} Pieces
+ * @typedef {import('./roost.js').Place} Place
+ * @typedef {string | import('./reply.js').Update} Piece
+ * @typedef {AsyncIterable<Piece> | Iterable<Piece>} Pieces
+ * @typedef {{ body?: string, data?: Record<string, string>, interrupted?: boolean, streaming?: boolean, version?: number }} Change
+ * @typedef {{ edited: (message: Message) => void, ended: (error: Error) => void, disconnected: () => void }} Watcher
+ */
+
+/**
+ * How a stream reaches the cluster.
+ * @typedef {object} Channel
+ * @property {import('./platform.js').Platform} platform
+ * @property {(fields: Place & Change & { client_id: string }) => Promise<{ at_ms: number, version?: number }>} edit is repeated until a node answers
+ * @property {(piece: import('./texts.js').Piece) => Promise<{ offset: number }>} append
+ * @property {(place: Place) => Promise<Message | undefined>} message
+ * @property {(place: Place) => boolean} has whether the node has the message, so that its `not_found` is final
+ * @property {(piece: import('./texts.js').Piece) => void} [show] is given each accepted piece
+ * @property {(place: Place, watcher: Watcher) => (() => void)[]} [watch] returns the functions that end the watch
  */
 
 const MAX_BODY_BYTES = 65_536
@@ -17,34 +34,71 @@ const MAX_BODY_BYTES = 65_536
  */
 const [KEEP_ALIVE_MS, MIN_INTERVAL_MS] = [4_000, 40]
 
+/** The start of a node's error for a piece of an earlier run. */
+const RESTARTED = 'this reply was restarted'
+
 export class Stream {
-  #roost
-  #device
-  /** @type {AsyncIterator<string> | Iterator<string>} */
+  #channel
+  /** @type {AsyncIterator<Piece> | Iterator<Piece>} */
   #iterator
   /** A UTF-8 buffer, whose first `#length` bytes are the text so far. */
   #bytes = new Uint8Array(MAX_BODY_BYTES)
   #length = 0
+  /** The message's data as the input wants it. @type {import('./reply.js').Data} */
+  #data = {}
+  /** Its data as stored. */
+  #storedData = this.#data
+  /** The version that the next edit depends on, if the message may be restarted meanwhile. @type {number | undefined} */
+  #version
   /** Whether the input has ended or the stream was stopped. */
   #hasEnded = false
   /** Why the stream ended early, if it did. @type {{ error: unknown } | undefined} */
   #failure
-  /** Whether someone else stopped the stream by setting the final body. */
+  /** Whether someone else ended this run, by setting the final body or restarting the message. */
   #isReplaced = false
   /** When the next keep-alive `append` is due. */
   #due = 0
   /** Wakes the current `#wait`. */
   #wake = () => {}
 
-  /** @param {import('./roost.js').Roost} roost @param {import('./device.js').Device} device @param {Pieces} pieces */
-  constructor(roost, device, pieces) {
-    this.#roost = roost
-    this.#device = device
+  /** @param {Channel} channel @param {Pieces} pieces */
+  constructor(channel, pieces) {
+    this.#channel = channel
     const given = /** @type {any} */ (pieces)
     // Hermes has no `Symbol.asyncIterator`; a generator that was compiled for it is its own iterator.
     const iterate = given[Symbol.asyncIterator] ?? given[Symbol.iterator]
     if (!iterate && !given.next) throw new TypeError('the pieces of a stream must be iterable')
     this.#iterator = iterate ? iterate.call(given) : given
+  }
+
+  /**
+   * Makes a message stream again, without its text, status and sources.
+   * @param {Message | undefined} message as it is now @param {string} [client_id] @returns {Promise<Message>}
+   */
+  async restart(message, client_id = randomId(this.#channel.platform)) {
+    if (!message) throw new RoostError('not_found', 'there is no such message')
+    const { conversation, seq, interrupted, ...rest } = message
+    const data = without(message.data, STATUS, SOURCES)
+    const { at_ms, version } = await this.#channel.edit({
+      conversation,
+      seq,
+      client_id,
+      streaming: true,
+      data,
+    })
+    if (!version) throw new RoostError('unsupported', 'nodes before 0.1.5 cannot restart a message')
+    const isRepeated = version <= (message.version ?? 0)
+    // An earlier attempt was completed, or another run has followed it.
+    if (isRepeated && (message.edited_at_ms !== at_ms || !(message.streaming || interrupted))) {
+      this.skip()
+      return message
+    }
+    return { ...rest, conversation, seq, body: '', streaming: true, data, version, edited_at_ms: at_ms }
+  }
+
+  /** Closes the input unread, so that `write` changes nothing. */
+  skip() {
+    this.#stop(undefined)
   }
 
   /** @param {Promise<Message>} sending the message, without text @returns {Promise<Message>} the complete one */
@@ -53,46 +107,43 @@ export class Stream {
       this.#stop(error)
       throw error
     })
-    const { conversation, seq } = sent
+    if (this.#hasEnded) return sent
+    this.#data = this.#storedData = sent.data ?? {}
+    if (sent.edited_at_ms || this.#data[REGENERABLE]) this.#version = sent.version ?? 0
     let hasReconnected = false
-    // Opt out of replayed events, which would come late. If events were skipped, the next `append` reports the end.
-    const live = { onSkip() {} }
-    const stops = [
-      this.#roost.on(
-        'recall',
-        (message) => {
-          if (message.conversation === conversation && message.seq === seq)
-            this.#stop(new RoostError('not_found', 'the message was recalled'))
-        },
-        live,
-      ),
-      this.#roost.on(
-        'edit',
-        (message) => {
-          if (message.conversation !== conversation || message.seq !== seq || message.streaming) return
-          this.#isReplaced = !message.interrupted
-          if (this.#isReplaced) this.#stop(new RoostError('forbidden', 'this reply was stopped'))
-          // The response to the next `append` shows whether the stream was stopped or only interrupted.
-          this.#due = 0
-          this.#wake()
-        },
-        live,
-      ),
-      this.#roost.status.subscribe(({ state, error }) => {
-        hasReconnected ||= state !== 'online'
-        if (state === 'closed') this.#stop(new RoostError(error?.code ?? 'closed', error?.message ?? ''))
-      }),
-    ]
+    const stops = this.#channel.watch?.(sent, {
+      edited: (message) => this.#edited(sent, message),
+      ended: (error) => this.#stop(error),
+      disconnected: () => {
+        hasReconnected = true
+      },
+    })
     this.#read()
-    await this.#append(sent).catch((error) => this.#stop(error))
-    for (const stop of stops) stop()
+    await this.#append(sent).catch((error) => {
+      this.#isReplaced ||= error.code === 'forbidden' && error.message.startsWith(RESTARTED)
+      this.#stop(error)
+      if (this.#isReplaced) this.#failure ??= { error }
+    })
+    for (const stop of stops ?? []) stop()
     if (this.#isReplaced && this.#failure) throw this.#failure.error
     if (hasReconnected) {
-      const found = await this.#roost.message(conversation, seq).catch(() => undefined)
+      const found = await this.#channel.message(sent).catch(() => undefined)
       if (found && found.client_id !== sent.client_id)
         throw new RoostError('restored', 'the cluster was restored from a backup without this message')
     }
     return this.#finish(sent)
+  }
+
+  /** @param {Message} sent @param {Message} message */
+  #edited(sent, { version = 0, edited_at_ms, streaming, interrupted }) {
+    const isEarlier = version < (sent.version ?? 0)
+    if (isEarlier || (streaming && edited_at_ms === sent.edited_at_ms)) return
+    this.#isReplaced = !interrupted
+    if (this.#isReplaced)
+      this.#stop(new RoostError('forbidden', streaming ? RESTARTED : 'this reply was stopped'))
+    // The response to the next `append` shows whether the stream was stopped or only interrupted.
+    this.#due = 0
+    this.#wake()
   }
 
   /** Reads the input into the buffer, without backpressure. */
@@ -103,11 +154,15 @@ export class Stream {
       for (;;) {
         const { done, value } = await this.#iterator.next()
         if (done || this.#hasEnded) break
-        if (typeof value !== 'string') throw new TypeError('each piece of a stream must be a string')
+        if (typeof value !== 'string') {
+          this.#data = updated(this.#data, value, this.#channel.platform.encode)
+          this.#wake()
+          continue
+        }
         const all = surrogate + value
         surrogate = /[\ud800-\udbff]$/.test(all) ? all.slice(-1) : ''
         const piece = surrogate ? all.slice(0, -1) : all
-        const bytes = this.#device.platform.encode(piece)
+        const bytes = this.#channel.platform.encode(piece)
         let fitting = Math.min(bytes.length, MAX_BODY_BYTES - this.#length)
         // Truncate at a character boundary.
         while (bytes[fitting] >> 6 === 2) fitting -= 1
@@ -153,27 +208,36 @@ export class Stream {
     })
   }
 
-  /** Sends buffered text and keep-alives until the stream ends. @param {Message} sent */
-  async #append({ conversation, seq }) {
-    const { now } = this.#device.platform
+  /** Sends buffered text, changed data and keep-alives until the stream ends. @param {Message} sent */
+  async #append(sent) {
+    const { conversation, seq, edited_at_ms } = sent
+    const { now } = this.#channel.platform
     // Text was sent up to `offered` and accepted up to `offset`: the content filter may hold a piece back.
     let [offset, offered, tries, isInterrupted] = [0, 0, 0, false]
     while (!this.#hasEnded) {
-      if ((isInterrupted || offered === this.#length) && now() < this.#due) {
+      const data = this.#data
+      if (data !== this.#storedData) {
+        await this.#edit(sent, { data })
+        this.#storedData = data
+      } else if ((isInterrupted || offered === this.#length) && now() < this.#due) {
         await this.#wait(this.#due - now(), true)
         continue
       }
       const end = isInterrupted ? offset : this.#length
       this.#due = now() + KEEP_ALIVE_MS
-      // If this device has seen the message, `not_found` is final: a node that lags behind a device does not serve it.
-      const isKnown = (this.#device.state.conversations.get(conversation)?.tail ?? 0) >= seq
+      const isKnown = this.#channel.has(sent)
       try {
         const body = this.#text(offset, end)
-        const response = await this.#device.once('append', { conversation, seq, offset, body })
+        const response = await this.#channel.append({ conversation, seq, offset, body, edited_at_ms })
         const accepted = Math.min(response.offset, this.#length)
-        // Nodes do not push a piece to the device that wrote it.
         if (accepted > offset)
-          this.#device.notify({ piece: { conversation, seq, offset, body: this.#text(offset, accepted) } })
+          this.#channel.show?.({
+            conversation,
+            seq,
+            offset,
+            body: this.#text(offset, accepted),
+            edited_at_ms,
+          })
         offered = accepted < offset ? accepted : end
         offset = accepted
         tries = 0
@@ -192,29 +256,50 @@ export class Stream {
 
   /** @param {number} from @param {number} to */
   #text(from, to) {
-    return this.#device.platform.decode(this.#bytes.subarray(from, to))
+    return this.#channel.platform.decode(this.#bytes.subarray(from, to))
+  }
+
+  /** Edits the message, unless another run has begun. @param {Message} sent @param {Change} change */
+  async #edit(sent, change) {
+    const { conversation, seq, edited_at_ms } = sent
+    for (let tries = 0; ; tries++) {
+      const fields = { conversation, seq, ...change, version: this.#version }
+      try {
+        const { version } = await this.#channel.edit({
+          ...fields,
+          client_id: randomId(this.#channel.platform),
+        })
+        if (this.#version !== undefined) this.#version = version
+        return
+      } catch (error) {
+        if (Object(error).code !== 'already_exists') throw error
+      }
+      // An interruption changes the version too. The node may not have applied the change yet.
+      if (tries) await sleep(pause(Math.min(tries, 3)))
+      const found = await this.#channel.message(sent)
+      if (!found) throw new RoostError('not_found', 'the message was recalled')
+      if ((found.version ?? 0) < (this.#version ?? 0)) continue
+      if (found.edited_at_ms !== edited_at_ms) throw new RoostError('forbidden', RESTARTED)
+      this.#version = found.version ?? 0
+    }
   }
 
   /** Stores the text, or marks the message as interrupted. @param {Message} sent */
   async #finish({ streaming: _, ...sent }) {
-    const { conversation, seq } = sent
     const body = this.#text(0, this.#length)
-    const edit = (/** @type {{ body?: string, interrupted?: boolean }} */ change) =>
-      this.#roost.request('edit', {
-        conversation,
-        seq,
-        ...change,
-        client_id: randomId(this.#device.platform),
-      })
+    const isUnchanged = this.#data === this.#storedData && !(STATUS in this.#data)
+    const data = isUnchanged ? undefined : without(this.#data, STATUS)
     try {
-      await edit({ body, interrupted: this.#failure && true })
+      await this.#edit(sent, { body, data, interrupted: this.#failure && true })
     } catch (error) {
       // A filter may have refused the text. If this fails too, the leader marks the message.
-      await edit({ interrupted: true }).catch(() => {})
+      await this.#edit(sent, { interrupted: true }).catch(() => {})
       this.#failure ??= { error }
     }
     if (this.#failure) throw this.#failure.error
     // Read the message back, since the content filter may have changed the text.
-    return (await this.#roost.message(conversation, seq).catch(() => undefined)) ?? { ...sent, body }
+    return (
+      (await this.#channel.message(sent).catch(() => undefined)) ?? { ...sent, body, ...(data && { data }) }
+    )
   }
 }

@@ -111,7 +111,7 @@ export class Sync {
    * @param {number} parts.limit of the cache, in bytes
    * @param {number} parts.maxBacklog
    * @param {import('./logouts.js').Logouts} parts.logouts
-   * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>} parts.upload
+   * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: RoostError) => void) => Promise<import('./types.js').Attachment>} parts.upload
    * @param {import('./types.js').Store['page']} parts.page
    * @param {() => Promise<void> | undefined} parts.clearDrafts
    * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come

@@ -5,10 +5,11 @@ import { variant } from './variant.js'
 
 /**
  * @typedef {import('./types.js').Message} Message
- * @typedef {{ conversation: string, seq: number, offset: number, body: string }} Piece `offset` counts bytes of UTF-8
+ * @typedef {{ conversation: string, seq: number, offset: number, body: string, edited_at_ms?: number }} Piece `offset` counts bytes of UTF-8
  * @typedef {object} Text
  * @property {string} conversation
  * @property {number} seq
+ * @property {number} [edited_at_ms] tells the runs of a restarted message apart
  * @property {string} body
  * @property {number} bytes of `body`
  * @property {Piece[]} early pieces that came after a gap
@@ -20,8 +21,8 @@ import { variant } from './variant.js'
 const [QUIET_MS, GAP_MS] = [3_000, 250]
 const MAX_EARLY_PIECES = 256
 
-/** @param {{ conversation?: string, seq: number }} message */
-const key = ({ conversation, seq }) => `${conversation} ${seq}`
+/** @param {{ conversation?: string, seq: number, edited_at_ms?: number }} message */
+const key = ({ conversation, seq, edited_at_ms }) => `${conversation} ${seq} ${edited_at_ms}`
 
 export class Texts {
   /** @type {Map<string, Text>} */
@@ -43,8 +44,15 @@ export class Texts {
     if (!message.streaming || !message.seq) return message
     let text = this.#texts.get(key(message))
     if (!text) {
-      const { conversation, seq, body = '' } = message
-      text = { conversation, seq, body, bytes: this.#device.platform.encode(body).length, early: [] }
+      const { conversation, seq, edited_at_ms, body = '' } = message
+      text = {
+        conversation,
+        seq,
+        edited_at_ms,
+        body,
+        bytes: this.#device.platform.encode(body).length,
+        early: [],
+      }
       this.#texts.set(key(text), text)
       this.#fetchPartial(text)
     }
@@ -60,12 +68,14 @@ export class Texts {
     if (text.early.length === 1) this.#fetchPartial(text)
   }
 
-  /** Forgets the messages that have ended. @param {import('./types.js').Changes} changes */
+  /** Forgets the runs that have ended. @param {import('./types.js').Changes} changes */
   changed({ reset, gone = [], items = [] }) {
     for (const text of this.#texts.values()) if (reset || gone.includes(text.conversation)) this.#forget(text)
     for (const { conversation, message } of items)
-      if (message && !message.streaming)
-        this.#forget(this.#texts.get(key({ conversation, seq: message.seq })))
+      for (const text of this.#texts.values()) {
+        if (text.conversation !== conversation || text.seq !== message?.seq) continue
+        if (!message.streaming || message.edited_at_ms !== text.edited_at_ms) this.#forget(text)
+      }
   }
 
   /** Refetches all texts after a reconnect, since pieces were missed. */
@@ -73,9 +83,8 @@ export class Texts {
     for (const text of this.#texts.values()) this.#fetchPartial(text)
   }
 
-  /** @param {Text} [text] */
+  /** @param {Text} text */
   #forget(text) {
-    if (!text) return
     clearTimeout(text.timer)
     this.#texts.delete(key(text))
   }
@@ -113,7 +122,8 @@ export class Texts {
     const response = await this.#device.once('partial', { conversation, seq }).catch((error) => ({ error }))
     text.isFetching = false
     if (this.#texts.get(key(text)) !== text) return
-    if (response.streaming) this.#add(text, { offset: 0, body: response.body })
+    if (response.streaming && response.edited_at_ms !== text.edited_at_ms) this.#scheduleFetch(text, QUIET_MS)
+    else if (response.streaming) this.#add(text, { offset: 0, body: response.body })
     else if (response.error && !response.error.retry) this.#forget(text)
     // Retry after a transient error. Without an error, the stream has ended and its final `edit` item will arrive.
     else if (response.error) this.#scheduleFetch(text, response.error.code === 'lost' ? GAP_MS : QUIET_MS)

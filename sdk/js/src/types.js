@@ -30,6 +30,9 @@
  * @property {Attachment[]} [files]
  * @property {string} [error] the code of why the cluster refused it for good
  * @property {string} [error_message] the reason in words, such as a filter's
+ * @property {number} [retry_after_ms] after a refusal by slow mode: how long the user had left to wait
+ * @property {{ limit: string, until_ms: number }} [limited] while it waits for one of its user's limits: the policy's
+ *   name, and when it will be sent
  * @property {number} [place] its turn in the outbox, while it is there
  */
 
@@ -149,7 +152,7 @@
  */
 
 /**
- * Who may do what in a conversation: all `members`, or its owner and `admins`.
+ * Who may do what in a conversation: all `members`, its owner and `admins`, or only the `backend`.
  * @typedef {Wire['Terms']} Terms
  */
 
@@ -195,7 +198,7 @@
  * @property {boolean} [keep_unread]
  * @property {number} [restores] the position's when it was written
  * @property {'edit' | 'recall' | 'react' | 'leave'} [operation] `seq` is then the queue position that shows its effect
- * @property {Pick<Message, 'body' | 'data'> & { seq?: number, reaction?: string, on?: boolean }} [fields] of the operation
+ * @property {Pick<Message, 'body' | 'data'> & { seq?: number, version?: number, follows?: string, reaction?: string, on?: boolean }} [fields] of the operation
  * @property {Attachment[]} [uploaded] `files`, once the local ones are uploaded
  * @property {boolean} [reuploaded] an upload expired, and was started again
  */
@@ -204,9 +207,9 @@
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
  * hear with it. With `review`, items were passed whose conversations are not known. `restores` counts the
  * cluster's restores that the device has seen; the last of them gave the conversation IDs in `reused` to other groups.
- * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string, owner_since?: number }} Position
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string, owner_since?: number, has_labels?: boolean }} Position
  *   `emptied`: the conversations must be read again. `replay`: items after this one were skipped.
- *   `owner_since`: when the name's previous owner was deleted, or 0
+ *   `owner_since`: when the name's previous owner was deleted, or 0. `has_labels`: `label` and `may` are kept current
  */
 
 /**

@@ -41,6 +41,8 @@ export interface components {
             at_ms: number;
             /** A node that applied this log index shows the change. */
             applied: number;
+            /** The message's new version, after an edit with `version` or `streaming`. */
+            version?: number;
         };
         /** Why the node closes the connection. */
         Closing: {
@@ -77,7 +79,7 @@ export interface components {
             member_count: number;
             /** The address of its picture. */
             picture: string | null;
-            /** The application's own data. At most 2048 bytes, keys included. */
+            /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
             data: {
                 [key: string]: string;
             };
@@ -91,6 +93,12 @@ export interface components {
             key?: string;
             /** The banned users. */
             banned: components["schemas"]["Id"][];
+            /** Its label in its members' lists. */
+            label?: string;
+            /** The labels of single `members`, which they see in place of `label`. */
+            labels?: {
+                [key: string]: string;
+            };
             /** The log index that the node had applied. */
             applied: number;
         };
@@ -106,7 +114,7 @@ export interface components {
             name: string | null;
             /** The address of its picture. */
             picture: string | null;
-            /** The application's own data. At most 2048 bytes, keys included. */
+            /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
             data: {
                 [key: string]: string;
             };
@@ -156,7 +164,7 @@ export interface components {
             mentions?: number;
             /** Its picture's address. */
             picture?: string;
-            /** The application's own data. At most 2048 bytes, keys included. */
+            /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
             data?: {
                 [key: string]: string;
             };
@@ -164,7 +172,7 @@ export interface components {
             version?: number;
             /** Messages that are pinned for all, by their sequences. */
             pins?: number[];
-            /** The permissions that were set. */
+            /** The permissions that were set. In `write`, `add` and `change`, `backend` is shown as `admins`; see `may`. */
             terms?: components["schemas"]["Terms"];
             /** Until when the user may not write, in milliseconds since the Unix epoch. */
             muted_until_ms?: number;
@@ -189,6 +197,10 @@ export interface components {
             stale_at_ms?: number;
             /** With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may hold the only copies up to it. */
             delivered_to?: number;
+            /** The backend's label for it in this user's list. */
+            label?: string;
+            /** What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it. */
+            may?: string[];
         };
         /** The result of a change to a conversation. */
         ConversationVersion: {
@@ -476,7 +488,7 @@ export interface components {
             reply_to?: number;
             /** The users that it mentions. */
             mentions?: components["schemas"]["Id"][];
-            /** The application's own data. At most 2048 bytes, keys included. */
+            /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
             data?: {
                 [key: string]: string;
             };
@@ -500,6 +512,8 @@ export interface components {
             interrupted?: boolean;
             /** Whether it counts as unread and causes a notification, although it is a `system` message. */
             notify?: boolean;
+            /** A number that grows with each edit, by any amount; absent before the first. */
+            version?: number;
         };
         /** A device that is connected. */
         OnlineDevice: {
@@ -531,6 +545,8 @@ export interface components {
             body: string;
             /** Whether more may follow. */
             streaming: boolean;
+            /** While the message streams again: its `edited_at_ms`, as in each of its pieces. */
+            edited_at_ms?: number;
         };
         /** @enum {string} */
         Past: "all" | "joined";
@@ -543,6 +559,8 @@ export interface components {
             offset: number;
             /** The piece. Text of at most 65536 bytes. */
             body: string;
+            /** In a message that streams again: its `edited_at_ms`, which is the `at_ms` of the edit that restarted it. */
+            edited_at_ms?: number;
         };
         /** What users may do. By default nothing is restricted, and backends never are. */
         Policies: {
@@ -606,6 +624,56 @@ export interface components {
              * @default anyone
              */
             group_visibility?: components["schemas"]["GroupVisibility"];
+            /**
+             * Whom a user may send a contact request. Anybody may accept one.
+             * @enum {string}
+             */
+            contact_requests?: "anyone" | "shared" | "back_end";
+            /**
+             * Whether a user may name somebody who does not exist yet, which creates that user.
+             * @default anyone
+             */
+            recipients?: components["schemas"]["RecipientPolicy"];
+            /**
+             * A user's requests of every kind per minute, at each node, counting one more for each 16 KiB. Beyond it, connections are slowed down, and new connections and HTTP requests are refused.
+             * @default null
+             */
+            user_request_rate?: number | null;
+            /**
+             * A user's requests per minute that begin, continue or cancel an upload, at each node.
+             * @default null
+             */
+            user_upload_rate?: number | null;
+            /**
+             * The bytes that a user's writes may store per day, at each node, including the references in members' queues.
+             * @default null
+             */
+            user_bytes_per_day?: number | null;
+            /**
+             * The bytes of files that a user may upload per day, at each node.
+             * @default null
+             */
+            user_file_bytes_per_day?: number | null;
+            /**
+             * The groups, channels and direct conversations that a user may begin per day, at each node.
+             * @default null
+             */
+            user_conversations_per_day?: number | null;
+            /**
+             * The others whom a user may bring into conversations per day, at each node.
+             * @default null
+             */
+            user_recipients_per_day?: number | null;
+            /**
+             * The contact requests that a user may send per day, at each node.
+             * @default null
+             */
+            user_contact_requests_per_day?: number | null;
+            /**
+             * The devices that a user may register per day, at each node.
+             * @default null
+             */
+            user_devices_per_day?: number | null;
         };
         /**
          * `anyone` is the default; `shared` is those who are in a conversation with the user, and contacts; `back_end` is nobody.
@@ -626,7 +694,7 @@ export interface components {
             name?: string;
             /** The picture's address. */
             picture?: string;
-            /** The application's own data. At most 2048 bytes, keys included. */
+            /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
             data?: {
                 [key: string]: string;
             };
@@ -754,6 +822,11 @@ export interface components {
             /** When it had been sent, in milliseconds since the Unix epoch. */
             at_ms: number;
         };
+        /**
+         * With `known`, a user can only write to, add and relate to users who exist. The default is `anyone`.
+         * @enum {string}
+         */
+        RecipientPolicy: "anyone" | "known";
         /** The user's relation to another user. */
         Relation: {
             /** The other user. */
@@ -846,17 +919,39 @@ export interface components {
             /** In a conversation's list: the message that has it. */
             seq?: number;
         };
-        /** A conversation's permissions. An omitted one depends on its kind: in a channel only the owner and admins write, add and change, elsewhere all members do; and new members see the whole history. */
+        /** A conversation's permissions. An omitted one has its default. */
         Terms: {
-            /** Who writes. */
+            /** Who writes: by default admins in a channel, and elsewhere members. */
             write?: components["schemas"]["Who"];
-            /** Who adds members. */
+            /** Who adds members; the default is as for `write`. */
             add?: components["schemas"]["Who"];
-            /** Who changes its name, picture, data and pinned messages. */
+            /** Who changes its name, picture and data; the default is as for `write`. */
             change?: components["schemas"]["Who"];
+            /** Who leaves; members by default. */
+            leave?: components["schemas"]["Who"];
+            /** Who removes other members; admins by default. */
+            remove?: components["schemas"]["Who"];
+            /** Who recalls their own messages, or sends them with a lifetime; members by default. */
+            recall?: components["schemas"]["Who"];
+            /** Who edits their own messages; members by default. */
+            edit?: components["schemas"]["Who"];
+            /** Who reacts; members by default. */
+            react?: components["schemas"]["Who"];
+            /** Who pins messages; by default as `change`. */
+            pin?: components["schemas"]["Who"];
+            /** Who sends files; members by default. */
+            attach?: components["schemas"]["Who"];
+            /** Who clears the history for themselves; members by default. */
+            clear?: components["schemas"]["Who"];
+            /** Who deletes the history for everybody, by setting the retention; admins by default. */
+            delete?: components["schemas"]["Who"];
             /** What new members see: all messages, or those sent after they joined. */
             history?: components["schemas"]["Past"];
             join?: components["schemas"]["Joining"];
+            /** Slow mode: the minimum time between two messages of a plain member, in milliseconds. 0 turns it off. */
+            slow_ms?: number;
+            /** Whether it has no owner, and only the backend sets its permissions and roles. */
+            managed?: boolean;
         };
         /** A member is typing. */
         TypingPush: {
@@ -880,6 +975,59 @@ export interface components {
             suspended: boolean;
             /** When it was last recorded as connected, in milliseconds since the Unix epoch; none if it never was. */
             last_seen_at_ms: number | null;
+        };
+        /** A user's own values for the policies of the same names. `null` leaves the policy's value. Where a policy sets no limit, the user has none either. */
+        UserLimits: {
+            /**
+             * Replaces the policy `user_rate`.
+             * @default null
+             */
+            user_rate?: number | null;
+            /**
+             * Replaces the policy `connection_rate`.
+             * @default null
+             */
+            connection_rate?: number | null;
+            /**
+             * Replaces the policy `user_request_rate`.
+             * @default null
+             */
+            user_request_rate?: number | null;
+            /**
+             * Replaces the policy `user_upload_rate`.
+             * @default null
+             */
+            user_upload_rate?: number | null;
+            /**
+             * Replaces the policy `user_bytes_per_day`.
+             * @default null
+             */
+            user_bytes_per_day?: number | null;
+            /**
+             * Replaces the policy `user_file_bytes_per_day`.
+             * @default null
+             */
+            user_file_bytes_per_day?: number | null;
+            /**
+             * Replaces the policy `user_conversations_per_day`.
+             * @default null
+             */
+            user_conversations_per_day?: number | null;
+            /**
+             * Replaces the policy `user_recipients_per_day`.
+             * @default null
+             */
+            user_recipients_per_day?: number | null;
+            /**
+             * Replaces the policy `user_contact_requests_per_day`.
+             * @default null
+             */
+            user_contact_requests_per_day?: number | null;
+            /**
+             * Replaces the policy `user_devices_per_day`.
+             * @default null
+             */
+            user_devices_per_day?: number | null;
         };
         /** Whether a user is online. */
         UserPresence: {
@@ -938,7 +1086,7 @@ export interface components {
         /** Which events it is called with; empty for all. `push`, alone or with `preview` and `context`, asks for push notifications instead. */
         WebhookKinds: ("message" | "edit" | "recall" | "read" | "member" | "reaction" | "conversation" | "relation" | "user" | "expired" | "report" | "push" | "preview" | "context")[];
         /** @enum {string} */
-        Who: "members" | "admins";
+        Who: "members" | "admins" | "backend";
     };
     responses: never;
     parameters: never;

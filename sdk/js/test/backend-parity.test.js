@@ -10,7 +10,7 @@ import ts from '@typescript/typescript6'
 
 const path = (/** @type {string} */ name) => fileURLToPath(new URL(name, import.meta.url))
 
-/** Prints the methods of `Backend` and its base class, without importing their dependencies. */
+/** Prints the methods of `Backend` and the classes that it builds on, without importing their dependencies. */
 const LIST_PYTHON = `
 import ast, json, pathlib, sys
 print(json.dumps({
@@ -20,9 +20,9 @@ print(json.dumps({
     ]
     for file in pathlib.Path(sys.argv[1]).glob("*.py")
     for found in ast.parse(file.read_bytes()).body
-    if isinstance(found, ast.ClassDef) and found.name in ("Backend", "Files")
+    if isinstance(found, ast.ClassDef) and found.name in ("Backend", "Files", "Streams")
     for method in found.body
-    if isinstance(method, ast.FunctionDef) and not method.name.startswith("_")
+    if isinstance(method, ast.FunctionDef | ast.AsyncFunctionDef) and not method.name.startswith("_")
 }))`
 
 /** Python's options that have another name in JavaScript. @type {Record<string, string>} */

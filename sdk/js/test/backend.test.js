@@ -213,6 +213,13 @@ test('a report reaches the feed, and its user is suspended, exported and deleted
   await backend.send('hello', { sender: 'eve', to: 'bob' })
 })
 
+test("a backend sets a user's own limits", async () => {
+  await backend.setUserLimits('fay', { user_rate: 7 })
+  assert.equal((await backend.userLimits('fay')).user_rate, 7)
+  await backend.setUserLimits('fay', {})
+  assert.equal((await backend.userLimits('fay')).user_rate, null)
+})
+
 test("an administrator revokes a backend's name", async () => {
   const leaked = new Backend({ nodes: cluster.addresses, token: cluster.token('leaked', '1h', '--backend') })
   await leaked.createToken('eve')

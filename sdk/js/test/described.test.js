@@ -10,7 +10,7 @@ import ts from '@typescript/typescript6'
 /** @typedef {Record<string, any>} Schema */
 
 /** Request fields that the SDK has no use for. */
-const UNUSED = ['*.applied', 'edit.body_base64']
+const UNUSED = ['*.applied', 'edit.body_base64', 'conversations.label']
 
 const source = (/** @type {string} */ name) => fileURLToPath(new URL(`../src/${name}`, import.meta.url))
 const program = ts.createProgram([source('index.js')], {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { afterEach, test } from 'node:test'
 import { drawScenery } from '../../../web/chat/scenery.js'
+import { Backend } from '../src/backend.js'
 import { until } from './cluster.js'
 import { bob, cluster, ORIGIN } from './embedding.js'
 import { Visitor } from './visitor.js'
@@ -89,6 +90,25 @@ test('a file stays with the user when the storage is full, and when the cluster 
   await ann.waitUntil('!chat.client.outbox.value.length')
   assert.ok((await bob.files.bytes(files[0], { thumbnail: true })).length)
   assert.equal((await ann.summary()).tail, 1)
+})
+
+test('a message at a daily limit says why it waits, survives a reload, and is sent once the limit is raised', async (t) => {
+  ann = await Visitor.create('desktop')
+  await ann.open()
+  const admin = new Backend({ nodes: cluster.addresses, token: cluster.token('ops', '1h', '--admin') })
+  await admin.setPolicies({ user_bytes_per_day: 1e9 })
+  t.after(() => admin.setPolicies({}).finally(() => admin.close()))
+  await admin.setUserLimits(ann.user, { user_bytes_per_day: 1_500 })
+  await ann.write(`first ${'x'.repeat(700)}`)
+  await ann.delivered(({ body }) => body?.startsWith('first') === true)
+  await ann.write(`second ${'x'.repeat(700)}`)
+  await ann.sees('daily limit for messages')
+  await ann.audit('limited')
+  assert.equal(await ann.page.evaluate('chat.client.outbox.value.at(-1).limited.limit'), 'user_bytes_per_day')
+  await admin.setUserLimits(ann.user, {})
+  await ann.page.reload()
+  await ann.message(/second.*stored/).waitFor()
+  assert.doesNotMatch(await ann.log.innerText(), /daily limit/)
 })
 
 test('edits and a recall without a connection block nothing, survive a reload, and report a refusal', async () => {

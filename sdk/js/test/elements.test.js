@@ -94,7 +94,11 @@ test('a lone chat has its own list, works by keyboard, and passes axe in each lo
   await page.keyboard.type('gladly')
   await page.keyboard.press('Enter')
   await message(/gladly .*stored, in reply to Bob/s).waitFor()
-  await page.keyboard.press('ArrowUp')
+  // A stored message can be edited only once it has left the outbox.
+  await until('the edit begins', async () => {
+    await page.keyboard.press('ArrowUp')
+    return page.getByRole('button', { name: 'Save', exact: true }).isVisible()
+  })
   await page.keyboard.type('!')
   await page.keyboard.press('Enter')
   await until('the edit', () => stored('cy')[1] === 'Yes\ngladly!')

@@ -38,6 +38,8 @@ const PAGE = `
       client: hooks.useRoost(),
       status: hooks.useStatus(),
       titles: hooks.useConversations().map(({ title }) => title),
+      unread: [hooks.useUnread(), hooks.useUnread({ label: 'buying' })],
+      buying: hooks.useConversationList({ label: 'buying' }).conversations.length,
       list: hooks.useConversationList(),
       online: hooks.usePresence(['bob', 'nobody']),
       profile: hooks.useProfile('bob'),
@@ -56,6 +58,7 @@ const PAGE = `
     Roost,
     shop: (token) => createRoot(main).render(<StrictMode><Support token={token} agent="bob" /></StrictMode>),
     cards: (token) => createRoot(main, { onCaughtError() {} }).render(<hooks.RoostProvider token={token}><Chat to="bob" renderMessage={({ data }) => data && <Card data={data} />} /></hooks.RoostProvider>),
+    rows: (token) => createRoot(main).render(<Chat token={token} label="buying" hideEmpty filter={({ name }) => name !== 'Lamp'} renderRow={({ title }) => <b>Row {title}</b>} />),
     example() {
       const app = <StrictMode><App /></StrictMode>
       main.innerHTML = renderToString(app)
@@ -173,6 +176,11 @@ test("a provider opens one client, replaces it for another user, and closes it; 
   await bob.send({ to: 'carol', body: 'second' })
   await holds('seen.one.bodies.length === 2')
   assert.deepEqual(await page.evaluate('seen.events'), ['one second'])
+  assert.deepEqual(await page.evaluate('[seen.one.unread, seen.one.buying]'), [[1, 0], 0])
+  const bike = { kind: 'direct', key: 'bike', members: ['bob', 'carol'], label: 'buying' }
+  const { conversation } = await cluster.call('POST', '/v1/conversations', bike)
+  await bob.send({ conversation, body: 'a bike' })
+  await holds('seen.one.unread.join() === "2,1" && seen.one.buying === 1')
 
   await page.evaluate('window.carol = seen.one.client; seen.renders = []')
   await render({ token: cluster.token('dave') }, probe)
@@ -310,4 +318,26 @@ test("<Chat> uses its provider's client, and a component that throws gives way t
   await page.getByText('Order 1').waitFor()
   await bob.edit({ ...card, data: { order: '{"id": 2}' } })
   await page.getByText('Order 2').waitFor()
+})
+
+test('<Chat> filters its list, and draws the rows', async (test) => {
+  const { page } = await open(test)
+  await cluster.upgraded()
+  for (const [name, label] of [
+    ['Bike', 'buying'],
+    ['Lamp', 'buying'],
+    ['Sofa', 'selling'],
+    ['Empty', 'buying'],
+  ]) {
+    const { conversation } = await cluster.call('POST', '/v1/conversations', {
+      kind: 'group',
+      name,
+      label,
+      members: ['bob', 'yul'],
+    })
+    if (name !== 'Empty') await bob.send({ conversation, body: 'Hello' })
+  }
+  await page.evaluate(`rows('${cluster.token('yul')}')`)
+  await page.getByRole('option', { name: 'Row Bike' }).waitFor()
+  assert.equal(await page.getByRole('option').count(), 1)
 })

@@ -7,7 +7,7 @@ export class Source {
   /** Whether the consumer has closed the iterator. */
   isStopped = false
 
-  /** @param {string[]} pieces */
+  /** @param {import('../src/stream.js').Piece[]} pieces */
   push(...pieces) {
     for (const piece of pieces) this.#pieces.push(piece)
   }

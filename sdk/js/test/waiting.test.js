@@ -262,3 +262,28 @@ test('a message that is discarded between two attempts is not sent', async (test
     ['next'],
   )
 })
+
+test('a message at a daily limit holds up later messages until it is discarded, and no recall', async () => {
+  const node = new ScriptedNode(withBob([message(1, 'a mistake')]))
+  const limit = {
+    code: 'rate_limited',
+    message: 'user_bytes_per_day: …',
+    retry: true,
+    retry_after_ms: 3_600_000,
+  }
+  Object.assign(node.answers, {
+    send: (/** @type {{ body: string }} */ { body }) =>
+      body === 'long' ? limit : { conversation, seq: 3, at_ms: Date.now() },
+    recall: () => ({ seq: 2 }),
+  })
+  const roost = node.client()
+  await online(roost)
+  roost.send({ conversation, body: 'long' }).catch(() => {})
+  const short = roost.send({ conversation, body: 'short' })
+  roost.recall({ conversation, seq: 1 }).catch(() => {})
+  await until('the recall', () => node.count('recall'))
+  assert.equal(node.count('send'), 1)
+  await roost.discard(roost.outbox.value[0])
+  assert.equal((await short).seq, 3)
+  await roost.close()
+})

@@ -50,6 +50,8 @@ export declare function rowWithFileRefs(row: import('./types.js').Conversation):
     active_at_ms?: number;
     stale_at_ms?: number;
     delivered_to?: number;
+    label?: string;
+    may?: string[];
     title: string;
     member_count?: number;
     mentions: number;

@@ -39,6 +39,8 @@ export type Details = {
     picture?: string | Attachment;
     data?: Data;
     terms?: Terms;
+    label?: string;
+    labels?: Record<string, string>;
 };
 export type NewConversation = {
     /**
@@ -49,6 +51,10 @@ export type NewConversation = {
      * the first member by default
      */
     owner?: string;
+    /**
+     * it has no owner, and only the backend sets its permissions and roles
+     */
+    managed?: boolean;
     /**
      * your own unique key. If a conversation already has it, that conversation is returned unchanged
      */
@@ -97,6 +103,13 @@ export type MessageOptions = {
      */
     files?: import('./types.js').FileRef[];
 };
+export type StreamOptions = Omit<MessageOptions, 'files'> & {
+    sender: string;
+    to?: string;
+    conversation?: string;
+    silent?: boolean;
+    regenerate?: boolean;
+};
 export type Sent = Omit<Wire['Sent'], 'applied'>;
 export type User = Wire['UserEntry'];
 export type Presence = Wire['UserPresence'];
@@ -133,6 +146,7 @@ export type Webhook = With<Wire['Webhook'], {
     kinds: string[];
 }>;
 export type Whom = Wire['PolicyScope'];
+export type UserLimits = Wire['UserLimits'];
 export type Policies = Required<Wire['Policies']>;
 export type OnProgress = (done: number, size: number) => void;
 export type UploadOptions = {
@@ -211,13 +225,14 @@ export type FileUrl = {
  */
 /** @typedef {{ after?: string, limit?: number }} PageOptions */
 /**
- * A conversation's name, picture, custom data and permissions (`terms`).
- * @typedef {{ name?: string, picture?: string | Attachment, data?: Data, terms?: Terms }} Details
+ * A conversation's name, picture, custom data and permissions (`terms`). `label` is for all members' lists, and `labels` for single members'.
+ * @typedef {{ name?: string, picture?: string | Attachment, data?: Data, terms?: Terms, label?: string, labels?: Record<string, string> }} Details
  */
 /**
  * @typedef {object} NewConversation
  * @property {ConversationKind} [kind] `group` by default
  * @property {string} [owner] the first member by default
+ * @property {boolean} [managed] it has no owner, and only the backend sets its permissions and roles
  * @property {string} [key] your own unique key. If a conversation already has it, that conversation is returned unchanged
  * @property {number} [ttl_ms] each message's lifetime
  * @property {string} [client_id] an idempotency key, valid for a day
@@ -247,6 +262,10 @@ export type FileUrl = {
  * @property {Data} [data]
  * @property {import('./types.js').FileRef[]} [files] the sender's uploads, or files of messages that the sender sees
  */
+/**
+ * `regenerate` lets readers ask for another text.
+ * @typedef {Omit<MessageOptions, 'files'> & { sender: string, to?: string, conversation?: string, silent?: boolean, regenerate?: boolean }} StreamOptions
+ */
 /** @typedef {Omit<Wire['Sent'], 'applied'>} Sent */
 /** @typedef {Wire['UserEntry']} User */
 /** @typedef {Wire['UserPresence']} Presence */
@@ -272,6 +291,7 @@ export type FileUrl = {
 /** @typedef {{ kind: string, sender?: string, body?: string, [field: string]: unknown }} FilterRequest */
 /** @typedef {With<Wire['Webhook'], { kinds: string[] }>} Webhook */
 /** @typedef {Wire['PolicyScope']} Whom */
+/** A user's own values for the policies' limits. @typedef {Wire['UserLimits']} UserLimits */
 /** The cluster-wide permissions of users. @typedef {Required<Wire['Policies']>} Policies */
 /** @typedef {(done: number, size: number) => void} OnProgress in bytes */
 /**

@@ -1,6 +1,7 @@
 import { RoostError } from './errors.js';
 export { pictureFile } from './attachments.js';
 export { verifyWebhook } from './backend-webhook.js';
+export { REGENERATE } from './reply.js';
 export { RoostError };
 export type BackendOptions = import('./backend-types.js').BackendOptions;
 export type Conversation = import('./backend-types.js').Conversation;
@@ -24,6 +25,7 @@ export type Report = import('./backend-types.js').Report;
 export type Sent = import('./backend-types.js').Sent;
 export type UploadOptions = import('./backend-types.js').UploadOptions;
 export type User = import('./backend-types.js').User;
+export type UserLimits = import('./backend-types.js').UserLimits;
 export type Webhook = import('./backend-types.js').Webhook;
 export type WebhookRequest = import('./backend-types.js').WebhookRequest;
 export type SearchHit = import('./search.js').SearchHit;
@@ -83,11 +85,12 @@ export declare class Backend {
     conversation(conversation: string): Promise<ConversationInfo>;
     /**
      * A user's conversations, as the user sees them.
-     * @param {string} user @param {{ newest_first?: boolean } & PageOptions} [options]
+     * @param {string} user @param {{ newest_first?: boolean, label?: string } & PageOptions} [options]
      * @returns {Promise<Page<Conversation>>}
      */
-    conversations(user: string, { after, limit, newest_first }?: {
+    conversations(user: string, { after, limit, newest_first, label }?: {
         newest_first?: boolean;
+        label?: string;
     } & PageOptions): Promise<Page<Conversation>>;
     /**
      * Who belongs to a conversation, and how far each has read it.
@@ -168,14 +171,33 @@ export declare class Backend {
         notify?: boolean;
     }): Promise<Sent>;
     /**
-     * Changes a message's body, its data or both, whoever sent it. `data` is replaced as a whole.
-     * @param {string} conversation @param {number} seq
-     * @param {{ body?: string | Uint8Array, data?: Record<string, string> }} changes
+     * Streams a user's message, as the client's `stream` does. Repeating it with the same `client_id` completes an
+     * interrupted message, and leaves a complete one as it is.
+     * @param {import('./stream.js').Pieces} pieces @param {import('./backend-types.js').StreamOptions} options
+     * @returns {Promise<Message>}
      */
-    editMessage(conversation: string, seq: number, { body, data }: {
+    sendStream(pieces: import('./stream.js').Pieces, options: import('./backend-types.js').StreamOptions): Promise<Message>;
+    /**
+     * Streams a message again, in place. An earlier call that still writes it, in any process, ends with `forbidden`.
+     * @param {string} conversation @param {number} seq @param {import('./stream.js').Pieces} pieces
+     * @param {{ client_id?: string }} [options] an idempotency key, valid for a day
+     * @returns {Promise<Message>}
+     */
+    restream(conversation: string, seq: number, pieces: import('./stream.js').Pieces, { client_id }?: {
+        client_id?: string;
+    }): Promise<Message>;
+    /**
+     * Changes a message's body, its data or both, whoever sent it. `data` is replaced as a whole. With `version` (0 for a
+     * message that has none), it fails with `already_exists` if the message has changed, and resolves with the new one.
+     * @param {string} conversation @param {number} seq
+     * @param {{ body?: string | Uint8Array, data?: Record<string, string>, version?: number }} changes
+     * @returns {Promise<number | undefined>}
+     */
+    editMessage(conversation: string, seq: number, { body, data, version }: {
         body?: string | Uint8Array;
         data?: Record<string, string>;
-    }): Promise<void>;
+        version?: number;
+    }): Promise<number | undefined>;
     /**
      * Ends a streaming message for good, with its text so far or with `body`.
      * @param {string} conversation @param {number} seq @param {{ body?: string }} [options]
@@ -224,9 +246,12 @@ export declare class Backend {
     /**
      * Performs an operation of the client protocol for a user: `act('ann', 'set_profile', { name: 'Ann' })`.
      * @param {string} user @param {string} operation @param {Record<string, unknown>} [fields]
+     * @param {{ as_backend?: boolean }} [options] `as_backend` gives a write the backend's permissions
      * @returns {Promise<any>} the operation's `ok`
      */
-    act(user: string, operation: string, fields?: Record<string, unknown>): Promise<any>;
+    act(user: string, operation: string, fields?: Record<string, unknown>, { as_backend }?: {
+        as_backend?: boolean;
+    }): Promise<any>;
     /**
      * Reads a user's delivery queue above `after`, without moving any device's cursor.
      * @param {string} user @param {{ after?: number, limit?: number, mark?: string }} [options] @returns {Promise<QueuePage>}
@@ -308,6 +333,10 @@ export declare class Backend {
     }): Promise<void>;
     /** Closes a user's connections, removes its push tokens, and revokes its tokens so far. @param {string} user */
     signOut(user: string): Promise<void>;
+    /** A user's own values for the policies' limits. @param {string} user @returns {Promise<UserLimits>} */
+    userLimits(user: string): Promise<UserLimits>;
+    /** Replaces them: one that is left out returns to the policy's value. @param {string} user @param {UserLimits} limits */
+    setUserLimits(user: string, limits: UserLimits): Promise<void>;
     /** Revokes a name's tokens so far, and all that they have issued. It needs an admin token. @param {string} name */
     revokeName(name: string): Promise<void>;
     /**

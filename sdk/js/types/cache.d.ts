@@ -33,7 +33,7 @@ export declare class Evictor {
         limit: number;
         maxBacklog: number;
         logouts: import('./logouts.js').Logouts;
-        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
+        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: import("./sync.js").RoostError) => void) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
         clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => import("./sync.js").Changes | Promise<import("./sync.js").Changes>) => Promise<void>;

@@ -59,8 +59,9 @@ export declare class Device {
     /**
      * Stores an outbox entry. Entries keep the order of the calls, however long their files take to copy.
      * @param {Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>} message @param {unknown[]} [given] its files, if one is local
+     * @param {() => Promise<object>} [condition] further `fields` of an edit, which depend on the entries before it
      */
-    enqueue(message: Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>, given?: unknown[]): Promise<void>;
+    enqueue(message: Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>, given?: unknown[], condition?: () => Promise<object>): Promise<void>;
     /** Runs a `sync` job that includes the entries which are still being stored. @param {number} timeout_ms @returns {Promise<boolean>} */
     sync(timeout_ms: number): Promise<boolean>;
     /** Takes a message out of the outbox. @param {number} place @param {Outgoing} [entry] */

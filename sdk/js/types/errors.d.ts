@@ -8,6 +8,8 @@ export declare class RoostError extends Error {
     /** Whether the same request may succeed later. */
     retry: boolean;
     retry_after_ms: number;
+    /** The policy whose limit was reached, such as `user_bytes_per_day`. */
+    limit: string | undefined;
     /**
      * @param {string} code
      * @param {string} message

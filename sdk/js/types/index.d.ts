@@ -4,6 +4,7 @@ export { Excerpt } from './excerpt.js';
 export { Files } from './files.js';
 export { History } from './history.js';
 export { Live } from './live.js';
+export { REGENERATE } from './reply.js';
 export { Roost } from './roost.js';
 export { MemoryStore } from './store.js';
 export type Attachment = import('./types.js').Attachment;
@@ -28,6 +29,8 @@ export type Terms = import('./types.js').Terms;
 export type UploadOptions = import('./types.js').UploadOptions;
 export type Platform = import('./platform.js').Platform;
 export type PushOptions = import('./push.js').PushOptions;
+export type Source = import('./reply.js').Source;
+export type Update = import('./reply.js').Update;
 export type Options = import('./roost.js').Options;
 export type SearchHit = import('./search.js').SearchHit;
 export type SearchOptions = import('./search.js').SearchOptions;
@@ -56,6 +59,8 @@ export type SearchRange = import('./search.js').SearchRange;
  * @typedef {import('./types.js').UploadOptions} UploadOptions
  * @typedef {import('./platform.js').Platform} Platform
  * @typedef {import('./push.js').PushOptions} PushOptions
+ * @typedef {import('./reply.js').Source} Source
+ * @typedef {import('./reply.js').Update} Update
  * @typedef {import('./roost.js').Options} Options
  * @typedef {import('./search.js').SearchHit} SearchHit
  * @typedef {import('./search.js').SearchOptions} SearchOptions

@@ -5,6 +5,8 @@ export type Message = import('./types.js').Message;
 export type State = import('./state.js').State;
 /** A conversation as the nodes tell it, with what the SDK adds. @param {any} told @param {string} user */
 export declare function conversation(told: any, user: string): import("./types.js").Conversation;
+/** Whether it is the direct conversation that `to` addresses, and not one with a backend's key. @param {Conversation} row */
+export declare const isPair: ({ kind, terms }: Conversation) => boolean;
 /** Its place in the list: higher is further up. @param {Conversation} row */
 export declare const rank: (row: Conversation) => number;
 /** Up to which message the device may hold the only copy. @param {Conversation} row */

@@ -65,6 +65,7 @@ export declare class KeyValueStore implements Store {
         last_reply?: number;
         interrupted?: boolean;
         notify?: boolean;
+        version?: number;
         conversation: string;
         seq: number;
         client_id?: string;
@@ -72,6 +73,11 @@ export declare class KeyValueStore implements Store {
         files?: import("./types.js").Attachment[];
         error?: string;
         error_message?: string;
+        retry_after_ms?: number;
+        limited?: {
+            limit: string;
+            until_ms: number;
+        };
         to?: string;
         ttl_ms?: number;
         keep_unread?: boolean;
@@ -79,6 +85,8 @@ export declare class KeyValueStore implements Store {
         operation?: 'edit' | 'recall' | 'react' | 'leave';
         fields?: Pick<import("./types.js").Message, 'body' | 'data'> & {
             seq?: number;
+            version?: number;
+            follows?: string;
             reaction?: string;
             on?: boolean;
         };

@@ -1,5 +1,6 @@
 import { Roost } from './roost.js';
 export type Events = import('./roost.js').Events;
+export type Filter = import('./roost.js').Filter;
 export type Options = import('./roost.js').Options;
 export type Target = import('./roost.js').Target;
 export type Conversation = import('./types.js').Conversation;
@@ -64,10 +65,15 @@ export declare function useRoost(): Roost | undefined;
 export declare function useOptionalRoost(): Roost | undefined;
 /** The state of the connection. @returns {import('./types.js').Status} */
 export declare function useStatus(): import('./types.js').Status;
-/** The user's conversations, by latest activity. @returns {Conversation[]} */
-export declare function useConversations(): Conversation[];
-/** The user's conversations, with whether an empty list is still loading or has failed. @returns {{ conversations: Conversation[], loading: boolean, error: Failure }} */
-export declare function useConversationList(): {
+/** The user's conversations, by latest activity. @param {Filter} [filter] @returns {Conversation[]} */
+export declare function useConversations(filter?: Filter): Conversation[];
+/** How many messages the user has not read. @param {Filter} [filter] @returns {number} */
+export declare function useUnread(filter?: Filter): number;
+/**
+ * The user's conversations, with whether an empty list is still loading or has failed.
+ * @param {Filter} [filter] @returns {{ conversations: Conversation[], loading: boolean, error: Failure }}
+ */
+export declare function useConversationList(filter?: Filter): {
     conversations: Conversation[];
     loading: boolean;
     error: Failure;

@@ -35,6 +35,9 @@ export type NewMessage = Pick<Message, 'body' | 'body_base64'> & Omit<SendOption
 export type WriteOptions = {
     onAccepted?: () => void;
 };
+export type Filter = {
+    label?: string | undefined;
+};
 export type NewConversation = {
     kind?: 'group' | 'channel';
     name?: string;
@@ -177,11 +180,28 @@ export declare class Roost {
      * Sends a message whose text members see grow. If `pieces` throws or passes 64 KiB, the message is marked as
      * interrupted. If the message is recalled or stopped, `pieces` is closed.
      * @param {Target | string} target
-     * @param {import('./stream.js').Pieces} pieces of its text
-     * @param {SendOptions} [options]
+     * @param {import('./stream.js').Pieces} pieces of its text, and objects that change its `status`, `sources` or `data`
+     * @param {SendOptions & { regenerate?: boolean }} [options] `regenerate` lets readers ask for another text
      * @returns {Promise<Message>} resolves when the cluster has stored the whole text; rejects in all other cases
      */
-    stream(target: Target | string, pieces: import('./stream.js').Pieces, options?: SendOptions): Promise<Message>;
+    stream(target: Target | string, pieces: import('./stream.js').Pieces, options?: SendOptions & {
+        regenerate?: boolean;
+    }): Promise<Message>;
+    /**
+     * Streams one of the user's messages again, in place. A `stream` that still writes it ends with `forbidden`.
+     * @param {Place} message
+     * @param {import('./stream.js').Pieces} pieces
+     * @returns {Promise<Message>}
+     */
+    restream({ conversation, seq }: Place, pieces: import('./stream.js').Pieces): Promise<Message>;
+    /** Asks a bot to write its reply again. @param {Place} message */
+    regenerate({ conversation, seq }: Place): Promise<void>;
+    /**
+     * Sends a copy of a message. Its files are not uploaded again.
+     * @param {Message} message @param {Target | string} target @param {WriteOptions} [options]
+     * @returns {Promise<Message>}
+     */
+    forward({ body, body_base64, content_type, files, data }: Message, target: Target | string, options?: WriteOptions): Promise<Message>;
     /** Removes a refused or waiting entry from the outbox, and cancels its uploads. @param {Message} message */
     discard({ place }: Message): Promise<void>;
     /** What `setDraft` has stored. @param {string} key */
@@ -235,10 +255,13 @@ export declare class Roost {
     search(text: string, { conversation, sender, from_ms, to_ms, after, limit }?: import('./search.js').SearchOptions): Promise<import('./search.js').SearchPage>;
     /**
      * Gives a message another `body`, other `data` as a whole, or both. In `{ ...message, body }` and
-     * `{ ...message, data }`, only the field that was replaced changes.
-     * @param {Place & Pick<Message, 'body' | 'data'>} message
+     * `{ ...message, data }`, only the field that was replaced changes. If the message has changed since `version`,
+     * by default the one that this device has, it fails with `already_exists`, and stays in `outbox` for `overwrite`.
+     * @param {Place & Pick<Message, 'body' | 'data' | 'version'>} message
      */
-    edit(message: Place & Pick<Message, 'body' | 'data'>): Promise<void>;
+    edit(message: Place & Pick<Message, 'body' | 'data' | 'version'>): Promise<void>;
+    /** Repeats an edit that failed with `already_exists`, for the message as it is now. @param {import('./types.js').Outgoing} entry */
+    overwrite(entry: import('./types.js').Outgoing): Promise<void>;
     /** Ends a streaming message for good, with its text so far. @param {Place} message */
     stop({ conversation, seq }: Place): Promise<void>;
     /** Recalls a message, through the outbox. @param {Place} message */
@@ -317,8 +340,12 @@ export declare class Roost {
     conversation(id: string): Promise<Conversation & {
         banned: string[];
     }>;
-    /** How many messages the user has not read, in all conversations. @returns {Promise<number>} */
-    unread(): Promise<number>;
+    /** `conversations` with one label, live. @param {Filter} [filter] @returns {Live<Conversation[]>} */
+    list({ label }?: Filter): Live<Conversation[]>;
+    /** How many messages the user has not read, live. @param {Filter} [filter] @returns {Live<number>} */
+    badge({ label }?: Filter): Live<number>;
+    /** Asks a node how many messages the user has not read. @param {Filter} [filter] @returns {Promise<number>} */
+    unread({ label }?: Filter): Promise<number>;
     /**
      * Pins a conversation, hides it until the next message, or marks it as unread, on all of the user's devices.
      * `cleared_to` hides the messages up to that `seq` from this user. Omitted fields stay.

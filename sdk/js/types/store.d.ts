@@ -38,6 +38,7 @@ export declare class MemoryStore implements Store {
         last_reply?: number;
         interrupted?: boolean;
         notify?: boolean;
+        version?: number;
         place: number;
         conversation: string;
         seq: number;
@@ -46,6 +47,11 @@ export declare class MemoryStore implements Store {
         files?: import("./types.js").Attachment[];
         error?: string;
         error_message?: string;
+        retry_after_ms?: number;
+        limited?: {
+            limit: string;
+            until_ms: number;
+        };
         to?: string;
         ttl_ms?: number;
         keep_unread?: boolean;
@@ -53,6 +59,8 @@ export declare class MemoryStore implements Store {
         operation?: 'edit' | 'recall' | 'react' | 'leave';
         fields?: Pick<import("./types.js").Message, 'body' | 'data'> & {
             seq?: number;
+            version?: number;
+            follows?: string;
             reaction?: string;
             on?: boolean;
         };

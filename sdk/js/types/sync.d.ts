@@ -22,7 +22,7 @@ export declare class Sync {
         limit: number;
         maxBacklog: number;
         logouts: import('./logouts.js').Logouts;
-        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
+        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: RoostError) => void) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
         clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => Changes | Promise<Changes>) => Promise<void>;
@@ -49,7 +49,7 @@ export declare class Sync {
      * @param {number} parts.limit of the cache, in bytes
      * @param {number} parts.maxBacklog
      * @param {import('./logouts.js').Logouts} parts.logouts
-     * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>} parts.upload
+     * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: RoostError) => void) => Promise<import('./types.js').Attachment>} parts.upload
      * @param {import('./types.js').Store['page']} parts.page
      * @param {() => Promise<void> | undefined} parts.clearDrafts
      * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
@@ -68,7 +68,7 @@ export declare class Sync {
         limit: number;
         maxBacklog: number;
         logouts: import('./logouts.js').Logouts;
-        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal) => Promise<import('./types.js').Attachment>;
+        upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: RoostError) => void) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
         clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => Changes | Promise<Changes>) => Promise<void>;

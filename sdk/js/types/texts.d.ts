@@ -4,10 +4,15 @@ export type Piece = {
     seq: number;
     offset: number;
     body: string;
+    edited_at_ms?: number;
 };
 export type Text = {
     conversation: string;
     seq: number;
+    /**
+     * tells the runs of a restarted message apart
+     */
+    edited_at_ms?: number;
     body: string;
     /**
      * of `body`
@@ -34,7 +39,7 @@ export declare class Texts {
     shown(message: Message): Message;
     /** @param {Piece} piece */
     take(piece: Piece): void;
-    /** Forgets the messages that have ended. @param {import('./types.js').Changes} changes */
+    /** Forgets the runs that have ended. @param {import('./types.js').Changes} changes */
     changed({ reset, gone, items }: import('./types.js').Changes): void;
     /** Refetches all texts after a reconnect, since pieces were missed. */
     catchUp(): void;

@@ -88,7 +88,7 @@ private class Client(val roost: Roost) {
             "retry" -> roost.retry(getString("client_id")).await()
             "discard" -> mapOf("done" to roost.discard(getString("client_id")))
             "create" -> mapOf("conversation" to roost.createConversation(list("members")))
-            "edit" -> roost.edit(id, seq, getString("body"))
+            "edit" -> roost.edit(id, seq, getString("body"), version = number("version"))
             "recall" -> roost.recall(id, seq)
             "react" -> roost.react(id, seq, getString("reaction"))
             "stop" -> roost.stop(id, seq)
@@ -101,6 +101,8 @@ private class Client(val roost: Roost) {
             "search" -> mapOf("messages" to roost.search(getString("text")).hits.map { snapshot(it.message) })
             "history" -> mapOf("count" to HistoryPage.fromJson(roost.call("history", mapOf("conversation" to id))).messages.size)
             "call" -> roost.call(getString("name"), map("fields"))
+            "unread" -> mapOf("unread" to roost.unreadCount(string("label")))
+            "set_terms" -> roost.changeConversation(id, terms = NewTerms(react = Who.ADMINS, slowMs = number("slow_ms")))
             "set_profile" -> roost.setProfile(getString("name"))
             "set_push" -> roost.setPush(getString("token"), getString("service"))
             "typing" -> roost.sendTyping(id)
@@ -155,7 +157,8 @@ private class Client(val roost: Roost) {
 
     private suspend fun view(older: Int, timelines: Boolean): Any {
         for (one in if (timelines) roost.conversations.value else emptyList()) {
-            val history = histories.getOrPut(one.id) { roost.history(one.peer, one.id.takeIf { one.peer == null }) }
+            val peer = one.peer.takeUnless { one.terms?.managed == true }
+            val history = histories.getOrPut(one.id) { roost.history(peer, one.id.takeIf { peer == null }) }
             if (older > 0) history.older(older)
         }
         return mapOf(
@@ -176,7 +179,8 @@ private fun snapshot(conversation: Conversation, timeline: Timeline?) = with(con
     mapOf(
         "id" to id, "name" to name, "role" to role.name.lowercase(), "with" to peer, "tail" to tail, "read" to read, "unread" to unread,
         "mentions" to mentions, "member_count" to memberCount, "cleared_to" to clearedTo, "pinned" to pinned, "pins" to pins,
-        "marked_unread" to markedUnread, "last" to last?.let(::snapshot),
+        "marked_unread" to markedUnread, "last" to last?.let(::snapshot), "label" to label, "may" to may,
+        "terms" to mapOf("react" to terms?.react?.name?.lowercase(), "slow_ms" to terms?.slowMs),
     ) + snapshot(timeline)
 }
 
@@ -189,13 +193,20 @@ private fun snapshot(timeline: Timeline?): Map<String, Any?> = mapOf(
 )
 
 private fun snapshot(entry: Outgoing): Map<String, Any?> = with(entry) {
-    mapOf("client_id" to clientId, "body" to body, "error" to error?.code, "operation" to operation, "paths" to localFiles.map { it.file.path })
+    mapOf(
+        "client_id" to clientId,
+        "body" to body,
+        "error" to error?.code,
+        "conflict" to isConflict,
+        "operation" to operation,
+        "paths" to localFiles.map { it.file.path },
+    )
 }
 
 private fun snapshot(message: Message): Map<String, Any?> = with(message) {
     mapOf(
         "seq" to seq, "sender" to sender, "body" to body, "body_base64" to bodyBase64, "client_id" to clientId, "thread" to thread,
-        "expires_at_ms" to expiresAtMs, "reply_count" to replyCount, "streaming" to streaming,
+        "expires_at_ms" to expiresAtMs, "reply_count" to replyCount, "streaming" to streaming, "version" to version,
         "files" to files.map { mapOf("id" to it.id, "name" to it.name, "size" to it.size) },
         "reactions" to reactions.map { mapOf("text" to it.text, "count" to it.count, "mine" to it.mine) },
     )

@@ -30,6 +30,7 @@ from roost_im import (
     Terms,
     Unauthorized,
     Unreachable,
+    UserLimits,
 )
 
 Named = Callable[[str], str]
@@ -283,6 +284,13 @@ def test_a_lost_phone_a_sign_out_and_a_suspension(cluster: Cluster, named: Named
         ops.revoke_name(issuer)
     assert not connects(third, "laptop")
     assert connects(backend.create_token(ann).token, "laptop")
+
+
+def test_a_users_own_limits(cluster: Cluster, named: Named) -> None:
+    ann = named("ann")
+    for limits in (UserLimits(user_rate=7), UserLimits()):
+        cluster.backend.set_user_limits(ann, limits)
+        assert cluster.backend.user_limits(ann) == limits
 
 
 def test_notifications_for_mentions_only(cluster: Cluster, named: Named) -> None:

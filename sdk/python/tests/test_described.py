@@ -30,13 +30,15 @@ UNUSED = {
     # For clients with a local store.
     "conversation": {"times"},
     "conversations": {"times"},
+    "Changed": {"seq", "at_ms"},
     "Created": {"duplicate"},
     "Device": {"push"},
     # `Stream` and `Live` send these, and are tested on real nodes.
-    "edit": {"interrupted"},
+    "edit": {"follows", "streaming"},
     "profiles": {"watch"},
-    # Backends do not stream.
-    "MessageChange": {"interrupted"},
+    # Backends stream through `act`.
+    "MessageChange": {"streaming"},
+    "MessageEdited": {"edited_at_ms"},
     "NewMessage": {"streaming"},
     "Suspension": {"user", "suspended"},
     "Webhook": {"created_at_ms"},
@@ -53,9 +55,10 @@ ARGUMENTS: dict[str, Any] = {
     "Mapping[str, str]": {"a": "b"},
     "Terms": model.Terms("admins", "admins", "admins", "all", "anyone"),
     "Policies": answers.Policies(user_rate=1, connection_rate=1),
+    "UserLimits": answers.UserLimits(user_rate=1),
 }
 # These take any fields, or call no operation.
-GENERIC = {"request", "act", "close", "export_user"}
+GENERIC = {"request", "act", "close", "export_user", "send_stream", "restream"}
 # These exchange bytes and headers, not JSON.
 TRANSFERS = {"upload", "delete_upload", "download", "stream"}
 

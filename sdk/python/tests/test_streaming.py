@@ -12,6 +12,7 @@ from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from typing import Any
 
 import pytest
 from cluster import DEADLINE_S, Cluster, until
@@ -50,13 +51,15 @@ bot.run()
 
 
 @contextmanager
-def serving(cluster: Cluster, user: str, handler: Handler, first: int = 0) -> Iterator[None]:
+def serving(
+    cluster: Cluster, user: str, handler: Handler, first: int = 0, **options: Any
+) -> Iterator[None]:
     """Runs a bot in a thread, connected to the node `first`."""
     stop = threading.Event()
 
     async def run() -> None:
         nodes = cluster.addresses[first:] + cluster.addresses[:first]
-        bot = Bot(nodes, token=cluster.token_of(user)())
+        bot = Bot(nodes, token=cluster.token_of(user)(), **options)
         bot.on_message(handler)
         task = asyncio.create_task(bot.serve())
         await asyncio.to_thread(stop.wait)

@@ -262,3 +262,36 @@ fn a_folder_that_cannot_be_written_is_tried_again() {
     wait(&|| node.is_complete() && node.index.status().bytes > 0);
     assert_eq!([node.bodies("before"), node.bodies("meanwhile")].concat(), ["before", "meanwhile"]);
 }
+
+#[test]
+fn a_worker_lets_changes_gather_until_a_search_or_until_there_are_many() {
+    let mut node = Node::new(|_| {});
+    node.disable();
+    node.send("ann", "bob", ["first"]);
+    let (index, store) = (Arc::clone(&node.index), Arc::clone(&node.store));
+    let mut options = Options::default();
+    options.gather_for = Duration::MAX;
+    let _worker = Worker::start(Arc::clone(&index), store, node.folder(), options).unwrap();
+    let await_pause = |messages| {
+        let deadline = Instant::now() + Duration::from_secs(120);
+        while index.status().messages < messages || index.indexing.pending().is_some() {
+            assert!(Instant::now() < deadline, "{messages} messages");
+            std::thread::sleep(Duration::from_millis(5));
+        }
+    };
+    await_pause(1);
+    // Steps that follow the build may still index the first of these.
+    let has_gathered = |count: &u64| {
+        node.send("ann", "bob", ["next"]);
+        std::thread::sleep(Duration::from_millis(1_200));
+        let status = index.status();
+        status.messages < *count && status.lag.is_zero()
+    };
+    let count = (2..30).find(has_gathered).unwrap();
+    assert!(index.is_outdated() && index.hurry());
+    await_pause(count);
+    for _ in 0..1_000 {
+        node.send("ann", "bob", ["more"]);
+    }
+    await_pause(count + 1_000);
+}

@@ -5,14 +5,16 @@ use std::collections::BTreeMap;
 use roost_protocol::CompactString;
 use roost_protocol::current::{ConversationKind, Retention, Role, Terms};
 use roost_protocol::schema::{
-    Base64, ClientId, ContentType, Data, Id, Key, Mentions, Name, PageLimit, Picture, Seq, Text,
-    Users,
+    Base64, ClientId, ContentType, Data, Id, Key, LabelText, Labels, Mentions, Name, PageLimit,
+    Picture, Seq, Text, Users,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::PathTemplate;
-pub use crate::released::{MessageChange, NewMessage};
+pub use crate::released::{
+    Conversation, ConversationChange, MessageChange, NewConversation, NewMessage,
+};
 
 pub const CONVERSATIONS_PATH: &str = "/v1/conversations";
 pub const CONVERSATION_PATH: PathTemplate<1> = PathTemplate::new("/v1/conversations/{id}");
@@ -33,9 +35,11 @@ pub const READERS_PATH: PathTemplate<2> =
     PathTemplate::new("/v1/conversations/{id}/messages/{seq}/readers");
 
 /// A conversation to create.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-pub struct NewConversation {
-    /// Its owner; the first of `members` by default.
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = NewConversation)]
+#[non_exhaustive]
+pub struct CreateRequest {
+    /// Its owner, who can remove members and delete the history. Unless it is `managed`, the first of `members` by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Id)]
     pub owner: Option<CompactString>,
@@ -58,12 +62,12 @@ pub struct NewConversation {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = ClientId)]
     pub client_id: Option<CompactString>,
-    /// The application's own name for a group or channel, such as `order-17`. If one has this key, that one is the
+    /// The application's own name for it, such as `order-17`. If one has this key, that one is the
     /// response, and nothing changes. Clients do not see it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Key)]
     pub key: Option<CompactString>,
-    /// The address of its picture; not for a direct conversation, like the next two.
+    /// The address of its picture; like `data`, `terms` and labels, not for a direct conversation without a `key`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Picture)]
     pub picture: Option<CompactString>,
@@ -74,11 +78,24 @@ pub struct NewConversation {
     /// Its permissions.
     #[serde(default, skip_serializing_if = "Terms::are_none")]
     pub terms: Terms,
+    /// Creates it without an owner; short for `terms.managed`. A direct conversation with a `key` always is.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub managed: bool,
+    /// Its label in its members' lists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = LabelText)]
+    pub label: Option<CompactString>,
+    /// Labels for single members, which they see in place of `label`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = Labels)]
+    pub labels: BTreeMap<CompactString, CompactString>,
 }
 
 /// A conversation and its members.
-#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
-pub struct Conversation {
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Conversation)]
+#[non_exhaustive]
+pub struct ConversationDetails {
     /// Its ID.
     #[schema(value_type = Id)]
     pub id: CompactString,
@@ -130,6 +147,14 @@ pub struct Conversation {
     #[serde(default)]
     #[schema(value_type = Vec<Id>, required)]
     pub banned: Vec<CompactString>,
+    /// Its label in its members' lists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = LabelText)]
+    pub label: Option<CompactString>,
+    /// The labels of single `members`, which they see in place of `label`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = Labels)]
+    pub labels: BTreeMap<CompactString, CompactString>,
     /// The log index that the node had applied.
     pub applied: u64,
 }
@@ -148,7 +173,9 @@ pub struct Membership {
 
 /// A change to a conversation. Omitted fields stay; an empty string clears one.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
-pub struct ConversationChange {
+#[schema(as = ConversationChange)]
+#[non_exhaustive]
+pub struct ChangeRequest {
     /// Changes it only if it still has this version. Otherwise the response has `done: false`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -168,6 +195,14 @@ pub struct ConversationChange {
     /// Its permissions.
     #[serde(default)]
     pub terms: Terms,
+    /// Its label in its members' lists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = LabelText)]
+    pub label: Option<CompactString>,
+    /// Labels for single members, which they see in place of `label`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = Labels)]
+    pub labels: BTreeMap<CompactString, CompactString>,
 }
 
 /// A new retention for a conversation.
@@ -296,6 +331,29 @@ pub struct EditRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = ClientId)]
     pub client_id: Option<CompactString>,
+    /// Edits only if the message still has this version; 0 for one that has none. Otherwise the error is `already_exists`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub version: Option<u64>,
+    /// Streams the message again. Its text is reset, to `body` if there is one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub streaming: bool,
+}
+
+/// A message was edited.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct MessageEdited {
+    /// A node that applied this log index shows the change.
+    pub applied: u64,
+    /// After an edit with `version` or `streaming`: the message's new version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub version: Option<u64>,
+    /// After an edit with `streaming`: what each `append` has to name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub edited_at_ms: Option<u64>,
 }
 
 /// Which members to list.

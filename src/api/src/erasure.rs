@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub const ERASURE_PATH: &str = "/v1/erasure";
+/// What a pass on a full disk waits for.
+#[doc(hidden)]
+pub const WAITING_FOR_SPACE: &str = "disk space";
 
 /// The erasure setting of the whole cluster.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, ToSchema)]
@@ -25,10 +28,10 @@ pub struct ErasureStatus {
     /// When an operator last asked for an erasure.
     #[schema(required)]
     pub requested_ms: Option<u64>,
-    /// Text that was recalled, expired or deleted before this has left the node's files. `null` before its first pass.
+    /// Text that was recalled, expired or deleted before this has left the node's files. `null` before its first pass, and with `tables_skipped`.
     #[schema(required)]
     pub erased_before_ms: Option<u64>,
-    /// Whether that leaves out the store's own files, which the sled engine cannot erase.
+    /// Whether the latest pass left out sled's files, since the disk had no space to rebuild them.
     pub tables_skipped: bool,
     /// Whether a pass is running, or about to.
     pub running: bool,

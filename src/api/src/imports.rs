@@ -259,6 +259,9 @@ pub struct ImportDescription {
     /// Who may not join it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub banned: Vec<String>,
+    /// Its label for members who have none of their own.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub label: Option<String>,
 }
 
 /// A member with its positions and preferences.
@@ -307,6 +310,9 @@ pub struct ImportMember {
     /// Whether the user has left. The mute and cleared history apply on rejoining.
     #[serde(default, skip_serializing_if = "is_default")]
     pub left: bool,
+    /// The member's own label for the conversation.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub label: Option<String>,
 }
 
 /// `absent`: there is no such conversation. `exists`: there is one that was not imported. `held`: it takes messages, and has no

@@ -21,6 +21,7 @@ pub mod pages;
 
 pub mod health;
 pub mod cluster;
+pub mod verdict;
 pub mod nodes;
 pub mod authority;
 pub mod backups;
@@ -29,6 +30,7 @@ pub mod erasure;
 pub mod file_store;
 pub mod queues;
 pub mod policies;
+pub mod usage;
 pub mod filter;
 pub mod webhooks;
 pub mod push;

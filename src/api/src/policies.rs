@@ -4,10 +4,12 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa::openapi::ObjectBuilder;
 
+use crate::PathTemplate;
 use crate::common::one_of;
 pub use crate::released::Policies;
 
 pub const POLICIES_PATH: &str = "/v1/policies";
+pub const PRESET_PATH: PathTemplate<1> = PathTemplate::new("/v1/policies/presets/{name}");
 
 /// What users may do. By default nothing is restricted, and backends never are.
 // Also the stored setting, whose bytes give its `ETag`: keep the order of the fields.
@@ -45,6 +47,54 @@ pub struct PolicySet {
     pub profile_readers: Whom,
     /// Who can tell that a group or channel exists.
     pub group_visibility: GroupVisibility,
+    /// Whom a user may send a contact request.
+    #[schema(schema_with = contact_requests)]
+    pub contact_requests: Whom,
+    /// Whether a user may name somebody who does not exist yet, which creates that user.
+    pub recipients: Recipients,
+    /// A user's requests of every kind per minute, at each node, counting one more for each 16 KiB. Beyond it, connections
+    /// are slowed down, and new connections and HTTP requests are refused.
+    #[schema(minimum = 1)]
+    pub user_request_rate: Option<u64>,
+    /// A user's requests per minute that begin, continue or cancel an upload, at each node.
+    #[schema(minimum = 1)]
+    pub user_upload_rate: Option<u64>,
+    /// The bytes that a user's writes may store per day, at each node, including the references in members' queues.
+    #[schema(minimum = 1)]
+    pub user_bytes_per_day: Option<u64>,
+    /// The bytes of files that a user may upload per day, at each node.
+    #[schema(minimum = 1)]
+    pub user_file_bytes_per_day: Option<u64>,
+    /// The groups, channels and direct conversations that a user may begin per day, at each node.
+    #[schema(minimum = 1)]
+    pub user_conversations_per_day: Option<u64>,
+    /// The others whom a user may bring into conversations per day, at each node.
+    #[schema(minimum = 1)]
+    pub user_recipients_per_day: Option<u64>,
+    /// The contact requests that a user may send per day, at each node.
+    #[schema(minimum = 1)]
+    pub user_contact_requests_per_day: Option<u64>,
+    /// The devices that a user may register per day, at each node.
+    #[schema(minimum = 1)]
+    pub user_devices_per_day: Option<u64>,
+}
+
+fn contact_requests() -> ObjectBuilder {
+    one_of(["anyone", "shared", "back_end"])
+        .description(Some("Whom a user may send a contact request. Anybody may accept one."))
+}
+
+/// With `known`, a user can only write to, add and relate to users who exist. The default is `anyone`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = RecipientPolicy)]
+#[non_exhaustive]
+pub enum Recipients {
+    /// Naming a user creates it.
+    #[default]
+    Anyone,
+    /// Those who have connected, or whom a backend has named.
+    Known,
 }
 
 fn groups() -> ObjectBuilder {

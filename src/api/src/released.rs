@@ -2,12 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use roost_protocol::current::ConversationsPage;
-use roost_protocol::schema::{Base64, ClientId, ContentType, Data, Id, Mentions, Seq, Text};
+use roost_protocol::current::{
+    ConversationKind, ConversationOrder, ConversationsPage, Retention, Terms,
+};
+use roost_protocol::schema::{
+    Base64, ClientId, ContentType, Data, Id, Key, Mentions, Name, PageLimit, Picture, Seq, Text,
+    Users,
+};
 use roost_protocol::{CompactString, WholeAnswer, impl_schema};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 
+use crate::conversations::Membership;
 use crate::policies::{Blocks, Edits, PushTokens, Whom};
 
 /// The released form of a [`ConversationsPage`].
@@ -94,4 +100,114 @@ pub struct Policies {
     pub edits: Edits,
     pub blocks: Blocks,
     pub push_tokens: PushTokens,
+}
+
+/// The released form of a [`CreateRequest`](crate::conversations::CreateRequest).
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct NewConversation {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Id)]
+    pub owner: Option<CompactString>,
+    pub kind: ConversationKind,
+    #[serde(default)]
+    #[schema(value_type = Users)]
+    pub members: Vec<CompactString>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Name)]
+    pub name: Option<CompactString>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub retention: Option<Retention>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = ClientId)]
+    pub client_id: Option<CompactString>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Key)]
+    pub key: Option<CompactString>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Picture)]
+    pub picture: Option<CompactString>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = Data)]
+    pub data: BTreeMap<CompactString, CompactString>,
+    #[serde(default, skip_serializing_if = "Terms::are_none")]
+    pub terms: Terms,
+}
+
+/// The released form of a [`ConversationDetails`](crate::conversations::ConversationDetails).
+#[derive(Debug, Clone, Serialize, Deserialize, ToSchema)]
+pub struct Conversation {
+    #[schema(value_type = Id)]
+    pub id: CompactString,
+    pub kind: ConversationKind,
+    #[schema(required)]
+    pub name: Option<String>,
+    pub retention: Retention,
+    pub created_at_ms: u64,
+    pub tail: u64,
+    pub members: Vec<Membership>,
+    #[serde(default)]
+    #[schema(required)]
+    pub more: bool,
+    #[serde(default)]
+    #[schema(required)]
+    pub member_count: usize,
+    #[schema(value_type = Option<String>, required)]
+    pub picture: Option<CompactString>,
+    #[serde(default)]
+    #[schema(value_type = Data, required)]
+    pub data: BTreeMap<CompactString, CompactString>,
+    #[serde(default)]
+    #[schema(required)]
+    pub version: u64,
+    #[serde(default)]
+    #[schema(value_type = Vec<Seq>, required)]
+    pub pins: Vec<u64>,
+    #[serde(default)]
+    #[schema(required)]
+    pub terms: Terms,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Key)]
+    pub key: Option<CompactString>,
+    #[serde(default)]
+    #[schema(value_type = Vec<Id>, required)]
+    pub banned: Vec<CompactString>,
+    pub applied: u64,
+}
+
+/// The released form of a [`ChangeRequest`](crate::conversations::ChangeRequest).
+#[derive(Debug, Clone, Default, Serialize, Deserialize, ToSchema)]
+pub struct ConversationChange {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub version: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Name)]
+    pub name: Option<CompactString>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Picture)]
+    pub picture: Option<CompactString>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Data)]
+    pub data: Option<BTreeMap<CompactString, CompactString>>,
+    #[serde(default)]
+    pub terms: Terms,
+}
+
+/// The released form of a [`ListQuery`](crate::users::ListQuery).
+#[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct ConversationsQuery {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(default = "id")]
+    pub order: Option<ConversationOrder>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = String)]
+    pub after: Option<CompactString>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = PageLimit)]
+    pub limit: Option<u32>,
+    #[serde(default)]
+    #[param(default = false)]
+    pub local: bool,
 }

@@ -10,6 +10,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use crate::PathTemplate;
 pub use crate::released::ConversationList;
+pub use crate::released::ConversationsQuery;
 
 pub const TOKENS_PATH: &str = "/v1/tokens";
 pub const REQUESTS_PATH: PathTemplate<1> = PathTemplate::new("/v1/users/{user}/requests");
@@ -87,7 +88,8 @@ pub struct QueueQuery {
 /// Which conversations to list.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-pub struct ConversationsQuery {
+#[non_exhaustive]
+pub struct ListQuery {
     /// By ID, or by the newest message, the latest first.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[param(default = "id")]
@@ -104,6 +106,21 @@ pub struct ConversationsQuery {
     #[serde(default)]
     #[param(default = false)]
     pub local: bool,
+    /// Only the conversations with this label.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(value_type = String)]
+    pub label: Option<CompactString>,
+}
+
+/// With whose rights a request is made.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[non_exhaustive]
+pub struct RequestQuery {
+    /// Make a write with the backend's permissions, such as a pin where `terms.pin` is `backend`.
+    #[serde(default)]
+    #[param(default = false)]
+    pub as_backend: bool,
 }
 
 /// A user's devices.

@@ -10,6 +10,7 @@ use anyhow::{Context as _, bail};
 use roost_storage::store::Mark;
 use serde::Serialize;
 
+use super::dates;
 use super::list::{COMPLETE, PENDING};
 use super::name::{NO_CLUSTER, Name, Origin, are_related, backup_of_keys, name_of_keys};
 
@@ -89,6 +90,7 @@ impl Catalog {
                 None => others.push(name),
             }
         }
+        dates::correct(&mut files);
         files.sort_by_key(Name::order);
         Self { files, others }
     }
@@ -153,6 +155,23 @@ impl Catalog {
         Name::new(earliest.fold(now_ms, u64::max), new.origin, is_sealed)
     }
 
+    /// Like [`Self::next_name`], for a clock that is not behind. After a clock that was ahead, it returns to the true
+    /// time as soon as the new file [shows](dates) that the others are older.
+    #[doc(hidden)]
+    pub fn next_name_at(&self, now_ms: u64, origin: Option<Origin>, is_sealed: bool) -> Name {
+        let (ordered, dated) = (
+            self.next_name(now_ms, origin.clone(), is_sealed),
+            Name::new(now_ms, origin, is_sealed),
+        );
+        if ordered.time_ms <= now_ms + MAX_CLOCK_SKEW_MS {
+            return ordered;
+        }
+        let own = self.files.iter().filter(|file| file.cluster() == dated.cluster());
+        let with_it = Self::new(own.chain([&dated]).map(|file| file.text.clone()).collect());
+        let is_last = with_it.files.last() == Some(&dated) && !self.files.contains(&dated);
+        if is_last { dated } else { ordered }
+    }
+
     /// A full backup with all of its cluster's later parts, also those past the next full backup.
     pub fn chain<'a>(&'a self, full: &'a Name) -> Chain<'a> {
         // In a `Mark`, `life` is the epoch and `at` the log position.
@@ -164,6 +183,19 @@ impl Catalog {
         };
         let parts = self.files.iter().filter(|it| it.is_part && it.cluster() == full.cluster());
         Chain { full, parts: parts.filter(continues).collect() }
+    }
+
+    /// The last file of each cluster that reaches beyond this one: of its own cluster, and of related ones whose end
+    /// it does not `descend_from`.
+    #[doc(hidden)]
+    pub fn beyond(&self, file: &Name, descends_from: impl Fn(Mark) -> bool) -> Vec<&Name> {
+        let last = BTreeMap::from_iter(self.files.iter().map(|it| (it.cluster(), it)));
+        let reaches_beyond = |other: &&Name| match &other.origin {
+            None => false,
+            Some(_) if other.cluster() == file.cluster() => other.end() > file.end(),
+            Some(it) => are_related(other.cluster(), file.cluster()) && !descends_from(it.mark),
+        };
+        last.into_values().filter(reaches_beyond).collect()
     }
 
     /// The newest chain of a cluster.
@@ -421,6 +453,23 @@ mod tests {
         assert!(expired(|_| true, 2).is_empty());
         assert!(expired(|mark| mark.at < 30, 1).is_empty(), "the newer one has another history");
         assert!(expired(|mark| mark.at == 20, 1).is_empty(), "no full backup is left");
+    }
+
+    #[test]
+    fn names_return_to_the_true_time_after_a_clock_was_ahead() {
+        let mut files = vec![full(A, 10, 10), part(A, 9_000, 10, 20), full(A, 9_001, 20)];
+        let name = |files: &[String], epoch, start, at| {
+            let origin = Origin { cluster: A.to_owned(), mark: Mark { life: epoch, at }, start };
+            Catalog::new(files.to_vec()).next_name_at(40_000, Some(origin), false)
+        };
+        assert_eq!(name(&files, 2, None, 30).time_ms, 9_002_000, "nothing links it to them");
+        assert_eq!(name(&files, 1, None, 30).time_ms, 40_000);
+        files.push(name(&files, 2, Some(20), 30).text);
+        // The first part ends where the second full backup does, so it adds nothing.
+        assert_eq!(chosen(&files, None, 99), [2, 1, 3].map(|at| files[at].clone()));
+        assert_eq!(chosen(&files, None, 39)[..2], files[..2]);
+        let catalog = Catalog::new(files);
+        assert!(catalog.spans().iter().all(|span| span.until_ms == 40_000));
     }
 
     #[test]

@@ -1,8 +1,10 @@
 //! Verifies backup files by reading them completely, which checks every checksum.
 
+use std::io::Read as _;
 use std::path::Path;
 
 use anyhow::Context as _;
+use roost_storage::limits::MAX_FRAME_BYTES;
 use roost_storage::log::{PartEnds, read_part, read_part_history};
 use roost_storage::model::ShardId;
 use roost_storage::store::Lineage;
@@ -19,6 +21,20 @@ pub const SHARD: ShardId = ShardId(0);
 pub fn check_backup(file: &Source) -> anyhow::Result<Lineage> {
     Lineage::of_snapshot_file(file, Path::new("it"), SHARD)
         .with_context(|| format!("{} can't be restored", file.address))
+}
+
+/// The lineage that a full backup's first frame names. The rest is not verified.
+///
+/// # Errors
+/// If that frame is unreadable or corrupt.
+#[doc(hidden)]
+pub fn backup_lineage(file: &Source) -> anyhow::Result<Lineage> {
+    let read = || -> anyhow::Result<_> {
+        let mut start = Vec::new();
+        file.reader()?.take(2 * MAX_FRAME_BYTES as u64).read_to_end(&mut start)?;
+        Ok(Lineage::of_snapshot_start(&start, SHARD)?)
+    };
+    read().with_context(|| format!("{} can't be restored", file.address))
 }
 
 /// Verifies an incremental backup. Also returns its last entry's lineage, which earlier releases did not write.

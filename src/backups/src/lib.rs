@@ -4,6 +4,7 @@
 //! into chains. An encrypted backup may have its cluster's keys beside it, also encrypted.
 
 mod name;
+mod dates;
 mod catalog;
 mod location;
 mod bucket;
@@ -35,7 +36,7 @@ pub use bucket::objects::{S3Objects, bucket_url, new_destination};
 pub use bucket::variables::{check_distinct, ignored_variable};
 pub use bucket::{ABORT_GRACE, reach_buckets};
 pub use catalog::{Catalog, Chain, Span, up_to};
-pub use check::{SHARD, check_backup, check_part};
+pub use check::{SHARD, backup_lineage, check_backup, check_part};
 pub use files::{
     Completion, Fetched, Gaps, MissingFiles, ReadPart, Stop, Unsaved, name_files, prune_files,
     repair_files, save_files,

@@ -9,10 +9,14 @@ use anyhow::{Context as _, bail};
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use roost_cluster::{DiskUsage, host};
+use tokio::runtime::Handle;
 
 use super::bucket::Bucket;
+use super::bucket::window::Object;
 use super::reserve::Reserve;
-use super::{Catalog, Scratch};
+use super::sealed::begins_sealed;
+use super::source::Raw;
+use super::{Catalog, Key, Name, Scratch, Source};
 
 /// How a bucket's address begins.
 const BUCKET: &str = "s3://";
@@ -192,6 +196,31 @@ impl Location {
         let fetched = bucket.get(name, &file).await;
         fetched.with_context(|| format!("{} can't be read", self.address(name)))?;
         Ok(file)
+    }
+
+    /// One of its files, which is read where it is. A bucket's must be read off the runtime's threads. `key` is called only
+    /// for an encrypted file.
+    #[doc(hidden)]
+    pub async fn source(
+        &self,
+        name: &str,
+        key: impl FnOnce() -> anyhow::Result<Key>,
+    ) -> anyhow::Result<Source> {
+        let address = self.address(name);
+        let Some(bucket) = self.bucket.clone() else {
+            return Source::new(&address, &Path::new(&self.address).join(name), key);
+        };
+        let object = Object { bucket, name: name.to_owned(), runtime: Handle::current() };
+        // A chain has thousands of parts, and their names suffice.
+        let is_sealed = match Name::parse(name).filter(|name| name.is_part) {
+            Some(part) => part.is_sealed,
+            None => {
+                let file = Raw::Object(object.clone());
+                let read = host::blocking(move || begins_sealed(&file)).await;
+                read.with_context(|| format!("{address} can't be read"))?
+            }
+        };
+        Ok(Source::of_object(address, object, is_sealed.then(key).transpose()?))
     }
 
     /// Removes a file, if it exists.

@@ -38,11 +38,11 @@ pub struct Origin {
 }
 
 /// The name of a full backup or a log part.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Eq)]
 pub struct Name {
     /// The file name.
     pub text: String,
-    /// In milliseconds since the Unix epoch.
+    /// In milliseconds since the Unix epoch. In a catalog, no later than that of a file that continues this one.
     pub time_ms: u64,
     /// Whether it is a log part.
     pub is_part: bool,
@@ -50,6 +50,12 @@ pub struct Name {
     pub is_sealed: bool,
     /// `None` for files of earlier releases.
     pub origin: Option<Origin>,
+}
+
+impl PartialEq for Name {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
 }
 
 impl Name {

@@ -9,16 +9,18 @@
 use std::fmt;
 use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, Write};
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use anyhow::{Context as _, bail};
+use anyhow::Context as _;
 use chacha20poly1305::aead::stream::{NewStream as _, StreamBE32, StreamPrimitive as _};
 use chacha20poly1305::{KeyInit as _, XChaCha20Poly1305};
 use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
+
+use crate::source::Raw;
 
 const MAGIC: &[u8; 8] = b"ROOSTENC";
 const VERSION: u8 = 1;
@@ -51,10 +53,16 @@ impl fmt::Debug for Key {
 impl Key {
     /// Reads a key from a file.
     pub fn read(file: &Path) -> anyhow::Result<Self> {
-        let text = Zeroizing::new(
-            roost_config::read_text(file)
-                .with_context(|| format!("{} can't be read", file.display()))?,
-        );
+        let text = roost_config::read_text(file)
+            .with_context(|| format!("{} can't be read", file.display()))?;
+        Self::parse(&text).with_context(|| {
+            format!("{} is not a backup key: expected 64 hexadecimal digits", file.display())
+        })
+    }
+
+    /// Reads the text of a key file.
+    #[doc(hidden)]
+    pub fn parse(text: &str) -> Option<Self> {
         let digits = text.trim();
         let mut key = Zeroizing::new([0; 32]);
         let has_valid_length = digits.len() == 64 && digits.is_ascii();
@@ -63,10 +71,7 @@ impl Key {
                 let pair = &digits[2 * index..2 * index + 2];
                 u8::from_str_radix(pair, 16).map(|read| *byte = read).is_ok()
             });
-        if !read {
-            bail!("{} is not a backup key: expected 64 hexadecimal digits", file.display());
-        }
-        Ok(Self(key))
+        read.then_some(Self(key))
     }
 
     /// Reads a key directory's backup key, creating it if missing.
@@ -123,11 +128,15 @@ impl Key {
 
 /// Whether a file is encrypted, by its first bytes.
 pub(crate) fn is_sealed(file: &Path) -> anyhow::Result<bool> {
+    let read = File::open(file).and_then(|file| begins_sealed(&Raw::File(file)));
+    read.with_context(|| format!("{} can't be read", file.display()))
+}
+
+pub(crate) fn begins_sealed(file: &Raw) -> io::Result<bool> {
     let mut first = [0; MAGIC.len()];
-    match File::open(file).and_then(|file| file.read_exact_at(&mut first, 0)) {
-        Ok(()) => Ok(first == *MAGIC),
+    match file.read_exact_at(&mut first, 0) {
         Err(error) if error.kind() == ErrorKind::UnexpectedEof => Ok(false),
-        Err(error) => Err(error).with_context(|| format!("{} can't be read", file.display())),
+        read => read.map(|()| first == *MAGIC),
     }
 }
 
@@ -223,7 +232,7 @@ impl<W: Write> Write for Encryptor<W> {
 
 /// Decrypts a file with random access.
 pub(crate) struct Decryptor {
-    file: File,
+    file: Raw,
     stream: StreamBE32<XChaCha20Poly1305>,
     /// The length of the plaintext.
     pub(crate) len: u64,
@@ -239,10 +248,10 @@ impl fmt::Debug for Decryptor {
 
 impl Decryptor {
     /// Checks the key, and that the file's end is there.
-    pub(crate) fn new(key: &Key, file: File) -> io::Result<Self> {
+    pub(crate) fn new(key: &Key, file: Raw) -> io::Result<Self> {
         const SEALED_PART: u64 = (PART_BYTES + TAG_BYTES) as u64;
         let truncated = || io::Error::other("the encrypted file is truncated");
-        let body = file.metadata()?.len().checked_sub(HEADER_BYTES as u64).ok_or_else(truncated)?;
+        let body = file.len()?.checked_sub(HEADER_BYTES as u64).ok_or_else(truncated)?;
         let mut header = [0; HEADER_BYTES];
         file.read_exact_at(&mut header, 0)?;
         let (version, nonce) = (header[MAGIC.len()], &header[MAGIC.len() + 1..]);
@@ -311,7 +320,7 @@ mod tests {
     }
 
     fn open(key: &Key, from: &Path) -> io::Result<Vec<u8>> {
-        let decryptor = Decryptor::new(key, File::open(from)?)?;
+        let decryptor = Decryptor::new(key, Raw::File(File::open(from)?))?;
         let mut plain = vec![0; decryptor.len as usize];
         decryptor.read_at(0, &mut plain).map(|()| plain)
     }

@@ -1,4 +1,4 @@
-//! Reading a local backup file. An encrypted one is decrypted in memory as it is read.
+//! Reads a backup file from a disk or a bucket. An encrypted one is decrypted in memory as it is read.
 
 use std::fs::File;
 use std::io::{self, BufReader, ErrorKind, Read};
@@ -9,6 +9,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use roost_storage::fs::{Disk, DiskFile, OpenMode};
 
+use super::bucket::window::Object;
 use super::sealed::{Decryptor, Key, is_sealed};
 
 /// A backup file, which is reopened for each read.
@@ -16,8 +17,37 @@ use super::sealed::{Decryptor, Key, is_sealed};
 pub struct Source {
     /// Its name in error messages.
     pub address: String,
-    path: PathBuf,
+    stored_at: StoredAt,
     key: Option<Key>,
+}
+
+#[derive(Debug, Clone)]
+enum StoredAt {
+    Path(PathBuf),
+    Object(Object),
+}
+
+/// A file's bytes as they are stored.
+#[derive(Debug)]
+pub(crate) enum Raw {
+    File(File),
+    Object(Object),
+}
+
+impl Raw {
+    pub(crate) fn len(&self) -> io::Result<u64> {
+        match self {
+            Self::File(file) => Ok(file.metadata()?.len()),
+            Self::Object(object) => object.len(),
+        }
+    }
+
+    pub(crate) fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        match self {
+            Self::File(file) => file.read_exact_at(buffer, offset),
+            Self::Object(object) => object.read_at(offset, buffer),
+        }
+    }
 }
 
 impl Source {
@@ -28,9 +58,21 @@ impl Source {
         key: impl FnOnce() -> anyhow::Result<Key>,
     ) -> anyhow::Result<Self> {
         let key = is_sealed(path)?.then(key).transpose()?;
-        let source = Self { address: address.to_owned(), path: path.to_owned(), key };
+        let source =
+            Self { address: address.to_owned(), stored_at: StoredAt::Path(path.to_owned()), key };
         source.open().with_context(|| format!("{address} can't be opened"))?;
         Ok(source)
+    }
+
+    /// An object, which is not read yet. It is encrypted if there is a key.
+    pub(crate) fn of_object(address: String, object: Object, key: Option<Key>) -> Self {
+        Self { address, stored_at: StoredAt::Object(object), key }
+    }
+
+    /// Its length without encryption.
+    #[doc(hidden)]
+    pub fn size(&self) -> io::Result<u64> {
+        self.open()?.len()
     }
 
     /// Reads it from the start.
@@ -39,17 +81,20 @@ impl Source {
     }
 
     fn open(&self) -> io::Result<Content> {
-        let file = File::open(&self.path)?;
+        let file = match &self.stored_at {
+            StoredAt::Path(path) => Raw::File(File::open(path)?),
+            StoredAt::Object(object) => Raw::Object(object.clone()),
+        };
         Ok(match &self.key {
             Some(key) => Content::Sealed(Decryptor::new(key, file)?),
-            None => Content::Plain(file.metadata()?.len(), file),
+            None => Content::Plain(file.len()?, file),
         })
     }
 }
 
 #[derive(Debug)]
 enum Content {
-    Plain(u64, File),
+    Plain(u64, Raw),
     Sealed(Decryptor),
 }
 

@@ -18,7 +18,7 @@ const INTRODUCTION: &str = "\
 The limit of every input. Lengths count bytes of UTF-8, before any JSON escaping. Fields that are each within their limit are
 accepted together, on every transport. Past a limit, a request is refused with `too_large` (HTTP 413) and an error that names the
 field, unless the table says otherwise. [Connection limits](../operations/limits.md) covers connections, backpressure and timeouts,
-and [Policies](../operations/policies.md#rate-limits) covers rates.";
+and [Policies](../operations/policies.md#limits) covers rates.";
 
 /// An input, its limit, and a remark.
 type Row<'a> = (&'a str, String, &'a str);
@@ -63,6 +63,9 @@ fn fields() -> String {
         ("`content_type`", bytes(protocol::MAX_CONTENT_TYPE_BYTES), ""),
         ("`mentions`", count(protocol::MAX_MENTIONS), ""),
         ("`ttl_ms`", days(store::MAX_TTL_MS / 1_000), "`bad_request`"),
+        ("`roost.sources` in a message's `data`", bytes(protocol::MAX_SOURCES_BYTES), "In addition to the limit of `data`"),
+        ("Label of a conversation", bytes(protocol::MAX_LABEL_BYTES), ""),
+        ("`slow_ms` of a conversation", number(protocol::MAX_SLOW_MS), "`bad_request`"),
         ("`data` of a message, conversation or profile", bytes(protocol::MAX_DATA_BYTES), "All keys and values together"),
         ("`name` of a conversation or profile; `remark`", bytes(protocol::MAX_NAME_BYTES), ""),
         ("`picture` of a conversation or profile", bytes(protocol::MAX_PICTURE_BYTES), ""),
@@ -89,7 +92,7 @@ fn totals() -> String {
         ("Pinned messages of a conversation", count(store::MAX_PINNED), ""),
         ("Distinct reactions to a message", count(store::MAX_REACTIONS), ""),
         ("Distinct reactions to a message that one member introduces", count(store::MAX_REACTIONS_INTRODUCED), "Removed ones count"),
-        ("Devices of a user", count(store::MAX_DEVICES_PER_USER), "A further one evicts the least recently used"),
+        ("Devices of a user", count(store::MAX_DEVICES_PER_USER), "A further one evicts the least recently used, first among those without a push token"),
         ("Users whose presence one connection watches", count(service::MAX_WATCHED), ""),
         ("Webhooks and push senders", count(store::MAX_WEBHOOKS), ""),
         ("WeChat accounts", count(service::MAX_WECHAT_ACCOUNTS), ""),
@@ -174,11 +177,13 @@ fn searches() -> String {
 
 #[rustfmt::skip]
 fn transports() -> String {
+    let reads = format!("{} of a user, {} of a backend; further ones wait", service::READS_PER_USER, service::READS_PER_BACKEND);
     section("Frames and HTTP requests", &[
         ("WebSocket message or QUIC frame", bytes(protocol::MAX_FRAME_BYTES), "As encoded; a longer one closes the connection"),
         ("Values in a request", count(protocol::MAX_REQUEST_VALUES), "`bad_request`"),
         ("Nesting of MessagePack", format!("{} levels", protocol::MAX_DEPTH), "`bad_request`"),
         ("Requests in flight on a connection", count(protocol::MAX_IN_FLIGHT), "Further ones wait"),
+        ("Reads that may need the disk, at once on a node", count(service::MAX_RUNNING_READS), &reads),
         ("HTTP request line and headers", bytes(http::MAX_HEAD_BYTES), "Includes the query; HTTP 431 or 414"),
         ("HTTP headers", count(http::MAX_HEADERS), "HTTP 431"),
         ("Parameter in an HTTP path", bytes(protocol::MAX_ID_BYTES), "After percent-decoding; `bad_request`. URL parsers resolve the IDs `.` and `..`, so the SDKs and commands refuse them there"),

@@ -10,7 +10,7 @@ Every operation of the [client protocol](../protocol.md), with its checks. [`ope
 
 - **Effect.** A retry of a write changes nothing more. With a `client_id`, it also gets the first response.
 - **Policy** names the [policies](../operations/policies.md) that govern it, and **filter** the `kind` that the [filter](../filter.md) sees.
-- **Rate limit** names the [limit](../operations/policies.md#rate-limits) that it counts towards. *Special* marks a rule that the operation's own description states.
+- **Rate limit** names the [limit](../operations/policies.md#limits) that it counts towards. *Special* marks a rule that the operation's own description states.
 - **Version** is the [state machine version](../storage.md#state-machine-versions) that it needs. Optional fields may need a later one.";
 
 /// A variant of the table, in the words of the settings.

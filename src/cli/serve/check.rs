@@ -28,6 +28,7 @@ pub(super) fn check(config: &NodeConfig, extra: &ExtraSettings) -> anyhow::Resul
         ("advertise", config.client_address()),
     ];
     settings.extend(extra.metrics_listen.map(|address| ("metrics_listen", address.to_string())));
+    settings.extend(extra.require_encryption.map(|on| ("require_encryption", on.to_string())));
     if let Some(tls) = &config.tls() {
         settings.extend([("tls_certificate", path(&tls.certificate)), ("tls_key", path(&tls.key))]);
     }

@@ -1,6 +1,9 @@
 //! Decides when to restart a node that a full disk stopped.
 
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
 use std::time::Duration;
+use std::{env, io};
 
 use roost_config::disk::DiskLimits;
 use tokio::time::{Instant, sleep};
@@ -9,6 +12,14 @@ use tokio::time::{Instant, sleep};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum restart delay. A node that runs for longer resets the backoff.
 const MAX_DELAY: Duration = Duration::from_secs(60);
+/// Passes the restart delay, in seconds, to the next program in this process.
+const DELAY_VARIABLE: &str = "_ROOST_RESTART_DELAY";
+/// With less free space, any failure is taken for a full disk's: a library may have passed on only the error's text.
+const EXHAUSTED_BYTES: u64 = 64 * 1024;
+
+pub(super) fn is_exhausted(limits: &DiskLimits) -> bool {
+    limits.free_bytes() < EXHAUSTED_BYTES
+}
 
 /// How much disk space is free, in ascending order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,8 +31,8 @@ pub(super) enum FreeSpace {
 }
 
 impl FreeSpace {
-    pub(super) fn measure(limits: &DiskLimits) -> Self {
-        if !limits.room().is_full() {
+    pub(super) fn measure(limits: &DiskLimits, parts_bytes: u64) -> Self {
+        if !limits.measure().with_parts(parts_bytes).space().is_full() {
             Self::WithinLimit
         } else if limits.can_start() {
             Self::EnoughToStart
@@ -36,6 +47,24 @@ impl FreeSpace {
 pub(super) struct Backoff(Duration);
 
 impl Backoff {
+    /// Continues after [`Self::execute_again`].
+    pub(super) fn inherited() -> Self {
+        let seconds = env::var(DELAY_VARIABLE).ok().and_then(|text| text.parse().ok());
+        Self(Duration::from_secs(seconds.unwrap_or(0)).min(MAX_DELAY))
+    }
+
+    /// Runs this program again in the same process, which closes all its files. Returns only an error.
+    pub(super) fn execute_again(&self) -> io::Error {
+        // An upgrade may have replaced the file.
+        let program = env::current_exe().ok().filter(|path| path.exists());
+        let mut arguments = env::args_os();
+        Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()))
+            .arg0(arguments.next().unwrap_or_default())
+            .args(arguments)
+            .env(DELAY_VARIABLE, self.0.as_secs().to_string())
+            .exec()
+    }
+
     /// Records a failure, and returns the time of the next attempt.
     pub(super) fn after_failure(&mut self, uptime: Duration) -> Instant {
         let previous = if uptime > MAX_DELAY { Duration::ZERO } else { self.0 };

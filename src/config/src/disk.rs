@@ -5,20 +5,16 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-use roost_cluster::{DiskSpace, DiskUsage};
-use roost_storage::parts;
+use roost_cluster::{DiskSpace, DiskUsage, Measurement};
+use roost_storage::fs::is_out_of_space;
 use roost_storage::store::Store;
+use roost_storage::{Fault, parts};
 use rustix::fs::statvfs;
-use rustix::io::Errno;
 
 use crate::NodeConfig;
 
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
-/// Default free space reserve; on a small disk, a twentieth of it.
-const MIN_FREE: u64 = 512 << 20;
-/// The share of a large store's size that stays free for one compaction step.
-const RESERVE_SHARE: u64 = 32;
 /// With less free space, a node that a full disk stopped does not try to start.
 const START_BYTES: u64 = 8 << 20;
 
@@ -41,15 +37,26 @@ impl From<&NodeConfig> for DiskLimits {
 }
 
 impl DiskLimits {
-    /// The folder's disk usage and limit.
+    /// The folder's disk usage and limit. It lists all uploaded files, so a running node should use [`Self::measure`].
     pub fn room(&self) -> DiskSpace {
-        self.measure().space()
+        self.measure().with_parts(self.parts_bytes()).space()
+    }
+
+    /// The size of the uploaded files' parts.
+    #[doc(hidden)]
+    pub fn parts_bytes(&self) -> u64 {
+        allocated_bytes(&self.data.join(parts::FOLDER))
     }
 
     /// Whether the disk has enough free space for a node to start, whatever the limits.
     pub fn can_start(&self) -> bool {
-        statvfs(&self.data)
-            .is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) >= START_BYTES)
+        self.data.exists() && self.free_bytes() >= START_BYTES
+    }
+
+    /// What can still be written to the disk, whatever the limits.
+    #[doc(hidden)]
+    pub fn free_bytes(&self) -> u64 {
+        self.with_directory(0).free()
     }
 
     /// A breakdown of disk usage, with the log in this subfolder. Files that the engine has replaced or is still writing
@@ -57,35 +64,45 @@ impl DiskLimits {
     pub fn usage(&self, store: &Store, log: &Path) -> DiskUsage {
         let all = self.measure();
         let log = allocated_bytes(&self.data.join(log)).min(all.other);
+        let capacity = all.capacity.saturating_sub(store.checkpoint_reserve());
         let store = store.tier_stats().cold_bytes.min(all.other - log);
-        DiskUsage { store, log, other: all.other - log - store, ..all }
+        DiskUsage { store, log, other: all.other - log - store, capacity, ..all }
     }
 
-    /// Measures the folder, except for file parts, which are counted incrementally. A tenth of the limit is reserved for
-    /// work that frees space.
+    /// Measures the folder, except for file parts, which a node counts as it writes them.
     #[doc(hidden)]
     pub fn measure(&self) -> DiskUsage {
-        let other = allocated_without(&self.data, &self.data.join(parts::FOLDER));
-        let limit = self.max_disk.map_or(u64::MAX, |max| max - max / 10);
+        self.with_directory(allocated_without(&self.data, &self.data.join(parts::FOLDER))).usage()
+    }
+
+    fn with_directory(&self, directory: u64) -> Measurement {
         // If `statvfs` fails, writes will report the problem.
-        let (capacity, foreign) = statvfs(&self.data).map_or((u64::MAX, 0), |disk| {
+        let file_system = statvfs(&self.data).ok().map(|disk| {
             let bytes = |blocks: u64| blocks.saturating_mul(disk.f_frsize);
-            let used = bytes(disk.f_blocks.saturating_sub(disk.f_bfree)).max(other);
-            let reserve = self.min_free.unwrap_or_else(|| {
-                MIN_FREE.max(other / RESERVE_SHARE).min(bytes(disk.f_blocks) / 20)
-            });
-            (used.saturating_add(bytes(disk.f_bavail)).saturating_sub(reserve), used - other)
+            let used = disk.f_blocks.saturating_sub(disk.f_bfree);
+            (bytes(disk.f_blocks), bytes(used), bytes(disk.f_bavail))
         });
-        DiskUsage { other, foreign, capacity, limit, ..DiskUsage::default() }
+        Measurement { directory, file_system, max_disk: self.max_disk, min_free: self.min_free }
     }
 }
 
+/// Marks a failure that a full disk caused, if its own error no longer shows that.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+#[doc(hidden)]
+pub struct DiskFull(pub String);
+
 /// Whether a node failed because its disk is full, possibly with other programs' files.
 pub fn is_full_disk(failure: &anyhow::Error) -> bool {
-    let text = format!("{failure:#}");
-    let full = [Errno::NOSPC, Errno::DQUOT].map(|errno| io::Error::from(errno).to_string());
-    // Engines keep the system's error text, but differ in how they pass on its code.
-    full.iter().filter_map(|full| full.split(" (").next()).any(|full| text.contains(full))
+    fn is_full(error: &(dyn std::error::Error + 'static)) -> bool {
+        let is_io_full = |error: &io::Error| {
+            is_out_of_space(error) || error.get_ref().is_some_and(|inner| is_full(inner))
+        };
+        error.is::<DiskFull>()
+            || error.downcast_ref().is_some_and(Fault::is_out_of_space)
+            || error.downcast_ref().is_some_and(is_io_full)
+    }
+    failure.chain().any(is_full)
 }
 
 /// Removes a directory recursively, if it exists.
@@ -126,12 +143,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_is_recognized_by_the_os_error() {
-        let full = io::Error::from(Errno::NOSPC);
-        for text in [format!("write a segment: {full}"), format!("FjallError: Io({full:?})")] {
-            assert!(is_full_disk(&anyhow::anyhow!("the node stopped: {text}")), "{text}");
-        }
-        assert!(!is_full_disk(&anyhow::anyhow!("the node stopped: its clock is wrong")));
+    fn a_full_disk_is_recognized_by_the_type_of_any_cause() {
+        let full = || io::Error::from(rustix::io::Errno::NOSPC);
+        let fault = || Fault::io("write a segment", full());
+        let causes: [anyhow::Error; 4] = [
+            full().into(),
+            fault().into(),
+            io::Error::from(fault()).into(),
+            DiskFull(String::new()).into(),
+        ];
+        assert!(causes.into_iter().all(|cause| is_full_disk(&cause.context("cannot start"))));
+        assert!(!is_full_disk(&anyhow::anyhow!("a peer says: {}", full())));
+    }
+
+    #[test]
+    fn uploaded_files_count_towards_max_disk() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir_all(folder.path().join(parts::FOLDER)).unwrap();
+        fs::write(folder.path().join(parts::FOLDER).join("part"), vec![7; 100_000]).unwrap();
+        let data = folder.path().to_owned();
+        assert!(DiskLimits { data, max_disk: Some(100_000), min_free: Some(0) }.room().is_full());
     }
 
     #[test]

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::Path;
 
+use clap::builder::BoolishValueParser;
 use clap::{Args, Command};
 use serde::Deserialize;
 use toml::{Spanned, Value};
 
 use crate::values::listen_address;
-use crate::{ConfigError, file, values};
+use crate::{ConfigError, encryption, file, values};
 
 /// Further settings of a node. They have the same sources and the same file as the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Args, Deserialize)]
@@ -21,6 +22,9 @@ pub struct ExtraSettings {
     #[arg(long, env = "ROOST_METRICS_LISTEN", value_name = "IP:PORT", value_parser = listen_address)]
     #[serde(deserialize_with = "values::listen_in_file")]
     pub metrics_listen: Option<SocketAddr>,
+    /// Whether to refuse a data or key directory that fscrypt does not encrypt [default: false]
+    #[arg(long, env = "ROOST_REQUIRE_ENCRYPTION", value_name = "BOOL", value_parser = BoolishValueParser::new())]
+    pub require_encryption: Option<bool>,
 }
 
 impl ExtraSettings {
@@ -30,7 +34,21 @@ impl ExtraSettings {
     /// [`ConfigError`] naming the file or the setting.
     pub fn merged(self, config: Option<&Path>, data: Option<&Path>) -> Result<Self, ConfigError> {
         let file = file::find(config, data, |path| file::parse::<Self>(path, &file::read(path)?))?;
-        Ok(Self { metrics_listen: self.metrics_listen.or(file.metrics_listen) })
+        Ok(Self {
+            metrics_listen: self.metrics_listen.or(file.metrics_listen),
+            require_encryption: self.require_encryption.or(file.require_encryption),
+        })
+    }
+
+    /// Checks [`Self::require_encryption`]. Call it before anything is written.
+    ///
+    /// # Errors
+    /// Names a directory that is not encrypted, or is locked.
+    pub fn check_encryption(&self, data: &Path, keys: &Path) -> anyhow::Result<()> {
+        match self.require_encryption {
+            Some(true) => encryption::check(data, keys),
+            _ => Ok(()),
+        }
     }
 
     /// A file's text with spaces in place of these settings, so that the errors of the others keep their positions.

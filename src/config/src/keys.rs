@@ -58,9 +58,11 @@ const MAKING: &str = ".making";
 /// Locked while the folder is looked at or changed.
 const LOCK: &str = ".lock";
 /// Certificates are valid from long ago, for machines whose clock has not been set,
-const VALID_FROM_YEAR: i32 = 2000;
-/// until the last year that every X.509 implementation encodes alike.
+const VALID_FROM_YEAR: i32 = 1970;
+/// until the last year that every X.509 implementation encodes alike,
 const VALID_UNTIL_YEAR: i32 = 2049;
+/// or for this many years if that is longer, so that a rotation always renews them.
+const MIN_VALID_YEARS: u64 = 20;
 
 /// What one node needs to prove who it is, and to check others.
 #[derive(Debug)]
@@ -297,7 +299,9 @@ fn certificate_params(common_name: &str) -> CertificateParams {
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);
     params.not_before = rcgen::date_time_ymd(VALID_FROM_YEAR, 1, 1);
-    params.not_after = rcgen::date_time_ymd(VALID_UNTIL_YEAR, 12, 31);
+    let years = roost_cluster::host::unix_ms() / 31_557_600_000 + MIN_VALID_YEARS;
+    let until = (1970 + years.min(8_000) as i32).max(VALID_UNTIL_YEAR);
+    params.not_after = rcgen::date_time_ymd(until, 12, 31);
     params
 }
 

@@ -25,6 +25,7 @@ pub mod limits;
 pub mod quote;
 pub mod duration;
 mod cpu;
+mod encryption;
 mod extra;
 mod file;
 mod latency;
@@ -46,6 +47,7 @@ pub mod disk;
 pub mod open_files;
 
 pub use cpu::cpu_seconds;
+pub use encryption::refuse_locked;
 pub use extra::ExtraSettings;
 pub use latency::PeerLatency;
 pub use log_filter::{unknown_parts, with_crate_names};
@@ -65,6 +67,8 @@ const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 pub const BUILD_VERSION: &str = env!("BUILD_VERSION");
 /// Locked in the data folder while a node runs on it.
 pub const LOCK_FILE: &str = "lock";
+/// The verdict of a node that has exited on a fault, in its data folder.
+pub const LAST_VERDICT_FILE: &str = "verdict.json";
 /// The data folder if none is named.
 pub const DEFAULT_DATA: &str = "./roost-data";
 /// Where clients connect if nothing else is said.
@@ -173,8 +177,7 @@ pub struct Settings {
     /// [default: fjall]
     #[arg(long, env = "ROOST_ENGINE", value_name = "NAME")]
     pub engine: Option<Engine>,
-    /// Whether to verify the whole store at startup, and reject it if data is missing [default: only on sled, at
-    /// the first start after boot]
+    /// Whether to verify the whole store at startup, and reject it if data is missing [default: only on sled]
     #[arg(long, env = "ROOST_VERIFY_STORE", value_name = "BOOL", value_parser = BoolishValueParser::new())]
     pub verify_store: Option<bool>,
     /// The node's memory budget, such as 256MiB; it sizes caches and buffers, and limits connections [default: no

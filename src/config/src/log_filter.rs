@@ -27,7 +27,7 @@ const EVENTS: &[&str] =
     &["roost_service::webhooks", "roost_service::notifications", "roost_service::bots"];
 
 /// Modules of earlier releases that filters may name, and the log targets that they stand for.
-const ALIASES: [(&str, &[&str]); 10] = [
+const ALIASES: [(&str, &[&str]); 12] = [
     ("roost::edge::events", EVENTS),
     ("roost_service::events", EVENTS),
     ("roost::edge", &["roost_edge", "roost_service"]),
@@ -38,6 +38,8 @@ const ALIASES: [(&str, &[&str]); 10] = [
     ("roost::auth", &["roost_config::auth"]),
     ("roost::keys", &["roost_config::keys"]),
     ("roost::open_files", &["roost_config::open_files"]),
+    ("roost_storage::log", &["roost_storage_base::log"]),
+    ("roost_storage::engine", &["roost_storage_base::engine"]),
 ];
 
 /// The filter, extended so that a directive such as `roost::edge=debug` covers the crates behind that module.

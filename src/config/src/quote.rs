@@ -99,6 +99,18 @@ pub fn abridge(message: String) -> String {
     shorten(&words.collect::<String>(), MAX_ERROR_BYTES).into_owned()
 }
 
+/// The `--data` flag of a command that is printed for a shell, with a leading space.
+#[doc(hidden)]
+pub fn data_flag(data: &std::path::Path) -> String {
+    let text = data.display().to_string();
+    let plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
+    if plain {
+        format!(" --data {text}")
+    } else {
+        format!(" --data '{}'", text.replace('\'', r"'\''"))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

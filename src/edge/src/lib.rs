@@ -39,6 +39,7 @@ use bounds::load::{BUSY_SESSIONS, Load};
 use bounds::unsent::Unsent;
 use listeners::quic;
 
+pub use http::stand_in::{Judge, stand_in};
 pub use http::status as http_status;
 pub use listeners::local::LocalEdge;
 pub use roost_service::{Certificate, EdgeOptions, Hub, LocalReceiver, Supervisor};
@@ -183,6 +184,16 @@ impl Edge {
     /// Where clients connect, on TCP and on UDP.
     pub fn local_addr(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Whether sends work in the cluster, according to this node.
+    pub fn can_send(&self) -> futures_util::future::BoxFuture<'_, bool> {
+        Box::pin(async { self.context.judge().await.sends })
+    }
+
+    /// Reports that the store is corrupt, until it passes a check.
+    pub fn report_corruption(&self, fault: String) {
+        *self.context.corruption.lock() = Some(fault);
     }
 
     /// Has `call` called, on a thread that may block, whenever the store has passed a full check.

@@ -10,7 +10,8 @@ use roost_storage::engine::{self, EngineKind};
 use roost_storage::log::{Log, LogOptions};
 use roost_storage::store::{INCOMING_PREFIX, Spool};
 
-use super::{lock, open_disk, open_store, repair, shard_folder};
+use super::storage::open_store;
+use super::{lock, open_disk, repair, shard_folder};
 
 /// Removes leftover files, and also the log if a checkpoint would not fit beside it. Does nothing while a node uses the
 /// directory. Blocking. Failures are left for the next start to report.
@@ -36,16 +37,15 @@ pub fn remove(config: &NodeConfig) {
 
 fn shrink_storage(config: &NodeConfig, kind: EngineKind) -> anyhow::Result<()> {
     let disk = open_disk(&config.data)?;
-    // Only the engine knows which of its files an unfinished compaction wrote. It removes them as it opens.
-    let store = open_store(config, &disk, kind)?;
     let options =
         LogOptions { zeros_ahead: false, recycled_segments: 0, ..config.memory.log_options() };
-    let log = Log::open(disk, &shard_folder().join("log"), options)?;
+    let log = Log::open(disk.clone(), &shard_folder().join("log"), options);
+    // Only the engine knows which of its files an unfinished compaction wrote. It removes them as it opens.
+    let store = open_store(config, &disk, kind, log.as_ref().ok())?;
+    let log = log?;
     // The next checkpoint may take as much space as the log.
-    // `room` is the disk space: `used` bytes of a limit of `most`.
-    let (mut space, stats) = (DiskLimits::from(config).room(), log.stats());
-    space.used += stats.disk_bytes;
-    if space.is_full() && stats.segments > 1 {
+    let stats = log.stats();
+    if DiskLimits::from(config).room().with_more(stats.disk_bytes).is_full() && stats.segments > 1 {
         recovery::drain_log(&log, &store)?;
     }
     Ok(())

@@ -4,17 +4,19 @@
 //! DATA/
 //!   lock                 held while a node runs on the folder
 //!   identity.toml        which node this folder is
-//!   boot                 on sled, when the store was last counted anew
 //!   lost.toml            after `roost recover`, where the nodes were that are lost
 //!   neighbours.toml      where the other nodes are
 //!   damaged              what is wrong with the store, until it was repaired
 //!   outdated             why peers refuse it as an older copy, until it has a new number
+//!   recovering           while `roost recover` replaces the store with backups
+//!   backups.json         where the cluster saves its backups
+//!   verdict.json         why the node last stopped
 //!   repairs.toml         recent self-repairs
 //!   quarantine/          the corrupt files that they replaced
 //!   successor.toml, .key its number and key since it lost a log
 //!   keys/                the cluster's keys, unless they are elsewhere
 //!   shards/0/log/        the Raft log
-//!   shards/0/state/      checkpoint journal and snapshot files
+//!   shards/0/state/      checkpoint journal, snapshot files and sled's recovery copy
 //!   shards/0/engine/     the cold tier
 //!   shards/0/search/     the search index
 //! ```
@@ -23,14 +25,19 @@ mod addresses;
 mod bootstrap;
 mod leftovers;
 mod options;
+mod phase;
 mod repair;
 mod replacement;
 mod quarantine;
 mod rejoin;
 mod repair_history;
 mod restore_files;
+mod chain;
+mod until;
 mod restore;
+mod survivor;
 mod slow_disk;
+mod storage;
 mod stopped;
 mod successor;
 mod released;
@@ -46,36 +53,36 @@ use anyhow::{Context, Error, bail};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use roost_backups::SHARD;
+use roost_cluster::Cluster;
 use roost_cluster::jobs::Job;
-use roost_cluster::{Cluster, checkpoints};
 use roost_config::auth::Auth;
 use roost_config::keys::{ClusterKeys, NodeKeys, TokenKeys};
 use roost_config::successor::Successor;
 use roost_config::{ExtraSettings, LOCK_FILE, NodeConfig};
 use roost_edge::{Certificate, Edge, EdgeOptions, Hub};
 use roost_service::providers::accept_files as accept_key_files;
-use roost_storage::Fault;
-use roost_storage::engine::{self, EngineKind};
 use roost_storage::fs::real::RealDisk;
 use roost_storage::fs::{Disk, OpenMode};
-use roost_storage::log::Log;
-use roost_storage::store::{Store, StoreOptions};
 use serde::{Deserialize, Serialize};
 
 use self::options::{cluster_options, peer_tls};
+use self::storage::open_storage;
 
 pub use bootstrap::check as check_founding;
 pub use leftovers::remove as remove_leftovers;
+pub use phase::{Phase, record_exit};
 pub use quarantine::release as release_quarantine;
 pub use released::is_mending_due;
 pub use repair::{MetDamage, is_due as is_repair_due};
 pub use restore::{
-    Restored, Saved, SavedPart, begin_restored_history, check_empty, restore, restore_in_batches,
-    restore_messages, restore_to_bucket, restore_with_files,
+    Restored, Saved, SavedPart, begin_restored_history, check_empty, restore, restore_for_check,
+    restore_in_batches, restore_messages, restore_to_bucket, restore_with_files,
 };
 pub use restore_files::{PutObject, SavedParts, fetch_restored_files};
 pub use stopped::StoppedNode;
 pub use successor::Renumbered;
+pub use survivor::{Survivor, is_recovery_unfinished};
+pub use until::{Until, resolve_until};
 
 /// How long sessions may take to close, and leadership to move, at a shutdown.
 pub const GRACE: Duration = Duration::from_secs(3);
@@ -85,8 +92,6 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(120);
 const LAYOUT_VERSION: u32 = 1;
 /// Names the node that a data folder belongs to.
 pub const IDENTITY_FILE: &str = "identity.toml";
-/// The machine's run in which the store was last found whole, on an engine that may lose something.
-const BOOT_FILE: &str = "boot";
 
 /// A running node.
 pub struct Node {
@@ -166,8 +171,10 @@ impl Node {
         extra: ExtraSettings,
     ) -> anyhow::Result<Self> {
         let data = config.data.as_path();
+        extra.check_encryption(&config.data, &config.keys_folder())?;
         let disk = open_disk(data)?;
         let lock = lock(data)?;
+        survivor::refuse_unfinished(data)?;
         leftovers::remove_backup_drafts(data);
         let successor = Successor::read(data)?;
         if let Some(successor) = &successor {
@@ -185,17 +192,26 @@ impl Node {
         hub.set_quarantine(data.join(quarantine::FOLDER));
         let options = cluster_options(config, &keys, store_id, Arc::clone(hub.search_index()))?;
         let lost = stopped::lost_nodes(data)?;
-        let (log, store) = repair::open(config, &disk, &options).await?;
-        if data.join(roost_search::FOLDER).exists() {
-            let log_end = log.state().last.map_or(0, |last| last.index + 1);
-            hub.search_index().record_replay(&store, log_end);
-        }
-        let started = Cluster::start(options, log, store.clone(), disk.clone(), hub.clone());
-        let cluster = match started.await {
-            Ok(cluster) => cluster,
-            Err(why) => {
-                return Err(repair::check_failed_start(config, store, disk, why.into()).await);
+        phase::forget_exit(data);
+        let start = async {
+            let (log, store) = repair::open(config, &disk, &options).await?;
+            if data.join(roost_search::FOLDER).exists() {
+                let log_end = log.state().last.map_or(0, |last| last.index + 1);
+                hub.search_index().record_replay(&store, log_end);
             }
+            match Cluster::start(options, log.clone(), store.clone(), disk.clone(), hub.clone())
+                .await
+            {
+                Ok(cluster) => Ok(cluster),
+                Err(why) => {
+                    Err(repair::check_failed_start(config, (&log, store), disk.clone(), why.into())
+                        .await)
+                }
+            }
+        };
+        let cluster = tokio::select! {
+            cluster = start => cluster?,
+            never = Phase::Starting.answer(config, &keys) => match never {},
         };
         cluster.keep_out(lost);
         let jobs = cluster.jobs();
@@ -217,6 +233,9 @@ impl Node {
         {
             Ok(edge) => {
                 let folder = data.to_owned();
+                if let Some(incident) = repair_history::Repairs::read(data).pending {
+                    edge.report_corruption(incident.fault);
+                }
                 edge.on_check_passed(move || repair_history::record_verified(&folder));
                 Ok(Self { cluster, edge, hub, data: data.to_owned(), disk, restart, _lock: lock })
             }
@@ -243,6 +262,12 @@ impl Node {
         &self.cluster
     }
 
+    /// Whether sends work in the cluster, according to this node. It takes seconds if they do not.
+    #[doc(hidden)]
+    pub fn can_send(&self) -> BoxFuture<'_, bool> {
+        self.edge.can_send()
+    }
+
     /// Waits until the node stops at a fault, and says which. One that was removed from its cluster stays up to say
     /// so: what starts again whatever ends would start it for ever.
     pub async fn failed(&self) -> String {
@@ -256,7 +281,7 @@ impl Node {
             std::future::pending::<()>().await;
         }
         let reason = reason.unwrap_or_default();
-        repair::check_stopped(&self.cluster, &self.data, &self.disk, &reason).await;
+        repair::check_stopped(&self.cluster, &self.data, &self.disk).await;
         reason
     }
 
@@ -382,81 +407,6 @@ fn replace(disk: &dyn Disk, name: &str, text: &str) -> io::Result<()> {
     disk.sync_dir(Path::new(""))
 }
 
-/// Which run of the machine this is, where the operating system says so.
-fn boot_id() -> Option<String> {
-    let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
-    Some(id.trim().to_owned())
-}
-
-/// Whether the machine is still in the run in which the store was last opened and found whole: what a
-/// process wrote then cannot have been lost since.
-fn is_same_boot(data: &Path) -> bool {
-    let Some(current) = boot_id() else { return false };
-    roost_config::read_start(&data.join(BOOT_FILE)).is_ok_and(|known| known.trim() == current)
-}
-
-/// Opens the store. On an engine that may lose what it reported durable, counts everything anew when the
-/// machine was started since.
-fn open_store(config: &NodeConfig, disk: &Arc<dyn Disk>, kind: EngineKind) -> Result<Store, Fault> {
-    let shard = shard_folder();
-    let engine = engine::open_with_cache(
-        kind,
-        &config.data.join(&shard).join("engine"),
-        config.memory.engine_cache_bytes(),
-    )?;
-    let after_boot = kind.may_lose_flushed() && !is_same_boot(&config.data);
-    let options = StoreOptions {
-        shard: SHARD,
-        dirty_bytes: config.dirty_bytes,
-        segment_cache_bytes: config.memory.segment_cache_bytes(),
-        seen_records: config.memory.seen_records(),
-        checkpoint_early: checkpoints::early(config.node_id),
-        verify: config.verify_store.unwrap_or(after_boot),
-        ..StoreOptions::default()
-    };
-    let verified = options.verify;
-    let store = Store::open(disk.clone(), &shard.join("state"), slow_disk::guard(engine), options)?;
-    if after_boot
-        && verified
-        && let Some(boot) = boot_id()
-    {
-        replace(disk.as_ref(), BOOT_FILE, &boot)
-            .map_err(|error| Fault::io(format!("write {BOOT_FILE}"), error))?;
-    }
-    Ok(store)
-}
-
 fn shard_folder() -> PathBuf {
     PathBuf::from(format!("shards/{}", SHARD.0))
-}
-
-/// Opens log, engine and store, replaying what a crash left. Off the async threads: it reads all
-/// of the log.
-async fn open_storage(
-    config: &NodeConfig,
-    disk: &Arc<dyn Disk>,
-) -> anyhow::Result<(Arc<Log>, Arc<Store>)> {
-    let (config, disk) = (config.clone(), disk.clone());
-    let opened = tokio::task::spawn_blocking(move || {
-        let shard = shard_folder();
-        let folder = config.data.join(&shard).join("engine");
-        let kind = config.engine.map_or_else(|| engine::owner(&folder), |kind| Ok(Some(kind)))?;
-        let store = open_store(&config, &disk, kind.unwrap_or_default())?;
-        let log = Log::open(disk, &shard.join("log"), config.memory.log_options())?;
-        let applied = store.applied_state().applied.map(|position| position.index);
-        match log.state().purged.map(|position| position.index) {
-            Some(purged) if applied < Some(purged) => Err(Fault::corrupt(format!(
-                "the log begins after entry {purged}, where the store does not reach: files are missing, or come \
-                 from a backup"
-            ))),
-            _ => Ok((Arc::new(log), Arc::new(store))),
-        }
-    });
-    match opened.await {
-        // An engine that finds its files damaged may not say so in any better way.
-        Err(broken_off) if broken_off.is_panic() => {
-            Err(Fault::corrupt("opening the store ended in a panic").into())
-        }
-        opened => Ok(opened.context("opening the store was interrupted")??),
-    }
 }

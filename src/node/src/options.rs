@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
-use roost_backups::SHARD;
-use roost_cluster::{ClusterOptions, EXPIRE_EVERY, PeerTls};
+use roost_backups::{KEY_FILE, Key, SHARD};
+use roost_cluster::{Authority, CertificateRequest, ClusterOptions, EXPIRE_EVERY, PeerTls};
 use roost_config::NodeConfig;
 use roost_config::disk::DiskLimits;
 use roost_config::keys::{KeyFolder, NodeKeys};
+use roost_service::backups::KEY_PREFIX;
+use roost_storage::files::bucket::Stage;
+use roost_storage::store::View;
 
 use super::{bootstrap, quarantine, shard_folder};
 
@@ -31,16 +34,23 @@ pub(super) fn cluster_options(
         measure_room: Some(Arc::new({
             let limits = DiskLimits::from(config);
             move |store| {
-                quarantine::free_space(&limits);
+                // The state's figure saves listing all files.
+                let on_disk = |view: &View<'_>| {
+                    let moved = view.bucket()?.total(&[Stage::Moved]).bytes;
+                    Ok(view.file_usage(None)?.bytes.saturating_sub(moved))
+                };
+                quarantine::free_space(&limits, || {
+                    store.try_view(on_disk).and_then(Result::ok).unwrap_or(0)
+                });
                 limits
                     .usage(store, &shard_folder().join("log"))
                     .with_search(search.status().live_bytes)
             }
         })),
-        authority: Some(Arc::new(KeyFolder {
+        authority: Some(Arc::new(SharedKeys(KeyFolder {
             folder: config.keys_folder(),
             data: config.data.clone(),
-        })),
+        }))),
         timing: config.peer_latency,
         avoid_leading: config.avoid_leading,
         tls: peer_tls(keys)?,
@@ -49,4 +59,25 @@ pub(super) fn cluster_options(
 
 pub(super) fn peer_tls(keys: &NodeKeys) -> anyhow::Result<PeerTls> {
     Ok(PeerTls::new(&keys.trusted, keys.chain.clone(), keys.key.clone_key())?)
+}
+
+/// The keys that members give each other: the CA's, and that of the backups.
+struct SharedKeys(KeyFolder);
+
+impl Authority for SharedKeys {
+    fn is_here(&self) -> bool {
+        self.0.is_here()
+    }
+
+    fn key(&self, fingerprint: &str) -> Option<String> {
+        let Some(expected) = fingerprint.strip_prefix(KEY_PREFIX) else {
+            return self.0.key(fingerprint);
+        };
+        let text = roost_config::read_text(&self.0.folder.join(KEY_FILE)).ok()?;
+        (Key::parse(&text)?.fingerprint() == expected).then(|| text.to_string())
+    }
+
+    fn certify(&self, node: u64, request: &CertificateRequest) -> Result<String, String> {
+        self.0.certify(node, request)
+    }
 }

@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use roost_cluster::DiskSpace;
 use roost_config::disk::{DiskLimits, allocated_bytes, remove_folder};
 
 use super::repair_history::Incident;
@@ -86,10 +85,14 @@ fn delete(copy: &Path, reason: &str) {
 
 /// Deletes copies, the oldest first, as long as `needed` more bytes would make disk space scarce.
 pub fn release(limits: &DiskLimits, needed: u64) {
+    if !copies(&limits.data).is_empty() {
+        release_beside(limits, limits.parts_bytes(), needed);
+    }
+}
+
+fn release_beside(limits: &DiskLimits, parts_bytes: u64, needed: u64) {
     for copy in copies(&limits.data) {
-        // `room` is the disk space: `used` bytes of a limit of `most`.
-        let space = limits.room();
-        if !(DiskSpace { used: space.used.saturating_add(needed), ..space }).is_scarce() {
+        if !limits.measure().with_parts(parts_bytes).space().with_more(needed).is_scarce() {
             return;
         }
         delete(&copy, "the disk space is needed");
@@ -97,9 +100,10 @@ pub fn release(limits: &DiskLimits, needed: u64) {
 }
 
 /// Keeps copies only while there is also space for a second store, which a snapshot or a backup takes.
-pub(crate) fn free_space(limits: &DiskLimits) {
+pub(crate) fn free_space(limits: &DiskLimits, parts_bytes: impl FnOnce() -> u64) {
     if !copies(&limits.data).is_empty() {
-        release(limits, allocated_bytes(&limits.data.join(shard_folder()).join("engine")));
+        let store = allocated_bytes(&limits.data.join(shard_folder()).join("engine"));
+        release_beside(limits, parts_bytes(), store);
     }
 }
 
@@ -154,7 +158,7 @@ mod tests {
                 max_disk: Some(max_mib * MIB),
                 min_free: Some(0),
             };
-            free_space(&limits);
+            free_space(&limits, || 0);
             assert!(!limits.room().is_scarce(), "{max_mib} MiB");
             assert_eq!(kept(data), left, "{max_mib} MiB");
         }

@@ -17,7 +17,7 @@ use futures_util::future::BoxFuture;
 use roost_cluster::jobs::{self, Job};
 use roost_cluster::{Cluster, ClusterOptions, DIVERGED, host};
 use roost_config::NodeConfig;
-use roost_config::disk::{allocated_bytes, is_full_disk};
+use roost_config::disk::{DiskFull, allocated_bytes};
 use roost_storage::Fault;
 use roost_storage::Gather as _;
 use roost_storage::engine::{self, EngineKind};
@@ -53,17 +53,12 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub struct MetDamage;
 
 /// Writes a marker if the node stopped because it is outdated, or because its store is corrupt and it has peers.
-pub(crate) async fn check_stopped(
-    cluster: &Cluster,
-    data: &Path,
-    disk: &Arc<dyn Disk>,
-    reason: &str,
-) {
+pub(crate) async fn check_stopped(cluster: &Cluster, data: &Path, disk: &Arc<dyn Disk>) {
     if let Some(why) = cluster.outdated() {
         if let Err(error) = replace(disk.as_ref(), OUTDATED_FILE, why) {
             tracing::error!(%error, "cannot write {OUTDATED_FILE}");
         }
-    } else if !cluster.peers().is_empty() && !is_full_disk(&anyhow!(reason.to_owned())) {
+    } else if !cluster.peers().is_empty() && !cluster.ran_out_of_space() {
         mark_if_corrupt(cluster.store().clone(), data.to_owned(), disk.clone()).await;
     }
 }
@@ -71,12 +66,14 @@ pub(crate) async fn check_stopped(
 /// Checks for corruption after Raft failed to start; if found, the failure becomes [`MetDamage`].
 pub(crate) async fn check_failed_start(
     config: &NodeConfig,
-    store: Arc<Store>,
+    (log, store): (&Log, Arc<Store>),
     disk: Arc<dyn Disk>,
     failure: anyhow::Error,
 ) -> anyhow::Error {
-    let may_repair =
-        !repair_sources(config, known_peers(&config.data)).is_empty() && !is_full_disk(&failure);
+    if log.ran_out_of_space() || store.ran_out_of_space() {
+        return DiskFull(format!("{failure:#}")).into();
+    }
+    let may_repair = !repair_sources(config, known_peers(&config.data)).is_empty();
     if may_repair && mark_if_corrupt(store, config.data.clone(), disk).await {
         failure.context(MetDamage)
     } else {
@@ -133,7 +130,7 @@ fn remove(disk: &dyn Disk, name: &str) -> anyhow::Result<()> {
 }
 
 /// The peers' last known addresses. An unreadable file is ignored, and rewritten later.
-fn known_peers(data: &Path) -> BTreeMap<u64, String> {
+pub(crate) fn known_peers(data: &Path) -> BTreeMap<u64, String> {
     addresses::read(data, PEERS_FILE).unwrap_or_else(|why| {
         tracing::warn!("{why:#}");
         BTreeMap::new()
@@ -141,7 +138,10 @@ fn known_peers(data: &Path) -> BTreeMap<u64, String> {
 }
 
 /// The peers that a stopped node can ask: `peers` and the configured ones.
-fn repair_sources(config: &NodeConfig, peers: BTreeMap<u64, String>) -> BTreeMap<u64, String> {
+pub(crate) fn repair_sources(
+    config: &NodeConfig,
+    peers: BTreeMap<u64, String>,
+) -> BTreeMap<u64, String> {
     let mut repair_sources = config.peers.clone();
     repair_sources.extend(peers);
     repair_sources.remove(&config.node_id);
@@ -149,7 +149,7 @@ fn repair_sources(config: &NodeConfig, peers: BTreeMap<u64, String>) -> BTreeMap
 }
 
 pub(crate) fn peers_job() -> Job {
-    Job::every("peer_addresses", POLL_INTERVAL)
+    Job::every("peer_addresses", POLL_INTERVAL).sleeps_when_idle()
 }
 
 /// Saves the peer addresses whenever they change.
@@ -190,6 +190,12 @@ pub(crate) async fn open(
     let mut repairs = Repairs::read(&config.data);
     let pending = repairs.pending.clone().filter(|it| marker.as_ref() == Some(&it.fault));
     let replacement = Replacement { config, disk, options, peers: &peers, incident: None };
+    if replacement::abandoned_engine(&config.data).is_some() && is_intact(config, disk).await {
+        // An earlier release ignores the marker, and may have filled the store again. So may an installation that a crash
+        // interrupted at its very end.
+        tracing::info!("the store was marked as discarded, but passed verification");
+        remove(disk.as_ref(), replacement::MARKER)?;
+    }
     if pending.is_none() && config.data.join(replacement::MARKER).exists() {
         let files = allocated_bytes(&config.data.join(roost_storage::parts::FOLDER));
         if replacement::abandoned_engine(&config.data).is_none()
@@ -273,6 +279,14 @@ pub(crate) async fn open(
     Ok(opened)
 }
 
+/// Whether the store has a state that passes verification, and that the log continues.
+async fn is_intact(config: &NodeConfig, disk: &Arc<dyn Disk>) -> bool {
+    let has_store = config.data.join(shard_folder()).join("state").exists();
+    let config = NodeConfig { verify_store: Some(true), ..config.clone() };
+    has_store
+        && open_storage(&config, disk).await.is_ok_and(|it| it.1.applied_state().applied.is_some())
+}
+
 /// Gets a new ID for a node on an older copy of its directory: as with a lost log, it has forgotten its promises.
 async fn abandon_copy(
     config: &NodeConfig,
@@ -296,7 +310,7 @@ async fn abandon_copy(
     Ok(renumbered)
 }
 
-fn is_damage(failure: &anyhow::Error) -> bool {
+pub(crate) fn is_damage(failure: &anyhow::Error) -> bool {
     failure.downcast_ref::<Fault>().is_some_and(Fault::is_damage)
 }
 

@@ -67,7 +67,8 @@ pub(crate) struct Repairs {
 /// Notes that a node's store has passed a full check, so its repairs so far have helped.
 pub(crate) fn record_verified(data: &Path) {
     let mut repairs = Repairs::read(data);
-    if repairs.repaired.iter().all(|incident| incident.verified) {
+    if repairs.pending.take().is_none() && repairs.repaired.iter().all(|incident| incident.verified)
+    {
         return;
     }
     repairs.repaired.iter_mut().for_each(|incident| incident.verified = true);

@@ -5,6 +5,7 @@
 //! needed and the leader confirms that a majority has the state without this node. The download resumes after a restart.
 
 use std::collections::BTreeMap;
+use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,12 +14,14 @@ use anyhow::{Context as _, anyhow};
 use futures_util::FutureExt as _;
 use roost_cluster::jobs::{self, Job};
 use roost_cluster::snapshot::Offer;
-use roost_cluster::{Cluster, ClusterOptions, host, leaders_offer, recovery, spool_state};
+use roost_cluster::{
+    Cluster, ClusterOptions, Consumer, host, leaders_offer, recovery, spool_state,
+};
 use roost_config::NodeConfig;
 use roost_config::disk::{DiskLimits, allocated_bytes, remove_folder};
 use roost_storage::fs::Disk;
 use roost_storage::log::Log;
-use roost_storage::store::Spool;
+use roost_storage::store::{INCOMING_PREFIX, Spool};
 use roost_storage::{background, engine, parts};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
@@ -46,25 +49,26 @@ fn folder(config: &NodeConfig, name: &str) -> PathBuf {
 
 /// Whether the offered state fits on the disk only if the store is deleted first. Part of it may be downloaded already.
 fn needs_space(config: &NodeConfig, offer: Offer, files_bytes: u64) -> bool {
-    let [engine_bytes, state, spool] =
+    let [engine, state, spool] =
         ["engine", "state", "transfer"].map(|name| allocated_bytes(&folder(config, name)));
-    let limits = DiskLimits::from(config);
-    // `room` is the disk space: `used` bytes of a limit of `most`.
-    let (space, disk) = (limits.room(), DiskLimits { max_disk: None, ..limits }.room());
-    // Uploaded files count towards `max_disk`, but the measurement attributes them to other programs.
-    let limit = config
-        .max_disk
-        .map_or(disk.most, |max| (max - max / 10).saturating_sub(files_bytes).min(disk.most));
-    let total = (space.used + offer.store_bytes).saturating_sub(state + spool);
-    total > limit - limit / 20
-        && engine_bytes > offer.store_bytes / 16
-        && total.saturating_sub(engine_bytes) < limit
+    let entries = std::fs::read_dir(folder(config, "state")).into_iter().flatten().flatten();
+    let is_incoming =
+        |entry: &DirEntry| entry.file_name().to_string_lossy().starts_with(INCOMING_PREFIX);
+    let incoming: u64 =
+        entries.filter(is_incoming).flat_map(|it| it.metadata()).map(|it| it.len()).sum();
+    let store = (engine + state).saturating_sub(incoming);
+    let space = DiskLimits::from(config).measure().with_parts(files_bytes).space();
+    let with_both = space.with_less(incoming + spool).with_more(offer.store_bytes);
+    with_both.available(Consumer::Transfer) == 0
+        && store > offer.store_bytes / 16
+        && !with_both.with_less(store).is_full()
 }
 
 /// Asks for a restart when a snapshot begins to arrive that needs the store's space.
 pub(crate) fn start(cluster: &Cluster, config: &NodeConfig, disk: &Arc<dyn Disk>) -> Arc<Notify> {
     let restart = Arc::new(Notify::new());
-    let job = Job::every("snapshot_space", POLL_INTERVAL).and_on(cluster.incoming().1);
+    let job =
+        Job::every("snapshot_space", POLL_INTERVAL).and_on(cluster.incoming().1).sleeps_when_idle();
     let context = (cluster.clone(), Arc::new(config.clone()), disk.clone(), restart.clone());
     cluster.jobs().spawn(job, context, |(cluster, config, disk, restart)| {
         async {
@@ -168,8 +172,7 @@ impl Replacement<'_> {
     }
 
     fn free_bytes(&self) -> u64 {
-        let space = DiskLimits { max_disk: None, min_free: Some(0), ..self.config.into() }.room();
-        space.most.saturating_sub(space.used)
+        DiskLimits::from(self.config).free_bytes()
     }
 
     /// Even discarding the store needs some free space.

@@ -5,16 +5,12 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::Read as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context as _, bail};
-use roost_backups::{
-    FileSource, Outcome, Record, Schedule, Source, check_backup, check_part, descendant,
-    schedule_key,
-};
-use roost_cluster::{MemberNode, NodeId, recovery, replay};
+use anyhow::bail;
+use roost_backups::{FileSource, Outcome, Record, Schedule, Source, descendant, schedule_key};
+use roost_cluster::{MemberNode, NodeId, recovery};
 use roost_config::disk::{DiskLimits, remove_folder};
 use roost_config::{LOCK_FILE, NodeConfig};
 use roost_service::authority::about as authority_setting;
@@ -25,16 +21,18 @@ use roost_storage::feed::PAUSED_BY_RESTORE;
 use roost_storage::files::bucket::{BucketCommand, Destination};
 use roost_storage::fs::Disk;
 use roost_storage::limits::MAX_SKIPPED_IDS;
-use roost_storage::log::{Log, LogOptions, PartEnds, read_part};
+use roost_storage::log::{Log, LogOptions};
 use roost_storage::model::{FileId, LogPosition, Part};
 use roost_storage::parts::{self, PartName, Parts};
-use roost_storage::store::{Counts, Lineage, Store};
+use roost_storage::store::{Counts, Store};
 use roost_storage::version;
 
+use super::chain::{self, Checked};
 use super::restore_files::{
     Pass, PutObject, RestoredFiles, SavedParts, Scope, check_space, restore_files,
 };
-use super::{BOOT_FILE, IDENTITY_FILE, lock, open_disk, open_store, shard_folder, write_identity};
+use super::storage::open_store;
+use super::{IDENTITY_FILE, lock, open_disk, shard_folder, write_identity};
 
 /// IDs to skip after a restore, so that none assigned after the backup is reused.
 const MIN_SKIPPED_IDS: u64 = 1 << 36;
@@ -48,28 +46,6 @@ pub struct Saved {
     pub log: Vec<Source>,
     /// The point in time to restore to, in milliseconds since the Unix epoch.
     pub until_ms: u64,
-}
-
-impl Saved {
-    /// Verifies all files and checks for gaps. Returns the result of [`check_part`] for each part.
-    fn check(&self) -> anyhow::Result<Vec<(PartEnds, Option<Lineage>)>> {
-        let mut last_index = check_backup(&self.file)?.applied.map_or(0, |applied| applied.index);
-        let mut parts = Vec::new();
-        for part in &self.log {
-            let name = &part.address;
-            let (ends @ PartEnds { after, last }, lineage) = check_part(part)?;
-            if after.index > last_index {
-                bail!(
-                    "{name} follows entry {}, but the preceding files end at {last_index}: a file is missing. `roost \
-                     backup list` shows the times that --until can still restore",
-                    after.index
-                );
-            }
-            last_index = last_index.max(last.index);
-            parts.push((ends, lineage));
-        }
-        Ok(parts)
-    }
 }
 
 /// Returns the verified bytes of an uploaded file's part; `None` if the backups lack them.
@@ -151,11 +127,25 @@ pub fn restore_to_bucket(
     part: SavedParts<'_>,
     bucket: Option<(&str, PutObject<'_>)>,
 ) -> anyhow::Result<Restored> {
-    restore_with(config, saved, Pass { saved: part, bucket, scope: Scope::All })
+    restore_with(config, (saved, None), Pass { saved: part, bucket, scope: Scope::All })
         .map(|(restored, _)| restored)
 }
 
-/// Restores the messages, and records where the files will come from. Those that had moved get a new folder at `files_to`,
+/// Restores up to an entry, if one is given. Moved files are only read, since they need not fit on any disk.
+///
+/// # Errors
+/// Those of [`restore_in_batches`].
+#[doc(hidden)]
+pub fn restore_for_check(
+    config: &NodeConfig,
+    saved: (&Saved, Option<u64>),
+    part: SavedParts<'_>,
+) -> anyhow::Result<Restored> {
+    let pass = Pass { saved: part, bucket: Some(("", &|_, _, _| Ok(()))), scope: Scope::All };
+    restore_with(config, saved, pass).map(|(restored, _)| restored)
+}
+
+/// Restores the messages up to an entry, if one is given, and records where the files will come from. Those that had moved get a new folder at `files_to`,
 /// which is returned too.
 ///
 /// # Errors
@@ -163,7 +153,7 @@ pub fn restore_to_bucket(
 #[doc(hidden)]
 pub fn restore_messages(
     config: &NodeConfig,
-    saved: &Saved,
+    saved: (&Saved, Option<u64>),
     (part, deferred_source): (SavedParts<'_>, &FileSource),
     files_to: Option<&str>,
 ) -> anyhow::Result<(Restored, Option<Destination>)> {
@@ -181,10 +171,10 @@ pub fn restore_messages(
 
 fn restore_with(
     config: &NodeConfig,
-    saved: &Saved,
+    (saved, last_entry): (&Saved, Option<u64>),
     pass: Pass<'_>,
 ) -> anyhow::Result<(Restored, Option<Destination>)> {
-    let parts = saved.check()?;
+    let checked = chain::check(saved, last_entry)?;
     let data = config.data.as_path();
     let is_new = !data.exists();
     check_empty(data)?;
@@ -193,7 +183,7 @@ fn restore_with(
     // Check again under the lock, since a failure removes the shard.
     check_empty(data)?;
     let had_files = data.join(parts::FOLDER).exists();
-    build(config, &disk, (saved, pass), &parts).inspect_err(|_| {
+    build(config, &disk, &checked, pass).inspect_err(|_| {
         // Whatever cannot be removed is refused by the next attempt, with the reason.
         let _ = remove_folder(&data.join(shard_folder()));
         let _ = fs::remove_dir(data.join(shard_folder()).with_file_name(""));
@@ -201,8 +191,7 @@ fn restore_with(
             let _ = remove_folder(&data.join(parts::FOLDER));
             let _ = fs::remove_dir(data.join(parts::FOLDER).with_file_name(""));
         }
-        let _ =
-            [BOOT_FILE, LOCK_FILE, FileSource::FILE].map(|name| fs::remove_file(data.join(name)));
+        let _ = [LOCK_FILE, FileSource::FILE].map(|name| fs::remove_file(data.join(name)));
         let _ = is_new.then(|| fs::remove_dir(data));
     })
 }
@@ -210,36 +199,11 @@ fn restore_with(
 fn build(
     config: &NodeConfig,
     disk: &Arc<dyn Disk>,
-    (saved, source): (&Saved, Pass<'_>),
-    parts: &[(PartEnds, Option<Lineage>)],
+    checked: &Checked<'_>,
+    source: Pass<'_>,
 ) -> anyhow::Result<(Restored, Option<Destination>)> {
-    let unusable = || format!("{} can't be restored", saved.file.address);
-    let store = open_store(config, disk, config.engine.unwrap_or_default())?;
-    let (mut spool, mut file, mut chunk) = (store.open_spool()?, saved.file.reader()?, Vec::new());
-    while file.by_ref().take(1 << 20).read_to_end(&mut chunk)? > 0 {
-        spool
-            .append(0, &std::mem::take(&mut chunk))
-            .with_context(|| format!("the backup can't be copied to {}", config.data.display()))?;
-    }
-    store.check_spool(&spool).and_then(|_| store.install_spool(spool)).with_context(unusable)?;
-    for (file, (ends, lineage)) in saved.log.iter().zip(parts) {
-        let name = &file.address;
-        if !is_same_history(&store.lineage(), file, *ends, lineage.as_ref())? {
-            bail!(
-                "{name} belongs to another history than the files before it: two clusters saved to this \
-                 destination, such as an original and one restored from it. Name one with --cluster, move the \
-                 other's files elsewhere, or restore a single .backup file"
-            );
-        }
-        let replayed = replay(&store, file.reader()?, saved.until_ms);
-        if !replayed.with_context(|| format!("{name} can't be restored"))? {
-            break;
-        }
-    }
-    let (last, digest, counts) = store.recount().with_context(unusable)?;
-    if store.digest() != (last, digest) {
-        bail!("{}: its content does not match its digest", unusable());
-    }
+    let store = open_store(config, disk, config.engine.unwrap_or_default(), None)?;
+    let (last, counts) = checked.load(&store, &config.data)?;
     if source.bucket.is_none() {
         // `room` is the disk space: `used` bytes of a limit of `most`.
         check_space(&store, DiskLimits::from(config).room())?;
@@ -300,51 +264,30 @@ fn begin_history_with(
     commands: Vec<Command>,
     destination: Option<Destination>,
 ) -> anyhow::Result<()> {
-    // From its first entry on, this history differs from every other one that continues the backup.
-    let mut initial_commands = vec![
-        // `Rules` activates a state machine version.
-        Command::Rules { version: version::NEWEST },
-        // `Life` begins a new epoch.
-        Command::Life { id: rand::random() },
-        Command::Restored(rand::random_range(MIN_SKIPPED_IDS..=MAX_SKIPPED_IDS)),
-    ];
+    let mut initial_commands = first_commands();
     initial_commands.push(Command::Bucket(BucketCommand::Restore(destination.map(Box::new))));
     initial_commands.extend(commands);
     initial_commands.extend(pause_outbound(store)?);
     initial_commands.extend(new_backup_identity(store)?);
     // The key folder says which authority is trusted: it may be from another time than the backup.
-    // And the old cluster's signed URLs are not valid here.
-    for about in [authority_setting(), url_key_setting(), FileSource::about_node()] {
-        if store.view(|view| view.metadata(&about))?.is_some() {
-            // A `Note` command sets or removes the metadata record with the key `about`.
-            initial_commands.push(Command::Note { about, value: None });
-        }
-    }
+    initial_commands.push(Command::Note { about: authority_setting(), value: None });
     recovery::restored(node_id, member, (log, store), initial_commands)?;
     Ok(())
 }
 
-/// Whether a full backup and the adjoining incremental one can belong to the same history. Without the latter's lineage,
-/// only Raft terms are compared.
-fn is_same_history(
-    state: &Lineage,
-    file: &Source,
-    ends: PartEnds,
-    part: Option<&Lineage>,
-) -> anyhow::Result<bool> {
-    let Some(applied) = state.applied else { return Ok(true) };
-    if ends.last.index < applied.index {
-        return Ok(part
-            .and_then(|part| state.continues(part))
-            .unwrap_or(ends.last.term <= applied.term));
-    }
-    let mut position_at_applied = ends.after;
-    read_part(file.reader()?, |entry| {
-        let is_before = entry.position.index <= applied.index;
-        position_at_applied = if is_before { entry.position } else { position_at_applied };
-        Ok(is_before)
-    })?;
-    Ok(position_at_applied == applied && part.and_then(|part| part.continues(state)) != Some(false))
+/// How every history that goes back begins, after `roost restore` and `roost recover` alike.
+pub(crate) fn first_commands() -> Vec<Command> {
+    vec![
+        // `Rules` activates a state machine version.
+        Command::Rules { version: version::NEWEST },
+        // `Life` begins a new epoch, so this history differs from every other one that continues the same state.
+        Command::Life { id: rand::random() },
+        Command::Restored(rand::random_range(MIN_SKIPPED_IDS..=MAX_SKIPPED_IDS)),
+        // A `Note` command sets or removes the metadata record with the key `about`. A signed URL may have been revoked
+        // in the lost part of the history.
+        Command::Note { about: url_key_setting(), value: None },
+        Command::Note { about: FileSource::about_node(), value: None },
+    ]
 }
 
 /// Commands that give the cluster its own id for backups, so that it neither continues nor prunes the old one's chains.

@@ -1,81 +1,74 @@
 //! Keeps a slow disk from stalling the async runtime.
 //!
-//! Small reads and applies run on the runtime's workers. fjall blocks all reads while it records a checkpoint or a
-//! compaction, which takes about ten syncs. On a slow disk that outlasts a leader's lease, and heartbeats on the same worker
-//! would stop. So while syncs are slow, a worker hands its other tasks to another thread before it reads the engine.
+//! Small reads and applies run on the runtime's workers, and usually find their records in memory. A read from the engine may
+//! wait for the disk, and fjall blocks all reads for about ten syncs while it records a checkpoint or a compaction. Heartbeats
+//! on the same worker would stop. So a worker hands its other tasks to another thread before it reads the engine.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use roost_cluster::jobs::{self, Job};
+use roost_cluster::jobs::{self, Job, Jobs};
 use roost_cluster::{Cluster, host};
 use roost_storage::Fault;
 use roost_storage::activity::Activity;
 use roost_storage::engine::{
-    Change, Compacted, Direction, Engine, EngineSnapshot, Feed, Goal, Visitor,
+    Change, Compacted, Direction, Engine, EngineSnapshot, Feed, Goal, IsLost, Visitor,
 };
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::time::timeout;
 
-/// From this sync time on, a stall comes near the shortest election timeout. Faster disks avoid the cost of a handover.
-const SLOW_SYNC: Duration = Duration::from_millis(25);
-/// Poll interval of the measured sync time.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Probe interval of an idle disk.
+/// Probe interval of a disk without writes. An idle node probes once a minute.
 const PROBE_INTERVAL: Duration = Duration::from_secs(2);
-
-/// Whether syncs are slow. Like the runtime that it protects, it belongs to the process.
-static IS_SLOW: AtomicBool = AtomicBool::new(false);
+/// A probe that takes longer wakes the node, which then watches it like any write.
+const SLOW_PROBE: Duration = Duration::from_millis(250);
 
 /// Starts watching the disk that has this file.
 pub(crate) fn start(cluster: &Cluster, file: PathBuf) {
-    let (jobs, probed) = (cluster.jobs(), (cluster.disk_writes().clone(), file));
-    jobs.spawn(Job::every("slow_disk", CHECK_INTERVAL), cluster.clone(), |it| watch(it).boxed());
-    jobs.spawn(Job::every("disk_probe", PROBE_INTERVAL), probed, |(it, file)| {
-        probe(it, file).boxed()
-    });
-}
-
-/// Follows the node's measured sync time.
-async fn watch(cluster: &Cluster) {
-    while jobs::tick().await {
-        let sync = cluster.latency().sync.unwrap_or_default().max(cluster.disk_stall());
-        IS_SLOW.store(sync >= SLOW_SYNC, Ordering::Relaxed);
-    }
+    let job = Job::every("disk_probe", PROBE_INTERVAL).sleeps_when_idle();
+    let probed = (cluster.jobs().clone(), cluster.disk_writes().clone(), file);
+    cluster.jobs().spawn(job, probed, |(node, writes, file)| probe(node, writes, file).boxed());
 }
 
 /// Lets an idle node notice a hung disk. Syncing an unchanged file asks the device to flush, and writes nothing.
-async fn probe(writes: &Activity, file: &Path) {
+async fn probe(node: &Jobs, writes: &Activity, file: &Path) {
     let mut finished = writes.finished();
     while jobs::tick().await {
         if writes.finished() == finished && writes.pending().is_none() {
             let (_step, file) = (writes.begin(), file.to_owned());
-            jobs::report(host::blocking(move || File::open(file)?.sync_data()).await);
+            let mut sync = pin!(host::blocking(move || File::open(file)?.sync_data()));
+            let synced = match timeout(SLOW_PROBE, &mut sync).await {
+                Ok(synced) => synced,
+                Err(_) => {
+                    node.wake();
+                    sync.await
+                }
+            };
+            jobs::report(synced);
         }
         finished = writes.finished();
     }
 }
 
-/// Wraps an engine so that its reads stall no other task while syncs are slow.
+/// Wraps an engine so that its reads stall no other task.
 pub(crate) fn guard(engine: Arc<dyn Engine>) -> Arc<dyn Engine> {
-    Arc::new(Guarded { engine, is_slow: &IS_SLOW })
+    Arc::new(Guarded { engine })
 }
 
 #[derive(Debug)]
 struct Guarded {
     engine: Arc<dyn Engine>,
-    is_slow: &'static AtomicBool,
 }
 
 impl Guarded {
     fn read<T>(&self, read: impl FnOnce(&dyn Engine) -> T) -> T {
-        let can_hand_over = || {
-            Handle::try_current().is_ok_and(|it| it.runtime_flavor() == RuntimeFlavor::MultiThread)
-        };
-        if self.is_slow.load(Ordering::Relaxed) && can_hand_over() {
+        // The main thread is no worker, and may run a `LocalSet`, which forbids a handover.
+        if Handle::try_current().is_ok_and(|it| it.runtime_flavor() == RuntimeFlavor::MultiThread)
+            && std::thread::current().name() != Some("main")
+        {
             tokio::task::block_in_place(|| read(&*self.engine))
         } else {
             read(&*self.engine)
@@ -139,6 +132,14 @@ impl Engine for Guarded {
         self.engine.compact(from, goal)
     }
 
+    fn erase(&self, from: &[u8], is_lost: &IsLost<'_>) -> Result<Compacted, Fault> {
+        self.engine.erase(from, is_lost)
+    }
+
+    fn needs_copy(&self) -> bool {
+        self.engine.needs_copy()
+    }
+
     fn compaction(&self) -> Activity {
         self.engine.compaction()
     }
@@ -163,10 +164,9 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn other_tasks_run_while_a_read_waits_for_a_slow_disk() {
-        static SLOW: AtomicBool = AtomicBool::new(true);
         let folder = tempfile::tempdir().unwrap();
         let engine = engine::open(EngineKind::Fjall, folder.path()).unwrap();
-        let engine = Guarded { engine, is_slow: &SLOW };
+        let engine = Guarded { engine };
         engine.write(vec![Change::Put(b"a".to_vec(), Vec::new())]).unwrap();
         let read = tokio::spawn(async move {
             let (beat, beats) = mpsc::channel();

@@ -186,6 +186,9 @@ async fn poll(service: &Service, active: &mut ActiveCertificates) -> anyhow::Res
         Err(KeyError::Missing { .. }) => return Ok(true),
         keys => keys?,
     };
+    let in_use = [&keys.trusted()[..1], &active.certificate.chain];
+    let ends = in_use.into_iter().filter_map(|chain| tls::validity::Validity::of(chain).ok());
+    *service.certificates_end_ms.lock() = ends.map(|it| it.until_ms).min();
     let read = |keys: &ClusterKeys| {
         stored::<Setting>(service, &about()).map(|it| it.filter(|it| it.applies_to(keys)))
     };

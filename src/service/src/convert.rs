@@ -25,6 +25,9 @@ const _: () = {
 
     assert!(published::MAX_MENTIONS == taken::MAX_MENTIONS);
     assert!(published::MAX_DATA_BYTES == taken::MAX_DATA_BYTES);
+    assert!(published::MAX_SOURCES_BYTES == roost_storage::messages::MAX_SOURCES_BYTES);
+    assert!(published::MAX_LABEL_BYTES == roost_storage::governance::MAX_LABEL_BYTES);
+    assert!(published::MAX_SLOW_MS == roost_storage::governance::MAX_SLOW_MS);
     assert!(published::MAX_REACTION_BYTES == taken::MAX_REACTION_BYTES);
     assert!(published::DEDUP_WINDOW_MS == taken::DEDUP_WINDOW_MS);
 };

@@ -188,7 +188,7 @@ fn conversation_entry(
         name: record.name,
         picture: details.picture,
         data: details.data,
-        terms: terms_out(record.terms),
+        terms: terms_out(record.terms, &view.controls(&id)?),
         created_at_ms: record.created_at_ms,
         tail: record.tail,
         member_count: view.member_count(&id)?,

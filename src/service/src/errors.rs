@@ -57,6 +57,11 @@ fn rejected(rejection: &Rejection) -> ErrorBody {
     let code = match rejection {
         Rejection::BadRequest(_) => ErrorCode::BadRequest,
         Rejection::Forbidden(_) => ErrorCode::Forbidden,
+        // Not `rate_limited`, at which an outbox would hold back the user's other conversations.
+        Rejection::TooSoon(ms) => {
+            return error(ErrorCode::Forbidden, rejection.to_string()).after_ms(*ms);
+        }
+        Rejection::Outdated => ErrorCode::AlreadyExists,
         Rejection::NotAMember => ErrorCode::NotAMember,
         Rejection::NotFound(_) => ErrorCode::NotFound,
         Rejection::ClientIdReused => ErrorCode::ClientIdReused,

@@ -7,7 +7,7 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use roost_config::auth::{Auth, AuthError, COMMAND_LINE, Credential, Identity, Scope};
+use roost_config::auth::{Auth, AuthError, COMMAND_LINE, Credential, Identity, Rights, Scope};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, UserId};
 use tokio::time::sleep;
@@ -30,6 +30,8 @@ pub struct Lease {
     url: Option<Box<(SigningKey, Option<Identity>)>>,
     /// The number of changes that could have revoked it, when it was last found valid.
     valid_at: AtomicU64,
+    /// For a connection, its user's replicated count of revocations at that time.
+    revocations: AtomicU64,
 }
 
 impl Deref for Lease {
@@ -42,7 +44,7 @@ impl Deref for Lease {
 
 impl Lease {
     pub(crate) fn new(credential: Credential) -> Self {
-        Self { credential, url: None, valid_at: UNCHECKED.into() }
+        Self { credential, url: None, valid_at: UNCHECKED.into(), revocations: 0.into() }
     }
 
     pub(crate) fn of_url(
@@ -108,16 +110,34 @@ impl Lease {
         service: &Service,
         connected: Option<&DeviceId>,
     ) -> Result<(), ErrorBody> {
+        // The other leases are few, and may depend on a second name.
+        let user = connected.filter(|_| self.rights < Rights::Admin).map(|_| &self.user);
         let changes =
-            service.cluster.store().access_version() + service.auth.verifier.withdrawals();
+            service.cluster.store().access_version(user) + service.auth.verifier.withdrawals();
         if changes != self.valid_at.load(Ordering::Relaxed) {
-            self.check_records(service, connected)?;
+            self.check_again(service, connected)?;
             self.valid_at.store(changes, Ordering::Relaxed);
         }
         Ok(())
     }
 
+    /// A connection's count of revocations, as of the last successful check.
+    pub(crate) fn revocations(&self) -> u64 {
+        self.revocations.load(Ordering::Relaxed)
+    }
+
     #[cold]
+    fn check_again(
+        &self,
+        service: &Service,
+        connected: Option<&DeviceId>,
+    ) -> Result<(), ErrorBody> {
+        let count = connected.map(|_| service.reads.read_inline(|it| it.revocations(&self.user)));
+        self.check_records(service, connected)?;
+        self.revocations.store(count.transpose()?.unwrap_or(0), Ordering::Relaxed);
+        Ok(())
+    }
+
     fn check_records(
         &self,
         service: &Service,

@@ -21,7 +21,7 @@
 //! | [`authority`], [`acme`], [`tls`] | the cluster's certificate authority, and the HTTPS certificate |
 //! | [`backups`] | scheduled backups |
 //! | [`jobs`] | starts the background jobs |
-//! | [`metrics`], [`warnings`], [`traces`] | what a node tells its operator |
+//! | [`metrics`], [`warnings`], [`verdict`], [`traces`] | what a node tells its operator |
 
 mod options;
 pub mod errors;
@@ -66,14 +66,17 @@ pub mod providers;
 pub mod authority;
 mod acme;
 pub mod tls;
-mod backups;
+pub mod backups;
+mod clock;
 mod timed;
 mod jobs;
 mod outbound;
 mod access_token;
 mod process;
 pub mod metrics;
+mod usage;
 pub mod warnings;
+pub mod verdict;
 mod latency;
 pub mod traces;
 
@@ -100,7 +103,9 @@ use self::webhooks::delivery::{self, CallStatuses};
 pub use hub::registry::Hub;
 pub use lease::Lease;
 pub use options::{EdgeOptions, Supervisor};
+pub use policies::metering::BYTES_PER_REQUEST;
 pub use proof::{Admin, Authenticated, Backend, Proof};
+pub use requests::shares::Requester;
 pub use tls::Certificate;
 pub use webhooks::call::LocalReceiver;
 
@@ -148,6 +153,12 @@ pub struct Service {
     uploading: tokio::sync::Mutex<()>,
     /// How far a restored node is with its files.
     restoring: parking_lot::Mutex<Option<roost_api::Warning>>,
+    /// Why this node could not make backups, or restore them.
+    backup_risks: parking_lot::Mutex<Vec<roost_api::Warning>>,
+    /// The fault of a store that no peer could repair, until a check passes.
+    pub corruption: Arc<parking_lot::Mutex<Option<String>>>,
+    /// When the cluster's CA or this node's certificate ends, in milliseconds since the Unix epoch.
+    certificates_end_ms: parking_lot::Mutex<Option<u64>>,
     rate_limiters: policies::rates::RateLimiters,
     links: admin::Links,
     check: admin::Check,
@@ -232,7 +243,7 @@ impl Service {
         (network, health): (Network, Health),
     ) -> Arc<Self> {
         let service = Arc::new(Self {
-            reads: Reads::new(cluster.clone()),
+            reads: Reads::new(cluster.clone(), Arc::clone(&hub.usage)),
             providers: providers::Providers::new(&options.token_jwks),
             certificates: OnceLock::new(),
             budget: Budget::new(&options, cluster.timing()),
@@ -247,6 +258,9 @@ impl Service {
             changing_signer: tokio::sync::Mutex::default(),
             uploading: tokio::sync::Mutex::default(),
             restoring: None.into(),
+            backup_risks: Vec::new().into(),
+            corruption: Arc::default(),
+            certificates_end_ms: None.into(),
             rate_limiters: policies::rates::RateLimiters::default(),
             links: admin::Links::default(),
             check: admin::Check::default(),
@@ -309,9 +323,9 @@ impl Service {
         self.cluster.is_leader()
     }
 
-    /// The cluster's time, in milliseconds since the Unix epoch.
+    /// The time of tokens, in milliseconds since the Unix epoch: the cluster's, unless its log has reached a later one.
     pub fn unix_ms(&self) -> u64 {
-        self.cluster.unix_ms()
+        self.cluster.token_time_ms()
     }
 
     /// This node's ID.

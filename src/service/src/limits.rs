@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use roost_protocol::limits::MAX_DATA_BYTES;
+use roost_protocol::limits::{MAX_DATA_BYTES, MAX_SOURCES_BYTES, SOURCES_KEY, counted_data_bytes};
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 
 use crate::errors::error;
@@ -42,6 +42,12 @@ pub const SEARCHES_PER_MINUTE: u32 = 120;
 pub const MAX_RUNNING_SEARCHES: usize = 2;
 /// Maximum queued searches per node.
 pub const MAX_WAITING_SEARCHES: usize = 32;
+/// Concurrent reads on a node's blocking threads.
+pub const MAX_RUNNING_READS: usize = 16;
+/// How many of them are one user's, and how many are exports'.
+pub const READS_PER_USER: usize = 2;
+/// How many of them are one backend's.
+pub const READS_PER_BACKEND: usize = 8;
 /// Maximum members of a conversation in which a signal goes to all of them.
 pub const MAX_SIGNAL_MEMBERS: usize = 256;
 /// Filter calls for streaming messages per user, node and second; also the burst size.
@@ -115,5 +121,14 @@ pub(crate) fn check_count(name: &str, count: usize, max: usize) -> Result<(), Er
 /// Refuses `data` whose keys and values are too long together.
 pub(crate) fn check_data(data: &BTreeMap<CompactString, CompactString>) -> Result<(), ErrorBody> {
     let bytes = data.iter().map(|(key, value)| key.len() + value.len()).sum();
+    check_bytes("data", bytes, MAX_DATA_BYTES)
+}
+
+/// Like [`check_data`], for a message, whose sources have their own limit.
+pub(crate) fn check_message_data(
+    data: &BTreeMap<CompactString, CompactString>,
+) -> Result<(), ErrorBody> {
+    check_text(SOURCES_KEY, data.get(SOURCES_KEY).map(CompactString::as_str), MAX_SOURCES_BYTES)?;
+    let bytes = data.iter().map(|(key, value)| counted_data_bytes(key, value)).sum();
     check_bytes("data", bytes, MAX_DATA_BYTES)
 }

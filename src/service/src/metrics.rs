@@ -2,6 +2,7 @@
 //!
 //! Counters are incremented inline; positions and sizes are read from the cluster and the store at scrape time.
 
+mod backups;
 mod certificate;
 mod format;
 mod files;
@@ -130,9 +131,7 @@ pub struct Metrics {
     pub(crate) search: search::SearchMetrics,
     acknowledged: TimingsHistogram,
     synced: TimingsHistogram,
-    backed_up_ms: Gauge64,
-    backup_scheduled: Gauge64,
-    backup_failing: Gauge64,
+    pub(crate) backups: backups::BackupMetrics,
 }
 
 impl Metrics {
@@ -184,9 +183,7 @@ impl Metrics {
             search: search::SearchMetrics::default(),
             acknowledged: TimingsHistogram::default(),
             synced: TimingsHistogram::default(),
-            backed_up_ms: Gauge64::default(),
-            backup_scheduled: Gauge64::default(),
-            backup_failing: Gauge64::default(),
+            backups: backups::BackupMetrics::default(),
         };
         metrics.register();
         metrics
@@ -262,7 +259,7 @@ impl Metrics {
         );
         r.register(
             "clock_wrong",
-            "1 while this node's clock disagrees with a majority of the nodes",
+            "1 while this node's clock disagrees with a majority of the nodes, or is behind the cluster's log",
             self.clock_wrong.clone(),
         );
         r.register(
@@ -322,22 +319,7 @@ impl Metrics {
             "Time to fsync Raft log entries to disk, in seconds",
             self.synced.clone(),
         );
-        r.register(
-            "last_backup_time_ms",
-            "Time of the cluster's last successful scheduled full backup, in milliseconds since the Unix epoch; 0 \
-             if there is none",
-            self.backed_up_ms.clone(),
-        );
-        r.register(
-            "backup_scheduled",
-            "1 while a backup schedule is active",
-            self.backup_scheduled.clone(),
-        );
-        r.register(
-            "backup_failing",
-            "1 while scheduled backups are failing",
-            self.backup_failing.clone(),
-        );
+        self.backups.register(r);
         let build =
             [("version", env!("CARGO_PKG_VERSION")), ("build", roost_config::BUILD_VERSION)];
         r.register(
@@ -374,15 +356,6 @@ impl Metrics {
     pub(crate) fn webhook_called(&self, webhook: &WebhookId, outcome: &'static str) {
         let webhook = webhook.as_str().to_owned();
         self.webhook_calls.get_or_create(&CallLabels { webhook, outcome }).inc();
-    }
-
-    /// Notes how the backup schedule is doing, if there is one.
-    pub(crate) fn backups(&self, health: Option<&roost_api::backups::BackupHealth>) {
-        use roost_api::backups::BackupState as State;
-        let state = health.map(|health| health.state);
-        self.backed_up_ms.set(health.and_then(|health| health.last_ms).unwrap_or(0));
-        self.backup_scheduled.set(u64::from(state.is_some_and(|state| state != State::Paused)));
-        self.backup_failing.set(u64::from(state == Some(State::Failing)));
     }
 
     /// Counts a connection until the guard is dropped.
@@ -449,7 +422,8 @@ impl Metrics {
         self.term.set(status.term);
         self.is_leader.set(u64::from(status.leader == Some(status.node)));
         self.devices.set(devices as u64);
-        self.clock_wrong.set(u64::from(status.time.clock == ClockTrust::Contradicted));
+        let is_behind = crate::clock::behind_ms(cluster).is_some();
+        self.clock_wrong.set(u64::from(is_behind || status.time.clock == ClockTrust::Contradicted));
         self.settled_ms.set(status.time.settled_ms);
         self.alarm.set(u64::from(status.alarm.is_some()));
         // `room` is the disk space: `used` bytes of a limit of `most`.

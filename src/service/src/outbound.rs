@@ -31,7 +31,7 @@ pub(crate) const ACME: &str = "acme";
 pub(crate) const JWKS: &str = "jwks";
 
 pub(crate) fn job() -> Job {
-    Job::every("outbound_health", Duration::from_secs(1))
+    Job::every("outbound_health", Duration::from_secs(1)).when_idle(Duration::from_secs(10))
 }
 
 /// Reviews each caller's health.

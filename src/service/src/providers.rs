@@ -161,12 +161,7 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Credential,
     let unauthorized = |why: AuthError| error(ErrorCode::Unauthorized, why.to_string());
     let needs_provider = |why| {
         !sources.is_empty()
-            && verifier.may_need_provider_key_at(
-                token,
-                why,
-                has_all_sets,
-                service.cluster.unix_ms(),
-            )
+            && verifier.may_need_provider_key_at(token, why, has_all_sets, service.unix_ms())
     };
     let needs_node = |why| verifier.may_need_node_key(token, why);
     if !needs_provider(why) && !needs_node(why) {
@@ -191,7 +186,7 @@ pub(crate) async fn verify(service: &Service, token: &str) -> Result<Credential,
 /// to tell that this clock is wrong.
 fn verify_now(service: &Service, token: &str) -> Result<Credential, AuthError> {
     let verifier = &service.auth.verifier;
-    verifier.credential_at(token, service.cluster.unix_ms()).or_else(|why| match why {
+    verifier.credential_at(token, service.unix_ms()).or_else(|why| match why {
         AuthError::Expired => {
             let identity = verifier.verify(token).ok().filter(|it| it.is_command_line());
             verifier.credential_at(token, identity.ok_or(why)?.expires_at_ms - 1)

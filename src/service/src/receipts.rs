@@ -1,7 +1,7 @@
 //! Read positions, unread counts, and who has read a message.
 
 use roost_api::conversations::ReadersQuery;
-use roost_protocol::current::{MarkRead, Readers, ReadersPage, Unread, UnreadCount};
+use roost_protocol::current::{Label, MarkRead, Readers, ReadersPage, Unread, UnreadCount};
 use roost_protocol::{CompactString, ErrorBody, ErrorCode, build};
 use roost_storage::command::Command;
 use roost_storage::model::UserId;
@@ -29,7 +29,7 @@ impl Write for MarkRead {
 impl Query for Unread {
     async fn answer(self, by: Reader<'_>) -> Result<UnreadCount, ErrorBody> {
         by.catch_up(self.applied).await?;
-        by.service.reads.unread(by.user).await
+        by.service.reads.unread(by.user, self.label).await
     }
 }
 
@@ -93,10 +93,20 @@ impl Reads {
     }
 
     /// A user's unread count.
-    pub(crate) async fn unread(&self, user: UserId) -> Result<UnreadCount, ErrorBody> {
+    pub(crate) async fn unread(
+        &self,
+        user: UserId,
+        label: Option<Label>,
+    ) -> Result<UnreadCount, ErrorBody> {
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
-        let unread = self.view(move |view| view.unread_in_all(&user, shown_ms(view, clock_ms)));
+        let unread = self.view(move |view| {
+            view.unread_with_label(
+                &user,
+                label.as_ref().map(Label::as_str),
+                shown_ms(view, clock_ms),
+            )
+        });
         Ok(build!(UnreadCount { unread: unread.await?, applied }))
     }
 }

@@ -207,6 +207,8 @@ pub fn acceptor(
         .map_err(|why| why.to_string())?
         .with_no_client_auth()
         .with_cert_resolver(certificates.clone());
+    // Tickets need no state here, so any number of clients can resume. Their key is rotated, and never leaves the process.
+    config.ticketer = ring::Ticketer::new().map_err(|why| why.to_string())?;
     config.alpn_protocols = vec![HTTP_1.to_vec(), ACME.to_vec()];
     Ok((TlsAcceptor::from(Arc::new(config)), certificates))
 }
@@ -280,11 +282,8 @@ mod tests {
         }
     }
 
-    /// Whether a handshake succeeds for a client that trusts only this certificate.
-    async fn handshake_succeeds(
-        acceptor: &TlsAcceptor,
-        certificate: &CertificateDer<'static>,
-    ) -> bool {
+    /// A client that trusts only this certificate.
+    fn connector(certificate: &CertificateDer<'static>) -> tokio_rustls::TlsConnector {
         let mut roots = rustls::RootCertStore::empty();
         roots.add(certificate.clone()).unwrap();
         let config =
@@ -293,10 +292,46 @@ mod tests {
                 .unwrap()
                 .with_root_certificates(roots)
                 .with_no_client_auth();
-        let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
+        Arc::new(config).into()
+    }
+
+    /// Whether a handshake succeeds for such a client.
+    async fn handshake_succeeds(
+        acceptor: &TlsAcceptor,
+        certificate: &CertificateDer<'static>,
+    ) -> bool {
+        let connector = connector(certificate);
         let (ours, theirs) = tokio::io::duplex(64 * 1024);
         let name = "a.org".try_into().unwrap();
         tokio::join!(acceptor.accept(ours), connector.connect(name, theirs)).1.is_ok()
+    }
+
+    #[tokio::test]
+    async fn clients_resume_their_sessions_however_many_others_have_connected() {
+        use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+        let own = rcgen::generate_simple_self_signed(["a.org".into()]).unwrap();
+        let key = PrivateKeyDer::try_from(own.signing_key.serialize_der()).unwrap();
+        let (acceptor, _) =
+            acceptor(Certificate { chain: vec![own.cert.der().clone()], key }, None).unwrap();
+        let visit = async |connector: &tokio_rustls::TlsConnector| {
+            let (ours, theirs) = tokio::io::duplex(64 * 1024);
+            let (server, client) = tokio::join!(
+                acceptor.accept(ours),
+                connector.connect("a.org".try_into().unwrap(), theirs)
+            );
+            let (mut server, mut client) = (server.unwrap(), client.unwrap());
+            // The tickets precede this byte.
+            server.write_u8(1).await.unwrap();
+            client.read_u8().await.unwrap();
+            client.get_ref().1.handshake_kind()
+        };
+        let first = connector(own.cert.der());
+        visit(&first).await;
+        for _ in 0..300 {
+            visit(&connector(own.cert.der())).await;
+        }
+        assert_eq!(visit(&first).await, Some(rustls::HandshakeKind::Resumed));
     }
 
     #[tokio::test(start_paused = true)]

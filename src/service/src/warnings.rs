@@ -18,6 +18,9 @@ pub const SET_ISSUERS: &str = "Set token_issuers to the provider's `iss` value o
 /// How long before its expiry a certificate gets a warning, as in `monitoring/alerts.yml`.
 const EXPIRY_NOTICE_MS: u64 = 14 * 86_400_000;
 
+/// The same for the certificates with which nodes trust each other.
+const CLUSTER_EXPIRY_NOTICE_MS: u64 = 365 * 86_400_000;
+
 /// This node's warnings.
 pub fn all(service: &Service) -> Vec<Warning> {
     let mut all = Vec::new();
@@ -72,10 +75,23 @@ pub fn all(service: &Service) -> Vec<Warning> {
     all.extend(service.cluster.outgoing().progress().iter().filter_map(transfer));
     all.extend(restoring);
     all.extend(crate::backups::health::warning(service));
+    all.extend(service.backup_risks.lock().clone());
+    all.extend(crate::clock::warning(service));
+    all.extend(cluster_certificates(service));
+    all.extend(service.corruption.lock().as_ref().map(|why| {
+        let message = format!("its store is corrupt, and no peer could repair it: {why}");
+        Warning::new(
+            "store_corrupt",
+            message,
+            "Run roost check, and replace this node if another one passes",
+            true,
+        )
+    }));
     all.extend(crate::jobs::warnings(service));
     all.extend(crate::outbound::warnings(service));
     all.extend(crate::search::warning(service));
     all.extend(crate::retention::erasure::warning(service));
+    all.extend(crate::retention::erasure::copy_warning(service));
     let failures = service.providers.failures();
     if !failures.is_empty() {
         let message = format!("token_jwks: {}", failures.join("; "));
@@ -116,6 +132,15 @@ fn transfer(&Progress { to, sent, total, began: started, used, .. }: &Progress) 
         "Wait: it resumes after an interruption, unless the sender restarts",
         false,
     ))
+}
+
+fn cluster_certificates(service: &Service) -> Option<Warning> {
+    let (end_ms, now_ms) = ((*service.certificates_end_ms.lock())?, service.cluster.unix_ms());
+    let message =
+        format!("the cluster's CA or this node's certificate expires on {}", date(end_ms));
+    let action = "Nodes then refuse each other. Renew both: roost keys rotate-ca start";
+    (now_ms + CLUSTER_EXPIRY_NOTICE_MS > end_ms)
+        .then(|| Warning::new("cluster_certificate_expiring", message, action, now_ms > end_ms))
 }
 
 fn certificate(served: &Certificates, by_acme: bool) -> Option<Warning> {

@@ -82,7 +82,10 @@ impl ServerCertVerifier for ClusterOrSystemVerifier {
         if let Some(cluster) = &self.cluster {
             // Every node's certificate includes this name, regardless of its address.
             let any_node = ServerName::try_from(CLUSTER_NAME).expect("it is a name");
-            let verified = cluster.verify_server_cert(certificate, chain, &any_node, ocsp, now);
+            // A machine without a clock battery starts in 1970, and certificates of earlier releases begin in 2000.
+            let earliest = UnixTime::since_unix_epoch(std::time::Duration::from_secs(946_684_800));
+            let verified =
+                cluster.verify_server_cert(certificate, chain, &any_node, ocsp, now.max(earliest));
             if verified.is_ok() {
                 return verified;
             }

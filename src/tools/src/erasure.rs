@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use reqwest::Method;
-use roost_api::erasure::{ERASURE_PATH, ErasureSettings, ErasureStatus};
+use roost_api::erasure::{ERASURE_PATH, ErasureSettings, ErasureStatus, WAITING_FOR_SPACE};
 use roost_config::duration;
 use tokio::time::sleep;
 
@@ -17,13 +17,15 @@ use super::target::Target;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Polls between progress messages of `--wait`.
 const POLLS_PER_MESSAGE: u32 = 60;
+/// `--wait` gives up on a node after so many polls without disk space, in which it has tried twice.
+const POLLS_WITHOUT_SPACE: u32 = 70;
 const DAY_MS: u64 = 86_400_000;
 
 /// Erase deleted text from the nodes' files, or show how far that is
 ///
-/// Recalled, expired and deleted text is hidden at once. It leaves each node's tables, log and search index within the
-/// deadline, which is 30 days by default. Backups and open reports keep it. The exit status is 7 if a node does not answer,
-/// is past the deadline, or cannot erase its tables.
+/// Recalled, expired and deleted text is hidden at once. It leaves each node's tables, log, search index and uploaded
+/// files, and the bucket, within the deadline, which is 30 days by default. Backups and open reports keep it. The exit status is 7 if a node does not answer,
+/// is past the deadline, or has no disk space to erase its tables.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -113,10 +115,15 @@ impl Nodes {
                 && it.running
                 && (requested_ms.is_none() || it.erased_before_ms < requested_ms)
         };
-        let mut polls = 0;
+        let (mut polls, mut polls_without_space) = (0, 0);
         let (all, mut problems) = loop {
             let (all, failures) = self.query_nodes(requested_ms).await?;
             let Some(awaited) = all.iter().find(is_awaited) else { break (all, failures) };
+            let is_stuck = all.iter().filter(is_awaited).all(lacks_space);
+            polls_without_space = if is_stuck { polls_without_space + 1 } else { 0 };
+            if polls_without_space == POLLS_WITHOUT_SPACE {
+                break (all, failures);
+            }
             polls += 1;
             if polls % POLLS_PER_MESSAGE == 0 {
                 note!("node {}: {}", awaited.node, state(awaited));
@@ -162,11 +169,20 @@ fn state(status: &ErasureStatus) -> String {
     }
 }
 
+fn lacks_space(status: &ErasureStatus) -> bool {
+    status.waiting_for.as_deref() == Some(WAITING_FOR_SPACE)
+}
+
 fn problem(status: &ErasureStatus) -> Option<String> {
     let node = status.node;
     match (status.overdue, status.tables_skipped) {
         (true, _) => Some(format!("node {node} is past the deadline")),
-        (_, true) => Some(format!("node {node} runs on sled, whose files may keep deleted text")),
+        (_, true) => Some(format!(
+            "node {node} has no disk space to rebuild sled's files, which keep deleted text"
+        )),
+        _ if lacks_space(status) => {
+            Some(format!("node {node} has no disk space to erase, and continues once it has"))
+        }
         _ => None,
     }
 }

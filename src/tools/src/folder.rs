@@ -59,12 +59,27 @@ impl Description {
         Ok(Some(found))
     }
 
-    /// Writes one of the two files atomically.
+    /// Changes only the client address in a folder's `node.toml`, since a start may yet fail on its other settings.
+    #[doc(hidden)]
+    pub fn move_node(folder: &Path, client: String) -> anyhow::Result<()> {
+        let path = folder.join(NODE_FILE);
+        let mut found: Self = roost_config::parse_toml(&roost_config::read_text(&path)?)?;
+        match &mut found.nodes[..] {
+            [node] if node.client != client => node.client = client,
+            _ => return Ok(()),
+        }
+        found.write(&path)
+    }
+
+    /// Writes one of the two files atomically. One that is current stays, since the disk may be full.
     pub fn write(&self, path: &Path) -> anyhow::Result<()> {
         let text = format!(
             "# Written by roost for its own commands, which find the cluster here. Not read by nodes.\n{}",
             toml::to_string(self)?
         );
+        if fs::read(path).is_ok_and(|current| current == text.as_bytes()) {
+            return Ok(());
+        }
         let staged = path.with_extension("toml.new");
         fs::write(&staged, text)
             .and_then(|()| fs::rename(&staged, path))

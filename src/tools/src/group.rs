@@ -2,6 +2,8 @@
 //!
 //! User actions run as that user. Membership changes run as an administrator, who need not be a member.
 
+mod permissions;
+
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
@@ -44,7 +46,8 @@ Examples:
   roost group readers g-0-1 9 --as bob                     who has read message 9
   roost group add g-0-1 dave erin
   roost group remove g-0-1 carol
-  roost group keep g-0-1 30d                               or forever, or until-delivered")]
+  roost group keep g-0-1 30d                               or forever, or until-delivered
+  roost group set g-0-1 --managed recall=backend --slow 30s --label support")]
 pub struct Group {
     #[command(subcommand)]
     command: GroupCommand,
@@ -61,6 +64,7 @@ enum GroupCommand {
     Add(Add),
     Remove(Remove),
     Keep(Keep),
+    Set(permissions::Set),
 }
 
 /// List a user's conversations
@@ -218,6 +222,7 @@ impl Group {
             GroupCommand::Readers(readers) => readers.run().await,
             GroupCommand::Add(Add { change }) => change.run(&Method::PUT).await,
             GroupCommand::Remove(Remove { change }) => change.run(&Method::DELETE).await,
+            GroupCommand::Set(set) => set.run().await,
             GroupCommand::Keep(keep) => keep.run().await,
         }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::future::join_all;
 use roost_api::health::{LIVENESS_PATH, READINESS_PATH};
+use roost_api::verdict::VERDICT_PATH;
 use roost_config::path_parser;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -33,8 +34,7 @@ pub struct Health {
     /// Also check that the node can serve: it knows a leader and has caught up with it
     #[arg(long)]
     ready: bool,
-    /// Also pass if the port is closed: a node does not listen while it starts, repairs itself or waits for disk
-    /// space
+    /// Also pass while the node starts, repairs itself or waits for disk space, or its port is closed
     #[arg(long, conflicts_with = "ready")]
     live: bool,
     /// The data directory [default: ./roost-data]
@@ -55,7 +55,10 @@ impl Health {
         let (anonymous, live) = (&anonymous, self.live);
         let answers = join_all(addresses.iter().map(|address| async move {
             let response = probe_health(address, path, anonymous).await;
-            if response.is_err() && live && is_closed(address).await { Ok(()) } else { response }
+            // Only a node without Raft gives its verdict without a token.
+            let is_busy = async || probe_health(address, VERDICT_PATH, anonymous).await.is_ok();
+            let passes = response.is_err() && live && (is_closed(address).await || is_busy().await);
+            if passes { Ok(()) } else { response }
         }))
         .await;
         let failures: Vec<_> = answers.into_iter().filter_map(Result::err).collect();

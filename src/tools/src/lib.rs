@@ -51,6 +51,7 @@ pub mod target;
 pub mod token;
 pub mod upgrade;
 pub mod user;
+mod usage;
 pub mod wait;
 mod watch;
 pub mod webhook;

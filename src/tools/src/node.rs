@@ -11,13 +11,16 @@ use roost_api::nodes::{
     DEMOTE_PATH, LEADER_PATH, LeaderMoved, NODE_PATH, NODES_PATH, NewLeader, NewNode, NodeAdded,
     NodeAddress, NodeMoved, NodeRemoved, PROMOTE_PATH, RemovedNodeKey, RoleChanged,
 };
+use roost_api::verdict::{CLOCK_PATH, ClockAccepted};
 use roost_cluster::MAX_NODES;
 use roost_config::host_of;
 use roost_storage::version::REPLICAS;
 use tokio::time::sleep;
 
 use super::api::is_loopback;
-use super::output::{note, say};
+use super::exit::{Cause, Failure};
+use super::output::{note, say, time};
+use super::status::verdict;
 use super::target::Target;
 use crate::invitation::{Invitation, digest};
 
@@ -128,6 +131,14 @@ enum Action {
         #[command(flatten)]
         target: Target,
     },
+    /// Accept clocks that are behind the cluster's log
+    ///
+    /// Tokens expire by the latest time that the log has reached. Run this if the clocks were ahead, and are right now.
+    /// Tokens that had expired in between are valid again.
+    AcceptClock {
+        #[command(flatten)]
+        target: Target,
+    },
 }
 
 impl Node {
@@ -157,6 +168,11 @@ impl Node {
             }
             Action::Remove { node, retire_keys, target } => {
                 remove(node, retire_keys, &target).await
+            }
+            Action::AcceptClock { target } => {
+                let accepted: ClockAccepted = target.api()?.fetch(Method::POST, CLOCK_PATH).await?;
+                say!("tokens expire by the cluster's clocks, which show {}", time(accepted.now_ms));
+                Ok(())
             }
             Action::Lead { node, target } => {
                 let _: LeaderMoved =
@@ -201,6 +217,13 @@ async fn invite(
     let cluster: NodeStatus = target.api()?.fetch(Method::GET, CLUSTER_PATH).await?;
     if let Some(node) = replaces.filter(|node| !cluster.nodes.contains_key(node)) {
         bail!("node {node} is not a member of this cluster");
+    }
+    let judged = verdict::find(target, &target.survey().await?).await;
+    // A full disk is a reason to replace a node.
+    if !judged.sends && judged.code != "disk_full" {
+        let why =
+            format!("no node can join now: {}. `roost status` says what to do", judged.reason);
+        return Err(Failure::new(Cause::Unhealthy, why).into());
     }
     if replaces.is_none() && cluster.nodes.len() >= MAX_NODES {
         bail!(

@@ -196,13 +196,7 @@ pub fn data_flag(data: &Path) -> String {
     if std::path::absolute(data).ok() == default {
         return String::new();
     }
-    let text = data.display().to_string();
-    let plain = text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_./".contains(&byte));
-    if plain {
-        format!(" --data {text}")
-    } else {
-        format!(" --data '{}'", text.replace('\'', r"'\''"))
-    }
+    roost_config::quote::data_flag(data)
 }
 
 #[cfg(test)]

@@ -3,9 +3,11 @@
 use anyhow::bail;
 use clap::Args;
 use reqwest::Method;
-use roost_api::policies::POLICIES_PATH;
-use serde_json::{Map, Value};
+use roost_api::policies::{POLICIES_PATH, PRESET_PATH};
+use roost_config::ByteSize;
+use serde_json::{Map, Value, json};
 
+use super::api::Api;
 use super::output::{pretty_json, say};
 use super::setting;
 use super::target::Target;
@@ -17,11 +19,13 @@ use super::target::Target;
 #[command(after_help = "\
 Examples:
   roost policy                                 show the policies
+  roost policy preset public                   safe values for open sign-up
   roost policy direct=contacts presence=shared
   roost policy user_rate=600                   writes per minute; =none removes the limit")]
 pub struct Policy {
     /// The policies to change: `direct`, `groups`, `add`, `presence`, `profiles`, `profile_readers`,
-    /// `group_visibility`, `edits`, `blocks`, `push_tokens`, `user_rate`, `connection_rate`
+    /// `group_visibility`, `edits`, `blocks`, `push_tokens`, `contact_requests`, `recipients`, `user_rate`,
+    /// `connection_rate`, and the other limits that begin with `user_`. Or `preset public`, which keeps stricter values
     #[arg(value_name = "NAME=VALUE")]
     changes: Vec<String>,
     /// Print JSON
@@ -35,6 +39,12 @@ impl Policy {
     /// Shows the policies, after the changes if there are any.
     pub async fn run(self) -> anyhow::Result<()> {
         let api = self.target.api()?;
+        if let Some((first, rest)) = self.changes.split_first()
+            && first.trim().eq_ignore_ascii_case("preset")
+        {
+            let [name] = rest else { bail!("name one preset: `roost policy preset public`") };
+            return apply_preset(&api, &name.trim().to_lowercase(), self.json).await;
+        }
         // By name rather than as `Policies`: the node's release decides which policies there are.
         let changed = |policies: &mut Map<String, Value>| {
             for change in &self.changes {
@@ -47,22 +57,56 @@ impl Policy {
             true => api.fetch(Method::GET, POLICIES_PATH).await?,
             false => setting::change(&api, (POLICIES_PATH, POLICIES_PATH), changed).await?,
         };
-        if self.json {
-            return pretty_json(&Value::Object(policies));
-        }
-        for (name, value) in policies {
-            match value {
-                Value::Null => say!("{name}=none"),
-                Value::String(word) => say!("{name}={word}"),
-                other => say!("{name}={other}"),
-            }
-        }
-        Ok(())
+        show(policies, self.json)
+    }
+}
+
+/// Applies a preset, and shows what it has changed.
+async fn apply_preset(api: &Api, name: &str, as_json: bool) -> anyhow::Result<()> {
+    let before: Map<String, Value> = api.fetch(Method::GET, POLICIES_PATH).await?;
+    let unchanged = |_: &mut Map<String, Value>| Ok(());
+    let after: Map<String, Value> =
+        setting::change(api, (&PRESET_PATH.fill([&name]), POLICIES_PATH), unchanged).await?;
+    let changes = after
+        .iter()
+        .filter_map(|(name, new)| Some((name, before.get(name).filter(|old| *old != new)?, new)));
+    if as_json {
+        let changes =
+            changes.map(|(name, old, new)| (name.clone(), json!({ "from": old, "to": new })));
+        return pretty_json(
+            &json!({ "changed": changes.collect::<Map<_, _>>(), "policies": after }),
+        );
+    }
+    for (name, old, new) in changes {
+        say!("{name}: {} -> {}", word(old), word(new));
+    }
+    if before == after {
+        say!("nothing changed: the policies are at least as strict as this preset");
+    }
+    Ok(())
+}
+
+/// Prints policies or limits.
+pub(crate) fn show(values: Map<String, Value>, as_json: bool) -> anyhow::Result<()> {
+    if as_json {
+        return pretty_json(&Value::Object(values));
+    }
+    for (name, value) in values {
+        say!("{name}={}", word(&value));
+    }
+    Ok(())
+}
+
+fn word(value: &Value) -> String {
+    match value {
+        Value::Null => "none".to_owned(),
+        Value::String(word) => word.clone(),
+        other => other.to_string(),
     }
 }
 
 /// Parses a change, checking its name against the cluster's policies.
-fn parse(change: &str, known: &Map<String, Value>) -> anyhow::Result<(String, Value)> {
+pub(crate) fn parse(change: &str, known: &Map<String, Value>) -> anyhow::Result<(String, Value)> {
     let all = || known.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
     let Some((name, value)) = change.split_once('=') else {
         bail!("invalid change `{change}`: use NAME=VALUE, with one of {}", all());
@@ -74,6 +118,9 @@ fn parse(change: &str, known: &Map<String, Value>) -> anyhow::Result<(String, Va
     let value = match value.parse::<u64>() {
         Ok(number) => number.into(),
         Err(_) if value == "none" => Value::Null,
+        Err(_) if name.contains("bytes") => {
+            value.parse::<ByteSize>().map_err(anyhow::Error::msg)?.0.into()
+        }
         Err(_) => value.replace('-', "_").into(),
     };
     Ok((name, value))
@@ -81,19 +128,18 @@ fn parse(change: &str, known: &Map<String, Value>) -> anyhow::Result<(String, Va
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]
     fn a_change_is_read_as_people_type_it() {
-        let known = json!({ "direct": "anyone", "user_rate": null });
+        let known = json!({ "direct": "anyone", "user_rate": null, "user_x_bytes": null });
         let Value::Object(known) = known else { panic!("an object") };
         for (typed, value) in [
             ("direct=contacts", json!("contacts")),
             (" Direct = Back-End ", json!("back_end")),
             ("user-rate=600", json!(600)),
             ("user_rate=none", Value::Null),
+            ("user_x_bytes=2 MiB", json!(2 << 20)),
         ] {
             assert_eq!(parse(typed, &known).unwrap().1, value, "{typed}");
         }

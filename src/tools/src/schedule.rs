@@ -56,7 +56,7 @@ impl Schedule {
         // If files are encrypted, any change turns backup encryption on.
         if kept.encrypt && !self.changes.is_empty() {
             note!(
-                "note: copy backup.key from this node's key directory to all other nodes, and keep a copy elsewhere: \
+                "note: the nodes share backup.key from this node's key directory. Keep a copy off the cluster: \
                  nothing can be restored without it"
             );
         }

@@ -1,6 +1,8 @@
 //! `roost status`: the nodes' replication state and health.
 
+mod bundle;
 mod latency;
+pub(crate) mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -33,13 +35,15 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Show the status of the cluster's nodes
 ///
-/// Shows roles, leader, term, log positions, stored data, latency, and whether the nodes' states are equal. Exits with
+/// Begins with a verdict on standard error: whether sends work, why not, and the command to run next. Then it
+/// shows roles, leader, term, log positions, stored data, latency, and whether the nodes' states are equal. Exits with
 /// status 0 if all nodes respond, can serve and agree; otherwise reports the problems and exits with status 7.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost status
   roost status --watch
+  roost status --bundle support.zip
   roost status --json --data ./roost-data
   roost status --addr 10.0.0.1:7070,10.0.0.2:7070")]
 pub struct Status {
@@ -49,6 +53,10 @@ pub struct Status {
     /// Show a live view of the cluster; press q to quit
     #[arg(long, conflicts_with = "json")]
     watch: bool,
+    /// Also write a support bundle: a ZIP file without messages, tokens or keys. It works for a stopped node too, and
+    /// the exit status then only says whether the file was written
+    #[arg(long, value_name = "FILE", conflicts_with = "watch", value_parser = roost_config::path_parser())]
+    bundle: Option<std::path::PathBuf>,
     #[command(flatten)]
     target: Target,
 }
@@ -59,26 +67,52 @@ impl Status {
         if self.watch {
             return watch::run(self.target.addresses()?, &self.target.access()?).await;
         }
-        let mut answers = self.target.survey().await?;
+        let mut answers = match self.target.survey().await {
+            // A directory without keys is worth a bundle too.
+            Err(why) if self.bundle.is_some() => {
+                note!("warning: {why:#}");
+                Vec::new()
+            }
+            answers => answers?,
+        };
         let until = Instant::now() + RECONNECT_GRACE;
         while broken_links(&answers).next().is_some() && Instant::now() < until {
             sleep(RETRY_INTERVAL).await;
             answers = self.target.survey().await?;
         }
-        let found_problems = problems(&answers);
+        let (found_problems, judged) =
+            (problems(&answers), verdict::find(&self.target, &answers).await);
+        verdict::print(&judged);
         if self.json {
-            pretty_json(&answers)?;
+            let entries = answers.iter().map(|answer| Entry { answer, verdict: &judged });
+            pretty_json(&entries.collect::<Vec<_>>())?;
         } else {
             print_tables(&answers);
         }
         found_problems.iter().for_each(|trouble| note!("{trouble}"));
         let notices = notices(&answers);
         notices.iter().for_each(|notice| note!("warning: {notice}"));
-        match verdict(&answers, found_problems.len() + unhealthy(&answers)) {
+        if let Some(path) = &self.bundle {
+            bundle::write(path, &self.target, &answers, &judged).await?;
+            note!("wrote the support bundle {}", path.display());
+            return Ok(());
+        }
+        match verdict(
+            &answers,
+            found_problems.len() + unhealthy(&answers) + usize::from(!judged.sends),
+        ) {
             Some(failure) => Err(failure.into()),
             None => Ok(()),
         }
     }
+}
+
+/// A node's entry in the JSON output. The output is an array, so each entry repeats the verdict.
+#[derive(serde::Serialize)]
+struct Entry<'a> {
+    #[serde(flatten)]
+    answer: &'a Answer,
+    verdict: &'a roost_api::verdict::Verdict,
 }
 
 pub(crate) fn verdict(answers: &[Answer], problems: usize) -> Option<Failure> {
@@ -145,7 +179,12 @@ fn print_tables(answers: &[Answer]) {
         say!("{}", super::rotate_ca::progress(rotation));
     }
     if let Some(BackupHealth { state, last_ms, reason }) = backups(answers) {
+        let risks = ["backup_key_missing", "backup_destination_unusable", "backup_not_shared"];
+        let is_at_risk = statuses(answers)
+            .flat_map(|it| &it.warnings)
+            .any(|it| risks.contains(&it.code.as_str()));
         let state = match state {
+            BackupState::Ok if is_at_risk => "made, but at risk (see the warnings)".to_owned(),
             BackupState::Ok => "ok".to_owned(),
             BackupState::Pending if reason.is_some() => "copying files".to_owned(),
             BackupState::Pending => "waiting for the first one at this destination".to_owned(),
@@ -289,10 +328,15 @@ fn silence(answer: &Answer, all: &[Answer]) -> Option<Problem> {
             "It may be repairing its store: wait while that transfer advances, and start it otherwise",
         ));
     }
-    let instead = answer.node().map_or(String::new(), |node| {
+    // A replacement needs a quorum. Without one, the verdict says what to do.
+    let has_quorum = statuses(all).any(|status| status.ready != Some(false));
+    let instead = answer.node().filter(|_| has_quorum).map_or(String::new(), |node| {
         format!("; if its disk is lost, replace it: roost node replace {node}")
     });
-    Some(problem(what, format!("Start that node{instead}")))
+    Some(problem(
+        what,
+        format!("Start that node, unless it waits for disk space or a repair{instead}"),
+    ))
 }
 
 /// How full a node's disk is.

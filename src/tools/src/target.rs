@@ -76,6 +76,7 @@ impl Folders {
             return Ok(keys.clone());
         }
         let data = self.data()?;
+        roost_config::refuse_locked(&data)?;
         Ok(Description::find(&data)?.map_or_else(|| data.join("keys"), |found| found.keys))
     }
 

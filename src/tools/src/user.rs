@@ -18,17 +18,19 @@ use tokio::time::sleep;
 use super::output::{json_line, name, note, say};
 use super::target::Target;
 use super::webhook::ask;
-use super::{directory, files};
+use super::{directory, files, usage};
 
 /// Poll interval of a deletion's progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// List, sign out, suspend or delete users, and export their data
+/// List, limit, sign out, suspend or delete users, and export their data
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   roost user list --name ann                 those whose name begins so
   roost user presence alice                  online, or when last seen
+  roost user top                             those who cost most
+  roost user limits alice user_rate=6000     more than the policy allows
   roost user sign-out alice --device phone   a lost phone
   roost user sign-out alice                  on all devices
   roost user suspend alice                   until `roost user unsuspend alice`
@@ -45,6 +47,8 @@ pub struct User {
 enum UserCommand {
     List(directory::Users),
     Presence(directory::Presence),
+    Top(usage::Top),
+    Limits(usage::Limits),
     Delete(Delete),
     Restore(Restore),
     Export(Export),
@@ -132,6 +136,8 @@ impl User {
         match self.command {
             UserCommand::List(list) => list.run().await,
             UserCommand::Presence(presence) => presence.run().await,
+            UserCommand::Top(top) => top.run().await,
+            UserCommand::Limits(limits) => limits.run().await,
             UserCommand::Delete(delete) => delete.run().await,
             UserCommand::Restore(restore) => restore.run().await,
             UserCommand::Export(export) => export.run().await,

@@ -20,8 +20,8 @@ use crate::engine::Change;
 use crate::fs::{Disk, OpenMode};
 use crate::limits::MAX_FRAME_BYTES;
 use crate::model::ShardId;
-use crate::store::AppliedState;
 use crate::store::records::State;
+use crate::store::{AppliedState, Lineage};
 use crate::{Fault, codec};
 
 const MAGIC: [u8; 8] = *b"ROOSTINS";
@@ -45,6 +45,14 @@ impl Spool {
         while reader.next(&mut |_| Ok(()))? {}
         self.sync()?;
         Ok(State::decode(&reader.head().meta)?.applied_state())
+    }
+
+    /// The lineage of a verified snapshot.
+    ///
+    /// # Errors
+    /// A fault of the disk.
+    pub fn lineage(&self, shard: ShardId) -> Result<Lineage, Fault> {
+        Ok(Lineage::of(&State::decode(&self.reader(shard, 0)?.head().meta)?))
     }
 
     /// Makes a verified snapshot the state of the store that next opens its directory.
@@ -107,7 +115,7 @@ impl Cold {
         self.stop_on_fault(|| {
             spool.commit(self.shard)?;
             self.drop_export(&mut work)?;
-            self.recover_install()
+            self.replace_all(|| self.recover_install())
         })
     }
 
@@ -116,6 +124,7 @@ impl Cold {
         let Some(mut progress) = self.read_progress()? else { return Ok(false) };
         let mut spool = Spool::list(self.disk.clone(), &self.dir)?;
         if progress.offset == 0 {
+            self.drop_copy_for_install()?;
             self.clear()?;
         }
         while let Some(offset) = self.install_step(&spool, &progress)? {

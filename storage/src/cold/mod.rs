@@ -11,6 +11,8 @@
 //!                        ▲ from here on it counts
 //! ```
 //!
+//! An engine that may lose what it has flushed keeps its journals, in a [recovery copy](copy).
+//!
 //! Each step's name is synced before the next begins, so at any crash at most one journal or one
 //! snapshot install is under way. Snapshots ([`snapshot`]) keep the same discipline.
 //!
@@ -28,7 +30,10 @@ mod stream;
 mod snapshot;
 mod spool;
 mod install;
+mod copy;
 mod moment;
+mod cache;
+mod reads;
 #[cfg(test)]
 mod tests;
 
@@ -40,6 +45,10 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use xxhash_rust::xxh3::xxh3_128;
 
+use self::cache::{ChangedKeys, ReadCache};
+pub(crate) use self::cache::{Read, dry_run, engine_reads};
+use self::copy::RecoveryCopy;
+pub(crate) use self::copy::can_rebuild;
 use self::file::{FileKind, Head, Reader};
 pub(crate) use self::moment::Pairs;
 use self::snapshot::ExportedSnapshot;
@@ -50,7 +59,7 @@ pub(crate) use self::stream::Stream;
 use self::writer::Writer;
 use crate::Fault;
 use crate::activity::Activity;
-use crate::engine::{ChangeRef, Compacted, Direction, Engine, Goal, Pair, Sink};
+use crate::engine::{ChangeRef, Compacted, Direction, Engine, Goal, IsLost, Pair, Sink};
 use crate::fs::Disk;
 use crate::limits::MAX_VALUE_BYTES;
 use crate::model::ShardId;
@@ -58,6 +67,8 @@ use crate::planted::{self, Bug};
 
 const JOURNAL: &str = "checkpoint.journal";
 const JOURNAL_DRAFT: &str = "checkpoint.tmp";
+/// The smallest cache holds what a message to the largest conversation without a stream needs.
+const MIN_CACHE_BYTES: usize = 8 * 1024 * 1024;
 
 /// One shard's cold tier. Readers at any time; checkpoint, export and import wait for each other.
 #[derive(Debug)]
@@ -74,6 +85,9 @@ pub(crate) struct Cold {
     incoming: AtomicU64,
     /// Bytes that checkpoints have put, for those who hold an older moment.
     written: AtomicU64,
+    cache: ReadCache,
+    /// Its files change only while `work` is held.
+    copy: Mutex<RecoveryCopy>,
 }
 
 #[derive(Debug, Default)]
@@ -105,15 +119,25 @@ impl Cold {
             stopped: OnceLock::new(),
             incoming: AtomicU64::new(0),
             written: AtomicU64::new(0),
+            cache: ReadCache::with_capacity(MIN_CACHE_BYTES),
+            copy: Mutex::default(),
         };
         // A process may have died before it synced a name that we see now: what recovery builds
         // on must not vanish with the power meanwhile.
         cold.sync_dir()?;
+        // Recovery may need their space.
+        cold.remove_stale_files()?;
+        cold.open_copy()?;
         cold.recover_checkpoint()?;
         cold.recover_install()?;
-        cold.remove_stale_files()?;
+        cold.check_copy()?;
         let meta = cold.meta();
         Ok((cold, meta))
+    }
+
+    /// Sets the capacity of its cache, in bytes.
+    pub(crate) fn with_cache(self, bytes: usize) -> Self {
+        Self { cache: ReadCache::with_capacity(bytes.max(MIN_CACHE_BYTES)), ..self }
     }
 
     /// The shard that it holds.
@@ -124,38 +148,6 @@ impl Cold {
     /// The newest finished checkpoint's meta.
     pub(crate) fn meta(&self) -> Option<Vec<u8>> {
         self.meta.read().clone()
-    }
-
-    /// A key's value.
-    pub(crate) fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
-        self.check_running()?;
-        self.engine.get(&key::stored(self.shard, key))
-    }
-
-    /// Up to `limit` pairs with `start <= key < end`, ascending.
-    pub(crate) fn scan(&self, start: &[u8], end: &[u8], limit: usize) -> Result<Vec<Pair>, Fault> {
-        self.check_running()?;
-        let (start, end) = self.stored_range(start, end);
-        Ok(bare_pairs(self.engine.scan(&start, &end, limit)?))
-    }
-
-    /// Up to `limit` keys with `start <= key < end`, ascending, without their values.
-    pub(crate) fn keys(
-        &self,
-        start: &[u8],
-        end: &[u8],
-        limit: usize,
-    ) -> Result<Vec<Vec<u8>>, Fault> {
-        self.check_running()?;
-        let (start, end) = self.stored_range(start, end);
-        let mut keys = Vec::new();
-        if limit > 0 {
-            self.engine.visit(&start, &end, Direction::Ascending, &mut |stored, _| {
-                keys.push(key::bare(stored).to_vec());
-                if keys.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-            })?;
-        }
-        Ok(keys)
     }
 
     /// Reads all from a key on until it had so many bytes; the last key then, and none at the end. After a fault too: it
@@ -174,18 +166,6 @@ impl Cold {
         Ok(last)
     }
 
-    /// Up to `limit` pairs with `start <= key < end`, descending from the end.
-    pub(crate) fn scan_back(
-        &self,
-        start: &[u8],
-        end: &[u8],
-        limit: usize,
-    ) -> Result<Vec<Pair>, Fault> {
-        self.check_running()?;
-        let (start, end) = self.stored_range(start, end);
-        Ok(bare_pairs(self.engine.scan_back(&start, &end, limit)?))
-    }
-
     /// The engine's [`Engine::merge_bytes`].
     pub(crate) fn merge_bytes(&self) -> usize {
         self.engine.merge_bytes()
@@ -196,6 +176,14 @@ impl Cold {
         self.engine.compact(from, goal)
     }
 
+    /// See [`Engine::erase`]. `is_lost` gets the hot tier's keys; the meta's old values are always lost.
+    pub(crate) fn erase(&self, from: &[u8], is_lost: &IsLost<'_>) -> Result<Compacted, Fault> {
+        let (start, end) = self.stored_range(key::LOWEST, key::END);
+        self.engine.erase(from, &|stored, values| {
+            !(&*start..&*end).contains(&stored) || is_lost(key::bare(stored), values)
+        })
+    }
+
     /// Whether readers see a checkpoint's changes all at once, so that a value may move to another key.
     pub(crate) fn is_atomic(&self) -> bool {
         self.engine.writes_sorted_whole()
@@ -203,7 +191,8 @@ impl Cold {
 
     /// About how many bytes a value takes on disk.
     pub(crate) fn stored_bytes(&self, value: &[u8]) -> usize {
-        self.engine.stored_bytes(value)
+        let percent = self.copy.lock().percent.unwrap_or(if self.needs_copy() { 200 } else { 100 });
+        self.engine.stored_bytes(value) * percent as usize / 100
     }
 
     /// Has the engine remove files that it has replaced.
@@ -215,9 +204,9 @@ impl Cold {
         self.engine.compaction()
     }
 
-    /// Bytes that the engine takes on disk, as far as it knows.
+    /// Bytes that the engine and its copy take on disk, as far as it knows.
     pub(crate) fn disk_bytes(&self) -> Result<u64, Fault> {
-        self.engine.disk_bytes()
+        Ok(self.engine.disk_bytes()? + self.copy.lock().bytes())
     }
 
     /// Puts changes into the tier as one checkpoint, described by `meta` (opaque here). `changes`
@@ -236,14 +225,24 @@ impl Cold {
             if meta.len() > MAX_VALUE_BYTES {
                 return Err(Fault::invariant("a checkpoint's meta is larger than any value"));
             }
+            let mut changed = ChangedKeys::default();
+            let changes = |sink: &mut Sink<'_>| {
+                changes(&mut |change| {
+                    changed.add(change.key());
+                    sink(change)
+                })?;
+                // No engine shows a change before it has all of them.
+                self.cache.begin_change();
+                Ok(())
+            };
             if self.engine.writes_sorted_whole() {
                 self.put_whole(meta, changes)?;
             } else {
                 let journal = self.path(JOURNAL);
                 self.write_journal(meta, &journal, changes)?;
-                self.put_file(&mut self.open_file(&journal, FileKind::Journal)?, false)?;
-                self.finish_checkpoint()?;
+                self.put_journal(false)?;
             }
+            self.cache.end_change(Some(changed));
             self.drop_export(&mut work)
         })
     }
@@ -320,10 +319,11 @@ impl Cold {
         Ok(())
     }
 
-    /// Removes the journal of a checkpoint that the engine has.
-    fn finish_checkpoint(&self) -> Result<(), Fault> {
-        self.remove(&self.path(JOURNAL))?;
-        self.sync_dir()
+    /// Finishes the checkpoint that the journal has.
+    fn put_journal(&self, half: bool) -> Result<(), Fault> {
+        let mut journal = self.open_file(&self.path(JOURNAL), FileKind::Journal)?;
+        self.put_file(&mut journal, half)?;
+        self.retire_journal(journal.head().clone(), journal.offset())
     }
 
     /// Puts a whole journal again. It got its name only after it was synced, so one that is not
@@ -339,9 +339,7 @@ impl Cold {
             let what = "the engine does not hold the checkpoint that the journal builds on";
             return Err(Fault::corrupt(what));
         }
-        let mut journal = self.open_file(&path, FileKind::Journal)?;
-        self.put_file(&mut journal, planted::is(Bug::HalfJournal))?;
-        self.finish_checkpoint()
+        self.put_journal(planted::is(Bug::HalfJournal))
     }
 
     fn stored_range(&self, start: &[u8], end: &[u8]) -> (Vec<u8>, Vec<u8>) {
@@ -420,8 +418,4 @@ impl Order {
         self.last.extend_from_slice(change.key());
         Ok(())
     }
-}
-
-fn bare_pairs(pairs: Vec<Pair>) -> Vec<Pair> {
-    pairs.into_iter().map(|(stored, value)| (key::bare(&stored).to_vec(), value)).collect()
 }

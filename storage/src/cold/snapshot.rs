@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! send     engine's moment ─▶ stream           or, of an engine that can't hold one:
+//!          the recovery copy ─▶ stream         or, without one:
 //!          snapshot-<hash of the meta>.snap ─▶ stream
 //! import   incoming-N ─check, sync─▶ install.snap ─▶ clear, meta, keys ─▶ engine flush ─▶ removed
 //!                                    ▲ from here on the new state counts
@@ -106,12 +107,12 @@ impl Cold {
             let written = self.written.load(Ordering::Relaxed);
             return Ok((Stream::of(content, self.shard, meta.clone(), written)?, meta));
         }
-        let ExportedSnapshot { path, len, meta } = self.export_as(&mut work)?;
-        let file = self.stop_on_fault(|| {
-            let opened = self.disk.open(&path, OpenMode::Existing);
-            opened.map_err(|error| Fault::io("open an exported snapshot", error))
-        })?;
-        Ok((Stream::File { file, at: 0, len }, meta))
+        let meta = self.checkpointed_meta()?;
+        if let Some(copy) = self.read_copy()? {
+            return Ok((copy, meta));
+        }
+        let ExportedSnapshot { path, len, .. } = self.export_as(&mut work)?;
+        Ok((self.stream_file(&path, len)?, meta))
     }
 
     /// The next `size` bytes of a stream, or what is left; none at the end.
@@ -154,7 +155,7 @@ impl Cold {
             // Else each attempt would fill the disk for all others.
             self.look_for_room(self.stop_on_fault(|| self.engine.disk_bytes())?)?;
         }
-        let written = self.unless_full(&path, || self.write_export(&path, &meta));
+        let written = self.unless_full(&path, || self.write_export(&path, &meta, u64::MAX));
         work.lacked_room = written.is_err();
         let len = written?;
         let exported = ExportedSnapshot { path, len, meta };
@@ -238,7 +239,7 @@ impl Cold {
             let install = self.path(INSTALL);
             self.rename(path, &install)?;
             self.drop_export(&mut work)?;
-            self.install(&install)
+            self.replace_all(|| self.install(&install))
         })
     }
 
@@ -264,20 +265,31 @@ impl Cold {
                 matches!(name.as_str(), JOURNAL_DRAFT | EXPORT_DRAFT | super::install::DRAFT);
             let is_received =
                 name.starts_with(INCOMING_PREFIX) && super::spool::parse(&name).is_none();
-            if draft || is_received || name.starts_with(EXPORT_PREFIX) {
+            let is_export =
+                name.starts_with(EXPORT_PREFIX) && !name.starts_with(super::copy::PREFIX);
+            if draft || is_received || is_export {
                 self.remove(&self.path(&name))?;
             }
         }
         Ok(())
     }
 
-    fn write_export(&self, path: &Path, meta: &[u8]) -> Result<u64, Fault> {
+    /// Fails like a full disk once the file has more than `max_bytes`.
+    pub(super) fn write_export(
+        &self,
+        path: &Path,
+        meta: &[u8],
+        max_bytes: u64,
+    ) -> Result<u64, Fault> {
         let head = Head { shard: self.shard, base: None, meta: meta.to_vec() };
         let mut writer = Writer::create(&*self.disk, path, FileKind::Snapshot, head)?;
         let mut written = Ok(());
         let (start, end) = self.stored_range(key::LOWEST, key::END);
         self.engine.visit(&start, &end, Direction::Ascending, &mut |stored, value| {
             written = stream::put(stored, value).map_or(Ok(()), |change| writer.push(change));
+            if written.is_ok() && writer.len() > max_bytes {
+                written = Err(Fault::io("write a snapshot", ErrorKind::StorageFull.into()));
+            }
             if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         })?;
         written?;
@@ -286,22 +298,21 @@ impl Cold {
 
     /// Does what needs room for a file that nothing depends on. Where there is none, the file is removed
     /// and the tier goes on; any other fault stops it.
-    fn unless_full<T>(
+    pub(super) fn unless_full<T>(
         &self,
         path: &Path,
         work: impl FnOnce() -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let full = [ErrorKind::StorageFull, ErrorKind::QuotaExceeded];
         match work() {
-            Err(Fault::Io { what, source }) if full.contains(&source.kind()) => {
+            Err(fault) if fault.is_out_of_space() => {
                 self.stop_on_fault(|| self.remove_if_there(path))?;
-                Err(Fault::Io { what, source })
+                Err(fault)
             }
             done => self.stop_on_fault(|| done),
         }
     }
 
-    fn remove_if_there(&self, path: &Path) -> Result<(), Fault> {
+    pub(super) fn remove_if_there(&self, path: &Path) -> Result<(), Fault> {
         if self.exists(path)? { self.remove(path) } else { Ok(()) }
     }
 
@@ -310,11 +321,15 @@ impl Cold {
         self.disk.open(path, OpenMode::Existing).map_err(failed)?.sync().map_err(failed)
     }
 
-    /// Puts the whole, named install file in the place of everything, and removes it.
+    /// Puts the whole, named install file in the place of everything. It is then removed, or becomes the copy.
     fn install(&self, install: &Path) -> Result<(), Fault> {
         let mut reader = self.open_file(install, FileKind::Snapshot)?;
+        self.drop_copy()?;
         self.clear()?;
         self.put_file(&mut reader, false)?;
+        if self.engine.needs_copy() {
+            return self.adopt_as_copy(install, reader.offset());
+        }
         self.remove(install)?;
         self.sync_dir()
     }

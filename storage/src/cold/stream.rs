@@ -1,7 +1,7 @@
 //! An outgoing snapshot, read in chunks in the snapshot file format.
 //!
 //! If the engine supports point-in-time views, the bytes are generated on demand: nothing is written or blocked, and
-//! several streams may be read at once. Otherwise they are read from a file exported beforehand.
+//! several streams may be read at once. Otherwise they are read from a snapshot file.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;

@@ -1,5 +1,6 @@
 //! Tests of the cold tier on a disk and an engine that can lose unsynced data. [`crash`] crashes it at every point.
 
+mod copy;
 mod crash;
 
 use std::path::Path;
@@ -126,7 +127,7 @@ fn a_checkpoint_is_there_after_opening_again() {
     cold.checkpoint_of(b"second", changes(2)).unwrap();
     let before = state(&cold);
     assert_eq!(before.0.as_deref(), Some(&b"second"[..]));
-    assert_eq!(cold.get(b"always").unwrap().unwrap(), b"2");
+    assert_eq!(cold.get(b"always").unwrap().unwrap(), &b"2"[..]);
     let again = node.crash(CrashPolicy::LoseUnsynced, 0).open().unwrap();
     assert_eq!(state(&again), before);
 }

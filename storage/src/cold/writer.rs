@@ -147,6 +147,11 @@ impl Writer {
         self.write_ready()
     }
 
+    /// The bytes written so far.
+    pub(super) fn len(&self) -> u64 {
+        self.len
+    }
+
     /// Writes the trailer, syncs the file and returns its length. The caller must sync the directory.
     pub(super) fn finish(mut self) -> Result<u64, Fault> {
         self.encoder.finish()?;

@@ -1,6 +1,7 @@
 //! Compare-and-set: a command that takes effect only if the state that its proposer read is unchanged.
 
 use std::cell::Cell;
+use std::thread::LocalKey;
 
 use bytes::Bytes;
 use serde::de::Error as _;
@@ -16,8 +17,8 @@ use crate::webhooks::{FeedKept, WebhookSettings};
 /// The precondition of a [`Command::If`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Condition {
-    /// No [setting](MetadataKey::Setting) has changed, nobody was signed out or suspended, and no name was reused, since this
-    /// [version](crate::store::Store::settings_version).
+    /// No [setting](MetadataKey::Setting) has changed since this [version](crate::store::Store::settings_version). Before
+    /// state machine version 21, also nobody was signed out or suspended, and no name was reused.
     Settings(u64),
     /// A metadata record has exactly this value.
     Note {
@@ -52,12 +53,14 @@ impl Condition {
             Self::Settings(..) | Self::Note { .. } | Self::Webhook { .. } | Self::Feed(..) => {
                 version::CONDITIONS
             }
-            Self::Grounds { grounds, .. }
-                if grounds.iter().any(|it| matches!(it, Ground::Registered(..))) =>
-            {
-                version::CHECKED_REMOVALS
+            Self::Grounds { grounds, .. } => {
+                let versions = grounds.iter().map(|ground| match ground {
+                    Ground::Unchanged { .. } => version::OWN_REVOCATIONS,
+                    Ground::Registered(..) => version::CHECKED_REMOVALS,
+                    _ => version::PERMISSIONS,
+                });
+                versions.max().unwrap_or(version::PERMISSIONS)
             }
-            Self::Grounds { .. } => version::PERMISSIONS,
         }
     }
 }
@@ -75,6 +78,8 @@ pub enum Ground {
     IssuedAt(u64),
     /// This device of the user was first registered at this time. Since version 19.
     Registered(DeviceId, u64),
+    /// The settings have this version, and the user this many [revocations](crate::store::View::revocations). Since version 21.
+    Unchanged { settings: u64, revocations: u64 },
 }
 
 /// The command inside a [`Command::If`]. At most two are nested, so decoding cannot recurse without a bound.
@@ -106,17 +111,50 @@ impl AsRef<Command> for Guarded {
 
 impl<'de> Deserialize<'de> for Guarded {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        // Serde passes no state down, and a check afterwards would come too late for the stack.
         thread_local!(static DEPTH: Cell<u8> = const { Cell::new(0) });
-        let depth = DEPTH.get();
-        if depth == 2 {
-            return Err(D::Error::custom("a command with more than two conditions"));
-        }
-        DEPTH.set(depth + 1);
-        let command = Box::deserialize(from);
-        DEPTH.set(depth);
-        command.map(Self)
+        nested(from, &DEPTH, 2, "a command with more than two conditions").map(Self)
     }
+}
+
+/// The command inside a [`Command::ByBackend`]. It cannot contain another, so decoding cannot recurse without a bound.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Privileged(Box<Command>);
+
+impl Privileged {
+    /// Unwraps the command.
+    pub fn into_command(self) -> Command {
+        *self.0
+    }
+}
+
+impl AsRef<Command> for Privileged {
+    fn as_ref(&self) -> &Command {
+        &self.0
+    }
+}
+
+impl<'de> Deserialize<'de> for Privileged {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        thread_local!(static DEPTH: Cell<u8> = const { Cell::new(0) });
+        nested(from, &DEPTH, 1, "a backend's command inside another").map(Self)
+    }
+}
+
+/// Decodes an inner command. Serde passes no state down, and a check afterwards would come too late for the stack.
+fn nested<'de, D: Deserializer<'de>>(
+    from: D,
+    counter: &'static LocalKey<Cell<u8>>,
+    max_depth: u8,
+    error: &str,
+) -> Result<Box<Command>, D::Error> {
+    let depth = counter.get();
+    if depth == max_depth {
+        return Err(D::Error::custom(error));
+    }
+    counter.set(depth + 1);
+    let command = Box::deserialize(from);
+    counter.set(depth);
+    command
 }
 
 impl Command {
@@ -136,10 +174,25 @@ impl Command {
         Self::If { condition: first, then: Guarded(Box::new(self.only_if(second))) }
     }
 
-    /// This command without its conditions.
+    /// Marks a command that a backend issues in a user's name. One that a permission cannot forbid to it is unchanged.
+    #[must_use]
+    pub fn by_backend(self) -> Self {
+        match self {
+            Self::Send { .. }
+            | Self::Post { .. }
+            | Self::PostKeepingUnread { .. }
+            | Self::React { .. }
+            | Self::Leave { .. }
+            | Self::Wish { .. } => Self::ByBackend(Privileged(Box::new(self))),
+            other => other,
+        }
+    }
+
+    /// This command without its conditions, and without a backend's mark.
     pub fn unguarded(&self) -> &Self {
         match self {
             Self::If { then, .. } => then.as_ref().unguarded(),
+            Self::ByBackend(inner) => inner.as_ref().unguarded(),
             command => command,
         }
     }

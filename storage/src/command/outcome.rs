@@ -71,6 +71,15 @@ pub enum Reply {
         /// How many of its bytes are stored.
         received: u64,
     },
+    /// To `Command::EditVersion`.
+    Edited {
+        /// As in [`Self::Revised`].
+        seq: u64,
+        /// The edit's time, in milliseconds since the Unix epoch.
+        at_ms: u64,
+        /// The version that the edit gave the message.
+        version: u64,
+    },
 }
 
 /// Why a command was refused: deterministic, and without any change to the store.
@@ -103,6 +112,12 @@ pub enum Rejection {
     /// The condition of a `Command::If` does not hold.
     #[error("a setting was changed at the same time")]
     Changed,
+    /// An edit depends on a version that the message no longer has.
+    #[error("this message has a newer version")]
+    Outdated,
+    /// In slow mode, the member must wait for this many milliseconds.
+    #[error("slow mode: wait {} s before the next message", .0.div_ceil(1_000))]
+    TooSoon(u64),
 }
 
 /// The outcome of one command.
@@ -128,7 +143,7 @@ pub enum Effect {
         /// The subscriber.
         user: UserId,
     },
-    /// A device's cursor moved.
+    /// A device's cursor moved. It returns to 0 only when the device is evicted for a new one.
     CursorMoved {
         /// Whose device.
         user: UserId,

@@ -11,34 +11,11 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::Reach::{self, Answers, Changes, FullAnswers, Members, Users};
 use super::facts::{DELETION_STEPS, check_extended, commands};
+use super::names::*;
 use super::{
-    Actor, Attempt, Condition, Fingerprint, Forwarded, Guarded, Pipelined, Rejection, Reply,
-    copied, maybe_copied,
+    Actor, Attempt, Condition, Fingerprint, Forwarded, Guarded, Pipelined, Privileged, Rejection,
+    Reply, copied, maybe_copied,
 };
-use crate::bots::{self, Answer, FullAnswer};
-use crate::conversations::{self, ConversationKind, ConversationUpdate, Creation, create};
-use crate::devices::{self, DeviceKind};
-use crate::files::bucket::BucketCommand;
-use crate::files::{FileCommand, FileId, Part, Upload, holders, uploads};
-use crate::imports::{self, Import};
-use crate::limits::GARBAGE_PER_ENTRY;
-use crate::members::{self, MuteOrBan, Role, moderation};
-use crate::messages::revise::{self, MessageRef};
-use crate::messages::{Amendment, PostRequest, Revision, StreamingEnd, Target, edit, send};
-use crate::model::{ClientId, ConversationId, DeviceId, UserId, WebhookId};
-use crate::notifications::{PreferencesUpdate, preferences, tokens};
-use crate::receipts::{self, read};
-use crate::relations::{self, RelationUpdate};
-use crate::reports::{self, MessageReport, Reported};
-use crate::retention::{EvictStep, Retention, eviction, expiry, release, trim};
-use crate::store::apply::{self, restored};
-use crate::store::dedup::{revision_fingerprint, send_fingerprint};
-use crate::store::tx::{Refusal, Tx};
-use crate::store::{MetadataKey, garbage, metadata};
-use crate::users::{self, AccessChange, Trace, access, admin_access};
-use crate::webhooks::{FeedKept, WebhookSettings, feed};
-use crate::wechat::{self, Linking};
-use crate::{legacy, presence, profiles, reactions, settings, streams, version};
 
 commands! { |tx|
     /// Stores a message and puts a reference into every member's queue.
@@ -180,7 +157,7 @@ commands! { |tx|
     Describe { actor: Actor, conversation: ConversationId, version: Option<u64>, wanted: ConversationUpdate } => {
         version: METADATA, values: wanted.version(), precheck: check_extended(tx, wanted.version()),
         reach: Members(conversation), adds: false, retry: Repeats,
-        apply: conversations::update::describe(tx, &actor, &conversation, version, wanted),
+        apply: conversations::update::describe(tx, &actor, &conversation, version, wanted, &Governance::default()),
     }
     /// Changes a member's role. A new owner replaces the old one, who becomes an admin.
     SetRole { actor: Actor, conversation: ConversationId, user: UserId, role: Role } => {
@@ -355,7 +332,7 @@ commands! { |tx|
     /// Creates a group or channel with a key, picture, data or permissions.
     Create(creation: Box<Creation>) => {
         version: DIRECTORY, reach: Users(creation.members.len() + 1), adds: true, retry: Idempotent,
-        apply: create::create_with_details(tx, *creation),
+        apply: create::create_with_details(tx, *creation, &Governance::default()),
     }
     /// Edits a message's body or data, or interrupts one that is streaming.
     Amend(amendment: Box<Amendment>) => {
@@ -478,5 +455,37 @@ commands! { |tx|
     ChangeAccess { user: UserId, change: AccessChange, by_admin: bool } => {
         version: ADMIN_ACCESS, reach: Users(0), adds: false, retry: Repeats,
         apply: admin_access::change(tx, &user, change, by_admin),
+    }
+    /// Sets or removes a user's own limits.
+    SetLimits { user: UserId, #[serde(deserialize_with = "maybe_copied")] limits: Option<Bytes> } => {
+        version: USER_LIMITS, reach: Users(0), adds: false, retry: Repeats,
+        apply: users::own_limits::set(tx, &user, limits),
+    }
+    /// Erases the text of the reactions to these messages that nobody uses.
+    EraseReactions { messages: Vec<(ConversationId, u64)>, completes_index: bool } => {
+        version: REACTION_ERASURE, reach: Users(messages.len()), adds: false, retry: Repeats,
+        apply: reactions::unused::erase(tx, messages, completes_index),
+    }
+    /// Applies a user's command with a backend's permissions; built by [`Command::by_backend`].
+    ByBackend(inner: Privileged) => {
+        version: GOVERNANCE, values: inner.as_ref().required_version(), reach: inner.as_ref().reach(),
+        adds: inner.as_ref().adds(), retry: Like(inner.as_ref()),
+        apply: members::rights::as_backend(tx, |tx| inner.into_command().apply(tx)),
+    }
+    /// [`Command::Create`], with controls and labels. It can create a direct conversation with a key.
+    CreateGoverned { creation: Box<Creation>, governance: Box<Governance> } => {
+        version: GOVERNANCE, reach: Users(creation.members.len() + 1), adds: true, retry: Idempotent,
+        apply: create::create_with_details(tx, *creation, &governance),
+    }
+    /// [`Command::Describe`], with controls and labels.
+    Govern { actor: Actor, conversation: ConversationId, version: Option<u64>, update: Box<ConversationUpdate>, governance: Box<Governance> } => {
+        version: GOVERNANCE, reach: Members(conversation), adds: false, retry: Repeats,
+        apply: conversations::update::describe(tx, &actor, &conversation, version, *update, &governance),
+    }
+    /// [`Command::EndStreaming`] that depends on the message's version, or streams it again.
+    EditVersion(versioned: Box<VersionedEdit>) => {
+        version: MESSAGE_VERSIONS, reach: Members(&versioned.end.edit.conversation), adds: !versioned.end.only_interrupts(),
+        retry: Fingerprinted(versioned.fingerprint()),
+        apply: edit::amend_version(tx, *versioned),
     }
 }

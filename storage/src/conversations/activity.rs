@@ -13,6 +13,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use compact_str::CompactString;
+
 use super::query::ConversationSummary;
 use crate::Fault;
 use crate::limits::MAX_PAGE;
@@ -27,6 +29,8 @@ use crate::store::summaries::READ_REFERENCES;
 
 /// Beyond this many references, reading all memberships is cheaper than scanning further.
 const MAX_REFERENCES: u64 = 20_000;
+/// A user's cached orders: the unfiltered one, and those of the labels asked for last.
+const MAX_ORDERS: usize = 8;
 /// Approximate bytes per conversation in both trees.
 const ENTRY_BYTES: usize = 176;
 
@@ -70,6 +74,10 @@ impl Positions {
 
 #[derive(Debug, Default)]
 pub(crate) struct ActivityOrder {
+    /// If set, conversations with any other label count as those of other users.
+    label: Option<CompactString>,
+    /// How many of those were among all memberships.
+    skipped: usize,
     /// The queue's tail and the journal's end, before the conversations were read.
     tail: u64,
     journal: u64,
@@ -149,6 +157,10 @@ impl ActivityOrder {
         self.scanned.times.contains_key(id) || self.imported.times.contains_key(id)
     }
 
+    fn has(&self, id: &ConversationId) -> bool {
+        self.has_found(id) || self.others.as_ref().is_some_and(|it| it.times.contains_key(id))
+    }
+
     fn len(&self) -> usize {
         self.scanned.times.len()
             + self.imported.times.len()
@@ -168,19 +180,41 @@ impl View<'_> {
         limit: usize,
         now_ms: u64,
     ) -> Result<(Vec<(Activity, ConversationSummary)>, bool), Fault> {
+        self.labelled_by_activity((user, None), after, limit, now_ms)
+    }
+
+    /// Like [`Self::conversations_by_activity`], for the conversations with one label.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn labelled_by_activity(
+        &self,
+        (user, label): (&UserId, Option<&str>),
+        after: Option<&Activity>,
+        limit: usize,
+        now_ms: u64,
+    ) -> Result<(Vec<(Activity, ConversationSummary)>, bool), Fault> {
         let limit = limit.min(MAX_PAGE);
-        let read_page = |cached: Option<ActivityOrder>| {
+        let read_page = |cached: Option<Vec<ActivityOrder>>| {
+            let mut orders = cached.unwrap_or_default();
+            let cached = orders.extract_if(.., |it| it.label.as_deref() == label).next();
             let updated =
                 cached.map(|cached| self.update_order(user, cached, limit + 1)).transpose()?;
-            let mut order = updated.flatten().map_or_else(|| self.begin_order(user), Ok)?;
+            let mut order = updated.flatten().map_or_else(|| self.begin_order(user, label), Ok)?;
             let positions = self.positions(user, &mut order, after, limit + 1)?;
-            Ok((order, positions))
-        };
-        let cache_size = |order: &ActivityOrder| {
             // Also cache a small order if it took a long scan.
             let has_searched_long = order.tail - order.unscanned.1 > READ_REFERENCES / 4;
-            (order.len() >= self.thresholds().summary_conversations || has_searched_long)
-                .then(|| order.len() * ENTRY_BYTES)
+            if order.len() + order.skipped >= self.thresholds().summary_conversations
+                || has_searched_long
+            {
+                orders.truncate(MAX_ORDERS - 1);
+                orders.insert(0, order);
+            }
+            Ok((orders, positions))
+        };
+        let cache_size = |orders: &Vec<ActivityOrder>| {
+            let bytes = orders.iter().map(|it| size_of::<ActivityOrder>() + it.len() * ENTRY_BYTES);
+            bytes.reduce(|all, one| all + one)
         };
         let mut positions = self.summaries.activity.with(user, read_page, cache_size)?;
         let more = positions.len() > limit;
@@ -206,12 +240,32 @@ impl View<'_> {
         }
     }
 
-    fn begin_order(&self, user: &UserId) -> Result<ActivityOrder, Fault> {
+    fn begin_order(&self, user: &UserId, label: Option<&str>) -> Result<ActivityOrder, Fault> {
         let journal = self.in_hot(|hot| hot.journals.silent_joins.end);
         let bounds = self.queue_bounds(user)?;
         let unscanned =
             (bounds.tail.saturating_sub(MAX_REFERENCES).max(bounds.head - 1), bounds.tail);
-        Ok(ActivityOrder { tail: bounds.tail, journal, unscanned, ..ActivityOrder::default() })
+        let label = label.map(CompactString::from);
+        Ok(ActivityOrder {
+            label,
+            tail: bounds.tail,
+            journal,
+            unscanned,
+            ..ActivityOrder::default()
+        })
+    }
+
+    /// A user's membership, if the conversation belongs in this order.
+    fn listed(
+        &self,
+        user: &UserId,
+        id: &ConversationId,
+        order: &ActivityOrder,
+    ) -> Result<Option<MembershipRecord>, Fault> {
+        match self.has_label(id, user, order.label.as_deref())? {
+            true => self.membership(user, id),
+            false => Ok(None),
+        }
     }
 
     /// Up to `limit` positions after `after`.
@@ -230,7 +284,7 @@ impl View<'_> {
             };
             let (count, mut positions) = (page.len(), Vec::with_capacity(page.len()));
             for position in page {
-                match self.membership(user, &position.id)? {
+                match self.listed(user, &position.id, order)? {
                     Some(membership) => positions.push((position, membership)),
                     None => order.remove(&position.id),
                 }
@@ -249,7 +303,7 @@ impl View<'_> {
         order: &mut ActivityOrder,
     ) -> Result<(), Fault> {
         while let Some(id) = order.scanned.order.last().map(|position| position.id.clone())
-            && self.membership(user, &id)?.is_none()
+            && self.listed(user, &id, order)?.is_none()
         {
             order.remove(&id);
         }
@@ -279,7 +333,9 @@ impl View<'_> {
         let Some(spans) = spans else {
             let mut others = Positions::default();
             for (id, membership) in self.memberships(user, None, usize::MAX)? {
-                if !order.has_found(&id) {
+                if !self.has_label(&id, user, order.label.as_deref())? {
+                    order.skipped += 1;
+                } else if !order.has_found(&id) {
                     let at_ms = self.activity_ms(&id, &membership)?;
                     others.insert(id, at_ms);
                 }
@@ -290,11 +346,13 @@ impl View<'_> {
         // Read one extra to rule out a tie with the last.
         remaining += 1;
         let mut changed = BTreeSet::new();
+        let mut active = BTreeSet::new();
         for span in spans.iter().rev() {
             order.unscanned.1 = span.first - 1;
             if let SpanContent::Conversation { conversation: id, .. } = &span.content
                 && !order.has_found(id)
                 && changed.insert(id)
+                && self.has_label(id, user, order.label.as_deref())?
                 && let Some(at_ms) = self.imported_ms(user, id)?
             {
                 let at_ms = order.clamp(at_ms, order.unscanned_bound_ms());
@@ -302,7 +360,8 @@ impl View<'_> {
             }
             if let Some(id) = span.content.active_in(user)
                 && !order.has_found(id)
-                && let Some(membership) = self.membership(user, id)?
+                && active.insert(id)
+                && let Some(membership) = self.listed(user, id, order)?
             {
                 let at_ms =
                     order.clamp(self.activity_ms(id, &membership)?, order.unscanned_bound_ms());
@@ -337,11 +396,29 @@ impl View<'_> {
             return Ok(None);
         }
         let (mut seen, mut active) = (BTreeSet::new(), Vec::new());
+        let mut changed = BTreeSet::new();
         let is_complete = self.each_new_span(user, (order.tail, tail), |span| {
+            if let (SpanContent::Conversation { conversation, .. }, Some(_)) =
+                (&span.content, &order.label)
+            {
+                changed.insert(conversation.clone());
+            }
             active.extend(
                 span.content.active_in(user).filter(|id| seen.insert((*id).clone())).cloned(),
             );
         })?;
+        // A conversation that has just received the label may belong anywhere.
+        for id in changed.iter().filter(|id| !seen.contains(*id) && !order.has(id)) {
+            if self.listed(user, id, &order)?.is_some() {
+                return Ok(None);
+            }
+        }
+        for id in std::mem::take(&mut active) {
+            match self.has_label(&id, user, order.label.as_deref())? {
+                true => active.push(id),
+                false => order.remove(&id),
+            }
+        }
         let Some(silent_joins) =
             silent_joins.filter(|_| is_complete && active.len() <= limit.max(order.len() / 2))
         else {
@@ -372,9 +449,8 @@ impl View<'_> {
             if Lookup::conversation(self, &id)?.is_some_and(|record| record.tail > 0) {
                 return Ok(None);
             }
-            if let Some((others, membership)) =
-                order.others.as_mut().zip(self.membership(user, &id)?)
-            {
+            let membership = self.listed(user, &id, &order)?;
+            if let Some((others, membership)) = order.others.as_mut().zip(membership) {
                 others.insert(id, membership.joined_at_ms);
             }
         }

@@ -9,11 +9,14 @@ use super::limits::{MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTE
 use super::model::{
     Card, ConversationKind, ConversationRecord, Creation, Details, Existence, Terms,
 };
-use super::update::check_data;
+use super::update::{check_data, check_direct_terms};
 use super::{index, keys};
 use crate::command::{Attempt, Rejection, Reply};
 use crate::files::{FileId, holders};
+use crate::governance::{self, Controls, Governance};
 use crate::imports::record::check_not_held;
+use crate::members::query::MemberLookup;
+use crate::members::rights::permit_terms;
 use crate::members::{MAX_MEMBERS_PER_COMMAND, Member, MemberChange, Members, Role};
 use crate::messages::send::check_ttl;
 use crate::model::{ClientId, ConversationId, UserId};
@@ -28,6 +31,7 @@ use crate::store::metadata::Metadata as _;
 use crate::store::tx::{Admission, Refusal, Tx};
 use crate::store::{dedup, metadata};
 use crate::users::delete::check_not_deleted;
+use crate::users::query::DeletionLookup as _;
 use crate::{Fault, Gather as _, files, version};
 
 /// A conversation request that has passed stateless validation.
@@ -120,8 +124,12 @@ pub(crate) fn create(
     Ok(Reply::Created { conversation, duplicate: existed })
 }
 
-/// Creates a group or channel with its details, or finds the one that has its key.
-pub(crate) fn create_with_details(tx: &mut Tx<'_>, creation: Creation) -> Result<Reply, Refusal> {
+/// Creates a conversation with its details, or finds the one that has its key.
+pub(crate) fn create_with_details(
+    tx: &mut Tx<'_>,
+    creation: Creation,
+    governance: &Governance,
+) -> Result<Reply, Refusal> {
     let Creation {
         owner,
         kind,
@@ -133,11 +141,15 @@ pub(crate) fn create_with_details(tx: &mut Tx<'_>, creation: Creation) -> Result
         by_back_end: by_backend,
         details,
     } = creation;
-    let params = NewConversation::new(&owner, kind, members, name, retention)?;
-    check_details(kind, &details)?;
+    let mut params = NewConversation::new(&owner, kind, members, name, retention)?;
+    check_details(tx, kind, &details)?;
+    check_governance(&params, &details, governance, by_backend)?;
     let base_fingerprint =
         dedup::create_fingerprint(kind, &params.members, params.name.as_deref(), retention);
-    let fingerprint = dedup::fields_fingerprint(b"details", &(base_fingerprint, &details));
+    let mut fingerprint = dedup::fields_fingerprint(b"details", &(base_fingerprint, &details));
+    if *governance != Governance::default() {
+        fingerprint = dedup::fields_fingerprint(b"governance", &(fingerprint, governance));
+    }
     let request = DedupKeyRef { sender: &owner, client_id: &client_id };
     let ticket = match tx.admit(request, fingerprint, attempt)? {
         Admission::Duplicate(reply) => return Ok(reply),
@@ -145,14 +157,19 @@ pub(crate) fn create_with_details(tx: &mut Tx<'_>, creation: Creation) -> Result
     };
     let Details { key, picture, data, terms } = details;
     let existing = key.as_ref().map(|key| tx.decoded("a keyed conversation", &keys::keyed(key)));
-    let (conversation, existed) = match existing.transpose()?.flatten() {
-        Some(conversation) => {
-            check_not_held(tx, &conversation)?;
-            (conversation, true)
-        }
+    let mut existing: Option<ConversationId> = existing.transpose()?.flatten();
+    existing.as_ref().map_or(Ok(()), |id| check_not_held(tx, id))?;
+    let is_direct = kind == ConversationKind::Direct;
+    let new_key = existing.as_ref().filter(|_| is_direct).map(|id| key_after_deletion(tx, id));
+    let replaced = new_key.transpose()?.flatten().and_then(|key| Some((existing.take()?, key)));
+    let (conversation, existed) = match existing {
+        Some(conversation) => (conversation, true),
         None => {
             check_not_deleted(tx, params.members.keys())?;
             check_not_blocked(tx, &owner, params.members.keys())?;
+            for user in params.members.keys().filter(|_| is_direct) {
+                check_not_blocked(tx, user, [&owner])?;
+            }
             let (id, file) = (next_id(tx, kind)?, picture.as_deref().and_then(FileId::of_picture));
             let holder = files::keys::conversation_picture(&id);
             holders::check_picture(tx, (!by_backend).then_some(&owner), &holder, file)?;
@@ -165,7 +182,15 @@ pub(crate) fn create_with_details(tx: &mut Tx<'_>, creation: Creation) -> Result
                 keys::card(&id),
                 Some(&card).filter(|it| **it != Card::default()),
             )?;
+            replaced.map_or(Ok(()), |(old, key)| index::set_key(tx, &old, &key))?;
             key.map_or(Ok(()), |key| index::set_key(tx, &id, &key))?;
+            governance::set_shared(tx, &id, governance, terms)?;
+            for (user, label) in &governance.labels {
+                governance::set_label(tx, &id, user, label)?;
+            }
+            if governance.controls.is_managed() {
+                params.members.values_mut().for_each(|member| member.role = Role::Member);
+            }
             (create_with_next_id(tx, NewConversation { terms, ..params })?, false)
         }
     };
@@ -174,20 +199,60 @@ pub(crate) fn create_with_details(tx: &mut Tx<'_>, creation: Creation) -> Result
     Ok(Reply::Created { conversation, duplicate: existed })
 }
 
-fn check_details(kind: ConversationKind, details: &Details) -> Result<(), Rejection> {
+/// An unused key for a direct conversation with a deleted user, which gives its own key to a new one.
+fn key_after_deletion(tx: &Tx<'_>, id: &ConversationId) -> Result<Option<String>, Fault> {
+    if id.is_keyed_direct() {
+        for member in MemberLookup::members(tx, id)?.keys() {
+            if tx.deletion(member)?.is_some() {
+                let key = format!("replaced:{id}@{}", tx.now_ms());
+                return Ok(tx.metadata_at(&keys::keyed(&key))?.is_none().then_some(key));
+            }
+        }
+    }
+    Ok(None)
+}
+
+fn check_details(tx: &Tx<'_>, kind: ConversationKind, details: &Details) -> Result<(), Rejection> {
     let Details { key, picture, data, terms: _ } = details;
     let [key_bytes, picture_bytes] = [key, picture].map(|it| it.as_ref().map_or(0, |it| it.len()));
     check_size("bytes of `key`", key_bytes, MAX_CONVERSATION_KEY_BYTES)?;
     check_size("bytes of `picture`", picture_bytes, MAX_PICTURE_BYTES)?;
     check_data(data)?;
     let reason = match kind {
-        ConversationKind::Direct => {
+        ConversationKind::Direct if !tx.ledger.state.since(version::GOVERNANCE) => {
             "a direct conversation has no `key`, `picture`, `data` or `terms`"
+        }
+        ConversationKind::Direct if key.is_none() => {
+            "a new direct conversation needs a `key` for `picture`, `data`, `terms` or a label"
         }
         _ if key.is_some() && key_bytes == 0 => "`key` is empty",
         _ => return Ok(()),
     };
     Err(Rejection::BadRequest(reason.to_owned()))
+}
+
+fn check_governance(
+    new: &NewConversation,
+    details: &Details,
+    governance: &Governance,
+    by_backend: bool,
+) -> Result<(), Refusal> {
+    governance.check()?;
+    let is_direct = new.kind == ConversationKind::Direct;
+    if !by_backend {
+        permit_terms(&Controls::default(), details.terms, &governance.controls)?;
+        if is_direct || governance.has_labels() {
+            let reason = "only the backend sets labels, and keys of direct conversations";
+            return Err(Rejection::Forbidden(reason.to_owned()).into());
+        }
+    }
+    if is_direct {
+        check_direct_terms(details.terms, &governance.controls)?;
+    }
+    if governance.labels.keys().any(|user| !new.members.contains_key(user)) {
+        return Err(governance::not_a_member().into());
+    }
+    Ok(())
 }
 
 /// Finds or creates a direct conversation, and reports whether it existed.
@@ -234,7 +299,7 @@ fn next_id(tx: &Tx<'_>, kind: ConversationKind) -> Result<ConversationId, Fault>
     Ok(ConversationId::assigned(kind, tx.shard, next_number(tx)?))
 }
 
-/// Creates a group or channel with the next ID, and notifies its members.
+/// Creates a conversation with the next ID, and notifies its members.
 pub(crate) fn create_with_next_id(
     tx: &mut Tx<'_>,
     request: NewConversation,

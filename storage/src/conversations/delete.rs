@@ -15,7 +15,7 @@ use crate::store::{garbage, metadata};
 use crate::streams::apply::step_size;
 use crate::streams::model::Stage;
 use crate::streams::read::StreamLookup as _;
-use crate::{Fault, files, imports, members, streams, version};
+use crate::{Fault, files, governance, imports, members, streams, version};
 
 pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {
     let tail = tx.require_conversation(id)?.tail;
@@ -24,6 +24,7 @@ pub(crate) fn delete(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refu
     imports::corrections::record_deletion(tx, id)?;
     index::forget_conversation(tx, id)?;
     imports::record::forget(tx, id)?;
+    metadata::put(tx, governance::keys::controls(id), None)?;
     let slot = tx.conversation_slot(id)?;
     if tx.load_member_set(slot)? > tx.thresholds().stream_members
         && tx.ledger.state.since(version::STREAMS)
@@ -139,6 +140,7 @@ fn remove_metadata(
         streams::keys::written_members(id),
         streams::keys::members_with_role(id, Role::Owner),
         streams::keys::members_with_role(id, Role::Admin),
+        governance::keys::last_sends_in(id),
     ];
     for prefix in prefixes {
         for (key, value) in tx.metadata_after(prefix, after, count)? {

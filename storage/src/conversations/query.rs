@@ -5,7 +5,6 @@ use super::model::{Card, ConversationKind, ConversationRecord};
 use crate::Fault;
 use crate::limits::MAX_PAGE;
 use crate::members::rights::Rights as _;
-use crate::members::set::MemberSet;
 use crate::members::{MembershipRecord, Role};
 use crate::messages::Message;
 use crate::model::{ConversationId, UserId};
@@ -90,8 +89,36 @@ impl View<'_> {
         limit: usize,
         now_ms: u64,
     ) -> Result<(Vec<ConversationSummary>, bool), Fault> {
+        self.labelled((user, None), after, limit, now_ms)
+    }
+
+    /// Like [`Self::conversations`], for the conversations with one label. It reads all memberships that it skips.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn labelled(
+        &self,
+        (user, label): (&UserId, Option<&str>),
+        after: Option<&ConversationId>,
+        limit: usize,
+        now_ms: u64,
+    ) -> Result<(Vec<ConversationSummary>, bool), Fault> {
         let limit = usize::try_from(page(limit)).unwrap_or(MAX_PAGE);
-        let mut memberships = self.memberships(user, after, limit + 1)?;
+        let batch = if label.is_some() { MIN_SCAN_BATCH.max(limit + 1) } else { limit + 1 };
+        let mut memberships = Vec::new();
+        let mut after = after.cloned();
+        loop {
+            let page = self.memberships(user, after.as_ref(), batch)?;
+            after = page.get(batch - 1).map(|(id, _)| id.clone());
+            for (id, membership) in page {
+                if self.has_label(&id, user, label)? {
+                    memberships.push((id, membership));
+                }
+            }
+            if after.is_none() || memberships.len() > limit {
+                break;
+            }
+        }
         let more = memberships.len() > limit;
         memberships.truncate(limit);
         let mut summaries = Vec::with_capacity(memberships.len());
@@ -128,12 +155,13 @@ impl View<'_> {
         let Some(record) = self.conversation(id)? else { return Ok(None) };
         let last = self.last_visible(id, &record, now_ms)?;
         let unread = self.unread(id, &record, (user, read), now_ms)?.count;
-        let member_set = self.member_set(id)?;
-        let direct_peer = match &member_set {
-            MemberSet::Inline(members) if record.kind == ConversationKind::Direct => {
-                Some(members.keys().find(|member| *member != user).unwrap_or(user).clone())
+        let (direct_peer, members) = match record.kind {
+            ConversationKind::Direct => {
+                let members = self.members(id)?;
+                let peer = members.keys().find(|member| *member != user).unwrap_or(user);
+                (Some(peer.clone()), members.len())
             }
-            _ => None,
+            ConversationKind::Group | ConversationKind::Channel => (None, self.member_count(id)?),
         };
         let mut summary = ConversationSummary {
             id: id.clone(),
@@ -143,7 +171,7 @@ impl View<'_> {
             unread,
             last,
             with: direct_peer,
-            members: member_set.len(),
+            members,
             mentions: 0,
             wishes: Preferences::default(),
             muted_until_ms: None,

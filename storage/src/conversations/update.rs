@@ -11,26 +11,29 @@ use super::query::DescriptionLookup as _;
 use super::{index, keys};
 use crate::command::{Actor, Rejection, Reply};
 use crate::files::{FileId, holders};
+use crate::governance::{self, Controls, Governance, GovernanceLookup as _};
 use crate::members::apply::notify_members;
-use crate::members::rights::{Action, check_visible, permit};
+use crate::members::rights::{Action, check_visible, permit, permit_terms};
 use crate::messages::MAX_DATA_BYTES;
 use crate::messages::revise::require_visible_message;
 use crate::model::ConversationId;
 use crate::queues::spans::HotContent;
 use crate::store::apply::check_size;
 use crate::store::hot::slot;
+use crate::store::lookup::Lookup as _;
 use crate::store::metadata;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::writer::Writer;
 use crate::{codec, files, version};
 
-/// Updates a conversation's name, permissions (`terms`), or picture and data (its [`Card`]).
+/// Updates a conversation's name, permissions (`terms`), picture and data (its [`Card`]), controls or labels.
 pub(crate) fn describe(
     tx: &mut Tx<'_>,
     actor: &Actor,
     conversation: &ConversationId,
     version: Option<u64>,
     update: ConversationUpdate,
+    governance: &Governance,
 ) -> Result<Reply, Refusal> {
     let ConversationUpdate { name, picture, data, terms } = update;
     check_size("bytes of the name", name.as_ref().map_or(0, |text| text.len()), MAX_NAME_BYTES)?;
@@ -40,8 +43,9 @@ pub(crate) fn describe(
         MAX_PICTURE_BYTES,
     )?;
     data.as_ref().map_or(Ok(()), check_data)?;
-    let action = if terms == Terms::default() { Action::Describe } else { Action::SetTerms };
-    permit(tx, actor.user(), conversation, action)?;
+    governance.check()?;
+    let describes = name.is_some() || picture.is_some() || data.is_some();
+    permit_update(tx, actor, conversation, describes, (terms, governance))?;
     let current = tx.card(conversation)?;
     let mut updated = Card { version: current.version + 1, ..current.clone() };
     let key = files::keys::conversation_picture(conversation);
@@ -64,8 +68,9 @@ pub(crate) fn describe(
     }
     if let Some(version) = version.filter(|version| *version != current.version) {
         // A retry after a lost reply finds the change already made.
-        let is_already_applied =
-            updated == Card { version: updated.version, ..current.clone() } && new == old;
+        let is_already_applied = updated == Card { version: updated.version, ..current.clone() }
+            && new == old
+            && governance::is_current(tx, conversation, governance, terms)?;
         let done = is_already_applied && version.checked_add(1) == Some(current.version);
         return Ok(Reply::Described { version: current.version, done });
     }
@@ -73,12 +78,52 @@ pub(crate) fn describe(
     index::rename(tx, index_entry, old.name.as_deref(), new.name.as_deref())?;
     file.map_or(Ok(()), |file| holders::set_picture(tx, key, file))?;
     metadata::put(tx, keys::card(conversation), Some(codec::encode(&updated).into()))?;
+    governance::set(tx, conversation, governance, terms)?;
     tx.load_members(slot)?;
     tx.write(|to| {
         to.change_conversation(slot, |record| *record = new);
         notify_changed(to, slot);
     });
     Ok(Reply::Described { version: updated.version, done: true })
+}
+
+/// Authorizes each part of an update.
+fn permit_update(
+    tx: &Tx<'_>,
+    actor: &Actor,
+    id: &ConversationId,
+    describes: bool,
+    (terms, governance): (Terms, &Governance),
+) -> Result<(), Refusal> {
+    let sets_terms = terms != Terms::default() || governance.controls != Controls::default();
+    if sets_terms {
+        permit(tx, actor.user(), id, Action::SetTerms)?;
+        if actor.user().is_some() {
+            permit_terms(&tx.controls(id)?, terms, &governance.controls)?;
+        }
+        if id.is_direct() {
+            check_direct_terms(terms, &governance.controls)?;
+        }
+    }
+    if governance.has_labels() {
+        permit(tx, actor.user(), id, Action::Label)?;
+    }
+    if describes || !(sets_terms || governance.has_labels()) {
+        permit(tx, actor.user(), id, Action::Describe)?;
+    }
+    for user in governance.labels.keys() {
+        tx.membership(user, id)?.ok_or_else(governance::not_a_member)?;
+    }
+    Ok(())
+}
+
+/// A direct conversation with a key stays between its two users, and under the backend's control.
+pub(crate) fn check_direct_terms(terms: Terms, controls: &Controls) -> Result<(), Rejection> {
+    if terms.is_open == Some(true) || controls.managed == Some(false) {
+        let reason = "a direct conversation with a `key` is always managed, and nobody can join it";
+        return Err(Rejection::BadRequest(reason.to_owned()));
+    }
+    Ok(())
 }
 
 pub(crate) fn check_data(data: &BTreeMap<CompactString, CompactString>) -> Result<(), Rejection> {

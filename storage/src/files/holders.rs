@@ -9,9 +9,10 @@ use super::limits::{DELIVERED_FILE_MS, FILES_PER_STEP, MAX_FILES_PER_MESSAGE};
 use super::model::{Attachment, Delivered, FileId, FileRecord, FileRef, Files, Keeping};
 use super::query::FileLookup as _;
 use super::uploads::{no_file, put_record};
-use super::{bucket, gc_index, keys, uploads};
+use super::{bucket, gc_index, keys, removal, uploads};
 use crate::catalogue::Kind;
 use crate::command::{Rejection, Reply};
+use crate::governance::{GovernanceLookup as _, Permission};
 use crate::imports::corrections;
 use crate::members::Role;
 use crate::members::rights::{Action, check_visible, permit_revision};
@@ -119,6 +120,29 @@ pub(crate) fn resolve_attachments_for(
     tx.ledger.state.require(version::FILES)?;
     let files = requested.iter().map(|file| require_attachable(tx, sender, file));
     Ok(Files::Attached(files.collect::<Result<_, _>>()?))
+}
+
+/// Looks up what [`hold_all`] needs for a message with this sequence and time, in a dry run.
+pub(crate) fn look_up_attachments(
+    tx: &Tx<'_>,
+    sender: &UserId,
+    files: &Files,
+    (id, seq, at_ms): (&ConversationId, u64, u64),
+) {
+    let Files::Asked(requested) = files else { return };
+    let _ = tx.metadata_at(&keys::message(id, seq));
+    for file in requested.iter().take(MAX_FILES_PER_MESSAGE) {
+        let _ = require_attachable(tx, Some(sender), file);
+        if tx.controls(id).is_ok_and(|it| it.who(Permission::Recall).is_some()) {
+            let _ = removal::is_protected(tx, file.id);
+        }
+        if let Ok(Some(old)) = tx.file_metadata(&keys::unheld(file.id)) {
+            for kind in [Kind::UnsentByTime, Kind::EndedFile] {
+                let _ = tx.metadata_at(&keys::index_entry(kind, old, &file.id.0));
+            }
+        }
+        bucket::apply::look_up_sent(tx, file.id, at_ms);
+    }
 }
 
 /// Increments the reference counts of a new message's files.

@@ -1,11 +1,11 @@
 //! Size limits and timeouts for uploaded files, which are stored in chunks called *parts*.
 
+pub use roost_storage_base::limits::MAX_PART_BYTES;
+
 /// Maximum files of one message.
 pub const MAX_FILES_PER_MESSAGE: usize = 10;
 /// Longest name of a file, in bytes.
 pub const MAX_FILE_NAME_BYTES: usize = 255;
-/// Longest part of a file, in bytes.
-pub const MAX_PART_BYTES: u32 = 1024 * 1024;
 /// Maximum parts of a file, which makes 4 GiB.
 pub const MAX_PARTS: u32 = 4_096;
 /// Maximum parts that one command commits.

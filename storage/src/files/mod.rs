@@ -8,7 +8,7 @@ mod command;
 pub(crate) mod uploads;
 mod attempts;
 pub(crate) mod holders;
-mod removal;
+pub(crate) mod removal;
 pub(crate) mod backups;
 pub mod bucket;
 pub(crate) mod query;

@@ -6,13 +6,16 @@
 
 use super::keys;
 use super::limits::{FILES_PER_STEP, UNSENT_FILE_MS, UNSENT_GRACE_MS};
-use super::model::{FileId, FileRecord, Keeping};
+use super::model::{Attachment, FileId, FileRecord, Keeping};
 use super::query::FileLookup as _;
 use super::uploads::{self, no_file, put_record};
+use crate::Fault;
 use crate::catalogue::Kind;
-use crate::command::{Actor, Reply};
+use crate::command::{Actor, Rejection, Reply};
+use crate::model::UserId;
 use crate::retention::eviction_plan::Evictions as _;
 use crate::store::apply::check_size;
+use crate::store::lookup::Lookup as _;
 use crate::store::metadata::put_value;
 use crate::store::tx::{Refusal, Tx};
 
@@ -20,11 +23,29 @@ pub(super) fn remove(tx: &mut Tx<'_>, actor: &Actor, id: FileId) -> Result<Reply
     let is_allowed =
         |record: &FileRecord| actor.user().is_none_or(|user| record.owner.as_ref() == Some(user));
     let record = tx.live_file(id)?.filter(is_allowed).ok_or_else(no_file)?;
+    if actor.user().is_some() && is_protected(tx, id)? {
+        let reason = "this file was sent where its sender cannot recall it";
+        return Err(Rejection::Forbidden(reason.to_owned()).into());
+    }
     if let Keeping::Held(holders) = record.keeping {
         put_value(tx, keys::of_file(Kind::RemovedFile, id), Some(&holders))?;
     }
     uploads::remove(tx, &record)?;
     uploads::drop_files(tx, record.upload.file.thumbnail.as_slice())
+}
+
+/// Leaves the removal of a sender's own files to backends.
+pub(crate) fn protect(tx: &mut Tx<'_>, sender: &UserId, files: &[Attachment]) -> Result<(), Fault> {
+    for file in files {
+        if tx.any_file(file.id)?.is_some_and(|record| record.owner.as_ref() == Some(sender)) {
+            put_value(tx, keys::of_file(Kind::ProtectedFile, file.id), Some(&()))?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn is_protected(tx: &Tx<'_>, id: FileId) -> Result<bool, Fault> {
+    Ok(tx.metadata_at(&keys::of_file(Kind::ProtectedFile, id))?.is_some())
 }
 
 /// Whether a file is unsent, and its uploader has had the time to send or continue it.

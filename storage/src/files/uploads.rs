@@ -246,6 +246,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, record: &FileRecord) -> Result<(), Fault> 
     gc_index::index_file(tx, id, None)?;
     metadata::put(tx, keys::file(id), None)?;
     put_details(tx, id, &FileDetails::default())?;
+    metadata::put(tx, keys::of_file(Kind::ProtectedFile, id), None)?;
     let Some(thumbnail) = thumbnail else { return Ok(()) };
     let has_failed = !record.upload.is_resumable
         && !record.is_complete()

@@ -8,7 +8,9 @@ use crate::command::{Rejection, Reply};
 use crate::conversations::create::{self, NewConversation};
 use crate::conversations::delete::delete;
 use crate::conversations::direct::Direct as _;
-use crate::conversations::{MAX_CONVERSATION_KEY_BYTES, index};
+use crate::conversations::update::check_direct_terms;
+use crate::conversations::{MAX_CONVERSATION_KEY_BYTES, Terms, index};
+use crate::governance::{self, Controls, Governance};
 use crate::members::query::MemberLookup as _;
 use crate::model::{ConversationId, UserId};
 use crate::store::apply::check_size;
@@ -34,6 +36,9 @@ pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> 
         Import::ContinueWith { source, at, step, details } => {
             take_step(tx, &source, at, step, Some(&details))
         }
+        Import::ContinueGoverned { source, at, step, details, governance } => {
+            take_governed_step(tx, &source, at, (step, &details), &governance)
+        }
         Import::DiscardIf { id_counter, .. } if id_counter != tx.ledger.state.assigned => {
             Err(Rejection::Changed.into())
         }
@@ -47,7 +52,7 @@ pub(crate) fn import(tx: &mut Tx<'_>, import: Import) -> Result<Reply, Refusal> 
 }
 
 fn find_target(tx: &Tx<'_>, source: &Source) -> Result<Option<ConversationId>, Refusal> {
-    if let Source::Group(key) | Source::Channel(key) = source {
+    if let Some(key) = source.key() {
         check_size("bytes of `key`", key.len(), MAX_CONVERSATION_KEY_BYTES)?;
         require(!key.is_empty(), "`key` is empty")?;
     }
@@ -72,7 +77,8 @@ fn begin(tx: &mut Tx<'_>, source: &Source) -> Result<Reply, Refusal> {
             }
             id
         }
-        Source::Group(key) | Source::Channel(key) => {
+        Source::Group(key) | Source::Channel(key) | Source::KeyedDirect(key, _) => {
+            check_users(tx, source.users().into_iter().flatten(), u64::MAX)?;
             let id = create::create_with_next_id(tx, new)?;
             index::set_key(tx, &id, key)?;
             id
@@ -91,7 +97,7 @@ fn adopt(tx: &mut Tx<'_>, source: &Source, expected: Option<u128>) -> Result<Rep
     if expected.is_some() && expected != Some(restrictions::hash(tx, &id, &record)?) {
         return Err(Rejection::Changed.into());
     }
-    if let Source::Direct(users) = source {
+    if let Some(users) = source.users() {
         check_users(tx, users, u64::MAX)?;
     }
     // The ID can be kept only if this one step can delete all of the old records.
@@ -101,7 +107,7 @@ fn adopt(tx: &mut Tx<'_>, source: &Source, expected: Option<u128>) -> Result<Rep
         && tx.members_after(&id, None, max + 1)?.len() <= max
         && tx.metadata_after(crate::members::keys::stays_in(&id), &[], max + 1)?.len() <= max;
     record::forget(tx, &id)?;
-    let (Source::Group(key) | Source::Channel(key), true) = (source, keeps_id) else {
+    let Some(key) = source.key().filter(|_| keeps_id) else {
         delete(tx, &id)?;
         return begin(tx, source);
     };
@@ -129,6 +135,10 @@ fn take_step(
     details: Option<&Details>,
 ) -> Result<Reply, Refusal> {
     let id = find_target(tx, source)?.ok_or(Rejection::Changed)?;
+    // A key may name a conversation of another kind.
+    if id.is_keyed_direct() != matches!(source, Source::KeyedDirect(..)) {
+        return Err(Rejection::Changed.into());
+    }
     let stage = if matches!(step, Step::Members { .. }) { Stage::Opening } else { Stage::Held };
     let record = tx.import_record(&id)?.filter(|it| (it.stage, it.position) == (stage, at));
     let mut record = record.ok_or(Rejection::Changed)?;
@@ -140,14 +150,14 @@ fn take_step(
         Step::Messages { messages, hash } => {
             let position = Position::new(at.messages + messages.len() as u64, hash);
             record.newest_ms = messages::append(tx, (&id, &record), messages, details)?;
-            if let (Source::Direct(users), Some(_), 0) = (source, details, at.messages) {
+            if let (Some(users), Some(_), 0) = (source.users(), details, at.messages) {
                 corrections::name_users(tx, &id, users)?;
             }
             record.position = position;
         }
         Step::Open { description, members, is_last } => {
-            if let Source::Direct(users) = source {
-                members::check_direct(users, &description, &members, is_last)?;
+            if let Some(users) = source.users() {
+                members::check_direct((&id, users), &description, &members, is_last)?;
             }
             members::open(tx, (&id, &record), description, &members, &extra.unread)?;
             corrections::open(tx, &id, extra.outline)?;
@@ -161,6 +171,36 @@ fn take_step(
     restrictions::add_former(tx, (&id, &record), &extra.former)?;
     record::put(tx, &id, record)?;
     Ok(Reply::Done)
+}
+
+fn take_governed_step(
+    tx: &mut Tx<'_>,
+    source: &Source,
+    at: Position,
+    (step, details): (Step, &Details),
+    governance: &Governance,
+) -> Result<Reply, Refusal> {
+    governance.check()?;
+    require(!matches!(step, Step::Messages { .. }), "labels and controls go with members")?;
+    let has_controls = governance.controls != Controls::default();
+    require(!has_controls || source.key().is_some(), "a direct conversation has no `terms`")?;
+    if source.users().is_some() {
+        check_direct_terms(Terms::default(), &governance.controls)?;
+    }
+    // Nobody is notified, so nothing may change for those who joined in an earlier step.
+    let mut governance = governance.clone();
+    if let (Step::Members { .. }, Some(id)) = (&step, tx.source_conversation(source)?) {
+        for (user, label) in std::mem::take(&mut governance).labels {
+            if tx.membership(&user, &id)?.is_none() {
+                governance.labels.insert(user, label);
+            }
+        }
+    }
+    let reply = take_step(tx, source, at, step, Some(details))?;
+    if let Some(id) = tx.source_conversation(source)? {
+        governance::set(tx, &id, &governance, Terms::default())?;
+    }
+    Ok(reply)
 }
 
 fn cancel(tx: &mut Tx<'_>, id: &ConversationId) -> Result<Reply, Refusal> {

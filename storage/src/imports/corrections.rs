@@ -97,14 +97,14 @@ pub(super) fn set_erased(
     id: &ConversationId,
     is_erased: bool,
 ) -> Result<(), Fault> {
-    let name = match id.is_direct() {
+    let name = match id.is_derived() {
         true => Some(id.as_str().into()),
         false => {
             tx.decoded::<CompactString>("a conversation's key", &conversations::keys::key_of(id))?
         }
     };
     let Some(name) = name.filter(|_| is_active(tx)) else { return Ok(()) };
-    metadata::put_value(tx, keys::erased(id.is_direct(), &name), is_erased.then_some(&()))
+    metadata::put_value(tx, keys::erased(id.is_derived(), &name), is_erased.then_some(&()))
 }
 
 /// Records the users of a held direct conversation. They count as former members, so that their deletion finds the
@@ -165,7 +165,9 @@ impl View<'_> {
                 true,
                 self.current_direct(ConversationId::direct(a, b), [a, b])?.as_str(),
             ),
-            Source::Group(key) | Source::Channel(key) => keys::erased(false, key),
+            Source::Group(key) | Source::Channel(key) | Source::KeyedDirect(key, _) => {
+                keys::erased(false, key)
+            }
         };
         Ok(self.metadata_at(&key)?.is_some())
     }

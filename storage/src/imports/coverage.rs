@@ -21,7 +21,7 @@ statuses! {
     ExportStatus::Exported => [
         Preferences, Reaction, Card, Profile, Relation, Bans, Mute, Stay, Member, Deletion, ReusedName,
         ClearedHistory, Access, SignOut, MentionsOnly, File, FilePart, Picture, StreamingMessage,
-        ConversationKey, FileQuota, StoppedMessage;
+        ConversationKey, FileQuota, StoppedMessage, Controls, MemberLabel;
         Messages, Membership, Members, Conversation, User, Revision, Metadata
     ]
     ExportStatus::Derived => [
@@ -31,10 +31,10 @@ statuses! {
         NameMigration, ForwardedBatch, SkippedIds, GarbageQueue, Garbage, FileDetails, UnsentByTime,
         EndedFile, DeliveredByTime, DeliveredInDeleted, MessageWithFiles, BackupHolds, KeptByHold,
         ErasedFiles, FileMigration, OwnUnread, FilePlacement, PlacementByStage, ObjectDeletion, Expiry,
-        ExpiryMigration, UnsettledBatch, DeliveredTo, AdminAccess; Ending, Departure
+        ExpiryMigration, UnsettledBatch, DeliveredTo, AdminAccess, Revocations, UnusedReactions, LastSend; Ending, Departure
     ]
     ExportStatus::Omitted("the cluster's settings, with its policies, filter and queue limits") => [
-        Setting, DefaultQueueLimits, QueueLimits, EvictionSettings, FileBucket, BucketRelocation;
+        Setting, DefaultQueueLimits, QueueLimits, EvictionSettings, FileBucket, BucketRelocation, UserLimits;
     ]
     ExportStatus::Omitted("devices and their queues, push tokens and WeChat links") => [
         PushToken, PushTokenOwner, PushTokenTime, Badge, Link, AwaitedMedia, Stream, StreamBlock; Queue, Device
@@ -44,6 +44,9 @@ statuses! {
     ]
     ExportStatus::Omitted("reports") => [
         Report, LastReport, ReportByReporter, ReportBySubject;
+    ]
+    ExportStatus::Omitted("which files their uploaders may no longer remove") => [
+        ProtectedFile;
     ]
     ExportStatus::Omitted("last-seen times") => [
         LastSeen;

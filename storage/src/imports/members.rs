@@ -9,11 +9,12 @@ use super::model::{Description, ImportedMember};
 use super::record::{ImportRecord, Stage};
 use crate::command::Rejection;
 use crate::conversations::keys::Names;
-use crate::conversations::update::check_data;
+use crate::conversations::update::{check_data, check_direct_terms};
 use crate::conversations::{
     Card, ConversationChange, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_PINNED, Terms, index,
 };
 use crate::files::{FileId, holders};
+use crate::governance::Controls;
 use crate::members::apply::ensure_capacity;
 use crate::members::query::MemberLookup as _;
 use crate::members::{MAX_BANNED, MembershipRecord, Role, Stay, moderation, stays};
@@ -35,7 +36,7 @@ use crate::{Fault, conversations, files, members, messages, notifications};
 pub(super) type Importing<'a> = (&'a ConversationId, &'a ImportRecord);
 
 pub(super) fn check_direct(
-    users: &[UserId; 2],
+    (id, users): (&ConversationId, &[UserId; 2]),
     description: &Description,
     members: &[ImportedMember],
     is_last: bool,
@@ -46,6 +47,10 @@ pub(super) fn check_direct(
         "a direct conversation gets exactly its users, in one step",
     )?;
     let Description { picture, data, terms, banned, .. } = description;
+    if id.is_keyed_direct() {
+        check_direct_terms(*terms, &Controls::default())?;
+        return require(banned.is_empty(), "a direct conversation has no `banned`");
+    }
     require(
         picture.is_none() && data.is_empty() && *terms == Terms::default() && banned.is_empty(),
         "a direct conversation has no `picture`, `data`, `terms` or `banned`",
@@ -75,7 +80,7 @@ pub(super) fn open(
     for user in &banned {
         traces::set(tx, user, &Trace::Banned(id.clone()), true)?;
     }
-    if !id.is_direct() {
+    if !id.is_derived() {
         index::rename(tx, (Names::Conversations, id.as_str()), None, name.as_deref())?;
     }
     let slot = tx.conversation_slot(id)?;
@@ -153,7 +158,9 @@ fn validate_members<'a>(
         }
         let role = match member.role {
             _ if id.is_direct() => match members.iter().find(|other| other.user != *user) {
-                Some(other) if tx.is_blocked_by(user, &other.user)? => Role::Muted,
+                Some(other) if id.is_derived() && tx.is_blocked_by(user, &other.user)? => {
+                    Role::Muted
+                }
                 // The peer is a deleted user's placeholder, which is marked as such only after its
                 // files are uploaded.
                 Some(other)

@@ -39,7 +39,7 @@ pub(super) fn append(
         let has_ended = details.is_some() && message.extras.progress != Progress::Streaming;
         let progress =
             if has_ended { std::mem::take(&mut message.extras.progress) } else { Progress::Whole };
-        check(message, number, newest_ms, tx.now_ms())?;
+        check(tx, message, number, newest_ms)?;
         message.extras.progress = progress;
         newest_ms = message.at_ms;
         let owner = details.is_none().then_some(&message.sender);
@@ -90,13 +90,13 @@ pub(super) fn append(
 }
 
 fn check(
+    tx: &Tx<'_>,
     message: &ImportedMessage,
     number: u64,
     previous_ms: u64,
-    now_ms: u64,
 ) -> Result<(), Rejection> {
     let ImportedMessage { at_ms, body, content_type, ttl_ms, extras, reactions, .. } = message;
-    check_content(body, content_type.as_deref(), *ttl_ms, extras)?;
+    check_content(tx, body, content_type.as_deref(), *ttl_ms, extras)?;
     check_size("different reactions", reactions.len(), MAX_REACTIONS)?;
     for (index, (text, users)) in reactions.iter().enumerate() {
         check_size("bytes of the reaction", text.len(), MAX_REACTION_BYTES)?;
@@ -108,7 +108,10 @@ fn check(
     }
     require(extras.progress == Progress::Whole, "an imported message is not streaming")?;
     require(previous_ms <= *at_ms, "a message is older than the one before it")?;
-    require(message.edited_at_ms.unwrap_or(0).max(*at_ms) <= now_ms, "a time is in the future")?;
+    require(
+        message.edited_at_ms.unwrap_or(0).max(*at_ms) <= tx.now_ms(),
+        "a time is in the future",
+    )?;
     let mut named = extras.reply_to.iter().chain(&extras.thread);
     require(named.all(|it| (1..number).contains(it)), "a reply names no earlier message")
 }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::{copied, maybe_copied};
 use crate::conversations::{ConversationKind, Terms};
 use crate::files::FileId;
+use crate::governance::Governance;
 use crate::members::Role;
 use crate::messages::Extras;
 use crate::model::{ClientId, ConversationId, DeviceId, UserId};
@@ -60,6 +61,15 @@ pub enum Import {
     /// [`Self::Discard`], rejected as `Changed` unless the [ID counter](crate::store::Store::id_counter) has this value, which
     /// shows that no user was deleted since it was read. It needs [`version::CHECKED_DISCARDS`].
     DiscardIf { id: ConversationId, id_counter: u64 },
+    /// [`Self::ContinueWith`], with the labels of the members that a step adds. Only [`Step::Open`] sets the controls and the
+    /// shared label. It needs [`version::GOVERNANCE`].
+    ContinueGoverned {
+        source: Source,
+        at: Position,
+        step: Step,
+        details: Details,
+        governance: Governance,
+    },
 }
 
 /// Step fields added after the format of [`Step`] was released.
@@ -121,15 +131,32 @@ pub enum Source {
     Group(CompactString),
     /// By its key, which no group may have either.
     Channel(CompactString),
+    /// A direct conversation with a key. It needs [`version::GOVERNANCE`].
+    KeyedDirect(CompactString, [UserId; 2]),
 }
 
 impl Source {
     /// The kind of conversation that it creates.
     pub fn kind(&self) -> ConversationKind {
         match self {
-            Self::Direct(_) => ConversationKind::Direct,
+            Self::Direct(_) | Self::KeyedDirect(..) => ConversationKind::Direct,
             Self::Group(_) => ConversationKind::Group,
             Self::Channel(_) => ConversationKind::Channel,
+        }
+    }
+
+    pub fn key(&self) -> Option<&CompactString> {
+        match self {
+            Self::Direct(_) => None,
+            Self::Group(key) | Self::Channel(key) | Self::KeyedDirect(key, _) => Some(key),
+        }
+    }
+
+    /// The users of a direct conversation.
+    pub fn users(&self) -> Option<&[UserId; 2]> {
+        match self {
+            Self::Direct(users) | Self::KeyedDirect(_, users) => Some(users),
+            Self::Group(_) | Self::Channel(_) => None,
         }
     }
 }
@@ -203,8 +230,8 @@ impl ImportedMessage {
     }
 }
 
-/// The metadata set when a conversation is opened. A direct conversation has no picture, data,
-/// permissions (`terms`) or bans.
+/// The metadata set when a conversation is opened. A direct conversation has no bans, and
+/// without a key no picture, data or permissions (`terms`).
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Description {
@@ -282,6 +309,12 @@ pub enum ImportedRelation {
 impl Import {
     pub(crate) fn version(&self) -> u32 {
         match self {
+            Self::ContinueGoverned { .. }
+            | Self::Begin(Source::KeyedDirect(..))
+            | Self::Adopt(Source::KeyedDirect(..))
+            | Self::AdoptUnchanged { source: Source::KeyedDirect(..), .. }
+            | Self::Continue { source: Source::KeyedDirect(..), .. }
+            | Self::ContinueWith { source: Source::KeyedDirect(..), .. } => version::GOVERNANCE,
             Self::User { .. }
             | Self::Relation { .. }
             | Self::Begin(_)
@@ -296,7 +329,9 @@ impl Import {
     /// Estimates the number of records that the command writes.
     pub(crate) fn work(&self) -> usize {
         let step = match self {
-            Self::Continue { step, .. } | Self::ContinueWith { step, .. } => step,
+            Self::Continue { step, .. }
+            | Self::ContinueWith { step, .. }
+            | Self::ContinueGoverned { step, .. } => step,
             // Each member is notified.
             Self::Discard(_)
             | Self::DiscardIf { .. }

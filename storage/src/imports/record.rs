@@ -63,7 +63,7 @@ pub(crate) trait ImportLookup: Lookup + Sized {
                 let id = self.current_direct(ConversationId::direct(a, b), [a, b])?;
                 Ok(self.conversation(&id)?.is_some_and(|it| !it.is_deleted()).then_some(id))
             }
-            Source::Group(key) | Source::Channel(key) => {
+            Source::Group(key) | Source::Channel(key) | Source::KeyedDirect(key, _) => {
                 self.decoded("a keyed conversation", &conversations::keys::keyed(key))
             }
         }

@@ -13,6 +13,7 @@ use crate::catalogue::Kind;
 use crate::command::Reply;
 use crate::conversations::Terms;
 use crate::files::FileCommand;
+use crate::governance::{Controls, GovernanceLookup as _};
 use crate::members::query::MemberLookup as _;
 use crate::members::rights::Rights as _;
 use crate::messages::send::record_outsider;
@@ -154,7 +155,12 @@ pub(super) fn hash(
     let mutes = store.metadata_after(members::keys::muted_in(id), &[], 5_000)?;
     let all = (store.banned(id)?, record.terms, record.retention, mutes);
     let is_none = all == (BTreeSet::new(), Terms::default(), Retention::Forever, Vec::new());
-    Ok(if is_none { 0 } else { xxhash_rust::xxh3::xxh3_128(&crate::codec::encode(&all)) })
+    let mut bytes = if is_none { Vec::new() } else { crate::codec::encode(&all) };
+    let controls = store.controls(id)?;
+    if controls != Controls::default() {
+        bytes.extend(crate::codec::encode(&controls));
+    }
+    Ok(if bytes.is_empty() { 0 } else { xxhash_rust::xxh3::xxh3_128(&bytes) })
 }
 
 #[allow(clippy::missing_errors_doc, reason = "each fails only at a fault of the cold tier")]

@@ -13,6 +13,7 @@ use super::stays;
 use crate::command::{Actor, Effect, Rejection, Reply};
 use crate::conversations::direct::Direct as _;
 use crate::conversations::{ConversationChange, ConversationKind};
+use crate::governance::GovernanceLookup as _;
 use crate::legacy::MAX_MEMBERS_WITHOUT_STREAMS;
 use crate::limits::MAX_FAN_OUT;
 use crate::model::{ConversationId, UserId};
@@ -46,7 +47,9 @@ pub(crate) fn add(
     if let Actor::User(actor) = actor {
         check_not_blocked(tx, actor, &new)?;
     }
-    admit(tx, (conversation, &head), &new, Role::Owner)
+    let first_role =
+        if tx.controls(conversation)?.is_managed() { Role::Member } else { Role::Owner };
+    admit(tx, (conversation, &head), &new, first_role)
 }
 
 /// Lets a user join an open conversation.
@@ -171,6 +174,9 @@ pub(crate) fn remove(
         return leave(tx, user, conversation);
     }
     let (_, actor_role) = permit(tx, actor.user(), conversation, Action::Remove)?;
+    if actor.user().is_some_and(|user| users.contains(user)) {
+        permit(tx, actor.user(), conversation, Action::Leave)?;
+    }
     let mut departing = BTreeSet::new();
     for user in users {
         if let Some(membership) = tx.membership(&user, conversation)? {

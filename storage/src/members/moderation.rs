@@ -11,6 +11,7 @@ use super::rights::{Action, permit, permit_mute_or_ban};
 use crate::command::{Actor, Rejection, Reply};
 use crate::conversations::ConversationChange;
 use crate::conversations::update::notify_changed;
+use crate::governance::GovernanceLookup as _;
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
 use crate::store::apply::check_size;
@@ -117,6 +118,9 @@ pub(crate) fn set_role(
     let current = tx.require_membership(user, conversation)?.role;
     if current == role || (current, role) == (Role::Muted, Role::Member) {
         return Ok(Reply::Done);
+    }
+    if role == Role::Owner && tx.controls(conversation)?.is_managed() {
+        return Err(forbidden("a managed conversation has no owner"));
     }
     if current == Role::Owner {
         return Err(forbidden("an owner hands the conversation over to somebody else"));

@@ -9,11 +9,13 @@ use super::limits::MAX_MEMBERS_TOLD_OF_CHANGES;
 use super::model::{Member, Members, Role, Stay};
 use super::set::MemberSet;
 use crate::Fault;
+use crate::conversations::ConversationRecord;
 use crate::limits::MAX_PAGE;
+use crate::members::rights::Rights as _;
 use crate::model::{ConversationId, UserId};
-use crate::store::View;
 use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata;
+use crate::store::{self, View};
 
 /// One member of a conversation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,6 +34,21 @@ pub(crate) trait MemberLookup: Metadata {
     /// A conversation's banned users.
     fn banned(&self, conversation: &ConversationId) -> Result<BTreeSet<UserId>, Fault> {
         self.decoded_or_default("who is banned", &keys::banned(conversation))
+    }
+
+    /// The number of a conversation's members, without decoding a stored list. A list of many conversations passes
+    /// `is_cached: false`, so that it displaces nothing.
+    fn count_members(&self, id: &ConversationId, is_cached: bool) -> Result<usize, Fault> {
+        self.count_read(1);
+        let in_hot = self.in_hot(|hot| match hot.streams.has_ended(id) {
+            true => Some(0),
+            false => hot.find(|tier| Some(tier.conversations.get(id)?.members.as_ref()?.len())),
+        });
+        if let Some(count) = in_hot.or_else(|| Some(self.recent().members(id)?.len())) {
+            return Ok(count);
+        }
+        let stored = self.cold().get_with(&store::keys::members(id), is_cached)?;
+        stored.map_or(Ok(0), |bytes| MemberSet::stored_len(&bytes))
     }
 
     /// A page of a conversation's members above `after`, in the order of their ids.
@@ -104,6 +121,15 @@ impl View<'_> {
         self.members(id)
     }
 
+    /// Whether a conversation has so few members that going through them costs less than a change of threads.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    #[doc(hidden)]
+    pub fn has_few_members(&self, id: &ConversationId) -> Result<bool, Fault> {
+        Ok(self.member_count(id)? <= 32)
+    }
+
     /// A page of a conversation's members above `after`, in the order of their ids.
     ///
     /// # Errors
@@ -122,7 +148,7 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn member_count(&self, id: &ConversationId) -> Result<usize, Fault> {
-        Ok(self.member_set(id)?.len())
+        self.count_members(id, false)
     }
 
     /// A user's role in a conversation; `None` for a non-member.
@@ -163,5 +189,36 @@ impl View<'_> {
             page.push(MemberSummary { user, role, read, muted_until_ms });
         }
         Ok((page, more))
+    }
+
+    /// The first message that a member may see.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn first_for(
+        &self,
+        id: &ConversationId,
+        record: &ConversationRecord,
+        user: &UserId,
+    ) -> Result<u64, Fault> {
+        if self.has_metadata() { Ok(self.hidden_to(id, record.terms, user)? + 1) } else { Ok(1) }
+    }
+
+    /// Until when a member is muted, if that is so at `now_ms`; both in milliseconds since the Unix epoch. A block is
+    /// not revealed by this.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn shown_mute(
+        &self,
+        id: &ConversationId,
+        (user, role): (&UserId, Role),
+        now_ms: u64,
+    ) -> Result<Option<u64>, Fault> {
+        if role != Role::Muted {
+            return Ok(None);
+        }
+        let until_ms = self.muted_until_ms(id, user)?;
+        Ok(Some(until_ms).filter(|until_ms| *until_ms > now_ms.max(self.now_ms())))
     }
 }

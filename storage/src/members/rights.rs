@@ -5,13 +5,18 @@
 //!
 //! Terminology: `Role::runs` is true for the owner and admins.
 
+mod actions;
+
 use super::keys;
 use super::model::Role;
 use super::query::MemberLookup;
 use crate::command::{Actor, Ground, Rejection};
 use crate::conversations::direct::Direct;
-use crate::conversations::{ConversationKind, ConversationRecord, Terms, Who};
+use crate::conversations::{ConversationKind, ConversationRecord, Terms};
+use crate::files::Files;
+use crate::governance::{Allowed, Controls, GovernanceLookup, Permission};
 use crate::imports::record::check_not_held;
+use crate::messages::{Extras, Progress};
 use crate::model::{ConversationId, UserId};
 use crate::notifications::query::PreferenceLookup as _;
 use crate::relations::{Contact, RelationLookup as _};
@@ -19,84 +24,11 @@ use crate::store::View;
 use crate::store::lookup::Lookup;
 use crate::store::metadata::Metadata;
 use crate::store::tx::{Head, Refusal, Tx};
+use crate::users::access::AccessLookup as _;
 use crate::users::query::DeletionLookup as _;
 use crate::{Fault, version};
 
-/// A member's action in a conversation, other than reading.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Action {
-    /// Sends a message, or shows that it is typing one.
-    Write,
-    Edit,
-    Recall,
-    /// Ends a streaming message with its text so far.
-    Stop,
-    React,
-    Pin,
-    /// Changes the name, picture or data.
-    Describe,
-    SetTerms,
-    SetRetention,
-    Add,
-    Remove,
-    Leave,
-    SetRole,
-    /// Mutes or bans.
-    MuteOrBan,
-}
-
-/// The role that an action requires.
-#[derive(Debug, Clone, Copy)]
-enum RequiredRole {
-    /// Any member.
-    Member,
-    /// The role set by one of the conversation's permissions.
-    Permission(Option<Who>),
-    /// The owner or an admin; in a direct conversation, either user.
-    Admin,
-    Owner,
-}
-
-/// The requirements of one action.
-struct Rule {
-    required_role: RequiredRole,
-    /// Whether the action exists in direct conversations.
-    in_direct: bool,
-    /// Whether a mute or block is reported as the reason for a rejection. No permission setting admits a muted member
-    /// anyway.
-    reports_mute: bool,
-    /// The error text after "only", for an insufficient role.
-    denial_text: &'static str,
-}
-
-impl Action {
-    fn rule(self, terms: Terms) -> Rule {
-        use RequiredRole::{Admin, Member, Owner, Permission};
-        let (required_role, in_direct, reports_mute, denial_text) = match self {
-            Self::Write => (Permission(terms.write), true, true, "its owner and admins write here"),
-            Self::Edit | Self::React => (Member, true, true, ""),
-            Self::Recall | Self::Stop => (Member, true, false, ""),
-            Self::Leave => (Member, false, false, ""),
-            Self::Pin => {
-                (Permission(terms.change), true, false, "its owner and admins pin messages here")
-            }
-            Self::Describe => {
-                (Permission(terms.change), false, false, "its owner and admins change this")
-            }
-            Self::SetTerms => (Admin, false, false, "its owner and admins change this"),
-            Self::SetRetention => {
-                (Admin, true, true, "its owner and admins say how long messages are kept here")
-            }
-            Self::Add => {
-                (Permission(terms.add), false, false, "its owner and admins add members here")
-            }
-            Self::Remove => (Admin, false, false, "owner and admins remove other members"),
-            Self::SetRole => (Owner, false, false, "its owner gives members other rights"),
-            Self::MuteOrBan => (Admin, false, false, "its owner and admins mute and ban"),
-        };
-        Rule { required_role, in_direct, reports_mute, denial_text }
-    }
-}
+pub(crate) use self::actions::Action;
 
 /// The time and version under which an action is authorized.
 #[derive(Debug, Clone, Copy)]
@@ -105,6 +37,8 @@ pub(crate) struct DecisionContext {
     pub(crate) now_ms: u64,
     /// Whether version 7 is active. Before it, an expired mute still blocked some actions.
     pub(super) checks_all_permissions: bool,
+    /// Whether a backend acts in the user's name.
+    pub(super) by_backend: bool,
 }
 
 /// Authorization checks, for handlers and queries.
@@ -118,36 +52,51 @@ pub(crate) trait Rights: Metadata + Direct {
         context: DecisionContext,
     ) -> Result<Role, Refusal> {
         let Some(user) = actor else {
-            return check_kind(head, action).map(|()| Role::Owner);
+            if !(id.is_keyed_direct() && matches!(action, Action::Describe | Action::SetTerms)) {
+                check_kind(head, action)?;
+            }
+            return Ok(Role::Owner);
         };
         let role = self.membership(user, id)?.ok_or(Rejection::NotAMember)?.role;
-        self.permit_member((user, role), (id, head), action, context)
+        self.permit_member((user, role), (id, head, &self.controls(id)?), action, context)
     }
 
-    /// Authorizes a member whose stored role is known. Needs no lookup unless that is [`Role::Muted`].
+    /// Authorizes a member whose stored role is known. Needs a lookup only for [`Role::Muted`], and in a direct
+    /// conversation with a key.
     fn permit_member(
         &self,
         (user, mut role): (&UserId, Role),
-        (id, head): (&ConversationId, &Head),
+        (id, head, controls): (&ConversationId, &Head, &Controls),
         action: Action,
         context: DecisionContext,
     ) -> Result<Role, Refusal> {
         check_kind(head, action)?;
-        let Rule { required_role, reports_mute, denial_text, .. } = action.rule(head.terms);
-        if role == Role::Muted && (reports_mute || context.checks_all_permissions) {
+        let rule = action.rule(head.terms, controls, context.by_backend);
+        if self.is_blocked_in(id, user)? {
+            role = Role::Muted;
+        }
+        if role == Role::Muted && (rule.reports_mute || context.checks_all_permissions) {
             match self.mute_reason(id, head.kind, user, context.now_ms)? {
                 None => role = Role::Member,
-                Some(rejection) if reports_mute => return Err(rejection.into()),
+                Some(rejection) if rule.reports_mute => return Err(rejection.into()),
                 Some(_) => {}
             }
         }
-        let has_required_role = match required_role {
-            RequiredRole::Member => true,
-            RequiredRole::Permission(who) => head.kind.lets(role, who),
-            RequiredRole::Admin => role.runs() || head.kind == ConversationKind::Direct,
-            RequiredRole::Owner => role == Role::Owner,
-        };
-        if has_required_role { Ok(role) } else { Err(forbidden(format!("only {denial_text}"))) }
+        if rule.admits(role, head.kind, controls) {
+            return Ok(role);
+        }
+        Err(forbidden(format!("only {}", rule.denial_text)))
+    }
+
+    /// Whether the other user of a direct conversation with a key blocks this one. A pair may have any number of those,
+    /// so a block is not recorded in each, as it is in the pair's own.
+    fn is_blocked_in(&self, id: &ConversationId, user: &UserId) -> Result<bool, Fault> {
+        if !id.is_keyed_direct() {
+            return Ok(false);
+        }
+        let members = MemberLookup::members(self, id)?;
+        let other = members.keys().find(|member| *member != user);
+        other.map_or(Ok(false), |other| self.is_blocked_by(user, other))
     }
 
     /// Why a muted member may not write now; `None` once the mute has expired.
@@ -200,7 +149,7 @@ pub(crate) trait Rights: Metadata + Direct {
         let Some(record) = self.conversation(id)?.filter(|record| !record.is_deleted()) else {
             return Ok(Some(Rejection::NotFound("conversation".to_owned())));
         };
-        let context = DecisionContext { now_ms, checks_all_permissions: true };
+        let context = DecisionContext { now_ms, checks_all_permissions: true, by_backend: false };
         match self.permit(Some(user), (id, &Head::from(&record)), Action::Write, context) {
             Ok(_) => Ok(None),
             Err(Refusal::Rejected(rejection)) => Ok(Some(rejection)),
@@ -219,6 +168,9 @@ pub(crate) trait Rights: Metadata + Direct {
             Ground::Registered(device, at_ms) => {
                 self.device(user, device)?.is_some_and(|it| it.registered_at_ms == *at_ms)
             }
+            Ground::Unchanged { settings, revocations } => {
+                self.settings_version() == *settings && self.revocations(user)? == *revocations
+            }
             Ground::IssuedAt(at_ms) => self.reuse(user)?.is_none_or(|it| it.deleted_at_ms < *at_ms),
         })
     }
@@ -231,7 +183,7 @@ fn forbidden(reason: impl Into<String>) -> Refusal {
 }
 
 fn check_kind(head: &Head, action: Action) -> Result<(), Refusal> {
-    if head.kind == ConversationKind::Direct && !action.rule(head.terms).in_direct {
+    if head.kind == ConversationKind::Direct && !action.default_rule(head.terms).in_direct {
         return Err(forbidden("a direct conversation stays as it is"));
     }
     Ok(())
@@ -279,7 +231,86 @@ pub(crate) fn decision_context(tx: &Tx<'_>) -> DecisionContext {
     DecisionContext {
         now_ms: tx.now_ms(),
         checks_all_permissions: tx.ledger.state.since(version::PERMISSIONS),
+        by_backend: tx.ledger.by_backend,
     }
+}
+
+/// Runs a handler for a backend that acts in a user's name. No [`Controls`] restrict it; mutes, blocks and [`Terms`] do.
+pub(crate) fn as_backend<T>(tx: &mut Tx<'_>, handler: impl FnOnce(&mut Tx<'_>) -> T) -> T {
+    let before = std::mem::replace(&mut tx.ledger.by_backend, true);
+    let result = handler(tx);
+    tx.ledger.by_backend = before;
+    result
+}
+
+/// Checks that a user who may set permissions may set these. A user must not be able to trap other members, or to take
+/// back what the backend has reserved.
+pub(crate) fn permit_terms(
+    current: &Controls,
+    terms: Terms,
+    new: &Controls,
+) -> Result<(), Refusal> {
+    let is_reserved = |permission| match permission {
+        Permission::Leave | Permission::Clear => true,
+        Permission::Pin => Action::Pin.allowed(current) == Some(Allowed::Backend),
+        _ => current.who(permission) == Some(Allowed::Backend),
+    };
+    let is_refused = |permission: Permission| {
+        let is_set = new.who(permission).is_some()
+            || permission.is_in(terms)
+            || permission == Permission::Add && terms.is_open.is_some();
+        is_set && is_reserved(permission) || new.who(permission) == Some(Allowed::Backend)
+    };
+    if new.managed.is_some() || Permission::ALL.into_iter().any(is_refused) {
+        return Err(forbidden(
+            "only the backend sets `managed`, `leave`, `clear`, and a permission that is or becomes `backend`",
+        ));
+    }
+    Ok(())
+}
+
+/// Authorizes the parts of a send that need more than [`Action::Write`]. Returns whether slow mode counts it.
+pub(crate) fn permit_content(
+    tx: &Tx<'_>,
+    (sender, id, controls): (&UserId, &ConversationId, &Controls),
+    extras: &Extras,
+    has_lifetime: bool,
+) -> Result<bool, Refusal> {
+    if *controls == Controls::default() || tx.ledger.by_backend {
+        return Ok(false);
+    }
+    if extras.files != Files::None {
+        permit(tx, Some(sender), id, Action::Attach)?;
+    }
+    // A streaming message can change after others have answered it.
+    if extras.progress == Progress::Streaming {
+        permit(tx, Some(sender), id, Action::Edit)?;
+    }
+    // A message that expires recalls itself.
+    if has_lifetime {
+        permit(tx, Some(sender), id, Action::Recall)?;
+    }
+    let Some(slow_ms) = controls.slow_ms else { return Ok(false) };
+    if tx.require_membership(sender, id)?.role.runs() {
+        return Ok(false);
+    }
+    let waited_ms = tx.last_send_ms(id, sender)?.map(|at_ms| tx.now_ms().abs_diff(at_ms));
+    match waited_ms.filter(|ms| *ms < slow_ms) {
+        Some(ms) => Err(Rejection::TooSoon(slow_ms - ms).into()),
+        None => Ok(true),
+    }
+}
+
+/// Whether the controls keep a sender from recalling a message, and so from removing its files.
+pub(crate) fn forbids_recall(
+    tx: &Tx<'_>,
+    (sender, id, controls): (&UserId, &ConversationId, &Controls),
+) -> Result<bool, Fault> {
+    Ok(match Action::Recall.allowed(controls) {
+        None | Some(Allowed::Members) => false,
+        Some(Allowed::Admins) => tx.membership(sender, id)?.is_none_or(|it| !it.role.runs()),
+        Some(Allowed::Backend) => true,
+    })
 }
 
 /// Authorizes a user, or a backend if there is none. Returns the conversation and the actor's role.
@@ -313,17 +344,47 @@ pub(crate) fn check_visible(
 }
 
 impl View<'_> {
-    /// The first message that a member may see.
+    /// What a member may do at `now_ms`, by the names of the protocol. A block is not revealed by this.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.
-    pub fn first_for(
+    pub fn allowed_actions(
         &self,
-        id: &ConversationId,
-        record: &ConversationRecord,
-        user: &UserId,
-    ) -> Result<u64, Fault> {
-        if self.has_metadata() { Ok(self.hidden_to(id, record.terms, user)? + 1) } else { Ok(1) }
+        (user, mut role): (&UserId, Role),
+        (id, record, controls): (&ConversationId, &ConversationRecord, &Controls),
+        now_ms: u64,
+    ) -> Result<Vec<&'static str>, Fault> {
+        if role == Role::Muted
+            && let None | Some(Rejection::Blocked(_)) =
+                self.mute_reason(id, record.kind, user, now_ms.max(self.now_ms()))?
+        {
+            role = Role::Member;
+        }
+        let may = |action: Action| {
+            let rule = action.rule(record.terms, controls, false);
+            (rule.in_direct || record.kind != ConversationKind::Direct)
+                && !(rule.reports_mute && role == Role::Muted)
+                && rule.admits(role, record.kind, controls)
+        };
+        let all = [
+            ("write", may(Action::Write)),
+            ("attach", may(Action::Write) && may(Action::Attach)),
+            ("edit", may(Action::Edit)),
+            ("recall", may(Action::Recall)),
+            ("recall_others", may(Action::Recall) && role.runs()),
+            ("react", may(Action::React)),
+            ("pin", may(Action::Pin)),
+            ("clear", may(Action::Clear)),
+            ("delete", may(Action::SetRetention)),
+            ("change", may(Action::Describe)),
+            ("add", may(Action::Add)),
+            ("remove", may(Action::Remove)),
+            ("leave", may(Action::Leave)),
+            ("mute", may(Action::MuteOrBan)),
+            ("set_role", may(Action::SetRole)),
+            ("set_terms", may(Action::SetTerms)),
+        ];
+        Ok(all.into_iter().filter_map(|(name, is_allowed)| is_allowed.then_some(name)).collect())
     }
 
     /// Why a user may not send a message to a conversation at this time, in milliseconds since the Unix epoch; `None`
@@ -338,23 +399,5 @@ impl View<'_> {
         now_ms: u64,
     ) -> Result<Option<Rejection>, Fault> {
         self.write_refusal(user, id, now_ms.max(self.now_ms()))
-    }
-
-    /// Until when a member is muted, if that is so at `now_ms`; both in milliseconds since the Unix epoch. A block is
-    /// not revealed by this.
-    ///
-    /// # Errors
-    /// A [`Fault`] of the cold tier.
-    pub fn shown_mute(
-        &self,
-        id: &ConversationId,
-        (user, role): (&UserId, Role),
-        now_ms: u64,
-    ) -> Result<Option<u64>, Fault> {
-        if role != Role::Muted {
-            return Ok(None);
-        }
-        let until_ms = self.muted_until_ms(id, user)?;
-        Ok(Some(until_ms).filter(|until_ms| *until_ms > now_ms.max(self.now_ms())))
     }
 }

@@ -10,11 +10,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::keys;
 use super::model::{Member, MemberChange, Members, MembershipRecord, Role};
+use crate::limits::MAX_VALUE_BYTES;
 use crate::receipts::readers::summary::PositionChange;
 use crate::store::digest;
 use crate::store::hot::MEMBER_BYTES;
 use crate::store::writer::{UserSlot, Writer};
-use crate::{codec, version};
+use crate::{Fault, codec, version};
 
 /// A conversation's members.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,6 +38,15 @@ impl MemberSet {
         match self {
             Self::Inline(members) => members.len(),
             Self::Counted(count) => *count,
+        }
+    }
+
+    /// The number of members of an encoded set. A list begins with its length.
+    pub(crate) fn stored_len(bytes: &Bytes) -> Result<usize, Fault> {
+        const WHAT: &str = "a conversation's members";
+        match codec::Reader::new(WHAT, bytes, MAX_VALUE_BYTES)?.take::<usize>()? {
+            0 => Ok(codec::decode::<Self>(WHAT, bytes, MAX_VALUE_BYTES)?.len()),
+            count => Ok(count),
         }
     }
 
@@ -231,6 +241,7 @@ mod tests {
         for member_set in [few, MemberSet::Counted(300), MemberSet::Counted(0)] {
             let read: MemberSet = records::record("members", &codec::encode(&member_set)).unwrap();
             assert_eq!(read, member_set);
+            assert_eq!(MemberSet::stored_len(&codec::encode(&read).into()).unwrap(), read.len());
         }
     }
 }

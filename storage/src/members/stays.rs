@@ -10,7 +10,7 @@ use crate::notifications::Preferences;
 use crate::notifications::query::PreferenceLookup as _;
 use crate::store::metadata;
 use crate::store::tx::Tx;
-use crate::{Fault, codec, messages, notifications, version};
+use crate::{Fault, codec, governance, messages, notifications, version};
 
 /// Records the message after which a user joined. Returns the user's role.
 pub(super) fn enter(
@@ -84,6 +84,9 @@ pub(crate) fn forget_member(
     }
     if tx.ledger.state.since(version::THREAD_REPLIES) {
         metadata::put(tx, messages::keys::own_unread(user, conversation), None)?;
+    }
+    if tx.ledger.state.since(version::GOVERNANCE) {
+        governance::set_label(tx, conversation, user, "")?;
     }
     metadata::put(tx, messages::keys::mentions(user, conversation), None)
 }

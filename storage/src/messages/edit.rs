@@ -4,19 +4,20 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use compact_str::CompactString;
+use serde::{Deserialize, Serialize};
 
-use super::extras::Progress;
+use super::extras::{Progress, Tone};
 use super::keys;
 use super::limits::MAX_BODY_BYTES;
-use super::model::{Amendment, Message};
+use super::model::{Amendment, Change, Message};
 use super::revise::require_visible_message;
+use super::send::check_message_data;
 use super::stops::{StreamingEnd, is_stopped, may_stop, was_stopped};
-use crate::command::{Rejection, Reply};
-use crate::conversations::update::check_data;
+use crate::command::{Fingerprint, Rejection, Reply};
 use crate::members::rights::{Action, check_visible, permit, permit_revision};
-use crate::model::{ConversationId, UserId};
+use crate::model::{ClientId, ConversationId, UserId};
 use crate::store::apply::check_size;
-use crate::store::dedup::{DedupKeyRef, DedupOutcome};
+use crate::store::dedup::{DedupKeyRef, DedupOutcome, fields_fingerprint};
 use crate::store::metadata;
 use crate::store::tx::{Admission, Refusal, Ticket, Tx};
 use crate::{signals, version};
@@ -29,19 +30,69 @@ pub(crate) struct Edit {
     pub(crate) interrupts: bool,
     pub(crate) replaces_shown: bool,
     pub(crate) is_final: bool,
+    pub(crate) restarts: bool,
+    /// Whether it only interrupts. A body is then the text so far, and not the editor's.
+    pub(crate) keeps_text: bool,
+}
+
+/// An edit that depends on the message's version, or streams the message again.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct VersionedEdit {
+    pub end: StreamingEnd,
+    /// The [version](Message::version) that the message must have.
+    pub version: Option<u64>,
+    /// An earlier edit by the same actor. The version that it gave the message is accepted too.
+    pub follows: Option<ClientId>,
+    /// Whether the message streams again, starting with the edit's body.
+    pub restarts: bool,
+}
+
+impl VersionedEdit {
+    /// An edit without a condition.
+    pub fn new(end: StreamingEnd) -> Self {
+        Self { end, version: None, follows: None, restarts: false }
+    }
+
+    /// The condition is left out: an earlier attempt may have reached a node that ignored it.
+    pub(crate) fn fingerprint(&self) -> Fingerprint {
+        let plain = self.end.edit.fingerprint();
+        if self.restarts { fields_fingerprint(b"restart", &plain) } else { plain }
+    }
 }
 
 pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal> {
-    let only_stops = end.is_final && end.only_interrupts();
+    amend_if_current(tx, VersionedEdit::new(end))
+}
+
+/// Like [`amend`], with the resulting version in the reply.
+pub(crate) fn amend_version(tx: &mut Tx<'_>, edit: VersionedEdit) -> Result<Reply, Refusal> {
+    let (requester, client_id) = (edit.end.edit.requester(), edit.end.edit.client_id.clone());
+    let reply = amend_if_current(tx, edit)?;
+    let Reply::Revised { seq, at_ms } = reply else { return Ok(reply) };
+    let accepted = tx.accepted_at(DedupKeyRef { sender: &requester, client_id: &client_id })?;
+    Ok(Reply::Edited { seq, at_ms, version: accepted.map_or(0, Change::number) })
+}
+
+fn amend_if_current(tx: &mut Tx<'_>, versioned: VersionedEdit) -> Result<Reply, Refusal> {
+    let fingerprint = versioned.fingerprint();
+    let VersionedEdit { end, version, follows, restarts } = versioned;
+    let keeps_text = end.only_interrupts();
+    let only_stops = end.is_final && keeps_text;
     let StreamingEnd { edit: requested, so_far, replaces_shown, is_final } = end;
     check_size("bytes of the body", so_far.as_ref().map_or(0, Bytes::len), MAX_BODY_BYTES)?;
-    let (requester, fingerprint) = (requested.requester(), requested.fingerprint());
+    let requester = requested.requester();
     let Amendment { actor, conversation, seq, client_id, attempt, body, data, interrupts, .. } =
         requested;
     check_size("bytes of the body", body.as_ref().map_or(0, Bytes::len), MAX_BODY_BYTES)?;
-    data.as_ref().map_or(Ok(()), check_data)?;
+    data.as_ref().map_or(Ok(()), |data| check_message_data(tx, data))?;
     if body.is_none() && data.is_none() && !interrupts {
         return Err(Rejection::BadRequest("an edit needs `body` or `data`".to_owned()).into());
+    }
+    let is_text = body.as_ref().is_some_and(|body| str::from_utf8(body).is_ok());
+    if restarts && (!is_text || interrupts || is_final) {
+        let reason = "`streaming` goes with text, and with neither `interrupted` nor `final`";
+        return Err(Rejection::BadRequest(reason.to_owned()).into());
     }
     let key = DedupKeyRef { sender: &requester, client_id: &client_id };
     let ticket = match tx.admit(key, fingerprint, attempt)? {
@@ -49,7 +100,7 @@ pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal
         Admission::New(ticket) => ticket,
     };
     let user = actor.user();
-    let action = if only_stops { Action::Stop } else { Action::Edit };
+    let action = if only_stops { Action::Stop } else { Action::Finish };
     let (head, role) = permit(tx, user, &conversation, action)?;
     let old = require_visible_message(tx, &conversation, &head, seq)?;
     check_visible(tx, user, (&conversation, &head), seq)?;
@@ -57,6 +108,21 @@ pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal
         && !(only_stops && may_stop(tx, user, &conversation, &old)?)
     {
         permit_revision((user, role), &old.sender, Action::Edit)?;
+    }
+    if restarts {
+        permit(tx, user, &conversation, Action::Write)?;
+        if old.more.as_ref().is_some_and(|it| matches!(it.extras.tone, Tone::System | Tone::Notice))
+        {
+            return Err(Rejection::BadRequest("a `system` message cannot stream".to_owned()).into());
+        }
+    }
+    if version.is_some_and(|version| version != old.version()) {
+        let earlier =
+            follows.as_ref().map(|client_id| DedupKeyRef { sender: &requester, client_id });
+        let accepted = earlier.map(|key| tx.accepted_at(key)).transpose()?.flatten();
+        if accepted.is_none() || accepted != old.changed {
+            return Err(Rejection::Outdated.into());
+        }
     }
     let is_streaming = old.progress() == Progress::Streaming;
     // The sender of an interrupted message may still be writing.
@@ -69,7 +135,7 @@ pub(crate) fn amend(tx: &mut Tx<'_>, end: StreamingEnd) -> Result<Reply, Refusal
         tx,
         (user, ticket),
         (&conversation, &old),
-        Edit { body, data, interrupts, replaces_shown, is_final },
+        Edit { body, data, interrupts, replaces_shown, is_final, restarts, keeps_text },
     )
 }
 
@@ -79,10 +145,12 @@ pub(super) fn edit(
     tx: &mut Tx<'_>,
     (user, ticket): (Option<&UserId>, Ticket),
     (conversation, old): (&ConversationId, &Message),
-    Edit { body, data, interrupts, replaces_shown, is_final }: Edit,
+    Edit { body, data, interrupts, replaces_shown, is_final, restarts, keeps_text }: Edit,
 ) -> Result<Reply, Refusal> {
-    let at_ms = tx.now_ms();
-    let is_stopped = is_stopped(tx, conversation, old)?;
+    let edited_at_ms = old.more.as_ref().and_then(|more| more.edited_at_ms);
+    // Each run of a streaming message has its own time.
+    let at_ms = tx.now_ms().max(edited_at_ms.filter(|_| restarts).map_or(0, |ms| ms + 1));
+    let is_stopped = !restarts && is_stopped(tx, conversation, old)?;
     let extends_text = body.as_ref().is_none_or(|body| body.starts_with(&old.body));
     // A stop also blocks a backend from appending, since it may be the streaming writer. It can still replace the text.
     if is_stopped && body.is_some() && (user.is_some() || extends_text && !is_final) {
@@ -90,7 +158,13 @@ pub(super) fn edit(
     }
     let is_repeated_stop = is_stopped && body.is_none() && data.is_none();
     let is_replaced = (replaces_shown || !extends_text) && tx.ledger.state.since(version::STOPS);
+    // Writing a streamed message, or cutting it short, is part of sending it.
+    let continues = old.progress() == Progress::Streaming && !is_replaced && !restarts;
+    if user.is_some() && !continues && !keeps_text {
+        permit(tx, user, conversation, Action::Edit)?;
+    }
     let progress = match old.progress() {
+        _ if restarts => Progress::Streaming,
         Progress::Streaming if interrupts => Progress::Interrupted { at_ms },
         Progress::Streaming if body.is_some() => Progress::Finished { at_ms },
         Progress::Interrupted { at_ms } if body.is_some() && !interrupts && !is_stopped => {
@@ -103,7 +177,7 @@ pub(super) fn edit(
     if tx.ledger.state.since(version::METADATA) {
         let more = new.more.get_or_insert_default();
         // The final body of a streamed message is not marked as an edit if it extends the streamed text.
-        if body.is_some() && (is_replaced || progress == more.extras.progress) {
+        if body.is_some() && (is_replaced || restarts || progress == more.extras.progress) {
             more.edited_at_ms = Some(at_ms);
         }
         more.extras.progress = progress;
@@ -119,6 +193,10 @@ pub(super) fn edit(
     let editor_slot = user.map(|user| tx.user_slot(user)).transpose()?;
     if ends_streaming {
         metadata::put(tx, signals::keys::streaming(conversation, old.seq), None)?;
+    }
+    if restarts {
+        metadata::put_value(tx, signals::keys::streaming(conversation, old.seq), Some(&at_ms))?;
+        metadata::put(tx, keys::stopped(conversation, old.seq), None)?;
     }
     if is_final && new.has_stopped_streaming() {
         metadata::put_value(tx, keys::stopped(conversation, old.seq), Some(&()))?;

@@ -94,7 +94,7 @@ impl EndingBlock {
 }
 
 /// The block that begins at this sequence; empty if there is none.
-pub(super) fn block(
+pub(crate) fn block(
     store: &impl Lookup,
     id: &ConversationId,
     first: u64,

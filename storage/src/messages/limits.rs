@@ -10,6 +10,10 @@ pub const MAX_TTL_MS: u64 = 10 * 365 * 24 * 60 * 60 * 1_000;
 pub const MAX_MENTIONS: usize = 50;
 /// Maximum bytes of the application's own data that a message has, names included.
 pub const MAX_DATA_BYTES: usize = 2 * 1024;
+/// The key in a message's data for the sources of a reply.
+pub const SOURCES_KEY: &str = "roost.sources";
+/// Maximum bytes of its value, which do not count towards [`MAX_DATA_BYTES`].
+pub const MAX_SOURCES_BYTES: usize = 16 * 1024;
 /// Mentions stored per member.
 pub const MAX_MENTIONS_KEPT: usize = 100;
 /// Messages per block of the index of recall and expiry times.

@@ -110,6 +110,21 @@ impl Message {
         self.more.as_ref().map_or(Progress::Whole, |more| more.extras.progress)
     }
 
+    /// A number that grows with each edit; 0 before the first.
+    pub fn version(&self) -> u64 {
+        self.changed.map_or(0, Change::number)
+    }
+
+    /// When it last began to stream again, if it is streaming and that was not its send. This tells its runs apart.
+    pub fn restarted_at_ms(&self) -> Option<u64> {
+        self.more.as_ref().filter(|_| self.progress() == Progress::Streaming)?.edited_at_ms
+    }
+
+    /// When its present run of streaming began.
+    pub fn streaming_since_ms(&self) -> u64 {
+        self.restarted_at_ms().unwrap_or(self.at_ms)
+    }
+
     /// The files that it holds.
     pub fn files(&self) -> &[Attachment] {
         self.more.as_ref().map_or(&[], |more| more.extras.files.attached())

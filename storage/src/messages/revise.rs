@@ -6,7 +6,7 @@ use super::limits::MAX_BODY_BYTES;
 use super::model::{Message, Revision};
 use crate::command::{Attempt, Fingerprint, Rejection, Reply};
 use crate::files::holders;
-use crate::members::rights::{Action, check_visible, permit, permit_revision};
+use crate::members::rights::{Action, as_backend, check_visible, permit, permit_revision};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::retention::expiry;
 use crate::store::apply::check_size;
@@ -48,7 +48,10 @@ pub(crate) fn revise(
         Admission::Duplicate(reply) => return Ok(reply),
         Admission::New(ticket) => ticket,
     };
-    let (head, role) = permit(tx, Some(user), &conversation, action)?;
+    // `edit` decides whether it needs more than that.
+    let required = if action == Action::Edit { Action::Finish } else { action };
+    let check = |tx: &mut Tx<'_>| permit(tx, Some(user), &conversation, required);
+    let (head, role) = if by_backend { as_backend(tx, check) } else { check(tx) }?;
     let member = (!by_backend).then_some((user, role));
     if action == Action::Recall
         && holders::recall_delivered(tx, member, (&conversation, &head), seq)?

@@ -2,14 +2,16 @@
 //!
 //! Terminology: `let_go` describes a conversation's deleted oldest messages.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use compact_str::CompactString;
 
 use super::endings::never_counted;
 use super::extras::{Extras, MessageDetails};
 use super::limits::{
-    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT, MAX_OWN_UNREAD,
-    MAX_TTL_MS,
+    MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS, MAX_MENTIONS_KEPT,
+    MAX_OWN_UNREAD, MAX_SOURCES_BYTES, MAX_TTL_MS, SOURCES_KEY,
 };
 use super::mentions::MentionLookup as _;
 use super::model::{Change, Message, Target};
@@ -19,10 +21,13 @@ use crate::command::{Attempt, Fingerprint, Rejection, Reply};
 use crate::conversations::create;
 use crate::conversations::create::NewConversation;
 use crate::conversations::update::check_data;
-use crate::files::holders;
+use crate::files::{holders, removal};
+use crate::governance::{self, GovernanceLookup as _};
 use crate::imports::record::check_not_held;
 use crate::members::Role;
-use crate::members::rights::{Action, Rights as _, decision_context};
+use crate::members::rights::{
+    Action, Rights as _, decision_context, forbids_recall, permit_content,
+};
 use crate::model::{ClientId, ConversationId, UserId};
 use crate::relations::with_blocks;
 use crate::retention::Retention;
@@ -49,9 +54,15 @@ pub(crate) struct Content {
 
 /// The earlier messages that a send refers to: its reply target and thread root.
 #[derive(Clone, Copy)]
-struct ReplyTargets {
+pub(crate) struct ReplyTargets {
     quoted: Option<u64>,
     thread: Option<u64>,
+}
+
+impl From<&Extras> for ReplyTargets {
+    fn from(extras: &Extras) -> Self {
+        Self { quoted: extras.reply_to, thread: extras.thread }
+    }
 }
 
 impl Content {
@@ -104,8 +115,23 @@ impl Content {
     }
 }
 
-/// Stateless validation.
+/// Checks the size of a message's data.
+pub(crate) fn check_message_data(
+    tx: &Tx<'_>,
+    data: &BTreeMap<CompactString, CompactString>,
+) -> Result<(), Rejection> {
+    let sources =
+        data.get(SOURCES_KEY).filter(|_| tx.ledger.state.since(version::MESSAGE_VERSIONS));
+    let Some(sources) = sources else { return check_data(data) };
+    check_size("bytes of the sources", sources.len(), MAX_SOURCES_BYTES)?;
+    let others = data.iter().filter(|(name, _)| **name != SOURCES_KEY);
+    let bytes = others.map(|(name, text)| name.len() + text.len()).sum();
+    check_size("bytes of `data`", bytes, MAX_DATA_BYTES)
+}
+
+/// Validation that depends only on the active version.
 pub(crate) fn check_content(
+    tx: &Tx<'_>,
     body: &[u8],
     content_type: Option<&str>,
     ttl_ms: Option<u64>,
@@ -120,7 +146,7 @@ pub(crate) fn check_content(
     holders::check_requested(&extras.files)?;
     threads::check_requested(extras)?;
     check_size("mentions", extras.mentions.len(), MAX_MENTIONS)?;
-    check_data(&extras.data)?;
+    check_message_data(tx, &extras.data)?;
     check_ttl(ttl_ms)
 }
 
@@ -132,7 +158,13 @@ pub(crate) fn send(
     attempt: Attempt,
     content: Content,
 ) -> Result<Reply, Refusal> {
-    check_content(&content.body, content.content_type.as_deref(), content.ttl_ms, &content.extras)?;
+    check_content(
+        tx,
+        &content.body,
+        content.content_type.as_deref(),
+        content.ttl_ms,
+        &content.extras,
+    )?;
     let is_announcement = matches!(target, Target::Announcement(_));
     let (conversation, peer) = match target {
         Target::Conversation(conversation) | Target::Announcement(conversation) => {
@@ -153,8 +185,8 @@ pub(crate) fn send(
         users::delete::check_sender(tx, sender, &conversation)?;
     }
     let files = holders::resolve_attachments(tx, sender, &content.extras.files)?;
-    let reply_targets =
-        ReplyTargets { quoted: content.extras.reply_to, thread: content.extras.thread };
+    let reply_targets = ReplyTargets::from(&content.extras);
+    let controls = tx.controls(&conversation)?;
     let cached_sender = tx.known_sender(sender, &conversation);
     // A muted sender's recipient may have been deleted, and the name reused.
     let cached_sender = cached_sender.filter(|(_, role, _)| *role != Role::Muted || peer.is_none());
@@ -162,7 +194,7 @@ pub(crate) fn send(
         Some((head, role, slot)) => {
             tx.permit_member(
                 (sender, role),
-                (&conversation, &head),
+                (&conversation, &head, &controls),
                 Action::Write,
                 decision_context(tx),
             )?;
@@ -180,6 +212,10 @@ pub(crate) fn send(
         }
     };
     let at_ms = tx.now_ms();
+    let sending = (sender, &conversation, &controls);
+    if member.is_some() && permit_content(tx, sending, &content.extras, content.ttl_ms.is_some())? {
+        metadata::put_value(tx, governance::keys::last_send(&conversation, sender), Some(&at_ms))?;
+    }
     let expires_at_ms = match tx.ledger.state.since(version::RETENTION) {
         // The conversation's retention is applied on reading.
         true => content.ttl_ms.map(|ttl_ms| at_ms.saturating_add(ttl_ms)),
@@ -191,6 +227,9 @@ pub(crate) fn send(
         Some(*ttl_ms) == retention.ttl_ms() && tx.ledger.state.since(version::EVICTION)
     });
     holders::hold_all(tx, &conversation, seq, &files)?;
+    if !files.attached().is_empty() && forbids_recall(tx, sending)? {
+        removal::protect(tx, sender, files.attached())?;
+    }
     let Content { body, content_type, mut extras, .. } = content;
     extras.files = files;
     let more = (extras != Extras::default())
@@ -307,7 +346,8 @@ fn load_for_member(
             let head = tx.require_conversation(conversation)?;
             let membership = tx.require_membership(sender, conversation)?;
             let member = (sender, membership.role);
-            tx.permit_member(member, (conversation, &head), Action::Write, decision_context(tx))?;
+            let target = (conversation, &head, &tx.controls(conversation)?);
+            tx.permit_member(member, target, Action::Write, decision_context(tx))?;
             check_reply_targets(tx, sender, (conversation, &head), reply_targets)?;
             (tx.conversation_slot(conversation)?, head.retention, Some(membership))
         }
@@ -368,7 +408,7 @@ fn check_no_reply_targets(reply_targets: ReplyTargets) -> Result<(), Rejection> 
 }
 
 /// A reply names a message that its sender may have seen. Devices keep what retention has removed here.
-fn check_reply_targets(
+pub(crate) fn check_reply_targets(
     tx: &Tx<'_>,
     sender: &UserId,
     (conversation, head): (&ConversationId, &Head),

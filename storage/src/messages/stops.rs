@@ -138,7 +138,7 @@ impl View<'_> {
         may_stop(self, user, id, message)
     }
 
-    /// Whether a message is streaming, or this node does not have it yet. Once false, it stays so.
+    /// Whether a message is streaming, or this node does not have it yet. Once false, it stays so unless it is restarted.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier.

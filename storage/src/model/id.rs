@@ -104,7 +104,7 @@ id!(
 );
 
 id!(
-    /// A conversation: derived for a direct one, assigned by the store for the others.
+    /// A conversation: derived for a pair's direct one, assigned by the store for the others.
     ConversationId
 );
 
@@ -189,6 +189,16 @@ impl ConversationId {
         self.0.starts_with("d-")
     }
 
+    /// Whether it is that of a direct conversation with a key, of which a pair may have many.
+    pub(crate) fn is_keyed_direct(&self) -> bool {
+        self.0.strip_prefix("d-").is_some_and(|rest| rest.contains('-'))
+    }
+
+    /// Whether it derives from two users' names.
+    pub(crate) fn is_derived(&self) -> bool {
+        self.is_direct() && !self.is_keyed_direct()
+    }
+
     fn hashed(hash: Sha256) -> Self {
         let mut text = *b"d-00000000000000000000000000000000";
         for (digits, byte) in text[2..].as_chunks_mut().0.iter_mut().zip(hash.finalize()) {
@@ -202,7 +212,8 @@ impl ConversationId {
     pub fn assigned(kind: ConversationKind, shard: ShardId, n: u64) -> Self {
         let letter = match kind {
             ConversationKind::Channel => 'c',
-            ConversationKind::Group | ConversationKind::Direct => 'g',
+            ConversationKind::Group => 'g',
+            ConversationKind::Direct => 'd',
         };
         Self(SmolStr::new(format!("{letter}-{:x}-{n:x}", shard.0)))
     }

@@ -5,6 +5,7 @@ use super::model::{Preferences, PreferencesUpdate};
 use super::query::PreferenceLookup as _;
 use crate::command::Reply;
 use crate::conversations::ConversationChange;
+use crate::members::rights::{Action, permit};
 use crate::model::{ConversationId, UserId};
 use crate::queues::spans::HotContent;
 use crate::receipts::read::Audience;
@@ -23,6 +24,7 @@ pub(crate) fn update(
     tx.require_membership(user, conversation)?;
     let PreferencesUpdate { notifications, pinned, hidden, unread, cleared_to } = update;
     if let Some(seq) = cleared_to {
+        permit(tx, Some(user), conversation, Action::Clear)?;
         // A blocked user never learns of a clear, whatever the policy says about read marks.
         let audience = if tx.ledger.state.since(version::PERMISSIONS) {
             Audience::NotBlocked

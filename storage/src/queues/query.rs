@@ -138,7 +138,7 @@ fn resolve_in_hot(
                         conversation,
                         lifetimes.with_effective_expiry(message.clone()),
                         MessageEvent::New,
-                        now_ms,
+                        (user, now_ms),
                     ),
                 }));
                 if (items.len() - before) as u64 != count {
@@ -161,7 +161,7 @@ fn resolve_message(
     conversation: &ConversationId,
     message: Message,
     message_event: MessageEvent<'_>,
-    now_ms: u64,
+    (reader, now_ms): (&UserId, u64),
 ) -> ItemContent {
     let conversation = conversation.clone();
     match message_event {
@@ -175,11 +175,15 @@ fn resolve_message(
         MessageEvent::Revision => ItemContent::Edited { conversation, message },
         MessageEvent::Finished => ItemContent::Finished { conversation, message },
         MessageEvent::Reaction { user, place, on } => {
-            let mut all = message.more.into_iter().flat_map(|more| more.reactions);
-            all.nth(usize::from(place)).map_or(ItemContent::Expired, |reaction| {
-                let (message, user) = (message.seq, user.clone());
-                ItemContent::Reaction { conversation, message, user, reaction, on }
-            })
+            match message.more.as_ref().and_then(|more| more.reactions.get(usize::from(place))) {
+                Some(reaction) if !reaction.text.is_empty() => {
+                    let (user, reaction) = (user.clone(), reaction.clone());
+                    ItemContent::Reaction { conversation, message: message.seq, user, reaction, on }
+                }
+                // Its text is erased. A device that still shows it gets the message's current reactions.
+                Some(_) if !reader.is_feed() => ItemContent::Edited { conversation, message },
+                _ => ItemContent::Expired,
+            }
         }
     }
 }
@@ -302,7 +306,7 @@ impl View<'_> {
             seq,
             content: match messages.next_if(|message| message.seq == message_seq) {
                 Some(message) if !visibility.hides(&message, event) => {
-                    resolve_message(conversation, visibility.redact(message), event, now_ms)
+                    resolve_message(conversation, visibility.redact(message), event, (user, now_ms))
                 }
                 _ => ItemContent::Expired,
             },

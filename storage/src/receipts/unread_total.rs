@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use compact_str::CompactString;
+
 use crate::Fault;
 use crate::limits::MAX_PAGE;
 use crate::messages::ended::Unread;
@@ -26,6 +28,29 @@ pub(crate) struct UnreadTotal {
     /// Counts indexed by the start and the end of their validity period.
     starts: BTreeSet<(u64, ConversationId)>,
     ends: BTreeSet<(u64, ConversationId)>,
+    /// Kept once a label's total was asked for.
+    by_label: Option<LabelTotals>,
+}
+
+#[derive(Debug, Default)]
+struct LabelTotals {
+    /// The label and count of each labelled conversation with unread messages.
+    counted: BTreeMap<ConversationId, (CompactString, u64)>,
+    totals: BTreeMap<CompactString, u64>,
+}
+
+impl LabelTotals {
+    fn set(&mut self, id: &ConversationId, label: Option<CompactString>, count: u64) {
+        if let Some((label, count)) = self.counted.remove(id)
+            && let Some(total) = self.totals.remove(&label).filter(|total| *total > count)
+        {
+            self.totals.insert(label, total - count);
+        }
+        if let Some(label) = label {
+            *self.totals.entry(label.clone()).or_default() += count;
+            self.counted.insert(id.clone(), (label, count));
+        }
+    }
 }
 
 impl UnreadTotal {
@@ -55,7 +80,10 @@ impl UnreadTotal {
     }
 
     fn size(&self, thresholds: Thresholds) -> Option<usize> {
-        let entries = self.counts.len() + self.starts.len() + self.ends.len();
+        let entries = self.counts.len()
+            + self.starts.len()
+            + self.ends.len()
+            + self.by_label.as_ref().map_or(0, |it| it.counted.len() + it.totals.len());
         (self.conversations >= thresholds.summary_conversations).then_some(entries * ENTRY_BYTES)
     }
 }
@@ -66,14 +94,46 @@ impl View<'_> {
     /// # Errors
     /// A [`Fault`] of the cold tier.
     pub fn unread_in_all(&self, user: &UserId, now_ms: u64) -> Result<u64, Fault> {
+        self.unread_with_label(user, None, now_ms)
+    }
+
+    /// Like [`Self::unread_in_all`], in the conversations with one label.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn unread_with_label(
+        &self,
+        user: &UserId,
+        label: Option<&str>,
+        now_ms: u64,
+    ) -> Result<u64, Fault> {
         let work = |cached: Option<UnreadTotal>| {
+            let cached = cached.filter(|it| label.is_none() || it.by_label.is_some());
             let updated =
                 cached.map(|cached| self.update_total(user, cached, now_ms)).transpose()?;
-            let summary = updated.flatten().map_or_else(|| self.count_all(user, now_ms), Ok)?;
-            let total = summary.total;
+            let count_all = || self.count_all(user, label.is_some(), now_ms);
+            let summary = updated.flatten().map_or_else(count_all, Ok)?;
+            let total = match label.zip(summary.by_label.as_ref()) {
+                Some((label, by_label)) => by_label.totals.get(label).copied().unwrap_or(0),
+                None => summary.total,
+            };
             Ok((summary, total))
         };
         self.summaries.unread.with(user, work, |summary| summary.size(self.thresholds()))
+    }
+
+    fn record_unread(
+        &self,
+        summary: &mut UnreadTotal,
+        (user, id): (&UserId, ConversationId),
+        unread: Unread,
+    ) -> Result<(), Fault> {
+        if let Some(by_label) = &mut summary.by_label {
+            let label = if unread.count > 0 { self.label_for(&id, user)? } else { None };
+            by_label.set(&id, label, unread.count);
+        }
+        summary.set(id, unread);
+        Ok(())
     }
 
     /// A user's unread count in a conversation; none for a non-member.
@@ -89,10 +149,15 @@ impl View<'_> {
         }
     }
 
-    fn count_all(&self, user: &UserId, now_ms: u64) -> Result<UnreadTotal, Fault> {
+    fn count_all(&self, user: &UserId, by_label: bool, now_ms: u64) -> Result<UnreadTotal, Fault> {
         let journal = self.in_hot(|hot| hot.journals.fewer_unread.end);
         let tail = self.queue_bounds(user)?.tail;
-        let mut summary = UnreadTotal { tail, journal, ..UnreadTotal::default() };
+        let mut summary = UnreadTotal {
+            tail,
+            journal,
+            by_label: by_label.then(LabelTotals::default),
+            ..UnreadTotal::default()
+        };
         let mut after = None;
         loop {
             let page = self.memberships(user, after.as_ref(), MAX_PAGE)?;
@@ -101,7 +166,7 @@ impl View<'_> {
             for (id, membership) in page {
                 if let Some(record) = self.conversation(&id)? {
                     let unread = self.unread(&id, &record, (user, membership.read), now_ms)?;
-                    summary.set(id, unread);
+                    self.record_unread(&mut summary, (user, id), unread)?;
                 }
             }
             if after.is_none() {
@@ -139,7 +204,7 @@ impl View<'_> {
         summary.tail = tail;
         for id in changed {
             let unread = self.unread_of(user, &id, now_ms)?;
-            summary.set(id, unread);
+            self.record_unread(&mut summary, (user, id), unread)?;
         }
         Ok(Some(summary))
     }

@@ -67,7 +67,7 @@ pub enum Stage {
     Tables(Vec<u8>),
     /// The engine's files have no deleted text.
     Erased,
-    /// The engine cannot erase.
+    /// The engine cannot erase, or has no disk space for its rebuild.
     Unsupported,
 }
 
@@ -135,9 +135,9 @@ impl Stage {
             Self::Tables(from) => match store.compact(from, Goal::Erasure)? {
                 Compacted::UpTo(next) => Self::Tables(next),
                 Compacted::Done => Self::Erased,
-                Compacted::Unsupported => Self::Unsupported,
                 Compacted::HeldByReader => return Ok(Some(Obstacle::Reader)),
                 Compacted::NeedsSpace => return Ok(Some(Obstacle::DiskSpace)),
+                _ => Self::Unsupported,
             },
             Self::Erased | Self::Unsupported => return Ok(None),
         };

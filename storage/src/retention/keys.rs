@@ -32,7 +32,7 @@ pub(super) fn all_expiries() -> Vec<u8> {
 }
 
 /// Records that a message's own lifetime ends at this time.
-pub(super) fn expiry(ends_ms: u64, id: &ConversationId, seq: u64) -> Vec<u8> {
+pub(crate) fn expiry(ends_ms: u64, id: &ConversationId, seq: u64) -> Vec<u8> {
     let mut key = with_number(with_number(all_expiries(), ends_ms), seq);
     key.extend_from_slice(id.as_str().as_bytes());
     key

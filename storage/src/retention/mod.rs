@@ -7,7 +7,7 @@
 
 pub(crate) mod model;
 mod limits;
-mod keys;
+pub(crate) mod keys;
 pub(crate) mod retained;
 pub(crate) mod policy;
 pub(crate) mod ages;

@@ -15,7 +15,7 @@ use super::{keys, records};
 use crate::command::{Command, Reply};
 use crate::model::{ConversationId, UserId};
 use crate::users::access::AccessLookup as _;
-use crate::{Fault, members, reactions, users, version};
+use crate::{Fault, governance, members, reactions, users, version};
 
 /// A set of records that is no longer needed.
 #[derive(Debug, Serialize, Deserialize)]
@@ -40,6 +40,7 @@ impl Garbage {
                     members::keys::muted_in(id),
                     members::keys::stays_in(id),
                     members::keys::cleared_in(id),
+                    governance::keys::last_sends_in(id),
                 ]
             }
             Self::SignOuts(user) => vec![users::keys::signed_out_of(user)],

@@ -22,6 +22,8 @@ pub(crate) enum Diagnosis {
     Engine,
     /// Records contradict each other or a limit; the files may be intact.
     Invariant,
+    /// A write found no disk space.
+    FullDisk,
     /// The fault says nothing about the files.
     Other,
 }
@@ -58,6 +60,7 @@ impl Health {
     pub(super) fn fail(&self, fault: &Fault) {
         let diagnosis = match fault {
             fault if fault.is_damage() => Diagnosis::Damage,
+            fault if fault.is_out_of_space() => Diagnosis::FullDisk,
             Fault::Engine(_) => Diagnosis::Engine,
             Fault::Invariant(_) => Diagnosis::Invariant,
             _ => Diagnosis::Other,

@@ -40,6 +40,7 @@ use crate::queues::spans::HotSpan;
 use crate::streams::model::Streams;
 use crate::streams::subscriptions::{StoredUser, Subscriptions};
 use crate::users::UserRecord;
+use crate::users::access::AccessCounters;
 
 /// The generations, and the state that their changes add up to.
 #[derive(Debug, Default)]
@@ -59,8 +60,7 @@ pub(crate) struct Hot {
     pub(crate) thresholds: Thresholds,
     /// The settings version as of the last applied command. Readers see a batch's records before its end publishes `state`.
     pub(super) settings_version: u64,
-    /// Grows with each deletion of a user: the counter of assigned IDs after the last one, or a later value of it.
-    pub(super) last_deletion: u64,
+    pub(super) access: AccessCounters,
 }
 
 impl Hot {
@@ -69,7 +69,6 @@ impl Hot {
         let active = Generation::after(&state);
         Self {
             settings_version: state.settings_version,
-            last_deletion: state.assigned,
             state,
             active,
             streams,

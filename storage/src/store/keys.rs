@@ -202,7 +202,7 @@ pub(super) fn memberships_of(user: &UserId) -> Vec<u8> {
 }
 
 /// A conversation's members.
-pub(super) fn members(conversation: &ConversationId) -> Vec<u8> {
+pub(crate) fn members(conversation: &ConversationId) -> Vec<u8> {
     single(Table::Members, conversation.as_str())
 }
 

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::records::State;
 use super::{Mark, Store, records};
 use crate::fs::Disk;
+use crate::limits::MAX_LIVES;
 use crate::model::{LogPosition, ShardId};
 use crate::{Fault, codec, cold};
 
@@ -28,7 +29,7 @@ pub struct Lineage {
 }
 
 impl Lineage {
-    fn of(state: &State) -> Self {
+    pub(crate) fn of(state: &State) -> Self {
         Self {
             applied: state.applied,
             written: state.rules.written,
@@ -74,6 +75,14 @@ impl Lineage {
             return false;
         };
         mark.at <= self.lives.get(index + 1).map_or(self.written, |(_, first)| *first)
+    }
+
+    /// Whether this state is at least as far as `earlier`, and provably does not descend from it.
+    #[doc(hidden)]
+    pub fn contradicts(&self, earlier: &Self) -> bool {
+        // A full list may have dropped the other's epoch.
+        let has_all_epochs = self.lives.len() < MAX_LIVES;
+        has_all_epochs && self.written >= earlier.written && self.continues(earlier) == Some(false)
     }
 
     /// Encodes it with only the epochs that can apply from entry `index` on.

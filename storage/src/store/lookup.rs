@@ -50,6 +50,11 @@ pub(crate) trait Lookup {
         self.in_hot(|hot| hot.thresholds)
     }
 
+    /// The settings version as of the last applied command.
+    fn settings_version(&self) -> u64 {
+        self.in_hot(|hot| hot.settings_version)
+    }
+
     /// A conversation, even if deleted.
     fn conversation(&self, id: &ConversationId) -> Result<Option<ConversationRecord>, Fault> {
         self.count_read(1);

@@ -65,8 +65,11 @@ impl Store {
     /// A [`Fault`] of the cold tier, which also stops the store.
     pub fn checkpoint(&self) -> Result<AppliedState, Fault> {
         let mut filter_loader = self.maintenance.lock();
-        self.guard_tier_change(|| self.write_checkpoint(&mut filter_loader))
-            .map(|state| state.applied_state())
+        self.guard_tier_change(|| {
+            let state = self.write_checkpoint(&mut filter_loader)?;
+            self.cold.renew_copy()?;
+            Ok(state.applied_state())
+        })
     }
 
     /// The caller must hold `maintenance`.
@@ -150,7 +153,7 @@ impl Store {
     }
 
     /// Opens the latest checkpoint for sending, and creates one if there is none. Checkpoints continue while it is read.
-    /// An engine without point-in-time views first exports it to a file.
+    /// An engine without point-in-time views first writes it to a file.
     ///
     /// # Errors
     /// [`Fault::Io`] if the disk has no space for that file; the store continues. Any other [`Fault`] stops it.
@@ -205,6 +208,15 @@ impl Store {
         let state = spool.verify(self.cold.shard())?;
         self.guard_recoverable(|| self.cold.look_for_room(self.cold.space_to_install(spool)?))?;
         Ok(state)
+    }
+
+    /// Whether a checked spool has the state of another history, which lacks something that this store has applied.
+    ///
+    /// # Errors
+    /// The spool cannot be read.
+    #[doc(hidden)]
+    pub fn is_contradicted_by(&self, spool: &Spool) -> Result<bool, Fault> {
+        Ok(spool.lineage(self.cold.shard())?.contradicts(&self.lineage()))
     }
 
     /// [`Store::install_snapshot`] for a checked spool.
@@ -300,8 +312,9 @@ impl Store {
             *ledger = Ledger::from_cold(state.clone(), self.options.seen_records);
             *filter_loader = Some(FilterLoader::from_cold(&state, self.options.seen_records));
             *self.checkpointed.write() = state.clone();
-            *self.hot.write() =
-                Hot::from_cold(state, Streams::load(&self.cold)?, self.options.thresholds);
+            let hot = Hot::from_cold(state, Streams::load(&self.cold)?, self.options.thresholds);
+            let access = self.hot.read().access.after_snapshot();
+            *self.hot.write() = Hot { access, ..hot };
             self.recent.clear();
             self.segments.lock().clear();
             self.summaries.clear();

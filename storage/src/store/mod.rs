@@ -11,9 +11,10 @@
 //!
 //! This is the machinery that all features share. In reading order: `types` (what goes in and out), `keys` and `records` (what is
 //! stored), `dedup`, `window` and `seen` (retries), `digest`, `time` and `epochs` (the state besides its records), `hot` and `recent`
-//! (what is in memory), `lookup`, `tx`, `writer` and `metadata` (how handlers read and write), `apply`, `checkpoint`, `query`,
+//! (what is in memory), `lookup`, `tx`, `admission`, `writer` and `metadata` (how handlers read and write), `apply`,
+//! `needs` and `prefetch` (reading ahead of it), `checkpoint`, `query`,
 //! `summaries` (what queries cache), `garbage`, `recount` and `scrub` (verification), `maintenance` (checkpoints and snapshots),
-//! `reclaim` (removing deleted data from the disk), `schedule` (when those are due), `status`.
+//! `reclaim`, `lost` and `rebuild` (removing deleted data from the disk), `schedule` (when those are due), `status`.
 //!
 //! Promised: equal logs give equal states, whatever the times of checkpoints, restarts and snapshot
 //! installs; [`Store::digest`] is the witness. A refused command changes nothing. A [`Fault`] stops
@@ -39,6 +40,9 @@ pub(crate) mod hot;
 pub(crate) mod recent;
 pub(crate) mod lookup;
 pub(crate) mod tx;
+mod admission;
+mod needs;
+mod prefetch;
 pub(crate) mod writer;
 pub(crate) mod apply;
 mod checkpoint;
@@ -50,6 +54,8 @@ mod inspect;
 mod scrub;
 mod maintenance;
 mod reclaim;
+mod lost;
+mod rebuild;
 mod schedule;
 mod lineage;
 mod health;
@@ -70,7 +76,9 @@ pub use self::inspect::{Inspection, Share};
 pub use self::lineage::Lineage;
 pub use self::maintenance::{OutgoingSnapshot, check_snapshot_file};
 pub use self::metadata::MetadataKey;
+pub use self::prefetch::{ColdRead, ColdReadCounts, Upcoming};
 pub use self::query::View;
+pub use self::rebuild::SledStore;
 use self::recent::Recent;
 use self::records::State;
 pub use self::schedule::{Chore, LogTail, Schedule};
@@ -84,8 +92,9 @@ pub use self::types::{
     Times,
 };
 use crate::Fault;
-use crate::cold::Cold;
+use crate::cold::{Cold, engine_reads};
 pub use crate::cold::{INCOMING_PREFIX, Spool};
+use crate::command::Batch;
 use crate::conversations::ConversationRecord;
 use crate::devices::DeviceRecord;
 use crate::engine::Engine;
@@ -131,6 +140,11 @@ pub struct Store {
     reclaiming: AtomicU64,
     /// See [`Store::report_message_changes`]. Changes only while `applier` is held.
     reports_messages: AtomicBool,
+    /// Whether applies will soon wait for a rebuild of the engine.
+    is_rebuilding: AtomicBool,
+    /// See [`ColdReadCounts`].
+    prefetched: AtomicU64,
+    missed: AtomicU64,
 }
 
 impl Store {
@@ -153,7 +167,7 @@ impl Store {
         }
         let streams = Streams::load(&cold)?;
         Ok(Self {
-            cold,
+            cold: cold.with_cache(options.read_cache_bytes()),
             health: Health::default(),
             maintenance: Mutex::new(Some(FilterLoader::from_cold(&state, options.seen_records))),
             checkpointed: RwLock::new(state.clone()),
@@ -170,6 +184,9 @@ impl Store {
             let_go: AtomicU64::new(0),
             reclaiming: AtomicU64::new(0),
             reports_messages: AtomicBool::new(false),
+            is_rebuilding: AtomicBool::new(false),
+            prefetched: AtomicU64::new(0),
+            missed: AtomicU64::new(0),
             options,
         })
     }
@@ -182,23 +199,31 @@ impl Store {
     /// A [`Fault`] of the cold tier or an entry that does not decode or follow; [`Fault::Stopped`]
     /// after any of them, and after [`Store::stop`].
     pub fn apply(&self, position: LogPosition, payload: Payload<'_>) -> Result<Applied, Fault> {
+        self.apply_if(position, payload, |_, _| true).map(Option::unwrap_or_default)
+    }
+
+    /// Applies an entry, unless it is a batch that is not ready.
+    fn apply_if(
+        &self,
+        position: LogPosition,
+        payload: Payload<'_>,
+        is_ready: fn(&mut Tx<'_>, &Batch) -> bool,
+    ) -> Result<Option<Applied>, Fault> {
         self.health.check_serving()?;
         let mut ledger = self.applier.lock();
         self.wait_for_room(&mut ledger)?;
         ledger.reports_messages = self.reports_messages.load(Ordering::Relaxed);
         // Before `applier` is let go of, whatever the reason: no checkpoint may take a batch's first half.
         let half_done = AbortGuard::arm(|| self.fail_applying());
-        let hot = self.hot.upgradable_read();
-        let shard = self.options.shard;
-        let (recent, cold) = (&self.recent, &self.cold);
-        let mut tx = Tx { hot, recent, cold, ledger: &mut ledger, shard };
+        let (mut tx, reads_before) = (self.begin(&mut ledger), engine_reads());
         let applied =
             apply::check_position(tx.ledger.state.applied, position, self.options.index_gaps)
-                .and_then(|()| apply::entry(&mut tx, position, payload))
+                .and_then(|()| apply::entry(&mut tx, position, payload, is_ready))
                 .inspect_err(|fault| self.health.fail(fault))?;
         let due = self.is_due(&tx.hot);
         drop(tx);
         self.records_read.fetch_add(ledger.read.take(), Ordering::Relaxed);
+        self.missed.fetch_add(engine_reads() - reads_before, Ordering::Relaxed);
         half_done.ended();
         drop(ledger);
         // Woken only now: the lock would be handed to that thread, of low priority, before the next batch.
@@ -206,6 +231,11 @@ impl Store {
             self.pressure.notify_all();
         }
         Ok(applied)
+    }
+
+    fn begin<'a>(&'a self, ledger: &'a mut Ledger) -> Tx<'a> {
+        let (recent, cold, shard) = (&self.recent, &self.cold, self.options.shard);
+        Tx { hot: self.hot.upgradable_read(), recent, cold, ledger, shard }
     }
 
     /// Stops the store in the middle of a batch: at a fault that was noted before, or at a panic.
@@ -228,9 +258,9 @@ impl Store {
         Ok(())
     }
 
-    /// Whether the next [`Store::apply`] would start at once: dirty state is within its bound.
+    /// Whether the next [`Store::apply`] would start at once: dirty state is within its bound, and no rebuild runs.
     pub fn has_room(&self) -> bool {
-        self.hot.read().dirty_bytes() <= self.options.dirty_bytes
+        self.hot.read().dirty_bytes() <= self.options.dirty_bytes && !self.is_rebuilding()
     }
 
     /// The thresholds that it was opened with.

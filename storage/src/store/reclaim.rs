@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use super::{Store, keys, lookup, records};
+use super::{Store, keys, lookup, lost, records};
 use crate::activity::Activity;
 use crate::conversations::ConversationRecord;
 use crate::engine::{Change, Compacted, Goal};
@@ -54,12 +54,19 @@ impl Store {
         step.map(drop)
     }
 
-    /// One step of [`Engine::compact`](crate::engine::Engine::compact).
+    /// One step of [`Engine::compact`](crate::engine::Engine::compact). An engine that cannot compact is
+    /// rebuilt instead, in one step, unless the goal is routine; applies and queries then wait.
     ///
     /// # Errors
     /// A [`Fault`] of the cold tier, which also stops the store.
     pub fn compact(&self, from: &[u8], goal: Goal) -> Result<Compacted, Fault> {
-        self.guard(|| self.cold.compact(from, goal))
+        match goal {
+            Goal::Space | Goal::Erasure if self.cold.needs_copy() => self.rebuild(),
+            Goal::Erasure => self.guard(|| {
+                self.cold.erase(from, &|key, values| lost::is_lost(&self.cold, key, values))
+            }),
+            _ => self.guard(|| self.cold.compact(from, goal)),
+        }
     }
 
     /// Removes obsolete files that no reader references, and surfaces any compaction error.
@@ -100,9 +107,7 @@ impl Store {
         after: Option<&ConversationId>,
     ) -> Result<Option<ConversationId>, Fault> {
         let _no_checkpoint = self.maintenance.lock();
-        let Some(meta) = self.cold.meta().filter(|_| self.cold.is_atomic()) else {
-            return Ok(None);
-        };
+        let Some(meta) = self.cold.meta() else { return Ok(None) };
         self.guard_tier_change(|| {
             let (start, end) = keys::table(keys::Table::Conversation);
             let start = after.map_or(start, |id| keys::after(keys::conversation(id)));
@@ -125,9 +130,13 @@ impl Store {
             }
             if !changes.is_empty() {
                 changes.sort_unstable_by(|a, b| a.key().cmp(b.key()));
-                self.cold.checkpoint(&meta, |sink| {
-                    changes.iter().try_for_each(|it| sink(it.as_ref()))
-                })?;
+                let write = || {
+                    self.cold.checkpoint(&meta, |sink| {
+                        changes.iter().try_for_each(|it| sink(it.as_ref()))
+                    })
+                };
+                // Otherwise a reader could miss a message that moves to another key.
+                if self.cold.is_atomic() { write() } else { self.exclusively(write) }?;
             }
             Ok(last)
         })

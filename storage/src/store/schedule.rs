@@ -88,7 +88,9 @@ impl Schedule {
             true => (Goal::Space, LOW_SPACE_INTERVAL, 4 * RECLAIM_SHARE),
             false => (Goal::Routine, MIN_INTERVAL, RECLAIM_SHARE),
         };
+        // A rebuild holds up the node, so its deleted data stays, and stays counted, until the space is needed.
         if since(self.reclaimed) >= interval
+            && (is_scarce || !store.cold.needs_copy())
             && (is_scarce && std::mem::take(&mut self.needs_compaction)
                 || store.is_worth_reclaiming(store.letting_go_bytes(), share))
         {
@@ -103,6 +105,7 @@ impl Schedule {
             } else {
                 MAX_INTERVAL
             };
-        (log.entries > 0 && since(self.checkpointed) >= interval).then_some(Chore::Checkpoint)
+        let is_due = log.entries > 0 && since(self.checkpointed) >= interval;
+        (is_due || store.cold.is_copy_due()).then_some(Chore::Checkpoint)
     }
 }

@@ -66,7 +66,7 @@ impl Store {
                     return Some(fault.to_string());
                 }
             }
-            Diagnosis::Other => return None,
+            Diagnosis::FullDisk | Diagnosis::Other => return None,
         }
         let mut scrub = Scrub::default();
         while !scrub.has_ended() {

@@ -6,15 +6,22 @@
 use std::sync::atomic::Ordering;
 
 use super::epochs::FIRST_VERSION;
+use super::health::Diagnosis;
 use super::lookup::Lookup as _;
 use super::query::View;
 use super::{Mark, Store, Times};
+use crate::model::UserId;
 use crate::version;
 
 impl Store {
     /// The active state machine version, from [`FIRST_VERSION`] on.
     pub fn active_version(&self) -> u32 {
         self.hot.read().state.rules.version.max(FIRST_VERSION)
+    }
+
+    /// Whether a full disk is the [fault](Self::fault) that stopped the store.
+    pub fn ran_out_of_space(&self) -> bool {
+        self.health.diagnosis() == Some(Diagnosis::FullDisk)
     }
 
     /// An alias of [`Self::active_version`], kept for compatibility.
@@ -29,11 +36,11 @@ impl Store {
         hot.state.since(version::CONDITIONS).then_some(hot.settings_version)
     }
 
-    /// A number that grows with each change of a setting, sign-out, suspension and deletion of a user, before any later
-    /// command's records can be read. Each node has its own.
-    pub fn access_version(&self) -> u64 {
+    /// A number that grows with each change of a setting, and with each sign-out, suspension and deletion of this user, or of
+    /// any. It grows before any later command's records can be read. Each node has its own.
+    pub fn access_version(&self, user: Option<&UserId>) -> u64 {
         let hot = self.hot.read();
-        hot.settings_version.wrapping_add(hot.last_deletion)
+        hot.settings_version + hot.access.of(user)
     }
 
     /// The counter of assigned IDs. Deleting a user increments it, as does creating a group or channel.

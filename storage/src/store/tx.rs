@@ -8,30 +8,28 @@
 //! digest is unaffected, and a checkpoint stores the same value again.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use parking_lot::RwLockUpgradableReadGuard;
 
-use super::dedup::{DedupHash, DedupKey, DedupKeyRef, DedupRecord};
+use super::admission::DedupSegment;
+use super::dedup::{DedupHash, DedupKey};
 use super::hot::Hot;
 use super::lookup::Lookup;
 use super::recent::Recent;
 use super::records::State;
 use super::seen::DedupFilter;
 use super::writer::Writer;
-use super::{dedup, keys, lookup, records};
 use crate::cold::Cold;
 use crate::command::{Attempt, Effect, Fingerprint, Rejection, Reply};
-use crate::conversations::direct::{Direct as _, DirectIds};
+use crate::conversations::direct::DirectIds;
 use crate::conversations::{ConversationKind, ConversationRecord, Existence, Terms};
-use crate::limits::DEDUP_EXPIRE_PER_COMMAND;
 use crate::members::{MembershipRecord, Role};
 use crate::messages::Change;
 use crate::model::{ConversationId, ShardId, UserId};
-use crate::planted::Bug;
 use crate::retention::Retention;
 use crate::retention::model::ExpiryPolicy;
-use crate::{Fault, planted, version};
+use crate::{Fault, version};
 
 /// Why a handler ends without a reply.
 #[derive(Debug)]
@@ -71,14 +69,18 @@ pub(crate) struct Ledger {
     pub(crate) changed_streams: BTreeMap<ConversationId, bool>,
     /// Records that the running batch has read.
     pub(crate) read: Cell<u64>,
-    /// The last dedup segment read for each [`DedupRead`], so that a retry of an old request does not evict the segment that
+    /// The last dedup segment read for expiry and for retries, so that a retry of an old request does not evict the segment that
     /// every command checks for expiry.
-    dedup_segments: [Option<DedupSegment>; 2],
+    pub(super) dedup_segments: [Option<DedupSegment>; 2],
+    /// The hashes that a dry run has computed for the running batch's requests, in order.
+    pub(super) dedup_hashes: VecDeque<(DedupKey, DedupHash)>,
     /// The Bloom filter over the dedup window.
     pub(crate) dedup_filter: DedupFilter,
     pub(crate) direct_ids: DirectIds,
     /// Whether some user is being deleted, once that was looked up.
     pub(crate) is_deleting: Option<bool>,
+    /// Whether the running command is a backend's, in a user's name.
+    pub(crate) by_backend: bool,
     /// How many more records of [garbage](crate::store::garbage) the running batch may remove.
     pub(crate) garbage_budget: usize,
 }
@@ -101,18 +103,6 @@ pub(crate) struct BatchTimes {
     pub(crate) before_ms: u64,
     /// The batch's timestamp, from the leader's clock.
     pub(crate) at_ms: u64,
-}
-
-/// A stored segment of dedup records, with its first number.
-type DedupSegment = (u64, Vec<DedupRecord>);
-
-/// Why a dedup record is read.
-#[derive(Debug, Clone, Copy)]
-enum DedupRead {
-    /// To check whether it has expired.
-    Expiry,
-    /// To check whether a request is a duplicate.
-    Admission,
 }
 
 /// The conversation fields that handlers check first.
@@ -229,10 +219,9 @@ impl Tx<'_> {
         }
     }
 
-    /// Shows readers that a user was deleted.
-    pub(crate) fn publish_deletion(&mut self) {
-        let assigned = self.ledger.state.assigned;
-        RwLockUpgradableReadGuard::with_upgraded(&mut self.hot, |hot| hot.last_deletion = assigned);
+    /// Has this node check a user's tokens again. Call it after the records have changed.
+    pub(crate) fn publish_access_change(&mut self, user: &UserId) {
+        RwLockUpgradableReadGuard::with_upgraded(&mut self.hot, |hot| hot.access.count(user));
     }
 
     /// Ends the batch: readers see its state as applied.
@@ -364,114 +353,5 @@ impl Tx<'_> {
             None => self.write(|to| to.active.set_membership(user, id, found)),
         };
         Ok(SenderSlot { conversation, user, membership })
-    }
-
-    /// Asks the dedup window about a request.
-    pub(crate) fn admit(
-        &mut self,
-        key: DedupKeyRef<'_>,
-        fingerprint: Fingerprint,
-        attempt: Attempt,
-    ) -> Result<Admission, Refusal> {
-        self.admit_either(key, fingerprint, &|| fingerprint, attempt)
-    }
-
-    /// Like [`Self::admit`], for a request whose earlier attempt may have an `alternative` fingerprint.
-    pub(crate) fn admit_either(
-        &mut self,
-        key: DedupKeyRef<'_>,
-        fingerprint: Fingerprint,
-        alternative: &dyn Fn() -> Fingerprint,
-        attempt: Attempt,
-    ) -> Result<Admission, Refusal> {
-        let hash = key.hash();
-        let known = self.dedup(&hash, key)?.filter(|_| !planted::is(Bug::NoDedup));
-        if let Some((number, record)) = known
-            && !self.expiry_check(number)(&record)
-        {
-            let fingerprint =
-                if record.fingerprint == fingerprint { fingerprint } else { alternative() };
-            // Requests of a name's previous owner do not apply to the new one. A node may still be retrying one, though.
-            let is_retry = (record.fingerprint, record.attempt) == (fingerprint, attempt);
-            if is_retry || self.reuse(key.sender)?.is_none_or(|reuse| number >= reuse.first_request)
-            {
-                return Ok(Admission::Duplicate(record.answer(&fingerprint, attempt)?));
-            }
-        }
-        Ok(Admission::New(Ticket { key: key.to_key(), hash, fingerprint, attempt }))
-    }
-
-    /// Returns a predicate for whether the dedup record with this number has expired.
-    fn expiry_check(&self, number: u64) -> impl Fn(&DedupRecord) -> bool + use<> {
-        let state = &self.ledger.state;
-        let (latest_request_ms, settled_ms) = (state.latest_request_ms(number), state.settled_ms());
-        move |record| dedup::expired(record.at_ms.min(latest_request_ms), settled_ms)
-    }
-
-    /// The newest record of a request with its number, even if it has expired.
-    fn dedup(
-        &mut self,
-        hash: &DedupHash,
-        key: DedupKeyRef<'_>,
-    ) -> Result<Option<(u64, DedupRecord)>, Fault> {
-        if self.ledger.dedup_filter.is_new(hash, self.ledger.state.dedup_head) {
-            return Ok(None);
-        }
-        if let Some(found) = self.hot.find(|tier| tier.dedup.find(hash, key)) {
-            return Ok(Some(found).filter(|(number, _)| *number >= self.ledger.state.dedup_head));
-        }
-        match lookup::stored(self.cold, "a place in the dedup index", &keys::dedup(hash))? {
-            Some(number) if number >= self.ledger.state.dedup_head => {
-                let if_same_key = |record: &DedupRecord| {
-                    key.matches(&record.key).then(|| (number, record.clone()))
-                };
-                self.dedup_at(number, DedupRead::Admission, if_same_key)
-            }
-            _ => Ok(None),
-        }
-    }
-
-    /// Removes a few of the dedup records that have left the window.
-    pub(crate) fn expire_dedup(&mut self) -> Result<(), Fault> {
-        for _ in 0..DEDUP_EXPIRE_PER_COMMAND {
-            let State { dedup_head: head, dedup_next, .. } = self.ledger.state;
-            if head == dedup_next {
-                break;
-            }
-            let is_expired = self.expiry_check(head);
-            let if_expired = |record: &DedupRecord| is_expired(record).then(|| record.clone());
-            let Some(record) = self.dedup_at(head, DedupRead::Expiry, if_expired)? else { break };
-            self.write(|to| to.expire_dedup(head, &record));
-        }
-        Ok(())
-    }
-
-    /// Looks at the dedup record with this number, which has not left the window.
-    fn dedup_at<T>(
-        &mut self,
-        number: u64,
-        purpose: DedupRead,
-        read: impl Fn(&DedupRecord) -> T,
-    ) -> Result<T, Fault> {
-        if let Some(found) = self.hot.find(|tier| tier.dedup.at(number).map(&read)) {
-            return Ok(found);
-        }
-        let in_segment = |first: u64, segment: &[DedupRecord]| {
-            let slot = usize::try_from(number.checked_sub(first)?).ok()?;
-            segment.get(slot).map(&read)
-        };
-        let cached_segment = self.ledger.dedup_segments[purpose as usize].as_ref();
-        if let Some(found) = cached_segment.and_then(|(first, segment)| in_segment(*first, segment))
-        {
-            return Ok(found);
-        }
-        let missing = || Fault::invariant(format!("the dedup window has no number {number}"));
-        let (start, end) = (keys::dedup_records(0), keys::dedup_records(number + 1));
-        let (key, bytes) = self.cold.scan_back(&start, &end, 1)?.pop().ok_or_else(missing)?;
-        let first = keys::Parts::of(&key)?.last_number()?;
-        let segment = records::dedup(&bytes)?;
-        let found = in_segment(first, &segment).ok_or_else(missing)?;
-        self.ledger.dedup_segments[purpose as usize] = Some((first, segment));
-        Ok(found)
     }
 }

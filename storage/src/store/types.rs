@@ -42,6 +42,11 @@ impl StoreOptions {
         self.dirty_bytes / 2
     }
 
+    /// Capacity of the cache of reads from the engine, in bytes.
+    pub(super) fn read_cache_bytes(&self) -> usize {
+        self.dirty_bytes / 8
+    }
+
     /// Capacity of the query summary caches, in bytes. The minimum keeps them in use in tests with a tiny dirty limit.
     pub(super) fn summary_bytes(&self) -> usize {
         (self.dirty_bytes / 4).max(64 * 1024)

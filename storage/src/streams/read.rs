@@ -192,8 +192,7 @@ pub(crate) trait StreamLookup: Lookup {
     /// How many of a conversation's members get a reference of their own to each event.
     fn fan_out_count(&self, id: &ConversationId) -> Result<usize, Fault> {
         Ok(self
-            .member_set(id)?
-            .len()
+            .count_members(id, true)?
             .saturating_sub(self.in_hot(|hot| hot.streams.subscribers(id))))
     }
 

@@ -1,6 +1,9 @@
 //! Sign-outs and suspensions. The store records them, and the nodes compare tokens with them.
 
+use std::collections::HashMap;
+
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::delete::check_not_deleted;
 use super::keys;
@@ -12,7 +15,7 @@ use crate::store::lookup::Lookup as _;
 use crate::store::metadata::Metadata;
 use crate::store::tx::{Refusal, Tx};
 use crate::store::{MetadataKey, View, garbage, metadata};
-use crate::{Fault, codec, devices};
+use crate::{Fault, codec, devices, version};
 
 /// A user's suspension and sign-outs, since version 7. It outlasts the user's deletion. Times are in
 /// milliseconds since the Unix epoch.
@@ -26,10 +29,51 @@ pub struct Access {
     pub device_signed_out_ms: Option<u64>,
 }
 
+/// Users who share one of [`AccessCounters`] check their tokens again together, which reads a few records.
+const COUNTERS: u64 = 8_192;
+
+/// Counts the changes of users' access that this node has applied.
+#[derive(Debug, Default)]
+pub(crate) struct AccessCounters {
+    total: u64,
+    /// The total at the last snapshot.
+    floor: u64,
+    /// By the hash of a name, the total after its last change.
+    latest: HashMap<u64, u64, ahash::RandomState>,
+}
+
+impl AccessCounters {
+    pub(crate) fn count(&mut self, user: &UserId) {
+        self.total += 1;
+        self.latest.insert(Self::index(user), self.total);
+    }
+
+    pub(crate) fn of(&self, user: Option<&UserId>) -> u64 {
+        match user {
+            Some(_) if self.latest.is_empty() => self.floor,
+            Some(user) => self.latest.get(&Self::index(user)).copied().unwrap_or(self.floor),
+            None => self.total,
+        }
+    }
+
+    /// Any user's access may have changed.
+    pub(crate) fn after_snapshot(&self) -> Self {
+        Self { total: self.total + 1, floor: self.total + 1, ..Self::default() }
+    }
+
+    fn index(user: &UserId) -> u64 {
+        xxh3_64(user.as_str().as_bytes()) % COUNTERS
+    }
+}
+
 /// Reads a user's access, for handlers and queries.
 pub(crate) trait AccessLookup: Metadata {
     fn access(&self, user: &UserId) -> Result<Access, Fault> {
         self.decoded_or_default("a user's access", &keys::access(user))
+    }
+
+    fn revocations(&self, user: &UserId) -> Result<u64, Fault> {
+        self.decoded_or_default("a user's number of revocations", &keys::revocations(user))
     }
 }
 
@@ -52,7 +96,7 @@ pub(crate) fn sign_out(
             tx.write(|to| to.emit(Effect::SignedOut { user: user.clone() }));
         }
     }
-    tx.ledger.state.settings_version += 1;
+    count_change(tx, user)?;
     Ok(Reply::Done)
 }
 
@@ -70,7 +114,7 @@ fn sign_out_device(
     if tx.device(user, device)?.is_some() {
         devices::remove(tx, user, device)?;
     } else {
-        // One that was replaced by another device may still be connected.
+        // A connection may be about to register it.
         let removed = Effect::DeviceRemoved { user: user.clone(), device: device.clone() };
         tx.write(|to| to.emit(removed));
     }
@@ -100,12 +144,27 @@ pub(crate) fn suspend(tx: &mut Tx<'_>, user: &UserId, on: bool) -> Result<Reply,
     }
     if on {
         check_not_deleted(tx, [user])?;
-        tx.ledger.state.settings_version += 1;
         tx.write(|to| to.emit(Effect::SignedOut { user: user.clone() }));
     }
     let suspended_at_ms = on.then(|| tx.now_ms());
     put(tx, user, Access { suspended_at_ms, ..current })?;
+    if on {
+        count_change(tx, user)?;
+    }
     Ok(Reply::Done)
+}
+
+/// Makes the user's writes in flight stale; under older versions, everybody's. Call it after the records have changed, since
+/// nodes read the count first.
+pub(crate) fn count_change(tx: &mut Tx<'_>, user: &UserId) -> Result<(), Fault> {
+    if tx.ledger.state.since(version::OWN_REVOCATIONS) {
+        let count = tx.revocations(user)? + 1;
+        metadata::put_value(tx, keys::revocations(user), Some(&count))?;
+    } else {
+        tx.ledger.state.settings_version += 1;
+    }
+    tx.publish_access_change(user);
+    Ok(())
 }
 
 fn put(tx: &mut Tx<'_>, user: &UserId, access: Access) -> Result<(), Fault> {
@@ -120,6 +179,15 @@ impl View<'_> {
     /// A [`Fault`] of the cold tier.
     pub fn access(&self, user: &UserId) -> Result<Access, Fault> {
         AccessLookup::access(self, user)
+    }
+
+    /// How often a user's tokens were revoked since version 21, for a [`Ground::Unchanged`](crate::command::Ground::Unchanged).
+    /// Read it before the records that it counts.
+    ///
+    /// # Errors
+    /// A [`Fault`] of the cold tier.
+    pub fn revocations(&self, user: &UserId) -> Result<u64, Fault> {
+        AccessLookup::revocations(self, user)
     }
 
     /// Up to when the tokens of this device alone were revoked, in milliseconds since the Unix epoch.

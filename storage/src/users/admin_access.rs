@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::access::AccessLookup as _;
+use super::access::{AccessLookup as _, count_change};
 use super::keys;
 use super::query::DeletionLookup as _;
 use crate::Fault;
@@ -131,7 +131,7 @@ fn change_both(
     let reply = if has_no_user { Reply::Done } else { change.for_user(user.clone()).apply(tx)? };
     if after != before {
         metadata::put_value(tx, keys::admin_access(user), Some(&after))?;
-        tx.ledger.state.settings_version += 1;
+        count_change(tx, user)?;
     }
     Ok(reply)
 }

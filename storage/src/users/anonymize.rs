@@ -95,6 +95,9 @@ fn anonymized(
             for (index, reaction) in more.reactions.iter_mut().enumerate() {
                 reaction.count -= reacted >> index & 1;
             }
+            if reacted != 0 && more.reactions.iter().any(|reaction| reaction.count == 0) {
+                reactions::unused::record(tx, conversation, old.seq)?;
+            }
             metadata::put(tx, key, None)?;
             metadata::put(tx, reactions::keys::introduced(conversation, old.seq, user), None)?;
         }

@@ -29,8 +29,8 @@ use crate::store::{MetadataKey, metadata};
 use crate::webhooks::feed;
 use crate::wechat::Link;
 use crate::{
-    Fault, bots, codec, devices, files, legacy, members, presence, profiles, relations, version,
-    wechat,
+    Fault, bots, codec, devices, files, governance, legacy, members, presence, profiles, relations,
+    version, wechat,
 };
 
 /// The next step, and the work done.
@@ -60,7 +60,7 @@ pub(crate) fn check_sender(
 ) -> Result<(), Refusal> {
     let is_deleting = match tx.ledger.is_deleting {
         Some(known) => known,
-        None => !tx.metadata_after(keys::all_erasing(), &[], 1)?.is_empty(),
+        None => is_any_being_deleted(tx)?,
     };
     tx.ledger.is_deleting = Some(is_deleting);
     let may_be_deleted = |user: &&UserId| is_deleting || user.may_be_successor();
@@ -74,6 +74,10 @@ pub(crate) fn check_sender(
         check_not_deleted(tx, [sender])?;
     }
     Ok(())
+}
+
+pub(crate) fn is_any_being_deleted(tx: &Tx<'_>) -> Result<bool, Fault> {
+    Ok(!tx.metadata_after(keys::all_erasing(), &[], 1)?.is_empty())
 }
 
 /// Starts a user's deletion. The user can no longer send or receive.
@@ -115,8 +119,7 @@ pub(crate) fn delete(
         metadata::put(tx, keys::deletion(name), Some(bytes::Bytes::clone(&value)))?;
     }
     begin(tx, user)?;
-    tx.publish_deletion();
-    // A device that another has replaced may still be connected.
+    tx.publish_access_change(user);
     tx.write(|to| to.emit(Effect::SignedOut { user: user.clone() }));
     Ok(Reply::Done)
 }
@@ -141,7 +144,9 @@ pub(crate) fn restore(tx: &mut Tx<'_>, user: &UserId) -> Result<Reply, Refusal> 
         let reuse = Reuse { deleted_at_ms: at_ms, successor, first_request };
         metadata::put(tx, keys::reuse(user), Some(codec::encode(&reuse).into()))?;
         // The deleted user's commands that are still under way must not act as the new one.
-        tx.ledger.state.settings_version += u64::from(tx.ledger.state.since(version::PERMISSIONS));
+        if tx.ledger.state.since(version::PERMISSIONS) {
+            access::count_change(tx, user)?;
+        }
     }
     metadata::put(tx, keys::deletion(user), None)?;
     Ok(Reply::Done)
@@ -259,7 +264,12 @@ fn finish_conversation(
     user: &UserId,
     conversation: &ConversationId,
 ) -> Result<Erasing, Fault> {
-    for key in [members::keys::stay, members::keys::muted, members::keys::cleared] {
+    for key in [
+        members::keys::stay,
+        members::keys::muted,
+        members::keys::cleared,
+        governance::keys::last_send,
+    ] {
         metadata::put(tx, key(conversation, user), None)?;
     }
     next_messages_step(tx, user, Some(conversation))
@@ -323,5 +333,6 @@ fn remove_remaining_data(
     for key in [MetadataKey::User(user.clone()), MetadataKey::Queue(user.clone())] {
         metadata::forget(tx, &key)?;
     }
+    metadata::put(tx, keys::limits(user), None)?;
     Ok((None, 0))
 }

@@ -50,6 +50,16 @@ pub(super) fn admin_access(user: &UserId) -> Vec<u8> {
     key_for(Kind::AdminAccess, "", user.as_str())
 }
 
+/// How often a user's tokens were revoked.
+pub(super) fn revocations(user: &UserId) -> Vec<u8> {
+    key_for(Kind::Revocations, "", user.as_str())
+}
+
+/// A user's own limits.
+pub(super) fn limits(user: &UserId) -> Vec<u8> {
+    key_for(Kind::UserLimits, "", user.as_str())
+}
+
 /// When a device was signed out.
 pub(crate) fn signed_out(user: &UserId, device: &DeviceId) -> Vec<u8> {
     key_for(Kind::SignOut, user.as_str(), device.as_str())

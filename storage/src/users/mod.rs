@@ -5,6 +5,7 @@ mod limits;
 pub(crate) mod keys;
 pub(crate) mod access;
 pub(crate) mod admin_access;
+pub(crate) mod own_limits;
 pub(crate) mod delete;
 mod anonymize;
 pub(crate) mod traces;

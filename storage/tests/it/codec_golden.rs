@@ -5,6 +5,7 @@
 //! does not build without a vector.
 
 mod files;
+mod governance;
 mod imports;
 mod records;
 
@@ -13,8 +14,8 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use roost_storage::codec::{decode, encode};
 use roost_storage::command::{
-    Actor, Attempt, Batch, Command, Condition, Description, Forwarded, Ground, Outcome, Pipelined,
-    Rejection, Relating, Reply, Restraint, Revision, Target, Wanted, Wanting,
+    Actor, Attempt, Batch, Command, Condition, Description, Forwarded, Ground, Pipelined, Relating,
+    Restraint, Revision, Target, Wanted, Wanting,
 };
 use roost_storage::engine::Change;
 use roost_storage::eviction::{EvictStep, Eviction, Shortage};
@@ -58,6 +59,7 @@ macro_rules! variants {
 }
 
 mod application;
+mod outcomes;
 
 fn commands(vectors: &mut Vectors) {
     variants!(
@@ -267,6 +269,12 @@ fn commands(vectors: &mut Vectors) {
             IndexExpiry: Command::IndexExpiry,
             Pipelined: Command::Pipelined(Pipelined::new(Forwarded::new(9, 8, 2..7), 4, 3)),
             ChangeAccess: records::change_access(),
+            SetLimits: Command::SetLimits { user: user("bob"), limits: Some("{}".into()) },
+            EraseReactions: records::erase_reactions(),
+            ByBackend: Command::Leave { user: user("bob"), conversation: group() }.by_backend(),
+            CreateGoverned: governance::create(),
+            Govern: governance::govern(),
+            EditVersion: governance::edit(),
         }
     );
     variants!(
@@ -276,10 +284,7 @@ fn commands(vectors: &mut Vectors) {
             Note: Condition::Note { about: About::Queues, value: Some(Bytes::from_static(b"ho")) },
             Webhook: Condition::Webhook { id: webhook(), settings: Some(Box::new(settings())) },
             Feed: Condition::Feed(Some(FeedKept { ms: 60_000, events: 300 })),
-            Grounds: Condition::Grounds {
-                user: user("bob"),
-                grounds: vec![Ground::Writer(group())]
-            },
+            Grounds: records::grounds(),
         }
     );
     variants!(
@@ -290,6 +295,7 @@ fn commands(vectors: &mut Vectors) {
             Writer: Ground::Writer(group()),
             IssuedAt: Ground::IssuedAt(7),
             Registered: Ground::Registered("d".parse().unwrap(), 7),
+            Unchanged: Ground::Unchanged { settings: 300, revocations: 7 },
         }
     );
     variants!(
@@ -368,46 +374,6 @@ fn commands(vectors: &mut Vectors) {
     vectors.add("Batch", &batch);
 }
 
-fn outcomes(vectors: &mut Vectors) {
-    variants!(
-        vectors,
-        Reply {
-            Sent: Reply::Sent {
-                conversation: group(),
-                seq: 7,
-                at_ms: 1_760_000_000_000,
-                duplicate: true
-            },
-            Created: Reply::Created { conversation: group(), duplicate: false },
-            Members: Reply::Members { count: 300 },
-            Deleted: Reply::Deleted,
-            Cursor: Reply::Cursor { cursor: 70_000 },
-            Revised: Reply::Revised { seq: 41, at_ms: 1_760_000_000_000 },
-            Read: Reply::Read { seq: 41 },
-            Done: Reply::Done,
-            Refused: Reply::Refused(vec![Rejection::NotAMember]),
-            Described: Reply::Described { version: 3, done: true },
-            File: Reply::File { id: files::ID, received: 70_000 },
-        }
-    );
-    variants!(
-        vectors,
-        Rejection {
-            BadRequest: Rejection::BadRequest("why".into()),
-            Forbidden: Rejection::Forbidden("why".into()),
-            NotAMember: Rejection::NotAMember,
-            NotFound: Rejection::NotFound("conversation".into()),
-            ClientIdReused: Rejection::ClientIdReused,
-            TooLarge: Rejection::TooLarge("why".into()),
-            NotYet: Rejection::NotYet(4),
-            Blocked: Rejection::Blocked(user("bob")),
-            Changed: Rejection::Changed,
-        }
-    );
-    vectors.add::<Outcome>("Outcome::Ok", &Ok(Reply::Deleted));
-    vectors.add::<Outcome>("Outcome::Err", &Err(Rejection::NotAMember));
-}
-
 fn small_enums(vectors: &mut Vectors) {
     variants!(
         vectors,
@@ -479,13 +445,14 @@ fn small_enums(vectors: &mut Vectors) {
 fn every_stored_or_sent_type_keeps_its_bytes() {
     let mut vectors = Vectors::default();
     commands(&mut vectors);
-    outcomes(&mut vectors);
+    outcomes::outcomes(&mut vectors);
     small_enums(&mut vectors);
     records::records(&mut vectors);
     files::files(&mut vectors);
     application::records(&mut vectors);
     imports::imports(&mut vectors);
     files::bucket(&mut vectors);
+    vectors.add("Import::ContinueGoverned", &governance::import());
     let found = concat!(env!("CARGO_TARGET_TMPDIR"), "/codec.hex");
     std::fs::write(found, &vectors.0).unwrap();
     for (found, golden) in vectors.0.lines().zip(GOLDEN.lines()) {

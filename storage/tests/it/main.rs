@@ -1,15 +1,7 @@
-//! Tests of the codec, the engines and the log, in one binary to save link time.
+//! Tests of the codec.
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on panics")]
 
 mod codec;
 mod codec_golden;
 mod samples;
-mod engine_conformance;
-mod log_support;
-mod log_behaviour;
-mod log_crash;
-mod log_files;
-mod log_format;
-mod log_model;
-mod log_part;

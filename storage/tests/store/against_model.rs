@@ -10,6 +10,7 @@ mod compare;
 mod files;
 mod application;
 mod readers;
+mod governance;
 mod jobs;
 mod plan;
 mod cases;

@@ -57,7 +57,11 @@ fn the_least_recently_used_device_is_evicted() {
         let day = vec![register("bob", &n.to_string()), register("bob", "phone")];
         let applied = node.apply_at(n * DAY, day);
         assert!(applied.outcomes.iter().all(Result::is_ok), "{applied:?}");
-        assert!(applied.effects.is_empty(), "nobody is sent away");
+        let evicted = (n + 1).checked_sub(MAX_DEVICES_PER_USER as u64).map(|oldest| {
+            let device = device(&oldest.to_string());
+            Effect::CursorMoved { user: user("bob"), device, cursor: 0 }
+        });
+        assert_eq!(applied.effects, Vec::from_iter(evicted));
         if n % 20 == 0 {
             node.store.checkpoint().unwrap();
         }
@@ -97,4 +101,20 @@ fn a_device_that_was_removed_comes_back_as_a_new_one() {
     }
     assert_eq!(node.run(register("bob", "phone")), Ok(Reply::Cursor { cursor: 0 }));
     assert_eq!(node.store.counts().devices, 1);
+}
+
+#[test]
+fn a_device_with_a_push_token_is_evicted_last() {
+    for (active, is_kept) in [(version::NOTIFIED_DEVICES - 1, false), (version::NEWEST, true)] {
+        let mut node = Node::new();
+        let about = roost_storage::store::MetadataKey::Device(user("bob"), device("phone"));
+        let token = Command::Note { about, value: Some("token".into()) };
+        node.apply_at(0, vec![activate_version(active), register("bob", "phone"), token]);
+        for n in 1..=2 * MAX_DEVICES_PER_USER as u64 {
+            node.run_at(n, register("bob", &n.to_string())).unwrap();
+        }
+        let devices = node.store.devices(&user("bob")).unwrap();
+        assert_eq!(devices.len(), MAX_DEVICES_PER_USER);
+        assert_eq!(devices.iter().any(|(id, _)| *id == device("phone")), is_kept);
+    }
 }

@@ -8,6 +8,8 @@ use roost_storage::command::{Actor, Command};
 use roost_storage::engine::fjall::FjallEngine;
 use roost_storage::engine::fjall::testing::visit_contents;
 use roost_storage::model::Retention;
+use roost_storage::queues::ItemContent;
+use roost_storage::reactions::UnusedReactionScan;
 use roost_storage::retention::EXPIRED_KEPT_MS;
 use roost_storage::retention::erasure::{Obstacle, Stage};
 use roost_storage::store::{ExpirySearch, HistoryRange, ReleaseSearch, Store, TrimSearch};
@@ -223,4 +225,82 @@ fn a_pass_waits_for_pending_deletions_and_then_leaves_only_what_is_kept() {
     assert_integrity(&node);
     let page = node.store.history(&conversation(&retained), HistoryRange::Newest, 99, 500_000);
     assert_eq!(page.unwrap().messages.len(), 20);
+}
+
+fn react(who: &str, id: &str, seq: u64, reaction: &str, on: bool) -> Command {
+    let (user, conversation) = (user(who), conversation(id));
+    Command::React { user, conversation, seq, reaction: reaction.into(), on }
+}
+
+fn erase_reactions(node: &mut Node) {
+    let mut scan = UnusedReactionScan::begin(&node.store).unwrap();
+    while !scan.has_ended() {
+        for command in node.store.view(|view| view.unused_reactions(&mut scan)).unwrap() {
+            node.run(command).unwrap();
+        }
+    }
+}
+
+#[test]
+fn unused_reactions_are_erased_also_from_before_the_upgrade() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut node = Node::with(Arc::new(FjallEngine::open(folder.path()).unwrap()), options());
+    node.run(activate_version(version::REACTION_ERASURE - 1)).unwrap();
+    let id = node.group("ann", &["bob", "cat"]);
+    node.run(send_marker("ann", &id, 1)).unwrap();
+    node.run(react("ann", &id, 1, &mark(2), true)).unwrap();
+    for (number, deleted) in [(10, "bob"), (20, "cat")] {
+        node.run(react("ann", &id, 1, &mark(number), true)).unwrap();
+        node.run(react(deleted, &id, 1, &mark(number + 1), true)).unwrap();
+        node.store.checkpoint().unwrap();
+        assert_eq!(marks_in(folder.path()), [1, 2, number, number + 1].into());
+        node.run(react("ann", &id, 1, &mark(number), false)).unwrap();
+        node.run(Command::DeleteUser { user: user(deleted), keeps_messages: true }).unwrap();
+        run_jobs(&mut node, 0);
+        node.run(activate_version(version::REACTION_ERASURE)).unwrap();
+        erase_reactions(&mut node);
+        assert_eq!(advance(&mut Stage::default(), &node, 0), None);
+        assert_eq!(marks_in(folder.path()), [1, 2].into());
+    }
+    let items = node.store.queue_page(&user("ann"), 0, 99, 0).unwrap().items;
+    let edits = items.iter().filter(|it| matches!(it.content, ItemContent::Edited { .. }));
+    assert_eq!(edits.count(), 6, "a device that was offline learns of the removal");
+    assert_integrity(&node);
+}
+
+#[test]
+fn a_pass_rewrites_no_messages_for_reactions_and_one_range_for_a_recall() {
+    let folder = tempfile::tempdir().unwrap();
+    let engine = Arc::new(FjallEngine::with_small_tables(folder.path()).unwrap().without_thread());
+    let mut node = Node::with(engine, options());
+    node.run(activate_version(version::NEWEST)).unwrap();
+    let mut rng = roost_generator::Rng::new(1);
+    let ids = Vec::from_iter((0..40).map(|_| node.group("ann", &["bob"])));
+    for (number, id) in (1..).zip(ids.iter().cycle().take(400)) {
+        let noise = String::from_iter((0..1_000).map(|_| format!("{:016x}", rng.number())));
+        node.run(send("ann", id, &number.to_string(), &(mark(number) + &noise))).unwrap();
+    }
+    let tables = || {
+        let files = std::fs::read_dir(folder.path().join("keyspaces/1/tables")).unwrap().flatten();
+        BTreeSet::from_iter(files.map(|it| (it.file_name(), it.metadata().unwrap().len())))
+    };
+    let rewritten = |node: &Node| {
+        node.store.checkpoint().unwrap();
+        let before = tables();
+        assert_eq!(advance(&mut Stage::default(), node, 0), None);
+        let bytes = |it: &(_, u64)| it.1;
+        100 * tables().difference(&before).map(bytes).sum::<u64>()
+            / before.iter().map(bytes).sum::<u64>()
+    };
+    rewritten(&node);
+    for reaction in ["+1", "yes"] {
+        ids.iter().for_each(|id| drop(node.run(react("bob", id, 1, reaction, true)).unwrap()));
+        let percent = rewritten(&node);
+        assert!(percent < 35, "only the changed segments move: {percent} %");
+    }
+    node.run(recall("ann", &ids[0], 9, "recall")).unwrap();
+    assert!(marks_in(folder.path()).contains(&321));
+    let percent = rewritten(&node);
+    assert!(percent < 20, "{percent} %");
+    assert_eq!(marks_in(folder.path()), (1..=400).filter(|it| *it != 321).collect());
 }

@@ -21,6 +21,7 @@ mod erasing;
 mod feed;
 mod files;
 mod file_lifecycle;
+mod governance;
 mod import_corrections;
 mod imports;
 mod links;
@@ -45,7 +46,7 @@ pub(crate) use self::causes::DeletionLimits;
 use self::clocks::Clocks;
 use self::creating::NewConversation;
 use self::erasing::Deletions;
-use self::feed::{Event, Feed};
+use self::feed::Feed;
 use self::messages::Outgoing;
 use self::metadata::Metadata;
 pub(crate) use self::rejections::kind;
@@ -53,10 +54,10 @@ use self::rejections::{bad_request, forbidden, no_conversation, too_large, unsup
 use self::retries::DedupRecord;
 use roost_storage::command::{Batch, Command, Outcome, Rejection, Reply, Revision};
 use roost_storage::limits::TRIM_STEP;
-use roost_storage::messages::{PostRequest, StreamingEnd};
+use roost_storage::messages::{PostRequest, StreamingEnd, VersionedEdit};
 use roost_storage::model::{
-    Card, ClientId, ConversationChange, ConversationId, ConversationKind, DeviceId, DeviceKind,
-    Extras, MemberChange, Message, Relation, Retention, Role, Terms, UserId,
+    Card, ClientId, ConversationId, ConversationKind, DeviceId, DeviceKind, Extras, MemberChange,
+    Message, Relation, Retention, Role, Terms, UserId,
 };
 use roost_storage::notifications::Preferences;
 use roost_storage::store::Thresholds;
@@ -168,6 +169,7 @@ pub(crate) struct Model {
     pub(crate) imports: imports::Imports,
     corrections: import_corrections::Corrections,
     batches: batches::Batches,
+    governed: governance::Governed,
 }
 
 /// One conversation in a list, as the model knows it.
@@ -214,6 +216,7 @@ impl Model {
         self.finish_command_events();
         self.prune_metadata();
         self.prune_access();
+        self.prune_labels();
         self.recount_file_references();
         self.reconcile_bucket();
         self.recount_replies();
@@ -244,7 +247,7 @@ impl Model {
             }
             Command::Describe { actor, conversation, version, wanted } => {
                 self.metadata.require_supported()?;
-                self.describe(&actor, &conversation, version, wanted)
+                self.describe(&actor, &conversation, version, wanted, &Default::default())
             }
             Command::SetRole { actor, conversation, user, role } => {
                 self.metadata.require_supported()?;
@@ -284,9 +287,15 @@ impl Model {
                 client_id,
                 attempt,
             ),
-            Command::Create(creation) => self.create_detailed(*creation),
-            Command::Amend(amendment) => self.amend(StreamingEnd::new(*amendment)),
-            Command::EndStreaming(end) => self.amend(*end),
+            Command::Create(creation) => self.create_detailed(*creation, &Default::default()),
+            Command::ByBackend(_)
+            | Command::CreateGoverned { .. }
+            | Command::Govern { .. }
+            | Command::EditVersion(_) => self.governed_command(command),
+            Command::Amend(amendment) => {
+                self.amend(VersionedEdit::new(StreamingEnd::new(*amendment)))
+            }
+            Command::EndStreaming(end) => self.amend(VersionedEdit::new(*end)),
             Command::ReportMessage(report) => self.report_message(&report),
             Command::PostKeepingUnread { user, client_id, attempt, asked, wanted } => {
                 self.post_keeping_unread(Command::Post { user, client_id, attempt, asked, wanted })
@@ -380,6 +389,8 @@ impl Model {
             Command::SignOut { user, device, at_ms } => self.sign_out(&user, device, at_ms),
             Command::Suspend { user, on } => self.suspend(&user, on),
             Command::ChangeAccess { user, change, by_admin } => self.alter(user, &change, by_admin),
+            Command::EraseReactions { messages, .. } => self.erase_reactions(messages),
+            Command::SetLimits { user, limits } => self.set_limits(user, limits),
             Command::NotifyOfMentions { user, conversation } => {
                 self.notify_of_mentions(&user, &conversation)
             }
@@ -432,49 +443,6 @@ impl Model {
     fn live(&mut self, id: &ConversationId) -> Result<&mut Conversation, Rejection> {
         let conversation = self.conversations.get_mut(id);
         conversation.filter(|conversation| !conversation.deleted).ok_or_else(no_conversation)
-    }
-
-    fn insert_conversation(
-        &mut self,
-        id: &ConversationId,
-        kind: ConversationKind,
-        retention: Retention,
-        members: &BTreeSet<UserId>,
-        owner: Option<&UserId>,
-    ) {
-        let direct = kind == ConversationKind::Direct;
-        let member = |user: &UserId| {
-            let role = match self.check_not_blocked(user, members) {
-                Err(_) if direct => Role::Muted,
-                _ if Some(user) == owner => Role::Owner,
-                _ => Role::Member,
-            };
-            (user.clone(), (role, 0))
-        };
-        let members: BTreeMap<_, _> = members.iter().map(member).collect();
-        for user in members.keys() {
-            self.users.entry(user.clone()).or_default();
-        }
-        self.emit_event(Event::Conversation(id.clone(), ConversationChange::Created));
-        self.report_members(id, members.keys(), MemberChange::Joined);
-        match self.conversations.get_mut(id) {
-            None => {
-                let conversation = Conversation::new(kind, retention, members);
-                self.conversations.insert(id.clone(), conversation);
-            }
-            Some(existing) => {
-                let tail = existing.messages.len() as u64;
-                let members = members.into_iter().map(|(user, (role, _))| (user, (role, tail)));
-                (existing.members, existing.retention) = (members.collect(), retention);
-                (existing.deleted, existing.name) = (false, None);
-            }
-        }
-    }
-
-    /// The next event's global position, if positions are recorded.
-    fn next_event_position(&mut self) -> Option<u64> {
-        self.events += 1;
-        self.clocks.ok_if_supported().is_ok().then_some(self.events)
     }
 
     fn notify(&mut self, user: &UserId, reference: Reference) {

@@ -73,15 +73,16 @@ fn an_administrator_keeps_what_was_revoked_before_a_backend_changed_the_name_and
     node.run(change(AccessChange::Restore, false)).unwrap();
     assert_eq!(admin(&node), None, "nothing has changed");
     node.run(change(sign_out(20), false)).unwrap();
-    let before = node.store.access_version();
+    let version = |node: &Node, name| node.store.access_version(Some(&user(name)));
+    let before = ["ops", "bob"].map(|name| version(&node, name));
     node.run(change(AccessChange::Delete { keeps_messages: true }, false)).unwrap();
-    assert!(node.store.access_version() > before, "a deletion has leases checked again");
+    assert!(version(&node, "ops") > before[0], "a deletion has its user's leases checked again");
+    assert_eq!(version(&node, "bob"), before[1]);
 
     node.store.checkpoint().unwrap();
     node.reopen();
     let mut node = node.clone_by_snapshot(Arc::new(MemoryEngine::new()));
     assert_eq!(admin(&node), Some((Some(10), false)));
-    assert!(node.store.access_version() > before);
     assert_eq!(
         node.run(change(sign_out(30), true)),
         Ok(Reply::Done),
@@ -137,4 +138,42 @@ fn a_replay_replies_only_to_what_had_no_reply() {
         assert_eq!(call(&mut node, seq, true), seq % 2 == 0 && seq > 2, "{seq}");
     }
     assert_eq!(node.store.view(|view| view.answered(&user("bot"), &id)).unwrap(), [(0, last)]);
+}
+
+#[test]
+fn a_revocation_makes_only_its_users_writes_stale() {
+    use roost_storage::command::{Condition, Ground};
+
+    let mut node = Node::new();
+    node.run(activate_version(version::OWN_REVOCATIONS - 1)).unwrap();
+    node.run(activate_version(version::OWN_REVOCATIONS)).unwrap();
+    let older = send_to("bob", "carol", "0", "hi").only_if(Condition::Settings(0));
+    assert_eq!(node.run(older), Err(Rejection::Changed), "in flight during the upgrade");
+    let write = |who: &str, revocations: u64| {
+        let grounds = vec![Ground::Unchanged { settings: 1, revocations }];
+        send_to(who, "carol", &revocations.to_string(), "hi")
+            .only_if(Condition::Grounds { user: user(who), grounds })
+    };
+    let changes = [
+        vec![Command::SignOut { user: user("bob"), device: Some(device("phone")), at_ms: 1 }],
+        vec![Command::SignOut { user: user("bob"), device: None, at_ms: 2 }],
+        vec![Command::Suspend { user: user("bob"), on: true }],
+        vec![
+            Command::DeleteUser { user: user("bob"), keeps_messages: true },
+            Command::EraseSteps { user: user("bob"), work: u32::MAX },
+            Command::RestoreUser { user: user("bob") },
+        ],
+    ];
+    for (seen, mut commands) in (0..).zip(changes) {
+        commands.extend([write("bob", seen), write("alice", 0), write("bob", seen + 1)]);
+        let outcomes = node.apply_at(10 + seen, commands).outcomes;
+        let [.., stale, other, fresh] = &outcomes[..] else { unreachable!() };
+        assert!(
+            *stale == Err(Rejection::Changed) && other.is_ok() && fresh.is_ok(),
+            "{outcomes:?}"
+        );
+        node.store.checkpoint().unwrap();
+        node.reopen();
+    }
+    assert_eq!(node.store.settings_version(), Some(1));
 }

@@ -192,6 +192,26 @@ impl Node {
         entry.apply(&self.store).unwrap()
     }
 
+    /// Applies an entry as a node does. Also returns the reads from the engine that `apply` made itself.
+    pub(crate) fn apply_prefetched(
+        &mut self,
+        at_ms: u64,
+        commands: Vec<Command>,
+    ) -> (Applied, u64) {
+        let bytes = codec::encode_batch(&Batch { at_ms, commands: commands.clone() }).unwrap();
+        let upcoming = roost_storage::store::Upcoming::of([Payload::Batch(&bytes)]);
+        // Otherwise `apply` would make this checkpoint, which moves records out of memory.
+        if !self.store.has_room() {
+            self.store.checkpoint().unwrap();
+        }
+        for _ in 0..8 {
+            self.store.reads_for(&upcoming).iter().for_each(|read| self.store.prefetch(read));
+        }
+        let before = self.store.cold_reads().missed;
+        let applied = self.apply_at(at_ms, commands);
+        (applied, self.store.cold_reads().missed - before)
+    }
+
     /// Applies one command as an entry of its own.
     pub(crate) fn run(&mut self, command: Command) -> Outcome {
         self.run_at(0, command)

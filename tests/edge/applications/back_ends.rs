@@ -52,7 +52,7 @@ async fn a_key_names_one_conversation_at_every_node_until_that_is_deleted() {
     assert_eq!(create(0, keyed(MAX_CONVERSATION_KEY_BYTES + 1)).await.0, 413);
     assert_eq!(create(0, keyed(0)).await.0, 400);
     let direct = json!({ "kind": "direct", "key": "pair", "members": ["ann", "bob"] });
-    assert_eq!(create(0, direct).await.0, 400);
+    assert_eq!(create(0, direct).await.0, 201);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -3,10 +3,12 @@
 mod back_ends;
 mod conversations;
 mod filtered_streams;
+mod governance;
 mod reports;
 mod signals;
 mod stops;
 mod streaming;
+mod versions;
 
 use serde_json::{Value, json};
 

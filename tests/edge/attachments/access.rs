@@ -258,3 +258,19 @@ async fn a_message_has_at_most_ten_different_files() {
     send(&node, "alice", json!(ids[1..]), json!({ "to": "bob" })).await;
     node.node.shutdown().await;
 }
+
+#[tokio::test]
+async fn a_sender_who_cannot_recall_a_file_cannot_remove_it() {
+    let node = start().await;
+    let id = group(&node, json!({ "members": ["bob"], "terms": { "recall": "admins" } })).await;
+    for (user, status) in [("alice", 200), ("bob", 403)] {
+        let file = upload(&node, user).await;
+        send(&node, user, json!([file]), json!({ "conversation": id })).await;
+        let path = format!("/v1/files/{file}");
+        assert_eq!(node.http("DELETE", &path, Some(&node.token(user)), None).await.0, status);
+        if status == 403 {
+            node.admin_request("DELETE", &path, None).await;
+        }
+    }
+    node.node.shutdown().await;
+}

@@ -150,7 +150,6 @@ async fn a_resumable_upload_keeps_what_arrived_and_refuses_what_does_not_fit() {
     assert_eq!(patch(&node, &path, 0, &bytes[..100_000]).send().await.unwrap().status(), 204);
     for (request, expected) in [
         (patch(&node, &path, 0, b"x"), 409),
-        (patch(&node, &path, 100_000, &bytes[99_999..]), 400),
         (request(&node, "alice", Method::HEAD, &path).header("tus-resumable", "0.2.2"), 412),
         (tus(&node, Method::PATCH, &path).header("upload-offset", 100_000).body("x"), 415),
         (request(&node, "bob", Method::HEAD, &path).header("tus-resumable", "1.0.0"), 404),
@@ -177,6 +176,10 @@ async fn a_resumable_upload_keeps_what_arrived_and_refuses_what_does_not_fit() {
     assert_eq!(download_status(&node, "alice", id, "").await, 404);
 
     let headers = "Tus-Resumable: 1.0.0\r\nUpload-Offset: 100000\r\nContent-Type: application/offset+octet-stream\r\n";
+    // Only the head, since the node refuses it and closes before it has read a body.
+    let mut too_long =
+        send_request_head(&node, &format!("PATCH {path}"), bytes.len() - 99_999, headers).await;
+    assert_eq!(status_line(&mut too_long).await, "HTTP/1.1 400");
     let mut broken =
         send_request_head(&node, &format!("PATCH {path}"), bytes.len() - 100_000, headers).await;
     broken.write_all(&bytes[100_000..PART_BYTES + 7]).await.unwrap();

@@ -40,6 +40,8 @@ pub(super) const NOT_MEASURED: &[(&str, &str)] = &[
     ("POST /v1/cluster/nodes/{id}/promote", NODES),
     ("POST /v1/cluster/nodes/{id}/demote", NODES),
     ("POST /v1/cluster/leader", NODES),
+    ("POST /v1/cluster/clock", NODES),
+    ("GET /v1/cluster/verdict", NODES),
     ("POST /v1/cluster/ca/rotation", KEYS),
     ("DELETE /v1/cluster/ca/rotation", KEYS),
     ("POST /v1/cluster/ca/rotation/finish", KEYS),
@@ -154,6 +156,8 @@ fn users() -> Vec<Case> {
             .given(Request::Command(erase)),
         Request::Command(sign_out).constant(),
         http("GET /v1/users/bea/suspension").constant(),
+        http("GET /v1/users/bea/limits").constant(),
+        http_with("PUT /v1/users/bea/limits", json!({})).constant(),
         http_with("POST /v1/users/ann/queue/dry-run", json!({ "items": 10, "ms": 3_600_000 }))
             .constant(),
     ];
@@ -336,6 +340,8 @@ fn settings() -> Vec<Case> {
     let link = || http_with("POST /v1/links", json!({ "page": "console" }));
     let read = [
         "/v1/policies",
+        "/v1/policies/presets/public",
+        "/v1/usage",
         "/v1/queues",
         "/v1/disk",
         "/v1/erasure",

@@ -191,7 +191,7 @@ impl Fixture {
         );
         // Unknown fields are reported there. The cluster's status has warnings of its own.
         assert!(response["warnings"].is_null() || name == "GET /v1/cluster", "{name}: {response}");
-        if name.contains("limit") {
+        if name.contains("limit") && !name.contains("/limits") {
             let mut lists = response.as_object().unwrap().values().filter_map(Value::as_array);
             assert!(lists.any(|list| list.len() == PAGE), "{name} has no full page: {response}");
         }

@@ -76,13 +76,23 @@ async fn a_user_has_120_searches_a_minute_on_all_its_devices() {
     let node = start().await;
     let request = || json!({ "text": "word" });
     let mut phone = node.client("ann", "phone").await;
+    let started = std::time::Instant::now();
     for id in 2..122 {
         phone.request(id, "search", request()).await;
     }
     for id in 2..122 {
         assert!(phone.answer(id).await["ok"].is_object());
     }
-    let refused = node.client("ann", "laptop").await.ask(2, "search", request()).await;
+    let (mut laptop, mut extra) = (node.client("ann", "laptop").await, 0);
+    let refused = loop {
+        let answer = laptop.ask(2, "search", request()).await;
+        if !answer["ok"].is_object() {
+            break answer;
+        }
+        // The allowance grows by one search in half a second.
+        extra += 1;
+        assert!(extra <= started.elapsed().as_millis() / 500, "{extra} searches beyond the limit");
+    };
     assert_eq!(code(&refused), "rate_limited");
     assert!((1..=60_001).contains(&refused["error"]["retry_after_ms"].as_u64().unwrap()));
     assert!(node.client("bob", "phone").await.ask(2, "search", request()).await["ok"].is_object());

@@ -9,8 +9,8 @@ use roost_storage::eviction::EvictStep;
 use roost_storage::feed::{FeedKept, PAUSED_BY_RESTORE, WebhookSettings};
 use roost_storage::limits::{
     DEDUP_WINDOW_MS, ERASE_WORK, MAX_EXPIRED_PER_COMMAND, MAX_GREETING_BYTES, MAX_NAME_BYTES,
-    MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_TRACES, MAX_URL_BYTES, MAX_WEBHOOK_KINDS,
-    MAX_WEBHOOK_SECRETS,
+    MAX_NOTE_BYTES, MAX_PICTURE_BYTES, MAX_REACTION_BYTES, MAX_TRACES, MAX_URL_BYTES,
+    MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
 };
 use roost_storage::members::MuteOrBan;
 use roost_storage::messages::PostRequest;
@@ -39,7 +39,10 @@ impl Generator {
             | Command::PostKeepingUnread { attempt, .. }
             | Command::Revise { attempt, .. }
             | Command::CreateConversation { attempt, .. } => Some(attempt),
-            Command::Create(creation) => Some(&mut creation.attempt),
+            Command::EditVersion(versioned) => Some(&mut versioned.end.edit.attempt),
+            Command::Create(creation) | Command::CreateGoverned { creation, .. } => {
+                Some(&mut creation.attempt)
+            }
             Command::Amend(amendment) => Some(&mut amendment.attempt),
             Command::EndStreaming(end) => Some(&mut end.edit.attempt),
             _ => None,
@@ -113,6 +116,10 @@ impl Generator {
             Kind::EndStreaming => self.streaming_end(),
             Kind::ReportMessage => self.message_report(),
             Kind::PostKeepingUnread => self.post_keeping_unread(),
+            Kind::ByBackend => self.by_backend(now_ms),
+            Kind::CreateGoverned => self.governed_creation(),
+            Kind::Govern => self.govern(),
+            Kind::EditVersion => self.versioned_edit(),
             Kind::Bucket => Command::Bucket(self.bucket_command()),
             Kind::Import => self.import(now_ms),
             Kind::Join => self.joining(),
@@ -228,6 +235,15 @@ impl Generator {
             Kind::ShortenCall => self.shorten_call(),
             Kind::SignOut => self.sign_out(now_ms),
             Kind::ChangeAccess => self.change_access(now_ms),
+            Kind::EraseReactions => {
+                let count = self.length(8, roost_storage::reactions::MAX_ERASED_REACTIONS);
+                let messages = (0..count).map(|_| self.message()).map(|it| (it.0, it.1)).collect();
+                Command::EraseReactions { messages, completes_index: self.rng.chance(10) }
+            }
+            Kind::SetLimits => {
+                let limits = self.maybe(75, |this| this.text(MAX_NOTE_BYTES).into());
+                Command::SetLimits { user: self.user(), limits }
+            }
             Kind::Suspend => Command::Suspend { user: self.user(), on: self.rng.chance(35) },
             Kind::NotifyOfMentions => {
                 let conversation = self.conversation();
@@ -370,7 +386,7 @@ impl Generator {
         }
     }
 
-    fn description(&mut self) -> Command {
+    pub(crate) fn description(&mut self) -> Command {
         let conversation = self.group();
         let known = self.known.chats.get(&conversation).map_or(0, |chat| chat.version);
         let terms = self.terms();
@@ -432,7 +448,11 @@ impl Generator {
             }
             4 => {
                 let id = self.conversation();
-                let ground = |this: &mut Self| match this.rng.below(4) {
+                let ground = |this: &mut Self| match this.rng.below(5) {
+                    4 => {
+                        let settings = this.known.settings_version + u64::from(this.rng.chance(20));
+                        Ground::Unchanged { settings, revocations: this.rng.pick(&[0, 0, 1, 2]) }
+                    }
                     3 => Ground::IssuedAt(this.rng.pick(&[0, now_ms, u64::MAX])),
                     0 => Ground::Contact(this.member(&id)),
                     1 => Ground::Shared(this.member(&id), id.clone()),

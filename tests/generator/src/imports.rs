@@ -39,11 +39,12 @@ impl KnownState {
             Reply::Created { conversation, .. },
         ) = (import, reply)
         {
-            self.add_conversation(conversation, matches!(source, Source::Direct(_)));
+            self.add_conversation(conversation, source.users().is_some());
             self.imports.insert(conversation.clone(), (source.clone(), ImportRecord::default()));
         }
-        let (Import::Continue { source, step, .. } | Import::ContinueWith { source, step, .. }) =
-            import
+        let (Import::Continue { source, step, .. }
+        | Import::ContinueWith { source, step, .. }
+        | Import::ContinueGoverned { source, step, .. }) = import
         else {
             return;
         };
@@ -109,7 +110,14 @@ impl Generator {
                     record.position
                 };
                 let source = if self.invalid_chance(2) { self.source() } else { source };
-                if corrects {
+                if let Step::Open { members, .. } | Step::Members { members, .. } = &step
+                    && self.rng.chance(30)
+                {
+                    let users: Vec<_> = members.iter().map(|it| it.user.clone()).collect();
+                    let details = self.import_details(&source, record.position.messages, &mut step);
+                    let governance = self.governance(&users);
+                    Import::ContinueGoverned { source, at, step, details, governance }
+                } else if corrects {
                     Import::ContinueWith {
                         details: self.import_details(&source, record.position.messages, &mut step),
                         source,
@@ -150,7 +158,7 @@ impl Generator {
                     self.rng.pick(&[Progress::Finished { at_ms }, Progress::Interrupted { at_ms }]);
                 it.stopped.extend(self.rng.chance(50).then_some(before + 1));
             }
-        } else if !matches!(source, Source::Direct(_)) || self.invalid_chance(5) {
+        } else if source.users().is_none() || self.invalid_chance(5) {
             let cleared_to = self.rng.below(before + 1) + u64::from(self.invalid_chance(4));
             it.former.push(FormerMember::new(
                 self.user(),
@@ -164,7 +172,8 @@ impl Generator {
     }
 
     fn source(&mut self) -> Source {
-        match self.rng.below(5) {
+        match self.rng.below(6) {
+            5 => Source::KeyedDirect(self.key().into(), [self.user(), self.user()]),
             0 | 1 => Source::Direct([self.user(), self.user()]),
             2 | 3 => Source::Group(self.key().into()),
             _ => Source::Channel(self.key().into()),
@@ -183,8 +192,8 @@ impl Generator {
             let messages = self.imported_messages(id, record, now_ms);
             return Step::Messages { messages, hash: u128::from(self.rng.number()) << 40 };
         }
-        let (users, is_direct) = match source {
-            Source::Direct(users) if !self.invalid_chance(10) => (users.to_vec(), true),
+        let (users, is_direct) = match source.users() {
+            Some(users) if !self.invalid_chance(10) => (users.to_vec(), true),
             _ => ((0..self.length(4, MAX_STEP_MEMBERS)).map(|_| self.user()).collect(), false),
         };
         let member = |(n, user)| match n {

@@ -129,6 +129,12 @@ kinds! {
     IndexExpiry: Node, 3;
     Pipelined: Node, 16;
     ChangeAccess: BackEnd, 6;
+    SetLimits: BackEnd, 2;
+    EraseReactions: Node, 6;
+    ByBackend: BackEnd, 14;
+    CreateGoverned: BackEnd, 7;
+    Govern: BackEnd, 14;
+    EditVersion: User, 20;
 }
 
 impl Kind {

@@ -13,7 +13,7 @@ use roost_storage::limits::MAX_SKIPPED_IDS;
 use roost_storage::members::MuteOrBan;
 use roost_storage::messages::PostRequest;
 use roost_storage::model::{
-    ConversationId, ConversationKind, DeviceId, Progress, Role, UserId, WebhookId,
+    ClientId, ConversationId, ConversationKind, DeviceId, Progress, Role, UserId, WebhookId,
 };
 use roost_storage::store::{MetadataKey, Store};
 
@@ -41,6 +41,8 @@ pub(crate) struct KnownConversation {
     pub(crate) roots: BTreeSet<u64>,
     /// The messages that were sent as streaming.
     pub(crate) streamed: BTreeSet<u64>,
+    /// Known versions of messages, each with the edit that gave it.
+    pub(crate) versions: BTreeMap<u64, (u64, ClientId)>,
 }
 
 /// A webhook.
@@ -154,7 +156,10 @@ impl KnownState {
                 Command::CreateConversation { owner, kind, members, .. },
                 Reply::Created { conversation, .. },
             ) => self.created(conversation, *kind, owner, members),
-            (Command::Create(new), Reply::Created { conversation, duplicate }) => {
+            (
+                Command::Create(new) | Command::CreateGoverned { creation: new, .. },
+                Reply::Created { conversation, duplicate },
+            ) => {
                 self.created(conversation, new.kind, &new.owner, &new.members);
                 let is_open = !duplicate && new.details.terms.is_open == Some(true);
                 self.change(conversation, |chat| chat.is_open |= is_open);
@@ -216,6 +221,16 @@ impl KnownState {
                 self.change(conversation, |chat| {
                     chat.version = *version;
                     chat.is_open = wanted.terms.is_open.unwrap_or(chat.is_open);
+                });
+            }
+            (Command::Govern { conversation, .. }, Reply::Described { version, .. }) => {
+                self.change(conversation, |chat| chat.version = *version);
+            }
+            (Command::EditVersion(versioned), Reply::Edited { version, .. }) => {
+                let edit = &versioned.end.edit;
+                self.change(&edit.conversation, |chat| {
+                    chat.versions.insert(edit.seq, (*version, edit.client_id.clone()));
+                    chat.streamed.extend(versioned.restarts.then_some(edit.seq));
                 });
             }
             (Command::RegisterDevice { user, device, .. }, _) => {

@@ -8,7 +8,7 @@
 //! there. `tests/coverage` then checks that it takes all of its values.
 //!
 //! In reading order: `rng`, `kind`, `known` (what was learned), `values` (fields), `commands`, `deliveries`, `files`,
-//! `application`, `imports`, `bucket`, `burst`.
+//! `application`, `governance`, `imports`, `bucket`, `burst`.
 
 mod rng;
 mod kind;
@@ -20,6 +20,7 @@ mod commands;
 mod deliveries;
 mod files;
 mod application;
+mod governance;
 mod imports;
 mod bucket;
 mod burst;
@@ -151,6 +152,9 @@ impl Generator {
                 | Kind::ReportMessage
                 | Kind::PostKeepingUnread
                 | Kind::Import
+                | Kind::ByBackend
+                | Kind::CreateGoverned
+                | Kind::EditVersion
         ) {
             self.requests.truncate(31);
             self.requests.push_front(command.clone());

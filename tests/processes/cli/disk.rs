@@ -2,15 +2,16 @@
 
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use roost_launcher::{DEADLINE, within};
+use roost_launcher::{DEADLINE, Process, within};
 use tempfile::TempDir;
 
 use crate::harness::eventually;
-use crate::node::Node;
-use crate::programs::stdout;
+use crate::node::{Node, SETTINGS};
+use crate::programs::{roost_in, run, stdout};
 
 #[test]
 fn a_node_without_space_refuses_sends_and_says_why() {
@@ -23,6 +24,20 @@ fn a_node_without_space_refuses_sends_and_says_why() {
     let refused = node.failure(&["send", "--as", "alice", "--to", "bob", "--file", "plan.pdf"]);
     assert!(refused.contains("too little disk space for this file"), "{refused}");
     assert!(node.failure(&["serve", "--max-disk", "1MiB"]).contains("max-disk"));
+}
+
+#[test]
+fn a_node_that_cannot_write_its_address_for_lack_of_space_starts_again() {
+    let folder = Node::start().stop();
+    let (data, log) = (folder.path().join("roost-data"), folder.path().join("log"));
+    fs::remove_file(data.join("node.toml")).unwrap();
+    symlink("/dev/full", data.join("node.toml.new")).unwrap();
+    let mut serve = roost_in(folder.path());
+    let _node = Process::start_logged(serve.arg("serve").args(SETTINGS), &log).unwrap();
+    eventually("it waits", || fs::read_to_string(&log).unwrap().contains("the disk is full"));
+    fs::remove_file(data.join("node.toml.new")).unwrap();
+    let send = ["send", "--as", "alice", "--to", "bob", "hi"];
+    within(3 * DEADLINE, "it serves", || run(folder.path(), &send).status.success());
 }
 
 /// A small disk, mounted until drop.
@@ -74,7 +89,8 @@ fn others_fill_the_disk_and_the_node_comes_back_by_itself() {
     });
     assert!(node.process.try_wait().unwrap().is_none(), "the process lives");
     fs::remove_file(others).unwrap();
-    eventually("it serves again", || send(&node, "after").status.success());
+    // After several quick failures, the next start is up to a minute away.
+    within(3 * DEADLINE, "it serves again", || send(&node, "after").status.success());
     let history = node.lines(&["tail", "--as", "bob", "--once"]);
     for text in ["before", "after"] {
         assert!(history.iter().any(|line| line.ends_with(text)), "{history:?}");
@@ -98,7 +114,7 @@ fn leftovers_fill_the_disk_and_the_node_removes_them() {
         checkpoint_on_a_full_disk(&node, &leftover);
         !leftover.exists()
     });
-    eventually("it serves again", || send("after"));
+    within(3 * DEADLINE, "it serves again", || send("after"));
     assert!(
         node.lines(&["tail", "--as", "bob", "--once"]).iter().any(|line| line.ends_with("before"))
     );

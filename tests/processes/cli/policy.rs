@@ -37,3 +37,22 @@ fn concurrent_changes_of_different_parts_of_a_setting_all_hold() {
         }
     }
 }
+
+#[test]
+fn the_preset_shows_its_changes_and_a_user_gets_limits_of_its_own() {
+    let node = Node::start();
+    node.lines(&["policy", "user_rate=60"]);
+    let changes = node.lines(&["policy", "preset", "public"]).join("\n");
+    assert!(changes.contains("user_bytes_per_day") && !changes.contains("user_rate"), "{changes}");
+    assert!(node.lines(&["policy"]).contains(&"user_rate=60".to_owned()));
+    assert!(!node.lines(&["policy", "preset", "public"]).join("\n").contains("user_"));
+    assert!(node.failure(&["policy", "preset", "open"]).contains("public"));
+
+    node.lines(&["user", "limits", "alice", "user_bytes_per_day=1GiB"]);
+    let own = node.lines(&["user", "limits", "alice", "user_rate=6000"]);
+    for expected in ["user_bytes_per_day=1073741824", "user_rate=6000", "connection_rate=none"] {
+        assert!(own.contains(&expected.to_owned()), "{own:?}");
+    }
+    assert!(node.failure(&["user", "limits", "alice", "direct=anyone"]).contains("user_rate"));
+    assert!(node.lines(&["user", "top"])[0].starts_with("USER"));
+}

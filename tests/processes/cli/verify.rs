@@ -1,9 +1,10 @@
-//! Tests startup verification of a store whose engine lost durable data, as sled may on power loss.
+//! Tests what a node verifies as it starts: that sled has lost nothing, and that its directory is encrypted.
 
 use std::fs;
 use std::path::Path;
 use std::process::Output;
 
+use roost_storage::engine::sled::SledEngine;
 use roost_storage::engine::{self, Change, EngineKind};
 use tempfile::TempDir;
 
@@ -12,15 +13,6 @@ use crate::programs::{failure, run};
 
 fn write_config(folder: &TempDir, settings: &str) {
     fs::write(folder.path().join("roost.toml"), settings).unwrap();
-}
-
-/// Simulates a reboot.
-fn simulate_reboot(folder: &TempDir) {
-    let boot = folder.path().join("roost-data/boot");
-    let known = fs::read_to_string(&boot).unwrap();
-    let current = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap();
-    assert_eq!(known.trim(), current.trim());
-    fs::write(boot, "another").unwrap();
 }
 
 fn delete_last_record(folder: &Path) {
@@ -36,35 +28,34 @@ fn serve(folder: &TempDir) -> Output {
 }
 
 #[test]
-fn a_sled_store_is_verified_after_a_reboot() {
+fn a_sled_store_that_lost_a_record_is_rebuilt_or_refused() {
     let folder = TempDir::new().unwrap();
     write_config(&folder, "engine = 'sled'\n");
     let node = Node::start_in(folder);
     node.lines(&["send", "--as", "alice", "--to", "bob", "hi"]);
     let folder = node.stop();
-    simulate_reboot(&folder);
-    let folder = Node::start_in(folder).stop();
-
+    let (engine, state) = ("roost-data/shards/0/engine/sled", "roost-data/shards/0/state");
+    assert!(!SledEngine::was_interrupted(&folder.path().join(engine)));
     delete_last_record(folder.path());
-    let folder = Node::start_in(folder).stop();
-    simulate_reboot(&folder);
+    let node = Node::start_in(folder);
+    assert!(node.lines(&["check"])[0].contains("is intact"));
+    assert!(node.lines(&["tail", "--as", "bob", "--once"]).iter().any(|it| it.ends_with("hi")));
+
+    let folder = node.stop();
+    fs::remove_dir_all(folder.path().join(state)).unwrap();
+    delete_last_record(folder.path());
     for _ in 0..2 {
         let why = failure(&serve(&folder));
         assert!(why.contains("does not hold what its newest checkpoint says"), "{why}");
     }
-
     write_config(&folder, "verify_store = false\n");
-    let folder = Node::start_in(folder).stop();
-    write_config(&folder, "verify_store = true\n");
-    failure(&serve(&folder));
+    Node::start_in(folder).stop();
 }
 
 #[test]
-fn a_fjall_store_is_verified_on_request() {
+fn a_directory_without_fscrypt_is_refused_on_request_before_anything_is_written() {
     let folder = TempDir::new().unwrap();
-    write_config(&folder, "verify_store = true\n");
-    let node = Node::start_in(folder);
-    node.lines(&["send", "--as", "alice", "--to", "bob", "hi"]);
-    let folder = Node::start_in(node.stop()).stop();
-    assert!(!folder.path().join("roost-data/boot").exists());
+    write_config(&folder, "require_encryption = true\n");
+    assert!(failure(&serve(&folder)).contains("fscrypt does not encrypt"));
+    assert!(!folder.path().join("roost-data").exists());
 }

@@ -1,6 +1,7 @@
 //! `roost import` and `roost export`. What needs Python or other databases is in `tests/importing`.
 
 mod failover;
+mod governance;
 mod input;
 mod slack;
 mod webhooks;

@@ -106,8 +106,16 @@ async function view({ roost }, { older = 0, timelines = true }) {
     conversations.push({ ...row, messages: shown.filter(({ place }) => !place), pending })
   }
   const names = conversations.flatMap((row) => (row.with ? [[row.with, row.title]] : []))
-  return { conversations, names: Object.fromEntries(names), outbox: roost.outbox.value }
+  const outbox = roost.outbox.value.map((entry) =>
+    entry.error === 'already_exists'
+      ? { ...entry, ...entry.fields, client_id: entry.client_id, conflict: true }
+      : entry,
+  )
+  return { conversations, names: Object.fromEntries(names), outbox }
 }
+
+/** @param {Roost} roost @param {string} id */
+const entryOf = (roost, id) => roost.outbox.value.filter(({ client_id }) => client_id === id)[0]
 
 /** @type {Record<string, (client: Client, fields: any) => unknown>} */
 const calls = {
@@ -121,6 +129,8 @@ const calls = {
     }),
   create: async ({ roost }, fields) => ({ conversation: await roost.create(fields) }),
   edit: ({ roost }, fields) => roost.edit(fields),
+  retry: ({ roost }, { client_id }) => roost.overwrite(entryOf(roost, client_id)),
+  discard: async ({ roost }, { client_id }) => ({ done: await roost.discard(entryOf(roost, client_id)) }),
   recall: ({ roost }, fields) => roost.recall(fields),
   react: ({ roost }, { conversation, seq, reaction, on }) => roost.react(conversation, seq, reaction, on),
   read: ({ roost }, fields) => roost.read(fields),

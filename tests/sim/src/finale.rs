@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_checker::history::{Answer, Op};
+use roost_cluster::ErasureWait;
 use roost_protocol::limits::STREAMING_SILENCE_MS;
 use roost_storage::retention::erasure::Obstacle;
 use roost_storage::store::NEWEST_VERSION;
@@ -121,16 +122,17 @@ pub(crate) fn finish(world: &mut World, seed: u64) {
     world.record_clocks();
 }
 
-/// Every erasure pass must end. While a member is lost, only a requested pass must: the others keep the log for days.
+/// Every erasure pass must end. Only a requested pass must do so soon: the others take turns, and keep the log for a lost member.
 fn finish_erasure(world: &mut World) -> anyhow::Result<()> {
     let has_ended = |world: &World, may_keep_log: bool| {
         let intact = world.intact_nodes();
         intact.iter().filter_map(|id| world.running(*id)).all(|node| {
             let status = node.cluster.erasure();
-            match status.obstacle {
+            match status.wait {
                 // Expiry takes a minute, and up to a day while no majority confirms the leader's clock.
-                Some(Obstacle::Deletions) => true,
-                Some(Obstacle::Log) => {
+                Some(ErasureWait::For(Obstacle::Deletions)) => true,
+                Some(ErasureWait::Turn) => may_keep_log,
+                Some(ErasureWait::For(Obstacle::Log) | ErasureWait::Peer) => {
                     may_keep_log && node.cluster.status().nodes.len() > intact.len()
                 }
                 _ => !status.is_running,

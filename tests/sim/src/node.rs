@@ -133,6 +133,8 @@ pub(crate) struct Node {
     pub(crate) copy: Option<DiskCopy>,
     /// Whether it runs on such a copy.
     pub(crate) is_rewound: bool,
+    /// The earlier run that its next start continues, as after a snapshot of its machine.
+    pub(crate) resumes: Option<u64>,
     /// Its clock.
     pub(crate) clock: Clock,
     /// When its pause ends.
@@ -173,6 +175,7 @@ impl Node {
             engine: engine(plan),
             copy: None,
             is_rewound: false,
+            resumes: None,
             clock: Clock::default(),
             paused_until: None,
             missed_ms: 0,
@@ -241,6 +244,7 @@ impl Node {
         let (cluster, store, log, edge) =
             runtime.block_on(self.bring_up(plan, net, environment))?;
         self.running = Some(Running { runtime, cluster, store, log, edge, stopping: None });
+        self.resumes = None;
         Ok(())
     }
 
@@ -328,7 +332,7 @@ impl Node {
             peers,
             founding: Founding::Allowed,
             store_id: self.store_id,
-            incarnation: self.incarnation,
+            incarnation: self.resumes.unwrap_or(self.incarnation),
             replica: ReplicaOptions {
                 log_keep_entries: plan.log_keep_entries,
                 checkpoint_entries: plan.checkpoint_entries,
@@ -491,5 +495,5 @@ impl Node {
 }
 
 fn engine(plan: &Plan) -> Arc<MemoryEngine> {
-    Arc::new(if plan.whole_checkpoints { MemoryEngine::whole() } else { MemoryEngine::new() })
+    Arc::new(if plan.whole_checkpoints { MemoryEngine::whole() } else { MemoryEngine::with_copy() })
 }

@@ -73,7 +73,9 @@ pub(crate) enum Step {
     Wipe { node: Host },
     /// A node is killed, its disk is copied, and it runs on until all others have seen that.
     Copy { node: Host },
-    /// A node is started on that copy, until another one notices.
+    /// A running node's machine is copied, and it runs on until all others have seen later steps.
+    Snapshot { node: Host },
+    /// A node is started on that copy, until another one notices. After a snapshot, it continues the same run.
     Rewind { node: Host },
 }
 
@@ -371,6 +373,12 @@ impl Plan {
                     members.push(departing);
                     vec![join]
                 }
+                _ if !has_disk_damage && random.fork("snapshot").percent(25) => vec![
+                    Step::Snapshot { node: departing },
+                    Step::Rewind { node: departing },
+                    Step::Leave { node: departing, dead: false },
+                    join,
+                ],
                 _ if wiped && !has_disk_damage && random.fork("copy").percent(50) => vec![
                     Step::Copy { node: departing },
                     Step::Rewind { node: departing },

@@ -20,6 +20,8 @@ use crate::world::World;
 const TIMEOUT_MS: u64 = 4_000;
 /// The delay before retrying a membership change, in milliseconds.
 const PAUSE_MS: u64 = 300;
+/// How long after a snapshot its node restarts, unless the others have seen later steps by then.
+const SNAPSHOT_MS: u64 = 12_000;
 
 /// A membership change's outcome, once known.
 pub(crate) type Outcome = Arc<Mutex<Option<Result<NodeChanged, NodeChangeError>>>>;
@@ -30,6 +32,8 @@ pub(crate) struct DiskCopy {
     engine: Arc<MemoryEngine>,
     /// Its last run before that.
     incarnation: u64,
+    /// For a snapshot of the running machine: the steps of that run.
+    steps: Option<u64>,
 }
 
 /// The operator's pending steps.
@@ -68,8 +72,17 @@ impl World {
         }
         let request = match step {
             Step::Copy { node } if !self.have_seen_later_run(node) => return,
+            Step::Snapshot { node }
+                if !self.have_seen_later_run(node) && !self.have_seen_later_steps(node) =>
+            {
+                // An idle node takes no steps.
+                if self.has_lasted(SNAPSHOT_MS) {
+                    self.kill(node, false, self.now_ms + PAUSE_MS);
+                }
+                return;
+            }
             Step::Rewind { node } if !self.is_refused(node) => return,
-            Step::Wipe { .. } | Step::Copy { .. } | Step::Rewind { .. } => {
+            Step::Wipe { .. } | Step::Copy { .. } | Step::Snapshot { .. } | Step::Rewind { .. } => {
                 return self.finish_step();
             }
             Step::Join { node, dies_after_ms } => {
@@ -125,6 +138,17 @@ impl World {
         is_later && others.all(|other| self.running(other).is_some_and(has_seen))
     }
 
+    /// Whether all other members have seen two steps after this node's snapshot. It may take one more by itself.
+    fn have_seen_later_steps(&mut self, id: Host) -> bool {
+        let Some(DiskCopy { incarnation, steps: Some(steps), .. }) = self.node(id).copy else {
+            return false;
+        };
+        let has_seen =
+            |other: &Running| other.cluster.recorded_steps(id, incarnation) >= Some(steps + 2);
+        let mut others = self.members().into_iter().filter(|other| *other != id);
+        others.all(|other| self.running(other).is_some_and(has_seen))
+    }
+
     fn is_refused(&self, id: Host) -> bool {
         let mut members = self.members().into_iter().filter_map(|other| self.running(other));
         members.any(|member| member.cluster.status().outdated.contains(&id))
@@ -159,24 +183,29 @@ impl World {
             }
             Step::Copy { node } => {
                 self.kill(node, false, now_ms + PAUSE_MS);
-                let node = self.node(node);
-                let (disk, engine) = (node.disk.crash(CrashPolicy::KeepAll), node.engine.crash(0));
-                node.copy = Some(DiskCopy {
-                    disk,
-                    engine: Arc::new(engine),
-                    incarnation: node.incarnation,
-                });
+                self.copy_disk(node);
             }
+            Step::Snapshot { node } => self.copy_disk(node),
             Step::Rewind { node } => {
                 self.kill(node, false, now_ms + PAUSE_MS);
                 let node = self.node(node);
                 if let Some(copy) = node.copy.take() {
                     (node.disk, node.engine) = (copy.disk, copy.engine);
+                    node.resumes = copy.steps.and(Some(copy.incarnation));
                 }
                 node.membership = MembershipState::Leaving;
                 node.is_rewound = true;
             }
         }
+    }
+
+    fn copy_disk(&mut self, id: Host) {
+        let node = self.node(id);
+        let incarnation = node.incarnation;
+        let steps = node.running.as_ref().and_then(|it| it.cluster.recorded_steps(id, incarnation));
+        let (disk, engine) =
+            (node.disk.crash(CrashPolicy::KeepAll), Arc::new(node.engine.crash(0)));
+        node.copy = Some(DiskCopy { disk, engine, incarnation, steps });
     }
 
     fn finish_step(&mut self) {
@@ -191,7 +220,8 @@ impl World {
             }
             Step::Promote { node } => drop(self.roster.replicas.remove(&node)),
             Step::Leave { node, .. } => self.node(node).membership = MembershipState::Left,
-            Step::Wipe { .. } | Step::Copy { .. } | Step::Rewind { .. } => {}
+            Step::Wipe { .. } | Step::Copy { .. } | Step::Snapshot { .. } | Step::Rewind { .. } => {
+            }
         }
     }
 

@@ -171,6 +171,8 @@ fn simulate(settings: &Settings, turns: Arc<AtomicU64>) -> anyhow::Result<Outcom
         }
         if let Some(found) = report.violations.first() {
             trace.violate("client promises", format!("{}: {}", found.anomaly, found.what));
+        } else if let Some(what) = roost_judge::judge(&history).rejected.first() {
+            trace.violate("linearizability", format!("Porcupine finds no order for {what}"));
         }
     }
     let (delivered, coverage) = (world.net.delivered(), world.record.coverage.clone());

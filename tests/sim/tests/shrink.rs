@@ -1,6 +1,10 @@
-//! A planted bug's failing seed is shrunk, and what is printed replays the failure.
+//! A planted bug's failing seed is shrunk, and what is printed replays the failure. The outside judge finds one too.
 
+use std::fs::File;
+use std::io::BufReader;
 use std::process::Command;
+
+use roost_checker::History;
 
 /// A bug that single seeds show.
 const BUG: &str = "cursor-by-push";
@@ -36,4 +40,18 @@ fn a_failing_seed_shrinks_to_a_smaller_run_that_fails_in_the_same_way() {
     assert!(faults.split(',').count() <= 2, "{faults} are left");
     assert!(after("--clients").is_some_and(|clients| clients.parse().is_ok_and(|n: u64| n <= 3)));
     assert!(after("--until-ms").is_some());
+}
+
+#[test]
+fn the_outside_judge_rejects_a_history_with_a_planted_bug() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("history.jsonl");
+    let is_rejected = |seed: &str, planted: &[&str]| {
+        sim(&[&[seed, "--history", path.to_str().unwrap()], planted].concat());
+        let history = History::read(BufReader::new(File::open(&path).unwrap())).unwrap();
+        !roost_judge::judge(&history).rejected.is_empty()
+    };
+    let mut seeds = (1..=40).map(|seed: u64| seed.to_string());
+    let seed = seeds.find(|seed| is_rejected(seed, &["--planted", "stale-read"]));
+    assert!(!is_rejected(&seed.expect("a seed shows the bug"), &[]));
 }

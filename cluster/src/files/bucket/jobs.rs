@@ -32,10 +32,11 @@ enum Work {
 
 /// Starts the jobs once the cluster has a bucket.
 pub(crate) fn start(mover: &Arc<Mover>) {
-    mover
-        .group
-        .jobs()
-        .spawn(Job::every("bucket_setup", PAUSE), mover.clone(), |it| await_bucket(it).boxed());
+    mover.group.jobs().spawn(
+        Job::every("bucket_setup", PAUSE).sleeps_when_idle(),
+        mover.clone(),
+        |it| await_bucket(it).boxed(),
+    );
 }
 
 async fn await_bucket(mover: &Arc<Mover>) {
@@ -43,7 +44,7 @@ async fn await_bucket(mover: &Arc<Mover>) {
         jobs::tick().await;
     }
     let start = |job: Job, run| mover.group.jobs().spawn(job.limit_minutes(60), mover.clone(), run);
-    let job = |name| Job::every(name, PAUSE).on_leader();
+    let job = |name| Job::every(name, PAUSE).on_leader().when_idle(WATCH_INTERVAL);
     start(job("bucket_move"), |it| {
         run_rounds(it, "moving files", Work::Copy(Copier::default())).boxed()
     });

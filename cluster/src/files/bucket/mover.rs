@@ -8,6 +8,7 @@ use std::time::Duration;
 use roost_storage::command::Command;
 use roost_storage::files::bucket::{BucketCommand, BucketState, Move, MoveStep, Placement};
 
+use crate::disk::policy::Consumer;
 use crate::files::error::FileError;
 use crate::files::local::Files;
 use crate::files::transfer::Transfer;
@@ -20,8 +21,6 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const BATCH_FILES: usize = 128;
 /// Requests that a job makes at a time.
 pub(super) const CONCURRENCY: usize = 4;
-/// Returning files fill a disk to this share, in percent, which is below where eviction begins.
-const MAX_RETURN_PERCENT: u64 = 80;
 
 /// Moves files between the nodes and the bucket.
 pub(crate) struct Mover {
@@ -95,8 +94,7 @@ impl Mover {
         let unmeasured = self.files.parts.bytes().saturating_sub(self.files.measured_bytes());
         for node in self.group.replica.members().into_keys() {
             let Some(space) = self.transfer.disks.of_any(node) else { continue };
-            let free =
-                (space.most / 100 * MAX_RETURN_PERCENT).saturating_sub(space.used + unmeasured);
+            let free = space.with_more(unmeasured).available(Consumer::Optional);
             if bytes > free {
                 return Err(FileError::Bucket(format!(
                     "the files need {bytes} bytes of disk space, and node {node} has {free} for them; add space or raise max_disk"

@@ -137,6 +137,20 @@ pub(crate) async fn probe_all(
     problems(&answers).into_iter().chain(unresponsive).next().map_or(Ok(()), Err)
 }
 
+/// Whether two destinations are one folder: an object that is written to the first appears in the second.
+pub(crate) async fn is_same_folder(files: &Files, new: &Destination, old: &Destination) -> bool {
+    let (Ok(store), name) = (files.bucket.store(), probe_name(files)) else { return false };
+    let probe = async {
+        store.put(new, name, PROBE_CONTENT).await?;
+        let found = store.get(old, name).await?;
+        found.map(drop).ok_or_else(String::new)
+    };
+    let is_same = new.folder == old.folder && with_timeout(PROBE_TIMEOUT, probe).await.is_ok();
+    // What is left is listed as an orphan.
+    let _ = with_timeout(PROBE_TIMEOUT, store.delete(new, name)).await;
+    is_same
+}
+
 /// A name that no file's object has, since moves count from 1.
 fn probe_name(files: &Files) -> ObjectName {
     ObjectName::new((FileId(u128::from(files.new_attempt()).to_be_bytes()), 0), 0)

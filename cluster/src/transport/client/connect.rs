@@ -107,10 +107,11 @@ impl Transport {
         is_known: bool,
     ) -> Result<Arc<OpenConnection>, String> {
         let connection = self.inner.link.connect(target, address).await?;
+        let expected = self.inner.own.runs.as_ref().map(|runs| runs.expected_of(target));
         let handshake = match greet(&*connection, &self.inner.own).await {
             Ok(Answer::Hello(hello)) => Ok(hello),
             Ok(Answer::Greeting(greeting)) => {
-                check_runs(&*connection, &self.inner.own, (target, &greeting))
+                check_runs(&*connection, &self.inner.own, (target, &greeting), expected.as_ref())
                     .await
                     .map(|()| greeting.hello)
             }

@@ -47,14 +47,22 @@ pub struct CreateConversation {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = String, ignore))]
     pub key: Option<CompactString>,
+    /// Its label. Only the HTTP API sets labels.
+    #[serde(skip)]
+    pub label: Option<CompactString>,
+    /// Single members' labels.
+    #[serde(skip)]
+    pub labels: BTreeMap<CompactString, CompactString>,
 }
 
 impl FromFields for CreateConversation {
     fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        if f.has("key") {
-            return Err(Refusal::bad("key", "can only be set by `POST /v1/conversations`"));
+        if let Some(name) = ["key", "label", "labels"].into_iter().find(|name| f.has(name)) {
+            return Err(Refusal::bad(name, "can only be set by `POST /v1/conversations`"));
         }
         Ok(Self {
+            label: None,
+            labels: BTreeMap::new(),
             key: None,
             data: f.optional_texts("data", MAX_DATA_BYTES)?,
             picture: f.optional_text("picture", MAX_PICTURE_BYTES)?,
@@ -111,11 +119,22 @@ pub struct ChangeConversation {
     /// Its permissions.
     #[serde(skip_serializing_if = "Terms::are_none")]
     pub terms: Terms,
+    /// Its label. Only the HTTP API sets labels.
+    #[serde(skip)]
+    pub label: Option<CompactString>,
+    /// Single members' labels.
+    #[serde(skip)]
+    pub labels: BTreeMap<CompactString, CompactString>,
 }
 
 impl FromFields for ChangeConversation {
     fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
+        if let Some(name) = ["label", "labels"].into_iter().find(|name| f.has(name)) {
+            return Err(Refusal::bad(name, "can only be set by `PATCH /v1/conversations/{id}`"));
+        }
         Ok(Self {
+            label: None,
+            labels: BTreeMap::new(),
             terms: Terms::read(f)?,
             conversation: f.id("conversation")?,
             version: f.optional_u64("version")?,

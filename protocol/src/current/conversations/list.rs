@@ -4,6 +4,7 @@ use compact_str::CompactString;
 use serde::{Deserialize, Serialize};
 
 use super::field_order::{serialize_summaries, serialize_summary};
+use super::label::Label;
 use super::summary::ConversationSummary;
 use crate::wire::fields::{Fields, FromFields, Refusal};
 use crate::wire::limits::MAX_PLACE_BYTES;
@@ -48,6 +49,10 @@ pub struct Conversations {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "schema", schema(default = false))]
     pub times: bool,
+    /// Only the conversations with this label.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = schema::LabelText))]
+    pub label: Option<Label>,
 }
 
 impl FromFields for Conversations {
@@ -58,6 +63,7 @@ impl FromFields for Conversations {
             limit: f.optional_u32("limit")?,
             applied: f.optional_u64("applied")?,
             times: f.flag("times")?,
+            label: f.label("label")?,
         })
     }
 }

@@ -17,7 +17,7 @@ use crate::wire::size::text;
 text_enum! {
     /// A conversation's type.
     ConversationKind {
-        /// Two users; its id derives from theirs.
+        /// Two users. Its ID derives from theirs, unless a backend gave it a key.
         Direct = "direct",
         /// Members who all read and write.
         #[default]
@@ -78,7 +78,7 @@ pub struct ConversationSummary {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "schema", schema(value_type = Vec<schema::Seq>))]
     pub pins: Vec<u64>,
-    /// The permissions that were set.
+    /// The permissions that were set. In `write`, `add` and `change`, `backend` is shown as `admins`; see `may`.
     #[serde(default, skip_serializing_if = "Terms::are_none")]
     pub terms: Terms,
     /// Until when the user may not write, in milliseconds since the Unix epoch.
@@ -117,6 +117,15 @@ pub struct ConversationSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(nullable = false))]
     pub delivered_to: Option<u64>,
+    /// The backend's label for it in this user's list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = schema::LabelText))]
+    pub label: Option<CompactString>,
+    /// What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`,
+    /// `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
+    pub may: Option<Vec<CompactString>>,
 }
 
 impl ConversationSummary {
@@ -129,6 +138,8 @@ impl ConversationSummary {
             + self.with.as_deref().map_or(0, text)
             + self.picture.as_deref().map_or(0, text)
             + self.data.iter().map(|(name, value)| text(name) + text(value) + 2).sum::<usize>()
+            + self.label.as_deref().map_or(0, text)
+            + self.may.iter().flatten().map(|action| text(action) + 1).sum::<usize>()
             + LONGEST_NUMBER * self.pins.len()
             + TIME_FIELD
                 * [self.active_at_ms, self.stale_at_ms, self.delivered_to].iter().flatten().count()
@@ -136,7 +147,7 @@ impl ConversationSummary {
 }
 
 /// Field names, punctuation and numbers of a conversation, without its last message.
-const SUMMARY_FIELDS: usize = 680;
+const SUMMARY_FIELDS: usize = 940;
 
 /// One of the fields that `times` adds.
 const TIME_FIELD: usize = 36;

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use super::body::Body;
 use crate::wire::fields::{Fields, FromFields, Refusal};
-use crate::wire::limits::MAX_DATA_BYTES;
 use crate::wire::request::request;
 #[cfg(feature = "schema")]
 use crate::wire::schema;
@@ -30,6 +29,12 @@ pub struct Edit {
     pub is_final: bool,
     /// The application's own data, which is replaced as a whole.
     pub data: Option<BTreeMap<CompactString, CompactString>>,
+    /// Edits only if the message still has this version.
+    pub version: Option<u64>,
+    /// With `version`: the client ID of the user's own earlier edit, whose resulting version is accepted too.
+    pub follows: Option<CompactString>,
+    /// Streams the message again, starting with `body`.
+    pub streaming: bool,
 }
 
 impl Serialize for Edit {
@@ -38,15 +43,16 @@ impl Serialize for Edit {
         let is_final = self.is_final.then_some(("final", true));
         serialize_fields!(self, serializer;
             conversation, seq, client_id, body(as body), interrupted(if set), is_final(as is_final), data(if set),
+            version(if set), follows(if set), streaming(if set),
         )
     }
 }
 
 impl FromFields for Edit {
     fn from_fields(f: &mut Fields<'_>) -> Result<Self, Refusal> {
-        let (interrupted, data) =
-            (f.flag("interrupted")?, f.optional_texts("data", MAX_DATA_BYTES)?);
-        let keeps_body = (interrupted || data.is_some()) && f.lacks_body();
+        let (interrupted, data) = (f.flag("interrupted")?, f.message_data()?);
+        let streaming = f.flag("streaming")?;
+        let keeps_body = (interrupted || streaming || data.is_some()) && f.lacks_body();
         Ok(Self {
             conversation: f.id("conversation")?,
             seq: f.u64("seq")?,
@@ -55,6 +61,9 @@ impl FromFields for Edit {
             interrupted,
             is_final: f.flag("final")?,
             data,
+            version: f.optional_u64("version")?,
+            follows: f.optional_id("follows")?,
+            streaming,
         })
     }
 }
@@ -82,6 +91,15 @@ struct WireEdit {
     /// Stops a streaming message, so that its sender cannot complete it. It goes with `interrupted` or a body.
     #[schema(nullable = false)]
     r#final: Option<bool>,
+    /// Edits only if the message still has this version; 0 for one that has none. Otherwise the error is `already_exists`.
+    #[schema(nullable = false)]
+    version: Option<u64>,
+    /// With `version`: the `client_id` of the user's own earlier edit, whose resulting version is accepted too.
+    #[schema(nullable = false)]
+    follows: Option<schema::ClientId>,
+    /// Streams the message again. Its text is reset, to `body` if there is one.
+    #[schema(nullable = false)]
+    streaming: Option<bool>,
 }
 
 #[cfg(feature = "schema")]
@@ -112,4 +130,8 @@ pub struct Changed {
     #[serde(default)]
     #[cfg_attr(feature = "schema", schema(required))]
     pub applied: u64,
+    /// The message's new version, after an edit with `version` or `streaming`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(nullable = false))]
+    pub version: Option<u64>,
 }

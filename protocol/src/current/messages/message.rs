@@ -57,6 +57,8 @@ pub struct Message {
     pub interrupted: bool,
     /// Whether it counts as unread and causes a notification, although it is a system message.
     pub notify: bool,
+    /// A number that grows with each edit; 0 before the first.
+    pub version: u64,
 }
 
 impl Message {
@@ -79,6 +81,7 @@ impl Message {
             || self.streaming
             || self.interrupted
             || self.notify
+            || self.version > 0
     }
 
     /// An upper bound of its encoded length, in bytes, found without scanning its body. It may be far off.
@@ -102,7 +105,7 @@ impl Message {
     fn optional_bound(&self) -> usize {
         // Field names, punctuation and numbers, in JSON.
         const FIELDS: usize = 160;
-        const STATUS_FIELDS: usize = 170;
+        const STATUS_FIELDS: usize = 205;
         const REACTION_FIELDS: usize = 50;
         if self.is_plain() {
             return 0;
@@ -123,7 +126,7 @@ impl Serialize for Message {
             seq, sender, at_ms, body(as body), content_type(if set), client_id, expires_at_ms(if set),
             reply_to(if set), mentions(if set), data(if set), silent(if set), system(if set), edited_at_ms(if set),
             reactions(if set), files(if set), thread(if set), reply_count(if set), last_reply(if set),
-            streaming(if set), interrupted(if set), notify(if set),
+            streaming(if set), interrupted(if set), notify(if set), version(if set),
         )
     }
 }
@@ -200,6 +203,9 @@ pub(crate) struct WireMessage {
     /// Whether it counts as unread and causes a notification, although it is a `system` message.
     #[serde(default)]
     notify: bool,
+    /// A number that grows with each edit, by any amount; absent before the first.
+    #[serde(default)]
+    version: u64,
 }
 
 #[cfg(feature = "schema")]
@@ -238,6 +244,7 @@ impl TryFrom<WireMessage> for Message {
             streaming: wire.streaming,
             interrupted: wire.interrupted,
             notify: wire.notify,
+            version: wire.version,
         })
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use super::body::Body;
 use crate::current::files::FileRef;
 use crate::wire::fields::{Fields, FromFields, Refusal};
-use crate::wire::limits::{MAX_CONTENT_TYPE_BYTES, MAX_DATA_BYTES, MAX_MENTIONS};
+use crate::wire::limits::{MAX_CONTENT_TYPE_BYTES, MAX_MENTIONS};
 #[cfg(feature = "schema")]
 use crate::wire::schema;
 use crate::wire::serialize::serialize_fields;
@@ -105,7 +105,7 @@ impl FromFields for SendMessage {
             ttl_ms: f.optional_u64("ttl_ms")?,
             reply_to: f.optional_u64("reply_to")?,
             mentions: f.optional_ids("mentions", MAX_MENTIONS)?,
-            data: f.optional_texts("data", MAX_DATA_BYTES)?.unwrap_or_default(),
+            data: f.message_data()?.unwrap_or_default(),
             silent: f.flag("silent")?,
             keep_unread: f.flag("keep_unread")?,
             system: false,

@@ -202,6 +202,14 @@ impl<'h> Changes<'h> {
             .is_some_and(|all| all.iter().any(|(_, deletion)| deletion.begin < event))
     }
 
+    /// Whether a reaction to a message may have lost a user at some time, so that its text may be erased.
+    pub(crate) fn may_be_unused(&self, message: (&str, u64), text: &str) -> bool {
+        let mut reactions = self.messages.get(&message).into_iter().flat_map(|it| &it.reactions);
+        reactions.any(|((user, other), calls)| {
+            *other == text && (self.users.contains_key(user) || calls.iter().any(|(on, _)| !on))
+        })
+    }
+
     /// Whether a device may have lost its cursor at some time.
     pub(crate) fn may_be_removed(&self, user: &str, device: &str) -> bool {
         self.users.contains_key(user) || self.removed_devices.contains(&(user, device))

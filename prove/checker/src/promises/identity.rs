@@ -18,7 +18,10 @@ pub(crate) fn check(index: &Index<'_>, report: &mut Report) {
         let Some(queue) = index.queues.get(seen.user) else { continue };
         for item in seen.items {
             let (first, event) = queue[&item.seq];
-            if !is_same(first, item) {
+            if !is_same(first, item)
+                && !is_erased(index, first, item)
+                && !is_erased(index, item, first)
+            {
                 let describe =
                     || format!("item {} of {}'s queue has two contents", item.seq, seen.user);
                 report.add(GUARANTEE, ANOMALY, describe, &[event, seen.event]);
@@ -54,6 +57,17 @@ fn is_same(known: &Item, item: &Item) -> bool {
         (Relation { relation: one }, Relation { relation: other }) => one.user == other.user,
         (one, other) => one == other,
     }
+}
+
+/// Whether a reaction's item reads as an edit, as it does once the reaction's text is erased.
+fn is_erased(index: &Index<'_>, before: &Item, after: &Item) -> bool {
+    let (ItemContent::Reaction { conversation, reaction }, ItemContent::Edit { .. }) =
+        (&before.content, &after.content)
+    else {
+        return false;
+    };
+    position_of(before) == position_of(after)
+        && index.changes.may_be_unused((conversation, reaction.seq), &reaction.text)
 }
 
 /// Whether two observations of a message differ only in ways that some call explains.

@@ -152,7 +152,11 @@ impl<'h> Change<'h> {
                     call.1 = call.1.min(attempt.1);
                 }
                 let interruption = index.streamed_start(message).map(|_| (0, UNBOUNDED));
-                Some(calls.into_values().chain(interruption).collect())
+                let reactions = changes.messages.get(&message)?.reactions.iter();
+                let erased =
+                    reactions.filter(|((_, text), _)| changes.may_be_unused(message, text));
+                let erased = erased.flat_map(|(_, calls)| calls).map(|call| span(call.1));
+                Some(calls.into_values().chain(interruption).chain(erased).collect())
             }
             // A deletion ends a relation in several steps.
             Self::Relation { with } => {

@@ -161,6 +161,19 @@ fn a_retry_gets_the_first_reply() {
 }
 
 #[test]
+fn many_unanswered_retries_are_decided() {
+    let mut script = Script::default();
+    for _ in 0..40 {
+        let pending = script.begin(1, 1, send("a"));
+        script.unknown(pending);
+    }
+    script.call(1, send("a"), sent(1));
+    script.drain(1, "bob", vec![item(1, "a", 1)]);
+    script.drain(1, "alice", vec![item(1, "a", 1)]);
+    assert_valid(&script);
+}
+
+#[test]
 fn two_replies_that_differ_are_duplicates() {
     let mut script = valid_history();
     script.call(1, send("a"), duplicate(2));

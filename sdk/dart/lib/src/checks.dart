@@ -8,7 +8,7 @@ import 'json.dart';
 import 'timing.dart';
 import 'wire.dart';
 
-const _maxMentions = 50, _maxFiles = 10, _maxDataBytes = 2048, _envelopeBytes = 128;
+const _maxMentions = 50, _maxFiles = 10, _maxDataBytes = 2048, _maxSourcesBytes = 16384, _envelopeBytes = 128;
 const _maxReactionBytes = 64, _maxFileNameBytes = 255, _maxFileTypeBytes = 128;
 const _maxTtlMs = 3650 * Duration.millisecondsPerDay;
 const _idempotent = {'send', 'create_conversation', 'edit', 'recall'};
@@ -38,7 +38,8 @@ void checkMessage(Json fields, Limits limits, int localFiles) {
   if (fields.integer('ttl_ms', 1) case < 1 || > _maxTtlMs) {
     throw const RoostException('bad_request', 'ttl must be between 1 ms and 3,650 days');
   }
-  final data = fields['data'] as Json? ?? {};
+  final data = {...?fields['data'] as Json?};
+  if (_size(data['roost.sources']) <= _maxSourcesBytes) data.remove('roost.sources');
   final binary = base64.decode(fields['body_base64'] as String? ?? '');
   _checkLimit('bytes of body', _size(fields['body']) + binary.length, limits.maxBodyBytes);
   _checkLimit('bytes of content type', _size(fields['content_type']), limits.maxContentTypeBytes);

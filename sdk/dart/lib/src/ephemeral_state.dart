@@ -11,6 +11,9 @@ import 'wire.dart';
 
 const _streamQuietMs = 3000;
 
+/// One run of a streaming message. Regenerating it starts another, with a new `edited_at_ms`.
+typedef _Run = (String conversation, int seq, int? editedAtMs);
+
 final class _Reply {
   _Reply(this.text);
 
@@ -31,7 +34,7 @@ final class EphemeralState {
   final Engine _engine;
   final _typingUsers = <(String, String), Cooldown>{};
   final _ownTyping = <String, Cooldown>{};
-  final _replies = <(String, int), _Reply>{};
+  final _replies = <_Run, _Reply>{};
 
   /// Pushes received while a watch request is in flight. They are applied again afterwards, since the response may be
   /// older.
@@ -63,7 +66,8 @@ final class EphemeralState {
       case {'signal': final Json signal}:
         _engine.events.add(SignalReceived(Signal.fromJson(signal)));
       case {'piece': final Json piece}:
-        _append(piece.string('conversation'), piece.integer('seq'), piece.integer('offset'), piece.string('body'));
+        final run = (piece.string('conversation'), piece.integer('seq'), piece['edited_at_ms'] as int?);
+        _append(run, piece.integer('offset'), piece.string('body'));
     }
   }
 
@@ -79,8 +83,10 @@ final class EphemeralState {
   }
 
   /// A streaming message's text so far.
-  String streamed(String conversation, Message message) =>
-      utf8.decode((_replies[(conversation, message.seq)] ??= _Reply([...message.bytes])).text, allowMalformed: true);
+  String streamed(String conversation, Message message) {
+    final reply = _replies[(conversation, message.seq, message.editedAtMs)] ??= _Reply([...message.bytes]);
+    return utf8.decode(reply.text, allowMalformed: true);
+  }
 
   void tick() {
     if (_typingUsers.values.any((expiry) => expiry.hasElapsed)) _publishTyping();
@@ -88,18 +94,21 @@ final class EphemeralState {
     final visibleStreams = {
       for (final timeline in _engine.views.histories.map((history) => history.timeline.value))
         for (final message in timeline.messages.where((message) => message.streaming))
-          (timeline.conversation, message.seq),
+          (timeline.conversation, message.seq, message.editedAtMs),
     };
     _replies.removeWhere((key, _) => !visibleStreams.contains(key));
     final connection = _engine.connections.session?.connection;
-    for (final MapEntry(key: (id, seq), value: reply) in _replies.entries) {
+    for (final MapEntry(key: (id, seq, _), value: reply) in _replies.entries) {
       if (connection == null || reply.isFetching || !reply.fetchCooldown.hasElapsed) continue;
       reply
         ..isFetching = true
         ..fetchCooldown.start(_streamQuietMs);
       connection
           .request('partial', {'conversation': id, 'seq': seq})
-          .then((partial) => _append(id, seq, 0, partial.string('body')))
+          .then((partial) {
+            if (!partial.flag('streaming')) return;
+            _append((id, seq, partial['edited_at_ms'] as int?), 0, partial.string('body'));
+          })
           .whenComplete(() => reply.isFetching = false)
           .ignore();
     }
@@ -113,15 +122,15 @@ final class EphemeralState {
     }
   }
 
-  void _append(String conversation, int seq, int offset, String body) {
-    final reply = _replies[(conversation, seq)];
+  void _append(_Run run, int offset, String body) {
+    final reply = _replies[run];
     if (reply == null) return;
     final (bytes, overlap) = (utf8.encode(body), reply.text.length - offset);
     reply.fetchCooldown.start(overlap < 0 ? 0 : _streamQuietMs);
     if (overlap < 0 || overlap >= bytes.length) return;
     reply.text.addAll(bytes.skip(overlap));
     for (final history in _engine.views.histories) {
-      history.update({conversation});
+      history.update({run.$1});
     }
   }
 

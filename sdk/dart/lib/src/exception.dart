@@ -11,7 +11,7 @@ final class RoostException implements Exception {
       isRetryable = json.flag('retry'),
       retryAfterMs = json.integer('retry_after_ms', 0);
 
-  /// One of the server's error codes, or of those in this package's README.
+  /// One of the server's error codes, or of those in docs/mobile.md.
   final String code;
   final String message;
 

@@ -4,6 +4,7 @@ import 'dart:convert';
 import 'dart:io';
 import 'dart:typed_data';
 
+import 'edit_conditions.dart';
 import 'exception.dart';
 import 'json.dart';
 import 'wire.dart';
@@ -137,6 +138,10 @@ final class Outgoing {
   /// The outbox's own copies, which exist as long as this entry.
   final List<LocalFile> localFiles;
 
+  /// Whether this edit failed because the message had changed. `retry` then overwrites the version that the device has
+  /// now.
+  bool get isConflict => isEditConflict(operation, error);
+
   /// The message that a change refers to.
   int? get seq => _fields['seq'] as int?;
   String get clientId => _fields.string('client_id');
@@ -196,11 +201,26 @@ final class StoreLoss {
 
 /// The permissions to set in a group or channel; see [Terms].
 final class NewTerms {
-  const NewTerms({this.write, this.add, this.change, this.history, this.join});
+  const NewTerms({
+    this.write,
+    this.add,
+    this.change,
+    this.history,
+    this.join,
+    this.remove,
+    this.recall,
+    this.edit,
+    this.react,
+    this.pin,
+    this.attach,
+    this.delete,
+    this.slowMs,
+  });
 
-  final Who? write, add, change;
+  final Who? write, add, change, remove, recall, edit, react, pin, attach, delete;
   final Past? history;
   final Joining? join;
+  final int? slowMs;
 
   /// Converts to the wire format.
   Json toJson() => {
@@ -209,5 +229,13 @@ final class NewTerms {
     'change': ?change?.name,
     'history': ?history?.name,
     'join': ?join?.name,
+    'remove': ?remove?.name,
+    'recall': ?recall?.name,
+    'edit': ?edit?.name,
+    'react': ?react?.name,
+    'pin': ?pin?.name,
+    'attach': ?attach?.name,
+    'delete': ?delete?.name,
+    'slow_ms': ?slowMs,
   };
 }

@@ -6,9 +6,10 @@ import 'wire.dart';
 
 /// Typed wrappers around [Roost.call] for the operations of the client protocol.
 extension RoostOperations on Roost {
-  /// Replaces a message's [body], its [data], or both.
-  Future<void> edit(String conversation, int seq, {String? body, Map<String, String>? data}) =>
-      call('edit', {'conversation': conversation, 'seq': seq, 'body': ?body, 'data': ?data});
+  /// Replaces a message's [body], its [data], or both. If the message has changed since [version], by default the
+  /// stored one, this fails with `already_exists` and the edit stays in [pendingChanges]; see [Outgoing.isConflict].
+  Future<void> edit(String conversation, int seq, {String? body, Map<String, String>? data, int? version}) =>
+      call('edit', {'conversation': conversation, 'seq': seq, 'body': ?body, 'data': ?data, 'version': ?version});
 
   /// Withdraws a message for everybody.
   Future<void> recall(String conversation, int seq) => call('recall', {'conversation': conversation, 'seq': seq});
@@ -167,11 +168,12 @@ extension RoostOperations on Roost {
       (await call('conversation', {'conversation': conversation})).list('banned');
 
   /// A page of the server's list, which includes hidden conversations. Pass its `next` as [after].
-  Future<ConversationsPage> fetchConversations({String? after}) =>
-      call('conversations', {'order': 'activity', 'after': ?after}).then(ConversationsPage.fromJson);
+  Future<ConversationsPage> fetchConversations({String? after, String? label}) =>
+      call('conversations', {'order': 'activity', 'after': ?after, 'label': ?label}).then(ConversationsPage.fromJson);
 
-  /// The server's count of unread messages in all conversations.
-  Future<int> unreadCount() async => (await call('unread')).integer('unread');
+  /// The server's count of unread messages in all conversations, or in those with [label]. Nodes before 0.1.5 ignore
+  /// [label].
+  Future<int> unreadCount({String? label}) async => (await call('unread', {'label': ?label})).integer('unread');
 
   /// Adds text to a streaming message at [offset], in bytes of UTF-8. Returns the offset to continue from.
   Future<int> append(String conversation, int seq, int offset, String body) async => (await call('append', {

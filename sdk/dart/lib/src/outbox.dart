@@ -2,6 +2,7 @@ import 'dart:async';
 
 import 'cache.dart';
 import 'checks.dart';
+import 'edit_conditions.dart';
 import 'engine.dart';
 import 'exception.dart';
 import 'fetcher.dart';
@@ -26,10 +27,11 @@ Json sendResponse(String conversation, Message message, {bool duplicate = false}
 /// The durable queue of pending writes: sends, and "changes" (edits, recalls, reactions and leaves). Entries survive
 /// restarts, and are transmitted in order within each conversation. See "The outbox" in docs/clients.md.
 final class Outbox {
-  Outbox(this._engine) : _cache = _engine.cache;
+  Outbox(this._engine) : _cache = _engine.cache, conditions = EditConditions(_engine.cache);
 
   final Engine _engine;
   final Cache _cache;
+  final EditConditions conditions;
   final _results = <String, Completer<Json>>{};
   final progress = MutableValueStream<Map<String, double>>(const {});
 
@@ -51,7 +53,9 @@ final class Outbox {
     try {
       return await result;
     } on RoostException catch (error) {
-      if (error != closedError) await succeeds(_engine.access.withStore(() => discard(entry.clientId)));
+      // A conflict stays, so that the user's text is not lost.
+      final stays = error == closedError || isEditConflict(operation, error);
+      if (!stays) await succeeds(_engine.access.withStore(() => discard(entry.clientId)));
       rethrow;
     }
   }
@@ -71,13 +75,14 @@ final class Outbox {
         : Future.value(entry.sent!);
     final delivery = Delivery(clientId, sent..ignore());
     if (entry.error != null) {
-      await _cache.write(
-        () => _cache.save(
+      await _cache.write(() {
+        if (isEditConflict(entry.operation, entry.error)) conditions.renew(entry);
+        _cache.save(
           entry
             ..error = null
             ..firstAttemptMs = null,
-        ),
-      );
+        );
+      });
     }
     return delivery;
   }
@@ -200,7 +205,10 @@ final class Outbox {
     if (isNext && entry.isSend && !entry.needsUpload) entry.firstAttemptMs = _cache.now;
     final result = _result(entry);
     try {
-      await _cache.write(() => _cache.save(entry));
+      await _cache.write(() {
+        if (entry.operation == 'edit') conditions.apply(entry);
+        _cache.save(entry);
+      });
     } on RoostException {
       _results.remove(entry.clientId);
       await _cache.stagedFiles.remove(entry.localFiles);

@@ -14,6 +14,11 @@ const maxReceiptMembers = 20;
 const sortKeysPerMs = 1024;
 const _undeliveredMs = 30 * Duration.millisecondsPerDay;
 
+bool isManaged(Object? summary) => switch (summary) {
+  {'terms': {'managed': true}} => true,
+  _ => false,
+};
+
 void markRead(Json summary, int seq) {
   summary.addAll({'read': max(seq, summary.integer('read')), 'marked_unread': false});
   if (seq >= summary.integer('tail')) summary.addAll({'unread': 0, 'mentions': 0});
@@ -30,7 +35,7 @@ final class ConversationRecord {
   ConversationRecord(this.key, Json json)
     : id = json.string('id'),
       _source = json['summary'] as Json?,
-      peer = json['peer'] as String?,
+      peer = isManaged(json['summary']) ? null : json['peer'] as String?,
       isStale = json['stale'] != false,
       hasGap = json.flag('gap'),
       reads = Map.from(json['reads'] as Json? ?? {}),
@@ -52,6 +57,9 @@ final class ConversationRecord {
   Map<String, int> reads;
   Json? _source;
   Conversation? _parsed;
+
+  /// The user whose own direct conversation this is, where a send to that user goes. A pair's keyed conversations have
+  /// none.
   String? peer;
   bool isStale, hasGap;
   int applied, validFrom, retainedUpTo, sortKey, pendingReadSeq, refreshAt, purgeAt, bytes, openedAt, floor;
@@ -76,7 +84,7 @@ final class ConversationRecord {
   bool get hasReceipts => (_source?.integer('member_count') ?? 0) <= maxReceiptMembers;
 
   /// The users whose names the list shows.
-  List<String> get displayedUsers => [?peer, ?last?.string('sender')];
+  List<String> get displayedUsers => [?peer ?? _source?['with'] as String?, ?last?.string('sender')];
 
   /// Whether an acknowledgement would let the server delete `until_delivered` messages that this device has not
   /// fetched.

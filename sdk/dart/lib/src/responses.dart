@@ -61,7 +61,7 @@ extension Responses on Cache {
       ..isStale = false
       ..refresh.start()
       ..applied = summary.applied
-      ..peer = summary.value.peer
+      ..peer = isManaged(summary.json) ? null : summary.value.peer
       ..sortKey = summary.hasTimes
           ? summary.sortKey
           : max(conv.sortKey, old == null ? nodeTime * sortKeysPerMs : summary.sortKey);

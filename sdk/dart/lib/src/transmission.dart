@@ -49,6 +49,7 @@ final class Transmission {
       }
       _entry.sent = sent;
     } else {
+      if (_entry.operation == 'edit') _engine.outbox.conditions.recordStored(_entry);
       // Keep the entry until its queue item is applied, so that views keep showing its effect. Remove it if the
       // connection ends first, or it would be sent again.
       await succeeds(

@@ -33,7 +33,9 @@ final class Conversation {
     mentionsOnly = json['mentions_only'] == null ? false : json['mentions_only'] as bool,
     activeAtMs = json['active_at_ms'] == null ? null : json['active_at_ms'] as int,
     staleAtMs = json['stale_at_ms'] == null ? null : json['stale_at_ms'] as int,
-    deliveredTo = json['delivered_to'] == null ? null : json['delivered_to'] as int;
+    deliveredTo = json['delivered_to'] == null ? null : json['delivered_to'] as int,
+    label = json['label'] == null ? null : json['label'] as String,
+    may = json['may'] == null ? null : List<String>.unmodifiable((json['may'] as List<Object?>).map((it) => it as String));
 
   final String id;
 
@@ -72,7 +74,8 @@ final class Conversation {
   /// Its picture's address.
   final String? picture;
 
-  /// The application's own data. At most 2048 bytes, keys included.
+  /// The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have
+  /// 16384 more.
   final Map<String, String> data;
 
   /// How often name, picture or data were changed.
@@ -81,7 +84,8 @@ final class Conversation {
   /// Messages that are pinned for all, by their sequences.
   final List<int> pins;
 
-  /// The permissions that were set.
+  /// The permissions that were set. In `write`, `add` and `change`, `backend` is shown as `admins`; see
+  /// `may`.
   final Terms? terms;
 
   /// Until when the user may not write, in milliseconds since the Unix epoch.
@@ -115,6 +119,14 @@ final class Conversation {
   /// With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may
   /// hold the only copies up to it.
   final int? deliveredTo;
+
+  /// The backend's label for it in this user's list.
+  final String? label;
+
+  /// What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`,
+  /// `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5
+  /// omit it.
+  final List<String>? may;
 }
 
 /// A page of a conversation's messages.
@@ -213,7 +225,8 @@ final class Profile {
   /// The picture's address.
   final String? picture;
 
-  /// The application's own data. At most 2048 bytes, keys included.
+  /// The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have
+  /// 16384 more.
   final Map<String, String> data;
 }
 
@@ -520,7 +533,8 @@ final class Message {
     lastReply = json['last_reply'] == null ? null : json['last_reply'] as int,
     streaming = json['streaming'] == null ? false : json['streaming'] as bool,
     interrupted = json['interrupted'] == null ? false : json['interrupted'] as bool,
-    notify = json['notify'] == null ? false : json['notify'] as bool;
+    notify = json['notify'] == null ? false : json['notify'] as bool,
+    version = json['version'] == null ? 0 : json['version'] as int;
 
   /// Its sequence in the conversation.
   final int seq;
@@ -550,7 +564,8 @@ final class Message {
   /// The users that it mentions.
   final List<String> mentions;
 
-  /// The application's own data. At most 2048 bytes, keys included.
+  /// The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have
+  /// 16384 more.
   final Map<String, String> data;
 
   /// Whether it neither counts as unread nor causes a notification.
@@ -583,10 +598,12 @@ final class Message {
 
   /// Whether it counts as unread and causes a notification, although it is a `system` message.
   final bool notify;
+
+  /// A number that grows with each edit, by any amount; absent before the first.
+  final int version;
 }
 
-/// A conversation's permissions. An omitted one depends on its kind: in a channel only the owner and
-/// admins write, add and change, elsewhere all members do; and new members see the whole history.
+/// A conversation's permissions. An omitted one has its default.
 final class Terms {
   /// Ignores unknown fields.
   Terms.fromJson(Json json) :
@@ -594,21 +611,65 @@ final class Terms {
     add = json['add'] == null ? null : Who.fromJson(json['add']),
     change = json['change'] == null ? null : Who.fromJson(json['change']),
     history = json['history'] == null ? null : Past.fromJson(json['history']),
-    join = json['join'] == null ? null : Joining.fromJson(json['join']);
+    join = json['join'] == null ? null : Joining.fromJson(json['join']),
+    leave = json['leave'] == null ? null : Allowed.fromJson(json['leave']),
+    remove = json['remove'] == null ? null : Allowed.fromJson(json['remove']),
+    recall = json['recall'] == null ? null : Allowed.fromJson(json['recall']),
+    edit = json['edit'] == null ? null : Allowed.fromJson(json['edit']),
+    react = json['react'] == null ? null : Allowed.fromJson(json['react']),
+    pin = json['pin'] == null ? null : Allowed.fromJson(json['pin']),
+    attach = json['attach'] == null ? null : Allowed.fromJson(json['attach']),
+    clear = json['clear'] == null ? null : Allowed.fromJson(json['clear']),
+    delete = json['delete'] == null ? null : Allowed.fromJson(json['delete']),
+    slowMs = json['slow_ms'] == null ? null : json['slow_ms'] as int,
+    managed = json['managed'] == null ? false : json['managed'] as bool;
 
-  /// Who writes.
+  /// Who writes: by default admins in a channel, and elsewhere members.
   final Who? write;
 
-  /// Who adds members.
+  /// Who adds members; the default is as for `write`.
   final Who? add;
 
-  /// Who changes its name, picture, data and pinned messages.
+  /// Who changes its name, picture and data; the default is as for `write`.
   final Who? change;
 
   /// What new members see: all messages, or those sent after they joined.
   final Past? history;
 
   final Joining? join;
+
+  /// Who leaves; members by default.
+  final Allowed? leave;
+
+  /// Who removes other members; admins by default.
+  final Allowed? remove;
+
+  /// Who recalls their own messages, or sends them with a lifetime; members by default.
+  final Allowed? recall;
+
+  /// Who edits their own messages; members by default.
+  final Allowed? edit;
+
+  /// Who reacts; members by default.
+  final Allowed? react;
+
+  /// Who pins messages; by default as `change`.
+  final Allowed? pin;
+
+  /// Who sends files; members by default.
+  final Allowed? attach;
+
+  /// Who clears the history for themselves; members by default.
+  final Allowed? clear;
+
+  /// Who deletes the history for everybody, by setting the retention; admins by default.
+  final Allowed? delete;
+
+  /// Slow mode: the minimum time between two messages of a plain member, in milliseconds. 0 turns it off.
+  final int? slowMs;
+
+  /// Whether it has no owner, and only the backend sets its permissions and roles.
+  final bool managed;
 }
 
 /// One member of a conversation.
@@ -739,6 +800,7 @@ final class Attachment {
   final bool thumbnail;
 }
 
+/// Who has a permission. `admins` includes the owner.
 enum Who {
   members,
   admins,
@@ -782,6 +844,23 @@ enum Joining {
   factory Joining.fromJson(Object? json) => switch (json) {
     'added' => added,
     'anyone' => anyone,
+    _ => unknown,
+  };
+}
+
+enum Allowed {
+  members,
+  admins,
+  backend,
+
+  /// A value from a later version.
+  unknown;
+
+  /// Converts its name in the protocol.
+  factory Allowed.fromJson(Object? json) => switch (json) {
+    'members' => members,
+    'admins' => admins,
+    'backend' => backend,
     _ => unknown,
   };
 }

@@ -1,7 +1,9 @@
 // The actions available on a message (reply, edit, recall and so on), for its action bar and its menu.
 
+import { reactionsOf } from './assistant.js'
 import { confirm, copy } from './controls.js'
 import { textOf } from './facts.js'
+import { openForward } from './forward.js'
 import { callHostPage } from './outlets.js'
 import { openReactions, openReaders } from './receipts.js'
 import { openReport } from './report.js'
@@ -45,7 +47,9 @@ export function actionsFor(context, pane, row) {
   const { client, say } = context
   const { message, model } = row
   const { conversation, seq, sender } = message
-  const { may, stored, pinned } = model
+  const { may, pinned } = model
+  // An observer's token allows none of the actions that need this.
+  const stored = model.stored && !context.isObserving
   const report = () => {
     // The text may change while the user writes a reason.
     const text = row.message.body
@@ -74,6 +78,15 @@ export function actionsFor(context, pane, row) {
       () => pane.thread(message.thread ?? seq),
     ],
     [may.edit, 'edit', 'edit', 'edit', () => pane.edit(row.message)],
+    [may.regenerate, 'regenerate', 'again', 'regenerate', () => pane.attempt(client.regenerate(row.message))],
+    [
+      // A chat without a list stays in its conversation. The client of an older release cannot forward.
+      stored && !message.system && !message.streaming && context.host.partner && 'forward' in client,
+      'forward',
+      'forward',
+      'forward',
+      () => openForward(context, row.message),
+    ],
     [message.body, 'copyText', 'copy', 'copy', () => pane.attempt(copy(row.message.body ?? ''))],
     [
       may.pin,
@@ -83,7 +96,13 @@ export function actionsFor(context, pane, row) {
       () => pane.attempt(client.pin(message, !pinned)),
     ],
     [stored && model.linksToThread, 'markUnread', 'unread', 'mark-unread', () => pane.markUnread(seq)],
-    [message.reactions?.length, 'whoReacted', 'smile', 'who-reacted', () => openReactions(context, message)],
+    [
+      stored && reactionsOf(message).length,
+      'whoReacted',
+      'smile',
+      'who-reacted',
+      () => openReactions(context, message),
+    ],
     [stored && !message.system, 'whoRead', 'check', 'who-read', () => openReaders(context, message)],
     [stored && !model.mine && !message.system, 'report', 'flag', 'report', report],
     [may.recall, 'recall', 'undo', 'recall', recall],

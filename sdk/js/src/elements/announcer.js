@@ -43,8 +43,10 @@ export function announcer(context, shouldAnnounce) {
       else if (!message.silent) announceMessage(message)
     }),
     on('edit', (message) => {
-      if (!message.streaming && streaming.delete(`${message.conversation} ${message.seq}`))
-        announceMessage(message)
+      const key = `${message.conversation} ${message.seq}`
+      // A regenerated reply streams again.
+      if (message.streaming && message.sender !== client.user) streaming.add(key)
+      else if (streaming.delete(key)) announceMessage(message)
     }),
     on('reaction', ({ conversation, user, text, on }) => {
       if (on && user !== client.user)

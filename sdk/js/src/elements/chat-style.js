@@ -30,7 +30,7 @@ export const CHAT_STYLE = `
   border-inline-end: 1px solid var(--_line);
 }
 
-.side ::slotted(:not(roost-conversations)) {
+.side > ::slotted(:not(roost-conversations)) {
   display: none;
 }
 
@@ -291,5 +291,37 @@ export const CHAT_STYLE = `
   .highlighted .line::before {
     border: 1px solid;
   }
+}
+
+.details {
+  display: flex;
+  gap: 8px;
+}
+
+.details > :not(.topic) {
+  flex: none;
+}
+
+.topic,
+.forwarded {
+  overflow: hidden;
+  text-overflow: ellipsis;
+  white-space: nowrap;
+}
+
+.kept {
+  color: var(--_ink);
+  white-space: pre-wrap;
+}
+
+/* A thread beside its conversation shows its own. */
+.talk:has(+ .talk .refused) .refused {
+  display: none;
+}
+
+.slow {
+  padding: 0 4px 6px;
+  color: var(--_ink-2);
+  font-size: 0.8em;
 }
 `

@@ -32,7 +32,7 @@ const LIST_PARTS =
 
 export class RoostChat extends RoostElement {
   /** @override */
-  static observedAttributes = [...RoostElement.observedAttributes, 'to', 'conversation']
+  static observedAttributes = [...RoostElement.observedAttributes, 'to', 'conversation', 'observe']
 
   /** @type {State} */
   #state = { isPending: false, user: '' }
@@ -63,6 +63,15 @@ export class RoostChat extends RoostElement {
 
   set conversation(id) {
     reflect(this, 'conversation', id)
+  }
+
+  /** The ID of a conversation that it shows without joining it, with a backend's token that is limited to it. */
+  get observe() {
+    return this.getAttribute('observe') ?? ''
+  }
+
+  set observe(id) {
+    reflect(this, 'observe', id)
   }
 
   /** The open conversation, whether an attribute, a list or `open` selected it. */
@@ -96,6 +105,15 @@ export class RoostChat extends RoostElement {
 
   set renderHeader(renderHeader) {
     assign(this, { renderHeader })
+  }
+
+  /** Draws Markdown's code blocks and formulas. @returns {Extensions['renderCode']} */
+  get renderCode() {
+    return hostOf(this).properties.renderCode
+  }
+
+  set renderCode(renderCode) {
+    assign(this, { renderCode })
   }
 
   /** Adds entries to a message's menu. @returns {Extensions['messageActions']} */
@@ -175,7 +193,7 @@ export class RoostChat extends RoostElement {
   attributeChangedCallback(name, before, value) {
     super.attributeChangedCallback(name, before, value)
     if (name === 'to') this.open(value ? { to: value } : this.#targetFromAttributes())
-    if (name === 'conversation') this.open(value || this.#targetFromAttributes())
+    if (name === 'conversation' || name === 'observe') this.open(value || this.#targetFromAttributes())
   }
 
   get #view() {
@@ -184,7 +202,7 @@ export class RoostChat extends RoostElement {
 
   /** @returns {Target | undefined} */
   #targetFromAttributes() {
-    const { conversation, to } = this
+    const [conversation, { to }] = [this.observe || this.conversation, this]
     return conversation ? { conversation } : to ? { to } : undefined
   }
 }
@@ -260,7 +278,10 @@ export class ChatView {
     const { target, isPending } = this.#state
     const list = host.partner
     const needsList =
-      (!list || list.element === this.#builtInList) && !this.#chat.to && !this.#chat.conversation
+      (!list || list.element === this.#builtInList) &&
+      !this.#chat.to &&
+      !this.#chat.conversation &&
+      !this.#chat.observe
     if (needsList && !this.#builtInList) {
       this.#builtInList = el('roost-conversations', { exportparts: LIST_PARTS, for: '' })
       this.#sidebar.append(this.#builtInList)
@@ -365,7 +386,7 @@ export class ChatView {
   /** @param {string} hiddenId */
   #onConversationHidden(hiddenId) {
     if (!this.context.host.partner) return this.focus()
-    this.#chat.open(this.context.client.conversations.value.find(({ id }) => id !== hiddenId)?.id)
+    this.#chat.open(this.context.listed().find(({ id }) => id !== hiddenId)?.id)
     flush()
     this.#showList()
   }

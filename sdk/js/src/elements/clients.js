@@ -5,11 +5,12 @@ import { base } from '../connection.js'
 import { handOver, openSuccessor } from '../hand-over.js'
 import { web } from '../platform.js'
 import { claims, userOf } from '../token.js'
+import { Observer } from './observer.js'
 
 /**
  * @typedef {import('../roost.js').Roost} Roost
  * @typedef {import('../roost.js').Options['token']} Token
- * @typedef {{ nodes: string | null, cluster: string | null, token: Token | undefined, url: string | null }} Settings
+ * @typedef {{ nodes: string | null, cluster: string | null, token: Token | undefined, url: string | null, observed: string | null }} Settings
  * @typedef {object} Problem
  * @property {'missing_token' | 'bad_token' | 'bad_nodes' | 'bad_client' | 'no_token' | 'unauthorized' | 'no_connection' | 'logged_out' | 'closed'} code
  * @property {import('./words.js').Key} [label] shown in place of the code's
@@ -22,6 +23,9 @@ const TOKEN_TIMEOUT_MS = 15_000
 
 /** @type {Set<SharedClient>} */
 const sharedClients = new Set()
+
+/** The sources of the chats that observe a conversation. @type {Set<Source & { key: string, token: Token | undefined }>} */
+const observers = new Set()
 
 class SharedClient {
   /** The static tokens currently set on the elements that share this client. @type {Set<string>} */
@@ -146,6 +150,7 @@ function sourceFor(settings, onReplaced) {
   const nodes = settings.nodes?.match(/[^\s,]+/g) ?? [defaultNode()]
   const bad = nodes.find((node) => !isAddress(node))
   if (bad !== undefined) return { problem: { code: 'bad_nodes', detail: bad } }
+  if (settings.observed) return observerFor(nodes, settings.observed, staticToken ?? token, url)
 
   const key = JSON.stringify([nodes, cluster, user, token ? null : url])
   const source = typeof token === 'function' ? token : undefined
@@ -157,6 +162,19 @@ function sourceFor(settings, onReplaced) {
   sharedClients.add(shared)
   if (staticToken) shared.staticTokens.add(staticToken)
   return shared
+}
+
+/** @param {string[]} nodes @param {string} conversation @param {Token | undefined} token @param {string | null} url @returns {Source} */
+function observerFor(nodes, conversation, token, url) {
+  const key = JSON.stringify([nodes, conversation, url])
+  const known = [...observers].find((source) => source.key === key && source.token === token)
+  if (known) return known
+  const signOut = () => observer.close({ code: 'logged_out', message: '' })
+  const observer = new Observer(nodes, conversation, token || (() => fetchToken(url ?? '', signOut)))
+  // It has the part of a client that a chat uses when the user may do nothing.
+  const source = { key, token, client: /** @type {Roost} */ (/** @type {unknown} */ (observer)) }
+  observers.add(source)
+  return source
 }
 
 /** @param {string} node */
@@ -185,6 +203,8 @@ export function sourcesFor(all, onReplaced) {
 
 /** Closes the clients that no element uses any more. @param {(Source | undefined)[]} used */
 export function closeUnused(used) {
+  for (const source of observers)
+    if (!used.includes(source) && observers.delete(source)) source.client?.close()
   for (const shared of sharedClients) {
     if (used.includes(shared)) continue
     sharedClients.delete(shared)

@@ -12,7 +12,8 @@ import { splitMentions } from './links.js'
 import { Mentions } from './mentions.js'
 import { canRecord, Recording } from './recorder.js'
 import { h, render } from './render.js'
-import { durationOf } from './time.js'
+import { may, slowModeOf } from './rights.js'
+import { durationOf, intervalOf } from './time.js'
 import { Tray } from './tray.js'
 
 /**
@@ -118,6 +119,8 @@ export class Composer {
     input.readOnly = draft.isBusy && Boolean(edit)
     input.hidden = Boolean(recording)
     const send = say(edit ? 'save' : 'send')
+    const row = this.#actions.row()
+    const [takesFiles, slowMs] = [!edit && may(row, 'attach'), slowModeOf(row)]
     const toolAttributes = (/** @type {string} */ part) => ({
       class: 'icon-button attach',
       part,
@@ -137,6 +140,8 @@ export class Composer {
           h('span', {}, statusText),
           button(say('cancel'), () => void this.#cancel(), { class: 'button quiet' }),
         ),
+      slowMs &&
+        h('p', { class: 'slow', part: 'slow-mode' }, say('slowMode', { time: intervalOf(context, slowMs) })),
       this.#tray.draw(draft),
       h(
         'div',
@@ -152,7 +157,7 @@ export class Composer {
           ? iconButton('close', say('discardRecording'), discard, toolAttributes('discard-recording'))
           : iconButton('attach', say('attach'), () => this.#chooser.click(), {
               ...toolAttributes('attach'),
-              hidden: Boolean(edit),
+              hidden: !takesFiles,
             }),
         recording
           ? iconButton(
@@ -161,7 +166,7 @@ export class Composer {
               () => this.stopRecording(),
               toolAttributes('stop-recording'),
             )
-          : !edit &&
+          : takesFiles &&
               canRecord() &&
               iconButton('microphone', say('record'), () => this.#record(draft), toolAttributes('record')),
         // Cancelling `mousedown` keeps the focus in the field, so a phone's keyboard stays open.
@@ -213,6 +218,10 @@ export class Composer {
   /** Adds files to the next message. @param {File[]} files */
   attach(files) {
     if (!this.#destination || this.element.hidden || !this.#canStartAction()) return
+    if (!may(this.#actions.row(), 'attach')) {
+      this.#destination.draft.failure = this.#context.say('noFiles')
+      return this.#context.changed()
+    }
     this.#tray.add(this.#destination.draft, files)
     // An edit cannot add files.
     this.#updateAndFocus({ edit: undefined })
@@ -283,9 +292,12 @@ export class Composer {
   #onInput() {
     const [body, row, { edit, mentions }] = [this.input.value, this.#actions.row(), this.#draftValue]
     this.#text = body
+    // Until the first change, the field follows the message.
+    const original = edit && edit.body === undefined && this.#actions.find(edit.seq)
+    if (original && this.#destination) this.#destination.draft.original = original.body
     this.#updateDraft(
       edit
-        ? { edit: { ...edit, body } }
+        ? { edit: { ...edit, body, version: original ? (original.version ?? 0) : edit.version } }
         : { body, mentions: mentions?.filter(([, name]) => body.includes(`@${name}`)) },
     )
     this.fitHeight()
@@ -369,16 +381,27 @@ export class Composer {
   }
 
   /**
-   * Saves an edit. If the server refuses it, the text stays in the field or is put back.
-   * @param {Draft} draft @param {{ seq: number, body?: string }} edit
+   * Saves an edit. If the server refuses it, the text stays in the field or is put back. After a conflict the outbox keeps
+   * it, and the pane asks what to do.
+   * @param {Draft} draft @param {NonNullable<import('./draft.js').DraftContent['edit']>} edit
    */
-  async #saveEdit(draft, { seq, body }) {
-    if (body === undefined || body.trim() === this.#actions.find(seq)?.body) return
+  async #saveEdit(draft, { seq, body, version }) {
+    const current = this.#actions.find(seq)
+    if (body === undefined || body.trim() === current?.body) return
     const context = this.#context
-    const saved = context.client.edit({ conversation: this.#actions.row()?.id ?? '', seq, body: body.trim() })
+    // A version with the same text is no conflict, such as that of the user's own edit that was still on its way.
+    if (current && current.body === draft.original) version = current.version ?? 0
+    const saved = context.client
+      .edit({ conversation: this.#actions.row()?.id ?? '', seq, body: body.trim(), version })
+      .catch((error) => {
+        if (error.code !== 'already_exists') throw error
+      })
     await context.awaitQueued(saved, (error) => {
       const isInUse = draft.value.edit || draft.value.body
-      this.#updateDraft(isInUse ? mergeDrafts({ body }, draft.value) : { edit: { seq, body } }, draft)
+      this.#updateDraft(
+        isInUse ? mergeDrafts({ body }, draft.value) : { edit: { seq, body, version } },
+        draft,
+      )
       draft.failure = context.errorText(error)
     })
   }

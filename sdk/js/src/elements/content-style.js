@@ -355,4 +355,67 @@ dialog.sheet.full .viewer {
 .gallery .file {
   flex-wrap: wrap;
 }
+
+.formula {
+  display: inline-block;
+}
+
+.formulas {
+  white-space: pre-line;
+}
+
+.markdown ul > .task {
+  margin-inline-start: -1.4em;
+  padding-inline-start: 1.4em;
+  list-style: none;
+}
+
+.markdown .box-mark {
+  display: inline-grid;
+  place-items: center;
+  width: 15px;
+  height: 15px;
+  margin-inline-end: calc(1.4em - 15px);
+  border: 1px solid;
+  border-radius: 4px;
+  vertical-align: middle;
+}
+
+.markdown ul > .task > p > .box-mark {
+  margin-inline-start: -1.4em;
+}
+
+.status {
+  display: flex;
+  gap: 8px;
+  align-items: center;
+  font-size: 0.93em;
+}
+
+.status + .content:has(> .text:empty) {
+  display: none;
+}
+
+.sources {
+  margin-top: 8px;
+  padding-top: 6px;
+  border-top: 1px solid color-mix(in srgb, currentColor 24%, transparent);
+  font-size: 0.87em;
+  white-space: normal;
+}
+
+.sources ol {
+  margin: 0;
+  padding-inline-start: 1.7em;
+  list-style: decimal;
+}
+
+.sources li {
+  padding-block: 3px;
+}
+
+.sources p {
+  max-height: 2.8em;
+  overflow: hidden;
+}
 `

@@ -5,8 +5,10 @@ import { pictureFile } from '../attachments.js'
 import { within } from '../backoff.js'
 import { Avatars } from './avatars.js'
 import { openDialog } from './dialog.js'
+import { isolate } from './direction.js'
 import { el, hasFocus } from './dom.js'
-import { Outlets } from './outlets.js'
+import { Observer } from './observer.js'
+import { callHostPage, Outlets } from './outlets.js'
 import { h, render } from './render.js'
 import { searchable } from './searchable.js'
 
@@ -44,6 +46,8 @@ export class Context {
   constructor(host, client) {
     this.host = host
     this.client = client
+    /** Whether it shows a conversation to somebody who is not a member. */
+    this.isObserving = client instanceof Observer
     this.#avatars = new Avatars(client, this.changed)
     this.outlets = new Outlets(host)
     /** @type {Map<string, string>} */
@@ -133,6 +137,20 @@ export class Context {
     return { id, kind: 'user', title: this.nameOf(id), url: this.pictureOf(id) }
   }
 
+  /** The conversations that the list shows. @param {(row: Conversation) => boolean} [isOpen] an open one is listed also while it is empty */
+  listed(isOpen) {
+    const { client, host } = this
+    const [label, filter] = [host.attribute('label'), host.extension('filter')]
+    const hidesEmpty = host.attribute('hide-empty') !== null
+    if (!label && !filter && !hidesEmpty) return client.conversations.value
+    return client.conversations.value.filter(
+      (row) =>
+        (!label || row.label === label) &&
+        (!hidesEmpty || row.last || isOpen?.(row)) &&
+        (!filter || callHostPage(() => filter(row))),
+    )
+  }
+
   /** One of the user's conversations, also if it is hidden from the list. @param {string} id */
   rowOf(id) {
     const { client } = this
@@ -150,7 +168,10 @@ export class Context {
       return { ...this.personOf(other), title }
     }
     if (!row) return { id: '', kind: 'conversation', title: '', url: '' }
-    const title = row.kind === 'direct' ? row.title : row.name || this.say('group')
+    const pair = this.isObserving
+      ? Object.keys(row.reads).map(this.nameOf).map(isolate).join(', ')
+      : row.title
+    const title = row.kind === 'direct' ? pair : row.name || this.say('group')
     return {
       id: row.id,
       kind: 'conversation',

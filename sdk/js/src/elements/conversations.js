@@ -1,5 +1,6 @@
 // `<roost-conversations>`: the user's conversations, and the buttons that start new ones.
 
+import { isPair } from '../items.js'
 import { announcer } from './announcer.js'
 import { directionOf, isolate } from './direction.js'
 import { el, icon, isShown, label, watchFocus } from './dom.js'
@@ -12,6 +13,7 @@ import { drawAvatar } from './portrait.js'
 import { h, render } from './render.js'
 import { Rows } from './rows.js'
 import { whenOf } from './time.js'
+import { topicOf } from './topic.js'
 import { showUnread, unreadBadge, unreadOf } from './unread.js'
 
 /**
@@ -98,7 +100,7 @@ class ListView {
 
   draw() {
     const { client, say, nameOf } = this.context
-    const list = client.conversations.value
+    const list = this.context.listed((row) => this.#isOpen(row))
     const hasLostFocus = watchFocus(this.#list)
     this.element.ariaLabel = say('chatsOf', { name: nameOf(client.user) })
     this.#title.textContent = this.#list.ariaLabel = say('chats')
@@ -138,14 +140,18 @@ class ListView {
     if (isNew || !isShown(host.element)) this.#chat?.focus()
   }
 
+  /** @param {Conversation} row */
+  #isOpen(row) {
+    const target = this.#chat ? this.#chat.target : this.#selected
+    return row.id === target?.conversation || (Boolean(target?.to) && isPair(row) && row.with === target?.to)
+  }
+
   /** @param {Conversation} row @param {HTMLElement} node */
   #drawRow(row, node) {
     const { context } = this
     const { client, say, nameOf } = context
     const { last, typing, pinned } = row
-    const target = this.#chat ? this.#chat.target : this.#selected
-    const isOpen = row.id === target?.conversation || (row.with !== undefined && row.with === target?.to)
-    const subject = context.subjectOf(row)
+    const [isOpen, subject, topic] = [this.#isOpen(row), context.subjectOf(row), topicOf(row)]
     const omitsSender = last?.sender === client.user || last?.system || row.with
     const text = last ? textOf(context, last) : ''
     const preview = last && !omitsSender ? say('said', { name: nameOf(last.sender), body: text }) : text
@@ -153,9 +159,22 @@ class ListView {
     node.className = 'chat'
     node.part.value = isOpen ? 'conversation selected' : 'conversation'
     node.ariaSelected = String(isOpen)
+    const custom = context.outlets.draw(`conversation ${row.id}`, context.host.extension('renderRow'), {
+      conversation: row,
+      title: subject.title,
+      preview,
+      unread: unreadOf(row),
+      selected: isOpen,
+    })
+    if (custom) return render(node, [custom])
     render(node, [
       drawAvatar(context, node, subject),
-      h('span', { class: 'title', dir: 'auto' }, subject.title),
+      h(
+        'span',
+        { class: 'title', dir: 'auto' },
+        subject.title,
+        topic && h('span', { class: 'topic' }, ` · ${isolate(topic)}`),
+      ),
       h(
         'span',
         { class: 'time' },

@@ -7,7 +7,7 @@ import { nameField, openAddMembers } from './new-chat.js'
 import { PagedList } from './paged.js'
 import { drawAvatar, drawPerson } from './portrait.js'
 import { h } from './render.js'
-import { isMuted, may, moderates } from './rights.js'
+import { isMuted, may } from './rights.js'
 
 /**
  * @typedef {import('./context.js').Context} Context
@@ -101,6 +101,7 @@ export function openDetails(context, { id, kind, with: other }, chat) {
             part: 'add-members',
           }),
         members &&
+          may(conversation, 'leave') &&
           actionButton('leave', say(kind === 'channel' ? 'leaveChannel' : 'leaveGroup'), leave, {
             class: 'danger',
             part: 'leave',
@@ -215,12 +216,13 @@ class Members {
     const context = this.#context
     const { client, say } = context
     const { user, role } = member
-    if (!moderates(conversation) || user === client.user || role === 'owner') return []
+    if (user === client.user || role === 'owner') return []
     const [isOwner, isOrdinaryMember, on] = [
       conversation.role === 'owner',
       role === 'member',
       !isMuted(member),
     ]
+    const mayRestrain = isOrdinaryMember && may(conversation, 'mute')
     /** @param {'remove' | 'ban'} key @param {() => Promise<void>} act @returns {Action} */
     const destructive = (key, act) => {
       const question = {
@@ -238,21 +240,22 @@ class Members {
     }
     /** @type {(Action | false)[]} */
     const actions = [
-      isOwner && {
+      may(conversation, 'set_role') && {
         label: say(isOrdinaryMember ? 'makeAdmin' : 'dismissAdmin'),
         icon: 'group',
         part: 'set-role',
         run: () => change(client.setRole(conversation.id, user, isOrdinaryMember ? 'admin' : 'member')),
       },
-      isOrdinaryMember && {
+      mayRestrain && {
         label: say(on ? 'mute' : 'unmute'),
         icon: 'silent',
         part: 'mute-member',
         run: () => change(client.mute(conversation.id, user, { on })),
       },
       (isOrdinaryMember || isOwner) &&
+        may(conversation, 'remove') &&
         destructive('remove', () => client.removeMembers(conversation.id, [user])),
-      isOrdinaryMember && destructive('ban', () => client.ban(conversation.id, user)),
+      mayRestrain && destructive('ban', () => client.ban(conversation.id, user)),
     ]
     return actions.filter((action) => action !== false)
   }

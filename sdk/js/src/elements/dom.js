@@ -63,6 +63,9 @@ export const isTouch = () => matchMedia('(pointer: coarse)').matches
  */
 export const isComposing = (event) => event.isComposing || event.keyCode === 229
 
+/** Three moving dots, for somebody who types or thinks. */
+export const dots = () => el('span', { class: 'dots', 'aria-hidden': 'true' }, el('i'), el('i'), el('i'))
+
 /** Gives a button without text its name and tooltip. @param {HTMLElement} button @param {string} text */
 export function label(button, text) {
   button.ariaLabel = button.title = text
@@ -72,6 +75,7 @@ const SVG = 'http://www.w3.org/2000/svg'
 
 /** SVG paths on a 20 by 20 grid. */
 const ICONS = {
+  again: 'M16 10a6 6 0 1 1-1.8-4.3M14.5 2.5V6H11',
   answer: 'M3.5 4.5h13v9H10L6.5 16.5v-3h-3z',
   attach:
     'm15.5 9.5-5.6 5.6a3.5 3.5 0 0 1-5-5l6-6a2.4 2.4 0 0 1 3.4 3.4l-5.9 5.9a1.2 1.2 0 0 1-1.7-1.7l5.2-5.2',
@@ -85,6 +89,7 @@ const ICONS = {
   edit: 'm4.5 15.5.7-3.2 8-8 2.5 2.5-8 8zM11.5 6l2.5 2.5',
   file: 'M5 2.5h6.5L15 6v11.5H5zM11.5 2.5V6H15',
   flag: 'M5 17V3.5h10l-2.5 3.5L15 10.5H5',
+  forward: 'M13 4.5 16.5 8 13 11.5M16.5 8h-8a5 5 0 0 0-5 5v2.5',
   group:
     'M7.5 9.5a2.5 2.5 0 1 0 0-5 2.5 2.5 0 0 0 0 5zM2.5 15.5c.4-2.5 2.3-4 5-4s4.6 1.5 5 4M13 9.5a2.3 2.3 0 0 0 0-4.6M14.5 11.9c1.7.4 2.8 1.7 3 3.6',
   hide: 'M2.5 10S5 5 10 5s7.5 5 7.5 5-2.5 5-7.5 5-7.5-5-7.5-5zM4 16 16 4',

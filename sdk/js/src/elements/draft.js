@@ -7,7 +7,8 @@
  * @property {number} [answered] the `seq` of the message being replied to; not a copy, which would survive a recall
  * @property {[user: string, name: string][]} [mentions]
  * @property {import('../types.js').Attachment[]} [files] those whose upload is complete
- * @property {{ seq: number, body?: string }} [edit] an edit, with its text once the user has changed it
+ * @property {{ seq: number, body?: string, version?: number }} [edit] an edit; once the user has changed the text, with
+ *   that text and the message's version at that moment
  * @property {number} [unreadFrom] the message that the user marked as unread
  */
 
@@ -29,6 +30,8 @@ export class Draft {
   isBusy = false
   /** The error text to show for this draft. */
   failure = ''
+  /** The text from which the edit began. It is not stored, since it would survive a recall. @type {string | undefined} */
+  original
   #isLoaded = false
   /** What the store had after this tab last wrote or read it, as JSON. @type {Promise<string | undefined> | undefined} */
   #lastStored

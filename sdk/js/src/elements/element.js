@@ -39,6 +39,8 @@ export class RoostElement extends Base {
     'lang',
     'theme',
     'heading-level',
+    'label',
+    'hide-empty',
     'id',
   ]
 
@@ -55,7 +57,7 @@ export class RoostElement extends Base {
   get client() {
     const host = hostOf(this)
     if (!host.properties.client) flush()
-    return host.properties.client ?? host.source?.client
+    return host.observed ? undefined : (host.properties.client ?? host.source?.client)
   }
 
   set client(client) {
@@ -127,6 +129,42 @@ export class RoostElement extends Base {
 
   set renderAvatar(renderAvatar) {
     assign(this, { renderAvatar })
+  }
+
+  /** The list shows only the conversations with this label. */
+  get label() {
+    return this.getAttribute('label') ?? ''
+  }
+
+  set label(label) {
+    reflect(this, 'label', label)
+  }
+
+  /** Whether the list leaves out conversations without a message. */
+  get hideEmpty() {
+    return this.hasAttribute('hide-empty')
+  }
+
+  set hideEmpty(hides) {
+    this.toggleAttribute('hide-empty', Boolean(hides))
+  }
+
+  /** Chooses the conversations that the list shows. @returns {Extensions['filter']} */
+  get filter() {
+    return hostOf(this).properties.filter
+  }
+
+  set filter(filter) {
+    assign(this, { filter })
+  }
+
+  /** Draws the content of the list's rows. @returns {Extensions['renderRow']} */
+  get renderRow() {
+    return hostOf(this).properties.renderRow
+  }
+
+  set renderRow(renderRow) {
+    assign(this, { renderRow })
   }
 
   /** Focuses the message field of a chat, or the current row of a list. @override */

@@ -1,9 +1,10 @@
 // Computes the view model of a message's row, such as grouping, permissions and delivery status. Also
 // summarizes a message as one line of text.
 
+import { isRegenerable, statusOf } from './assistant.js'
 import { summaryOf } from './file-words.js'
 import { formatOf, plainTextOf } from './markdown.js'
-import { isMuted, isStored, may, mayChange, mayStop, moderates } from './rights.js'
+import { isAddressed, isStored, may, mayChange, mayStop } from './rights.js'
 import { dayOf, sameDay } from './time.js'
 
 /**
@@ -25,7 +26,8 @@ const GROUP_GAP_MS = 5 * 60_000
  * @property {string} name the sender's name
  * @property {string} picture the URL of the sender's avatar, if it is shown
  * @property {boolean} mine
- * @property {Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop', boolean>} may what the user may do
+ * @property {Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop' | 'regenerate', boolean>} may what the user may do
+ * @property {boolean} isNewest
  * @property {ReturnType<typeof formatOf>} format
  * @property {import('./links.js').Mention[]} mentions
  * @property {boolean} pinned
@@ -63,7 +65,8 @@ const GROUP_GAP_MS = 5 * 60_000
  */
 export function rowModelOf(context, messages, index, view) {
   const { row, more, moreNewer, isThread, find, highlighted, annotate } = view
-  const { user } = context.client
+  const { client, isObserving } = context
+  const { user } = client
   const message = messages[index]
   const [before, after] = [messages[index - 1], messages[index + 1]]
   const mine = message.sender === user && !message.system
@@ -92,8 +95,9 @@ export function rowModelOf(context, messages, index, view) {
     gap(previous, next) > 0 ||
     !sameDay(previous, next) ||
     labelOf(previous) !== labelOf(next)
-  const showsSender = (row !== undefined && row.kind !== 'direct') || Boolean(message.system)
-  const [stored, write, isOwn] = [isStored(message), !row || may(row, 'write'), mayChange(message, user)]
+  const showsSender = (row !== undefined && row.kind !== 'direct') || Boolean(message.system) || isObserving
+  const [stored, write, isOwn] = [isStored(message), may(row, 'write'), mayChange(message, user)]
+  const react = stored && may(row, 'react')
   return {
     name: context.nameOf(message.sender),
     picture: showsSender && !mine ? context.pictureOf(message.sender) : '',
@@ -101,12 +105,20 @@ export function rowModelOf(context, messages, index, view) {
     may: {
       write,
       answer: stored && write,
-      react: stored && !isMuted(row),
-      edit: isOwn && !isMuted(row),
-      recall: isOwn || (stored && !message.system && moderates(row)),
-      pin: stored && row !== undefined && may(row, 'change'),
-      stop: mayStop(messages, index, user, view),
+      react,
+      edit: isOwn && may(row, 'edit'),
+      recall: (isOwn && may(row, 'recall')) || (stored && !message.system && may(row, 'recall_others')),
+      pin: stored && may(row, 'pin'),
+      stop: !isObserving && mayStop(messages, index, user, view),
+      regenerate:
+        react &&
+        'regenerate' in client &&
+        !mine &&
+        !message.streaming &&
+        isRegenerable(message) &&
+        isAddressed(messages, index, user, view),
     },
+    isNewest: !after && !moreNewer,
     format: formatOf(context, message),
     mentions: (message.mentions ?? []).flatMap((mentioned) =>
       [context.nameOf(mentioned), mentioned].map((name) => ({ name, isMe: mentioned === user })),
@@ -124,7 +136,7 @@ export function rowModelOf(context, messages, index, view) {
     part: annotate(message)?.part ?? '',
     highlighted: highlighted > 0 && message.seq === highlighted,
     tick: mine ? deliveryStatusOf(message, row) : '',
-    edited: message.edited_at_ms !== undefined,
+    edited: message.edited_at_ms !== undefined && !message.streaming,
     showsSender,
     linksToThread: !isThread,
   }
@@ -153,9 +165,11 @@ function deliveryStatusOf(message, row) {
   return row && message.seq <= row.seen ? 'read' : 'stored'
 }
 
-/** A message in one line: its body, or its files if it has only those. @param {Context} context @param {Message} message */
+/** A message in one line: its body, or else its files or its status. @param {Context} context @param {Message} message */
 export const textOf = (context, message) =>
-  (plainTextOf(context, message) ?? bodyOf(context.say, message)) || summaryOf(context.say, message.files)
+  (plainTextOf(context, message) ?? bodyOf(context.say, message)) ||
+  summaryOf(context.say, message.files) ||
+  statusOf(context.say, message)
 
 /** The body, or a placeholder with the size of a binary body. @param {Say} say @param {Message} message */
 export const bodyOf = (say, { body, body_base64 = '' }) =>

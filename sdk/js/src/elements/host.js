@@ -88,8 +88,13 @@ export class Host {
   /** The `client` property as a source. @returns {Source | undefined} */
   get providedSource() {
     if (!isSupported()) return UNSUPPORTED
-    const { client } = this.properties
+    const client = this.observed ? undefined : this.properties.client
     return client && (typeof client.history === 'function' ? { client } : { problem: { code: 'bad_client' } })
+  }
+
+  /** The conversation that a chat shows without joining it. */
+  get observed() {
+    return this.element.getAttribute('observe')
   }
 
   /** @returns {import('./clients.js').Settings} */
@@ -99,6 +104,7 @@ export class Host {
       cluster: this.attribute('cluster'),
       token: this.properties.token,
       url: this.element.getAttribute('token-url'),
+      observed: this.observed,
     }
   }
 

@@ -134,4 +134,14 @@ export const LIST_STYLE = `
     border-inline-start: 4px solid;
   }
 }
+
+.topic {
+  font-weight: 400;
+}
+
+.chat > .outlet {
+  grid-area: 1 / 1 / -1 / -1;
+  max-height: 64px;
+  overflow: hidden;
+}
 `

@@ -1,6 +1,8 @@
 // Renders `text/markdown` messages with a fixed set of safe elements. Raw HTML stays text, and an image becomes a link.
 
 import { button, copy } from './controls.js'
+import { icon } from './dom.js'
+import { blockFormula, inlineFormula } from './formulas.js'
 import { link, linkify } from './links.js'
 import { h } from './render.js'
 import { lookbehind } from './support.js'
@@ -15,6 +17,7 @@ import { lookbehind } from './support.js'
 const [MAX_TOKENS, MAX_DEPTH] = [20_000, 30]
 /** The pause before the parser is requested again, and how long a button says "Copied", in milliseconds. */
 const [RETRY_MS, COPIED_MS] = [5_000, 2_000]
+const [OPEN_BOX, TICKED_BOX] = ['☐', '☑']
 const TAGS = new Set(['p', 'ul', 'li', 'blockquote', 'thead', 'tbody', 'tr', 'strong', 'em', 's'])
 /** Underscores before a word of a web address, as in `https://example.org/__init__.py`. */
 const IN_ADDRESS = lookbehind(
@@ -34,8 +37,8 @@ let isRequested = false
 let hasFailed = false
 /** The redraw callbacks to call when the parser has loaded. @type {Set<() => void>} */
 const loadListeners = new Set()
-/** @type {WeakMap<Message, Token[] | undefined>} */
-const tokenCache = new WeakMap()
+/** Without and with formulas. @type {WeakMap<Message, Token[] | undefined>[]} */
+const tokenCaches = [new WeakMap(), new WeakMap()]
 
 /**
  * A parser rule that keeps underscores in a URL literal. As emphasis, they would cut the link short.
@@ -57,6 +60,8 @@ async function load() {
     parser = new Parser({ html: false, maxNesting: MAX_DEPTH + 2 })
     cjk(parser)
     parser.inline.ruler.before('emphasis', 'address', keepInAddress)
+    parser.inline.ruler.before('escape', 'math', inlineFormula)
+    parser.block.ruler.before('fence', 'math', blockFormula, { alt: ['paragraph'] })
   } catch {
     hasFailed = true
     setTimeout(() => (isRequested = false), RETRY_MS)
@@ -102,17 +107,31 @@ function closeOpenSyntax(text, isStreaming) {
   return [...lines, last].join('\n')
 }
 
+/** Replaces `[ ]` and `[x]` at the start of a list item by a box, which is also what plain text shows. @param {Token[]} tokens */
+function markTasks(tokens) {
+  for (const [at, item] of tokens.entries()) {
+    const first = item.type === 'list_item_open' && tokens[at + 1].type === 'paragraph_open' && tokens[at + 2]
+    if (!first) continue
+    if (first.type !== 'text' || !/^\[[ x]\] /i.test(first.content)) continue
+    first.content = (first.content[1] === ' ' ? OPEN_BOX : TICKED_BOX) + first.content.slice(3)
+    item.info = first.info = 'task'
+  }
+}
+
 /**
  * A message's block and inline tokens in one flat list; `undefined` if it is shown as plain text.
  * @param {Context} context @param {Message} message
  */
 function tokensOf(context, message) {
   if (formatOf(context, message) !== 'markdown' || !parser) return undefined
+  const math = Boolean(context.host.extension('renderCode'))
+  const tokenCache = tokenCaches[Number(math)]
   if (!tokenCache.has(message)) {
     const { body = '', streaming, interrupted } = message
     const tokens = parser
-      .parse(streaming || interrupted ? closeOpenSyntax(body, streaming) : body, {})
+      .parse(streaming || interrupted ? closeOpenSyntax(body, streaming) : body, { math })
       .flatMap((token) => (token.type === 'inline' ? (token.children ?? []) : token))
+    markTasks(tokens)
     let depth = 0
     const isShallow = (/** @type {Token} */ { nesting }) => {
       depth += nesting
@@ -131,11 +150,23 @@ export const plainTextOf = (context, message) =>
     .replace(/\s+/g, ' ')
     .trim()
 
-/** @param {Context} context @param {Message} message @param {Mention[]} mentions @returns {Content[] | undefined} */
-export function drawMarkdown(context, message, mentions) {
+/**
+ * @param {Context} context @param {Message} message @param {Mention[]} mentions
+ * @param {string} owner unique among the messages on the screen
+ * @returns {Content[] | undefined}
+ */
+export function drawMarkdown(context, message, mentions, owner) {
   const tokens = tokensOf(context, message)?.values()
   if (!tokens) return undefined
   let isInTable = false
+  let outletCount = 0
+  /** The page's drawing of code or a formula. @param {string} code @param {string} language */
+  const custom = (code, language, inline = false) =>
+    context.outlets.draw(`${owner} ${outletCount++}`, context.host.extension('renderCode'), {
+      code,
+      language,
+      inline,
+    })
   /** Takes tokens up to the one that closes their parent. @param {boolean} isInLink @returns {Content[]} */
   const renderChildren = (isInLink) => {
     /** @type {Content[]} */
@@ -147,7 +178,15 @@ export function drawMarkdown(context, message, mentions) {
         children.push(container(context, token, renderChildren(isInLink || tag === 'a')))
         isInTable &&= tag !== 'table'
       } else if (type === 'code_inline') children.push(h('code', {}, content))
-      else if (tag === 'code') children.push(codeBlock(context, token))
+      else if (tag === 'code') children.push(codeBlock(context, token, custom))
+      else if (type === 'math_inline')
+        children.push(h('span', { class: 'formula' }, custom(content, 'math', true) ?? token.markup))
+      else if (type === 'math_block')
+        children.push(
+          h('div', { class: 'table formulas', tabindex: 0 }, custom(content, 'math') ?? token.markup),
+        )
+      else if (token.info === 'task')
+        children.push(checkbox(context, content), ...linkify(content.slice(2), mentions))
       else if (tag === 'br' || tag === 'hr') children.push(h(tag))
       else if (isInLink) children.push(content)
       else if (type === 'image') children.push(link(String(token.attrGet('src')), [content]))
@@ -156,6 +195,16 @@ export function drawMarkdown(context, message, mentions) {
     return children
   }
   return renderChildren(false)
+}
+
+/** @param {Context} context @param {string} text begins with a box */
+function checkbox({ say }, text) {
+  const checked = text.startsWith(TICKED_BOX)
+  return h(
+    'span',
+    { class: 'box-mark', role: 'img', 'aria-label': say(checked ? 'taskDone' : 'taskOpen') },
+    checked && icon('check', 13),
+  )
 }
 
 /** A table's cell has no other line break than `<br>`. @param {string} text @param {boolean} isInTable @param {Mention[]} mentions */
@@ -169,6 +218,7 @@ const lines = (text, isInTable, mentions) =>
 function container(context, token, children) {
   const { tag } = token
   if (tag === 'a') return link(String(token.attrGet('href')), children)
+  if (token.info === 'task') return h(tag, { class: 'task' }, ...children)
   if (tag === 'ol') return h(tag, { start: token.attrGet('start') ?? undefined }, ...children)
   if (tag === 'table') return h('div', { class: 'table', tabindex: 0 }, h(tag, { part: tag }, ...children))
   if (tag === 'th' || tag === 'td')
@@ -183,9 +233,9 @@ function container(context, token, children) {
   return h(TAGS.has(tag) ? tag : 'span', {}, ...children)
 }
 
-/** @param {Context} context @param {Token} token */
-function codeBlock({ say }, { content, info }) {
-  const code = content.replace(/\n$/, '')
+/** @param {Context} context @param {Token} token @param {(code: string, language: string) => Content} custom */
+function codeBlock({ say }, { content, info }, custom) {
+  const [code, language] = [content.replace(/\n$/, ''), /^\S{0,20}/.exec(info.trim())?.[0] ?? '']
   const onCopy = async (/** @type {Event} */ { currentTarget }) => {
     const text = /** @type {Text} */ (/** @type {Element} */ (currentTarget).firstChild)
     text.data = await copy(code).then(
@@ -200,9 +250,9 @@ function codeBlock({ say }, { content, info }) {
     h(
       'div',
       {},
-      h('span', {}, /^\S{0,20}/.exec(info.trim())?.[0]),
+      h('span', {}, language),
       button(say('copyCode'), onCopy, { class: 'text-button', part: 'copy-code' }),
     ),
-    h('pre', { tabindex: 0 }, h('code', {}, code)),
+    h('pre', { tabindex: 0 }, h('code', {}, custom(code, language) ?? code)),
   )
 }

@@ -2,10 +2,11 @@
 
 import { localFiles } from '../local-files.js'
 import { actionsFor, pageActionsFor, reactionsFor } from './actions.js'
+import { drawSources, reactionsOf, statusOf } from './assistant.js'
 import { AttachmentsView } from './attached.js'
 import { button, iconButton } from './controls.js'
 import { isolate } from './direction.js'
-import { drawing, hasFocus, icon } from './dom.js'
+import { dots, drawing, hasFocus, icon } from './dom.js'
 import { bodyOf, textOf } from './facts.js'
 import { summaryOf } from './file-words.js'
 import { linkify } from './links.js'
@@ -44,15 +45,25 @@ const KNOWN_ERRORS = [
   'restored',
 ]
 
+/** The texts for the limits that have their own. @type {Record<string, import('./words.js').Key>} */
+const LIMITS = {
+  user_bytes_per_day: 'tooMuchToday',
+  user_file_bytes_per_day: 'tooManyFilesToday',
+  user_conversations_per_day: 'tooManyChatsToday',
+  user_recipients_per_day: 'tooManyChatsToday',
+}
+
 /** Keeps a click from focusing a button, which would leave the action bar visible. @param {Event} event */
 const keepFocus = (event) => event.preventDefault()
 
 /**
  * The texts that explain a refused send. The content filter may give a reason with any error code.
- * @param {Say} say @param {Message} message
+ * @param {import('./context.js').Context} context @param {Message} message
  */
-function sendErrorTexts(say, { error: code, error_message: why }) {
+function sendErrorTexts({ say, locale }, { error: code, error_message: why, retry_after_ms, at_ms }) {
   if (!code) return []
+  if (code === 'forbidden' && retry_after_ms)
+    return [say('tooSoon', { time: new Date(at_ms + retry_after_ms + 999).toLocaleTimeString(locale) })]
   if (code === 'forbidden' && why) return [say('notSent', { why })]
   return [say(KNOWN_ERRORS.find((known) => known === code) ?? 'refused', { code }), why]
 }
@@ -67,7 +78,17 @@ function threadOf(say, { thread, reply_count: n }) {
 const divider = (text, kind = '', part = '') =>
   h('p', { class: `divider ${kind}`, part: `divider ${part}`.trim() }, h('span', {}, text))
 
+/** @param {'stop' | 'regenerate'} part @param {Parameters<typeof icon>[0]} name @param {string} text @param {() => void} onclick */
+const pill = (part, name, text, onclick) =>
+  h('button', { key: part, class: 'pill', part, type: 'button', onclick }, icon(name, 16), text)
+
+let rowCount = 0
+
 export class MessageRow {
+  /** Names this row's outlets, since two panes may show one message. */
+  #id = `row ${++rowCount}`
+  /** @type {HTMLElement | undefined} */
+  #dots
   /** The action buttons are created lazily, on hover or focus, since most rows only scroll by. */
   #hasActionBar = false
   /** @type {HTMLDialogElement | undefined} */
@@ -151,6 +172,7 @@ export class MessageRow {
     const gapDivider = (/** @type {number} */ n) =>
       n > 0 && divider(n === 1 ? say('gone') : say('goneMany', { n }), 'gone')
     const stop = () => pane.attempt(client.stop(message))
+    const regenerate = () => pane.attempt(client.regenerate(message))
     const hadFocus = hasFocus(node)
     render(node, [
       model.day && divider(model.day, 'day'),
@@ -179,15 +201,10 @@ export class MessageRow {
           button(thread, () => pane.thread(message.thread ?? message.seq), {
             class: 'text-button to-thread',
           }),
-        model.may.stop &&
-          h(
-            'button',
-            { class: 'pill', part: 'stop', type: 'button', onclick: stop },
-            icon('stop', 16),
-            say('stop'),
-          ),
+        model.may.stop && pill('stop', 'stop', say('stop'), stop),
+        model.may.regenerate && model.isNewest && pill('regenerate', 'again', say('regenerate'), regenerate),
       ),
-      message.error && this.#sendError(),
+      message.error ? this.#sendError() : message.limited && this.#limitNotice(message.limited),
       gapDivider(model.missingAfter),
     ])
     if (hadFocus && !hasFocus(node)) node.focus({ preventScroll: true })
@@ -209,10 +226,10 @@ export class MessageRow {
       message.interrupted && say('interrupted'),
       model.pinned && say('pinned'),
       model.edited && say('edited'),
-      sendErrorTexts(say, message)[0] || (model.tick && say(model.tick)),
+      sendErrorTexts(context, message)[0] || (model.tick && say(model.tick)),
       model.quote?.name && say('answers', { name: model.quote.name }),
       thread,
-      ...(message.reactions ?? []).map(({ text, count }) => `${text} ${count}`),
+      ...reactionsOf(message).map(({ text, count }) => `${text} ${count}`),
     ]
     return say('said', {
       name: model.name,
@@ -232,9 +249,11 @@ export class MessageRow {
       reply_count: 0,
       last_reply: 0,
     })
-    const blocks = custom ? undefined : drawMarkdown(context, message, mentions)
+    const blocks = custom ? undefined : drawMarkdown(context, message, mentions, this.#id)
+    const status = statusOf(say, message)
+    if (status) this.#dots ??= dots()
     const modifiers = `${custom ? ' custom' : ''}${mentions.some(({ isMe }) => isMe) ? ' mentioned' : ''}`
-    const textClasses = `text${blocks ? ' markdown' : ''}${message.streaming ? ' growing' : ''}${model.format === 'pending' ? ' pending' : ''}`
+    const textClasses = `text${blocks ? ' markdown' : ''}${message.streaming && message.body ? ' growing' : ''}${model.format === 'pending' ? ' pending' : ''}`
     const jump = () => this.#pane.jump(message.reply_to ?? 0)
     return h(
       'div',
@@ -257,6 +276,7 @@ export class MessageRow {
           h('b', {}, quote.name),
           h('span', { dir: 'auto' }, quote.text),
         ),
+      status && h('p', { class: 'status', part: 'status', dir: 'auto' }, this.#dots, h('span', {}, status)),
       custom ?? this.#files.draw(message),
       h(
         'div',
@@ -267,6 +287,7 @@ export class MessageRow {
             { class: textClasses },
             ...(blocks ?? linkify(bodyOf(say, message), mentions)),
           ),
+        !custom && drawSources(say, message),
         h(
           'span',
           { class: 'meta', part: 'time' },
@@ -312,8 +333,8 @@ export class MessageRow {
 
   #reactions() {
     const { client, say } = this.#context
-    const { conversation, seq, reactions = [] } = this.message
-    const buttons = reactions.map(({ text, count, mine = false }) => {
+    const { conversation, seq } = this.message
+    const buttons = reactionsOf(this.message).map(({ text, count, mine = false }) => {
       const onclick = () => this.#pane.attempt(client.react(conversation, seq, text, !mine))
       return h(
         'button',
@@ -323,6 +344,7 @@ export class MessageRow {
           part: 'reaction',
           type: 'button',
           'aria-pressed': String(mine),
+          disabled: !this.model.may.react,
           onclick,
         },
         h('span', { dir: 'auto' }, text),
@@ -339,9 +361,22 @@ export class MessageRow {
     )
   }
 
+  /** @param {NonNullable<Message['limited']>} limited */
+  #limitNotice({ limit, until_ms }) {
+    const [context, pane, { message }] = [this.#context, this.#pane, this]
+    const { client, say } = context
+    const discard = () => pane.attempt(client.discard(message))
+    return h(
+      'div',
+      { class: 'error' },
+      h('p', {}, say(LIMITS[limit] ?? 'tooFast', { time: timeOf(context, { at_ms: until_ms }) })),
+      button(say('discard'), discard, { class: 'text-button', part: 'discard' }),
+    )
+  }
+
   #sendError() {
     const [{ client, say }, pane, { message, model }] = [this.#context, this.#pane, this]
-    const [summary, cause] = sendErrorTexts(say, message)
+    const [summary, cause] = sendErrorTexts(this.#context, message)
     const action = (/** @type {string} */ part) => ({ class: 'text-button', part })
     return h(
       'div',

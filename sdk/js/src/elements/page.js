@@ -63,7 +63,7 @@ function update() {
 /** Gives each list the chat that contains it, the one that it names, or the nearest one that is free. @param {Host[]} connected */
 function pair(connected) {
   const unpaired = (/** @type {string} */ name) =>
-    connected.filter(({ element, partner }) => element.localName === name && !partner)
+    connected.filter(({ element, partner, observed }) => element.localName === name && !partner && !observed)
   /** @param {(list: Host, chats: Host[]) => Host | undefined} choose */
   const pairBy = (choose) => {
     for (const list of unpaired('roost-conversations')) {

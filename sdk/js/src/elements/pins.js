@@ -62,8 +62,7 @@ function openPins(context, pane) {
           dialog.close()
           pane.jumpTo(message.seq, true)
         }),
-        pane.row &&
-          may(pane.row, 'change') &&
+        may(pane.row, 'pin') &&
           iconButton('close', say('unpinMessage'), () => attempt(client.pin(message, false))),
       ),
     )

@@ -4,6 +4,7 @@ import { iconButton } from './controls.js'
 import { el, icon } from './dom.js'
 import { drawAvatar } from './portrait.js'
 import { h, render } from './render.js'
+import { topicOf } from './topic.js'
 import { showUnread, unreadBadge, unreadOf } from './unread.js'
 
 /**
@@ -32,9 +33,9 @@ export class PaneHeader {
    */
   draw(conversation, other, { isThread, isSearching }) {
     const [context, actions] = [this.#context, this.#actions]
-    const { client, host, say } = context
+    const { host, say } = context
     const subject = context.subjectOf(conversation, other)
-    const { title } = subject
+    const [{ title }, topic] = [subject, topicOf(conversation)]
     render(this.title, [isThread ? say('thread') : title])
     this.title.ariaLevel = String(context.headingLevel)
     this.title.hidden = !title
@@ -66,9 +67,7 @@ export class PaneHeader {
       )
     this.title.classList.toggle('hidden-text', Boolean(custom))
     const others =
-      host.partner && !isSearching
-        ? client.conversations.value.filter(({ id }) => id !== conversation?.id)
-        : []
+      host.partner && !isSearching ? context.listed().filter(({ id }) => id !== conversation?.id) : []
     showUnread(
       say,
       this.#otherUnread,
@@ -85,12 +84,24 @@ export class PaneHeader {
         this.#otherUnread,
       ),
       title && !custom && drawAvatar(context, this.title, subject),
-      h('div', { class: 'subject' }, this.title, custom || this.#detail(conversation, other)),
+      h(
+        'div',
+        { class: 'subject' },
+        this.title,
+        custom ||
+          h(
+            'div',
+            { class: 'details' },
+            topic && h('p', { class: 'detail topic', dir: 'auto' }, topic),
+            this.#detail(conversation, other),
+          ),
+      ),
       h('slot', { name: 'actions' }),
       conversation &&
         context.searchable.value &&
         iconButton('search', say('searchHere'), actions.search, { part: 'search-button' }),
       conversation &&
+        !context.isObserving &&
         iconButton('info', say('details'), () => actions.details(conversation), { part: 'details' }),
     )
   }

@@ -1,17 +1,18 @@
 // One pane of a chat, for a conversation or a thread: its header, messages, typing indicator and composer.
 
+import { isPair } from '../items.js'
 import { Composer } from './composer.js'
-import { button } from './controls.js'
 import { openDetails } from './details.js'
 import { isolate } from './direction.js'
-import { el, hasFocus, icon, isTouch, watchFocus } from './dom.js'
+import { dots, el, hasFocus, icon, isTouch, watchFocus } from './dom.js'
 import { Draft } from './draft.js'
 import { onFilesDropped, onFilesPasted } from './file-input.js'
 import { drawPins } from './pins.js'
 import { findBySeq } from './quote.js'
 import { isLoadedAfter, messagesAfter, ReadTracker } from './reading.js'
+import { drawRefused } from './refused.js'
 import { h, render } from './render.js'
-import { mayChange, whyReadOnly } from './rights.js'
+import { may, mayChange, whyReadOnly } from './rights.js'
 import { PaneHeader } from './talk-header.js'
 import { Transcript } from './transcript.js'
 import { showUnread, unreadBadge } from './unread.js'
@@ -93,7 +94,10 @@ export class ChatPane {
       row: () => this.row,
       send: (message, isOpen) => this.#send(message, isOpen),
       leave: chat.closeThread,
-      lastOwn: () => this.#transcript.messages.filter((message) => mayChange(message, client.user)).pop(),
+      lastOwn: () =>
+        may(this.row, 'edit')
+          ? this.#transcript.messages.filter((message) => mayChange(message, client.user)).pop()
+          : undefined,
       find: (seq) => this.find(seq),
     })
     this.#transcript = new Transcript(context, this.#rowCallbacks(), {
@@ -200,6 +204,11 @@ export class ChatPane {
     return this.#transcript.source?.conversation
   }
 
+  /** The other user, if `{ to }` names this conversation. */
+  get #peer() {
+    return this.row && isPair(this.row) ? this.row.with : undefined
+  }
+
   /**
    * A message of this conversation: `null` if it is gone, `undefined` while loading.
    * @param {number} seq @returns {Message | null | undefined}
@@ -215,7 +224,7 @@ export class ChatPane {
   open(target, thread) {
     const { row } = this
     const isSame = target?.to
-      ? target.to === (this.#target?.to ?? row?.with)
+      ? target.to === (this.#target?.to ?? this.#peer)
       : target?.conversation === (this.#target?.conversation ?? row?.id) && !target === !this.#target
     this.#readTracker.isPaused = false
     if (isSame && thread === this.thread) return false
@@ -306,7 +315,7 @@ export class ChatPane {
       h('div', { class: 'scene' }, this.#transcript.element, this.#empty, this.#newestButton),
       this.#end,
       this.#failure,
-      !thread && this.#drawRefused(),
+      drawRefused(context, this, this.#transcript.messages, (action) => this.#attempt(action)),
       readOnly && h('p', { class: 'read-only', part: 'read-only', role: 'status' }, readOnly),
       this.#composer.element,
     ])
@@ -317,31 +326,13 @@ export class ChatPane {
     if (!thread) this.#updateUnreadDivider(target, draft)
     this.#drawMessages(target, names)
     this.element.ariaLabel = say(thread ? 'threadOf' : 'chatWith', names)
-    this.element.dataset.drop = readOnly || say('dropHere')
+    this.element.dataset.drop = readOnly || say(may(row, 'attach') ? 'dropHere' : 'noFiles')
     clearTimeout(this.#muteTimer)
     const muteRemainingMs = (row?.muted_until_ms ?? 0) - Date.now()
     if (muteRemainingMs >= 0)
       this.#muteTimer = setTimeout(context.changed, Math.min(muteRemainingMs + 1, LONGEST_TIMEOUT))
     if (hasLostFocus()) this.focus({ preventScroll: true })
     this.#resumeJumps()
-  }
-
-  /** Shows a refused edit, recall or reaction that was queued before this page load. */
-  #drawRefused() {
-    const { client, say } = this.#context
-    const entry = client.outbox?.value.find(
-      ({ operation, error, conversation }) => operation && error && conversation === this.row?.id,
-    )
-    return (
-      entry &&
-      h(
-        'div',
-        { class: 'failure refused', role: 'alert' },
-        h('p', {}, this.#context.errorText(entry.error_message)),
-        h('p', { dir: 'auto' }, entry.fields?.body),
-        button(say('close'), () => this.#attempt(client.discard(entry)), { class: 'text-button' }),
-      )
-    )
   }
 
   /** @param {Target} target @param {{ title: string }} names */
@@ -354,7 +345,8 @@ export class ChatPane {
     const isLoading = row ? source?.more : !target.to || client.status.value.state !== 'online'
     this.#empty.hidden = messages.length > 0
     this.#empty.role = isRefused ? 'alert' : null
-    const emptyLabel = thread && this.find(thread) === null ? 'absent' : 'nothing'
+    const emptyLabel =
+      thread && this.find(thread) === null ? 'absent' : may(row, 'write') ? 'nothing' : 'noMessages'
     render(this.#empty, [say(isRefused ? 'notMember' : isLoading ? 'loading' : emptyLabel)])
     const typists = (row?.typing ?? []).map(nameOf).map(isolate).join(', ')
     this.#typing.classList.toggle('nobody', !typists)
@@ -371,7 +363,7 @@ export class ChatPane {
    * @param {Target} target
    */
   #openDraft(target) {
-    const [to, old, { thread }] = [this.row?.with, this.#draft, this]
+    const [to, old, { thread }] = [this.#peer, this.#draft, this]
     const draft = Draft.of(this.#context.client, to ? { to } : target, thread)
     if (old && old !== draft && old.value.body && !draft.value.body) {
       draft.set({ body: old.value.body })
@@ -499,5 +491,3 @@ export class ChatPane {
     this.#context.changed()
   }
 }
-
-const dots = () => el('span', { class: 'dots', 'aria-hidden': 'true' }, el('i'), el('i'), el('i'))

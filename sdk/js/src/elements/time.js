@@ -47,3 +47,10 @@ export function durationOf({ locale }, ms) {
   const seconds = Math.round(ms / 1_000)
   return `${Math.floor(seconds / 60).toLocaleString(locale)}:${(seconds % 60).toLocaleString(locale, { minimumIntegerDigits: 2 })}`
 }
+
+/** An interval in words, such as "30 seconds". @param {{ locale: string }} context @param {number} ms */
+export function intervalOf({ locale }, ms) {
+  const [unit, length] =
+    ms % 3_600_000 ? (ms % 60_000 ? ['second', 1_000] : ['minute', 60_000]) : ['hour', 3_600_000]
+  return (ms / length).toLocaleString(locale, { style: 'unit', unit, unitDisplay: 'long' })
+}

@@ -19,12 +19,17 @@ export function Page({ token, thread, thumbnail }: { token?: string; thread?: nu
         title={error?.code}
         onroost-send={({ detail }) => send({ body: detail.message.body, thread })}
       >
-        <roost-conversations for="chat" />
+        <roost-conversations for="chat" label="selling" hide-empty />
       </roost-chat>
       <Chat
         elementRef={ref}
         labels={{ members: ({ n }) => `${n}` }}
         renderAvatar={({ title }) => <b>{title}</b>}
+        label="buying"
+        hideEmpty
+        filter={({ data }) => data?.listing}
+        renderRow={({ conversation, preview }) => <i title={conversation.label}>{preview}</i>}
+        renderCode={({ code, language }) => language === 'math' && <var>{code}</var>}
       />
       {/* @ts-expect-error */}
       <roost-chat theme="blue" />

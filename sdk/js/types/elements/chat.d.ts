@@ -36,6 +36,9 @@ export declare class RoostChat extends RoostElement {
     /** The ID of the conversation that it opens. */
     get conversation(): string;
     set conversation(id: string);
+    /** The ID of a conversation that it shows without joining it, with a backend's token that is limited to it. */
+    get observe(): string;
+    set observe(id: string);
     /** The open conversation, whether an attribute, a list or `open` selected it. */
     get target(): import("../roost.js").Target | undefined;
     /** Adds a label or part names to messages. It is called whenever one is drawn. */
@@ -47,6 +50,9 @@ export declare class RoostChat extends RoostElement {
     /** Renders the header's content, before its buttons. @returns {Extensions['renderHeader']} */
     get renderHeader(): Extensions['renderHeader'];
     set renderHeader(renderHeader: Extensions['renderHeader']);
+    /** Draws Markdown's code blocks and formulas. @returns {Extensions['renderCode']} */
+    get renderCode(): Extensions['renderCode'];
+    set renderCode(renderCode: Extensions['renderCode']);
     /** Adds entries to a message's menu. @returns {Extensions['messageActions']} */
     get messageActions(): Extensions['messageActions'];
     set messageActions(messageActions: Extensions['messageActions']);

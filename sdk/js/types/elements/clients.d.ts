@@ -5,6 +5,7 @@ export type Settings = {
     cluster: string | null;
     token: Token | undefined;
     url: string | null;
+    observed: string | null;
 };
 export type Problem = {
     code: 'missing_token' | 'bad_token' | 'bad_nodes' | 'bad_client' | 'no_token' | 'unauthorized' | 'no_connection' | 'logged_out' | 'closed';

@@ -4,6 +4,8 @@ export declare class Context {
     #private;
     host: import("./host.js").Host;
     client: import("../roost.js").Roost;
+    /** Whether it shows a conversation to somebody who is not a member. */
+    isObserving: boolean;
     outlets: Outlets;
     /** @type {Map<string, string>} */
     foundNames: Map<string, string>;
@@ -40,6 +42,8 @@ export declare class Context {
     pictureOf(user: string): string;
     /** @param {string} id @returns {import('./extensions.js').AvatarSubject} */
     personOf(id: string): import('./extensions.js').AvatarSubject;
+    /** The conversations that the list shows. @param {(row: Conversation) => boolean} [isOpen] an open one is listed also while it is empty */
+    listed(isOpen?: (row: Conversation) => boolean): import("../types.js").Conversation[];
     /** One of the user's conversations, also if it is hidden from the list. @param {string} id */
     rowOf(id: string): import("../types.js").Conversation | undefined;
     /**

@@ -24,10 +24,13 @@ export declare const isTouch: () => boolean;
  * @param {KeyboardEvent} event
  */
 export declare const isComposing: (event: KeyboardEvent) => boolean;
+/** Three moving dots, for somebody who types or thinks. */
+export declare const dots: () => HTMLSpanElement;
 /** Gives a button without text its name and tooltip. @param {HTMLElement} button @param {string} text */
 export declare function label(button: HTMLElement, text: string): void;
 /** SVG paths on a 20 by 20 grid. */
 declare const ICONS: {
+    again: string;
     answer: string;
     attach: string;
     back: string;
@@ -40,6 +43,7 @@ declare const ICONS: {
     edit: string;
     file: string;
     flag: string;
+    forward: string;
     group: string;
     hide: string;
     info: string;

@@ -11,11 +11,13 @@ export type DraftContent = {
      */
     files?: import('../types.js').Attachment[];
     /**
-     * an edit, with its text once the user has changed it
+     * an edit; once the user has changed the text, with
+     * that text and the message's version at that moment
      */
     edit?: {
         seq: number;
         body?: string;
+        version?: number;
     };
     /**
      * the message that the user marked as unread
@@ -33,6 +35,8 @@ export declare class Draft {
     isBusy: boolean;
     /** The error text to show for this draft. */
     failure: string;
+    /** The text from which the edit began. It is not stored, since it would survive a recall. @type {string | undefined} */
+    original: string | undefined;
     /** @param {Roost} client @param {import('../roost.js').Target} target @param {number} [thread] */
     static of(client: Roost, { conversation, to }: import('../roost.js').Target, thread?: number): Draft;
     /** @param {Roost} client @param {string} key */

@@ -175,6 +175,10 @@ export declare class RoostElement extends Base {
         recallTitle: string;
         recallText: string;
         notSent: string;
+        tooFast: string;
+        tooMuchToday: string;
+        tooManyFilesToday: string;
+        tooManyChatsToday: string;
         resend: string;
         retry: string;
         saving: string;
@@ -239,6 +243,24 @@ export declare class RoostElement extends Base {
         leaveChannel: string;
         leaveTitle: string;
         leaveText: string;
+        cannotWrite: string;
+        noFiles: string;
+        noMessages: string;
+        observing: string;
+        slowMode: string;
+        tooSoon: string;
+        conflict: string;
+        overwrite: string;
+        discardEdit: string;
+        thinking: string;
+        regenerate: string;
+        sources: string;
+        taskDone: string;
+        taskOpen: string;
+        forward: string;
+        findChat: string;
+        noChatFound: string;
+        forwarded: string;
     }>;
     static observedAttributes: string[];
     /** @param {string} style @param {(context: import('./context.js').Context) => import('./host.js').View} create */
@@ -274,6 +296,18 @@ export declare class RoostElement extends Base {
     /** Draws the pictures of users and groups. @returns {Extensions['renderAvatar']} */
     get renderAvatar(): Extensions['renderAvatar'];
     set renderAvatar(renderAvatar: Extensions['renderAvatar']);
+    /** The list shows only the conversations with this label. */
+    get label(): string;
+    set label(label: string);
+    /** Whether the list leaves out conversations without a message. */
+    get hideEmpty(): boolean;
+    set hideEmpty(hides: boolean);
+    /** Chooses the conversations that the list shows. @returns {Extensions['filter']} */
+    get filter(): Extensions['filter'];
+    set filter(filter: Extensions['filter']);
+    /** Draws the content of the list's rows. @returns {Extensions['renderRow']} */
+    get renderRow(): Extensions['renderRow'];
+    set renderRow(renderRow: Extensions['renderRow']);
     /** Focuses the message field of a chat, or the current row of a list. @override */
     focus(): void;
     connectedCallback(): void;

@@ -31,6 +31,21 @@ export interface AvatarSubject {
     /** The URL of the uploaded picture; empty if there is none. */
     url: string;
 }
+export interface RowSubject {
+    conversation: Conversation;
+    title: string;
+    /** The newest message, as one line. */
+    preview: string;
+    unread: number;
+    selected: boolean;
+}
+export interface CodeSubject {
+    code: string;
+    /** The first word after a code block's fence, which may be empty; `math` for a formula. */
+    language: string;
+    /** Whether it is a formula inside a line. */
+    inline: boolean;
+}
 /**
  * Returns custom content, or nothing for the default. A string is shown as text. `previous` is the node last returned
  * for the same slot, which the renderer may update and return. `signal` aborts when the slot is removed.
@@ -52,6 +67,11 @@ export interface Extensions {
     renderAvatar?: Renderer<AvatarSubject> | undefined;
     renderHeader?: Renderer<HeaderSubject> | undefined;
     renderMessage?: Renderer<Message> | undefined;
+    /** Highlights a Markdown code block, or typesets a formula. Without it, formulas are not recognized. */
+    renderCode?: Renderer<CodeSubject> | undefined;
+    renderRow?: Renderer<RowSubject> | undefined;
+    /** Whether the list shows a conversation. */
+    filter?: ((conversation: Conversation) => unknown) | undefined;
     /** More entries for a message's menu. */
     messageActions?: ((message: Message) => MessageAction[] | undefined) | undefined;
     /** Returns the message to send. `false`, `null` or an error cancels, and leaves the text in the field. */

@@ -17,7 +17,8 @@ export type RowModel = {
     /**
      * what the user may do
      */
-    may: Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop', boolean>;
+    may: Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop' | 'regenerate', boolean>;
+    isNewest: boolean;
     format: ReturnType<typeof formatOf>;
     mentions: import('./links.js').Mention[];
     pinned: boolean;
@@ -77,7 +78,8 @@ export type RowModel = {
  * @property {string} name the sender's name
  * @property {string} picture the URL of the sender's avatar, if it is shown
  * @property {boolean} mine
- * @property {Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop', boolean>} may what the user may do
+ * @property {Record<'write' | 'answer' | 'react' | 'edit' | 'recall' | 'pin' | 'stop' | 'regenerate', boolean>} may what the user may do
+ * @property {boolean} isNewest
  * @property {ReturnType<typeof formatOf>} format
  * @property {import('./links.js').Mention[]} mentions
  * @property {boolean} pinned
@@ -122,7 +124,7 @@ export declare function rowModelOf(context: Context, messages: Message[], index:
     firstUnread: number;
     annotate: (message: Message) => import('./chat.js').Annotation | undefined;
 }): RowModel;
-/** A message in one line: its body, or its files if it has only those. @param {Context} context @param {Message} message */
+/** A message in one line: its body, or else its files or its status. @param {Context} context @param {Message} message */
 export declare const textOf: (context: Context, message: Message) => string;
 /** The body, or a placeholder with the size of a binary body. @param {Say} say @param {Message} message */
 export declare const bodyOf: (say: Say, { body, body_base64 }: Message) => string;

@@ -36,6 +36,8 @@ export declare class Host {
     constructor(element: HTMLElement, style: string, create: (context: Context) => View);
     /** The `client` property as a source. @returns {Source | undefined} */
     get providedSource(): Source | undefined;
+    /** The conversation that a chat shows without joining it. */
+    get observed(): string | null;
     /** @returns {import('./clients.js').Settings} */
     get settings(): import('./clients.js').Settings;
     get hasCredentials(): boolean;

@@ -9,5 +9,9 @@ import type { Message } from '../types.js';
 export declare function formatOf(context: Context, { content_type, body }: Message): "markdown" | "pending" | "text";
 /** A Markdown message as one line of plain text. @param {Context} context @param {Message} message */
 export declare const plainTextOf: (context: Context, message: Message) => string | undefined;
-/** @param {Context} context @param {Message} message @param {Mention[]} mentions @returns {Content[] | undefined} */
-export declare function drawMarkdown(context: Context, message: Message, mentions: Mention[]): Content[] | undefined;
+/**
+ * @param {Context} context @param {Message} message @param {Mention[]} mentions
+ * @param {string} owner unique among the messages on the screen
+ * @returns {Content[] | undefined}
+ */
+export declare function drawMarkdown(context: Context, message: Message, mentions: Mention[], owner: string): Content[] | undefined;

@@ -24,16 +24,17 @@ declare global {
     interface GlobalEventHandlersEventMap extends RoostEventMap {
     }
 }
-export interface SharedAttributes extends Pick<RoostChat, 'client' | 'token' | 'tokenUrl' | 'names' | 'labels' | 'findPeople' | 'renderAvatar'> {
+export interface SharedAttributes extends Pick<RoostChat, 'client' | 'token' | 'tokenUrl' | 'names' | 'labels' | 'findPeople' | 'renderAvatar' | 'label' | 'hideEmpty' | 'filter' | 'renderRow'> {
     'token-url': string;
     nodes: string | string[];
     cluster: string;
     theme: 'light' | 'dark';
     quiet: boolean | '';
+    'hide-empty': boolean | '';
     'heading-level': number | string;
     'photo-location': 'keep';
 }
-export type ChatAttributes = Extensions & Optional<SharedAttributes & Pick<RoostChat, 'to' | 'conversation' | 'annotate'>>;
+export type ChatAttributes = Extensions & Optional<SharedAttributes & Pick<RoostChat, 'to' | 'conversation' | 'observe' | 'annotate'>>;
 /** What React gives every tag. It is taken from `div`, since an import would fail in a project without React. */
 export type Tag<Tags, Element> = (Tags extends {
     div: infer Props;

@@ -12,3 +12,7 @@ export declare function timeOf({ locale }: Context, { at_ms }: Dated): string;
 export declare function whenOf(context: Context, message: Dated): string;
 /** Minutes and seconds. @param {Context} context @param {number} ms */
 export declare function durationOf({ locale }: Context, ms: number): string;
+/** An interval in words, such as "30 seconds". @param {{ locale: string }} context @param {number} ms */
+export declare function intervalOf({ locale }: {
+    locale: string;
+}, ms: number): string;

@@ -17,13 +17,14 @@ from roost_im.answers import (
     Report,
     Token,
     UserEntry,
+    UserLimits,
     UserPresence,
     Webhook,
 )
 from roost_im.attachments import Attachment, FileRef, FilesPage, FileUrl, FileUsage, StoredFile
 from roost_im.backend import AsyncBackend, Backend
 from roost_im.blocking import Client
-from roost_im.bot import Answer, Bot, Reply
+from roost_im.bot import Answer, Bot
 from roost_im.client import AsyncClient
 from roost_im.errors import (
     AlreadyExists,
@@ -40,6 +41,7 @@ from roost_im.errors import (
     Replaced,
     Restored,
     RoostError,
+    Stopped,
     StoreMismatch,
     TooLarge,
     Unauthorized,
@@ -83,11 +85,13 @@ from roost_im.model import (
     Sent,
     Terms,
 )
+from roost_im.replies import REGENERATE, Reply, Source, Update
 from roost_im.search import SearchHit, SearchPage
 from roost_im.store import MemoryStore, Outgoing, Position, SqliteStore, Store
 from roost_im.wire import ReadersPage
 
 __all__ = [
+    "REGENERATE",
     "AlreadyExists",
     "Answer",
     "AsyncBackend",
@@ -161,7 +165,9 @@ __all__ = [
     "Sent",
     "Signal",
     "Skipped",
+    "Source",
     "SqliteStore",
+    "Stopped",
     "Store",
     "StoreMismatch",
     "StoredFile",
@@ -172,7 +178,9 @@ __all__ = [
     "Unauthorized",
     "UnknownOperation",
     "Unreachable",
+    "Update",
     "UserEntry",
+    "UserLimits",
     "UserPresence",
     "Webhook",
 ]

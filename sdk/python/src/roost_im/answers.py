@@ -17,6 +17,7 @@ from roost_im.wire import (
     Report as Report,
     Token as Token,
     UserEntry as UserEntry,
+    UserLimits as UserLimits,
     UserPresence as UserPresence,
     Webhook as Webhook,
     Whom as Whom,

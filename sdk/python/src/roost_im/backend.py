@@ -30,11 +30,13 @@ from roost_im.answers import (
     Report,
     Token,
     UserEntry,
+    UserLimits,
     UserPresence,
     Webhook,
 )
 from roost_im.async_files import AsyncFiles
 from roost_im.attachments import Attachment, File, FileUsage
+from roost_im.backend_streams import Streams, as_blocking
 from roost_im.errors import NotFound, Unreachable
 from roost_im.files import Files, Transfers
 from roost_im.http import Http, path
@@ -133,13 +135,16 @@ class Backend(Files):
         picture: str | Attachment | None = None,
         data: Mapping[str, str] | None = None,
         terms: Terms | None = None,
+        managed: bool = False,
+        label: str | None = None,
+        labels: Mapping[str, str] | None = None,
     ) -> str:
         """Creates a conversation and returns its ID.
 
-        The owner defaults to the first member. `ttl_ms` is each message's lifetime. An explicit
-        `client_id` makes the call idempotent, even across processes. A `key`, such as
-        `order-17`, identifies a group or channel for as long as it exists: a later call with
-        that key returns it unchanged.
+        The owner defaults to the first member; a `managed` one has none. `ttl_ms` is each message's
+        lifetime. An explicit `client_id` makes the call idempotent, even across processes. A `key`,
+        such as `order-17`, identifies it for as long as it exists: a later call with that key
+        returns it unchanged. `label` is for all members' lists, and `labels` for single members'.
         """
         params = given(
             kind=kind,
@@ -148,6 +153,9 @@ class Backend(Files):
             retention=None if ttl_ms is None else {"ttl_ms": ttl_ms},
             client_id=client_id or uuid.uuid4().hex,
             key=key,
+            managed=managed or None,
+            label=label,
+            labels=dict(labels) if labels else None,
             **change_fields(None, name, picture, data, terms),
         )
         return str(self._http.request("POST", path("conversations"), params)["conversation"])
@@ -215,9 +223,11 @@ class Backend(Files):
         after: str | None = None,
         limit: int | None = None,
         newest_first: bool = False,
+        label: str | None = None,
     ) -> Page[Conversation]:
-        """A user's conversations, as the user sees them."""
-        query = {"after": after, "limit": limit, "order": "activity" if newest_first else None}
+        """A user's conversations, or those with a `label`, as the user sees them."""
+        order = "activity" if newest_first else None
+        query = {"after": after, "limit": limit, "order": order, "label": label}
         page = self._http.request("GET", path("users", user, "conversations"), query=query)
         found = [Conversation.parse(conversation) for conversation in page["conversations"]]
         return Page(found, page["more"], page["next"])
@@ -247,12 +257,15 @@ class Backend(Files):
         picture: str | Attachment | None = None,
         data: Mapping[str, str] | None = None,
         terms: Terms | None = None,
+        label: str | None = None,
+        labels: Mapping[str, str] | None = None,
     ) -> Changed:
         """Updates a conversation's details and permissions, if it is still at `version`.
 
         Omitted fields are unchanged, and an empty string clears a field.
         """
         params = change_fields(version, name, picture, data, terms)
+        params |= given(label=label, labels=dict(labels) if labels else None)
         changed = self._http.request("PATCH", path("conversations", conversation), params)
         return Changed.parse(changed)
 
@@ -384,6 +397,9 @@ class Backend(Files):
         )
         return self._send(conversation, params)
 
+    send_stream = as_blocking(Streams.send_stream)
+    restream = as_blocking(Streams.restream)
+
     def _send(self, conversation: str, params: Json) -> Sent:
         messages = path("conversations", conversation, "messages")
         return Sent.parse(self._http.request("POST", messages, params))
@@ -450,12 +466,16 @@ class Backend(Files):
         *,
         body: str | bytes | None = None,
         data: Mapping[str, str] | None = None,
-    ) -> None:
-        """Replaces the body, the `data` or both of any user's message."""
-        params = {"client_id": uuid.uuid4().hex, **edit_fields(body, data)}
-        self._http.request(
-            "PATCH", path("conversations", conversation, "messages", str(seq)), params
-        )
+        version: int | None = None,
+    ) -> int | None:
+        """Replaces the body, the `data` or both of any user's message.
+
+        With `version`, it raises `AlreadyExists` if the message has changed, and returns the new
+        version.
+        """
+        params = given(client_id=uuid.uuid4().hex, version=version, **edit_fields(body, data))
+        route = path("conversations", conversation, "messages", str(seq))
+        return self._http.request("PATCH", route, params).get("version")
 
     def stop(self, conversation: str, seq: int, *, body: str | None = None) -> None:
         """Permanently stops a streaming message, with its text so far or with `body`."""
@@ -486,14 +506,18 @@ class Backend(Files):
         """Recalls any user's message."""
         self._http.request("DELETE", path("conversations", conversation, "messages", str(seq)))
 
-    def act(self, user: str, operation: Operation, /, **fields: Any) -> Json:
+    def act(
+        self, user: str, operation: Operation, /, *, as_backend: bool = False, **fields: Any
+    ) -> Json:
         """Acts as a user: `act("ann", "react", conversation=room, seq=7, reaction="+1")`.
 
-        Takes the fields of the client protocol's operation, and returns its `ok`.
+        Takes the fields of the client protocol's operation, and returns its `ok`. `as_backend`
+        gives a write the backend's permissions.
         """
         # Operations that accept a `client_id` are idempotent across retries.
         request: Json = {operation: {"client_id": uuid.uuid4().hex, **fields}}
-        return self._http.request("POST", path("users", user, "requests"), request)
+        query = {"as_backend": "true"} if as_backend else None
+        return self._http.request("POST", path("users", user, "requests"), request, query)
 
     def queue(
         self, user: str, *, after: int = 0, limit: int | None = None, mark: str | None = None
@@ -639,6 +663,14 @@ class Backend(Files):
         """Closes a user's connections, removes its push tokens, and revokes its tokens so far."""
         self._http.request("POST", path("users", user, "sign-out"))
 
+    def user_limits(self, user: str) -> UserLimits:
+        """A user's own values for the policies' limits."""
+        return UserLimits.parse(self._http.request("GET", path("users", user, "limits")))
+
+    def set_user_limits(self, user: str, limits: UserLimits) -> None:
+        """Replaces them. One that is None returns to the policy's value."""
+        self._http.request("PUT", path("users", user, "limits"), given(**asdict(limits)))
+
     def revoke_name(self, name: str) -> None:
         """Revokes a name's tokens so far, and all that they have issued. Needs an admin token."""
         self._http.request("POST", path("revocations", "names", name))
@@ -705,7 +737,7 @@ def each_in_thread(
     return method
 
 
-class AsyncBackend(AsyncFiles):
+class AsyncBackend(AsyncFiles, Streams):
     """The asyncio version of `Backend`. A cancelled call may still take effect."""
 
     def __init__(
@@ -718,7 +750,7 @@ class AsyncBackend(AsyncFiles):
         parallel: int = 32,
     ) -> None:
         """Takes the arguments of `Backend`, and the maximum number of concurrent calls."""
-        self._core = Backend(nodes, token=token, timeout=timeout, tls=tls)
+        Streams.__init__(self, Backend(nodes, token=token, timeout=timeout, tls=tls))
         self._threads = ThreadPoolExecutor(parallel, thread_name_prefix="roost-http")
         # Long transfers must not keep other calls waiting.
         self._transfer_threads = ThreadPoolExecutor(parallel, thread_name_prefix="roost-files")

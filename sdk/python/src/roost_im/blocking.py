@@ -30,6 +30,7 @@ from roost_im.http import Http
 from roost_im.items import Delivery, Notice, Piece, ProfileChange, Signal
 from roost_im.model import DeviceKind, Sent, extra_fields, given, thread_fields
 from roost_im.nodes import Addresses
+from roost_im.replies import Update, first_data
 from roost_im.store import Store
 from roost_im.streaming import START
 
@@ -222,7 +223,7 @@ class Client(Files):
 
     def send_stream(
         self,
-        pieces: Iterable[str],
+        pieces: Iterable[str | Update],
         *,
         to: str | None = None,
         conversation: str | None = None,
@@ -235,12 +236,13 @@ class Client(Files):
         silent: bool = False,
         thread: int | None = None,
         keep_unread: bool = True,
+        regenerate: bool = False,
     ) -> Sent | None:
         """Like that of `AsyncClient`. `pieces` is read in this thread, without a timeout."""
         options = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(
             thread, keep_unread
         )
-        options |= extra_fields(reply_to, mentions, data, silent)
+        options |= extra_fields(reply_to, mentions, first_data(data, regenerate), silent)
         start = outgoing(START, to, conversation, client_id, options)
         stream = self._wait(self._async_client._stream_of(start), None)
         try:
@@ -253,12 +255,25 @@ class Client(Files):
             if isinstance(pieces, Generator):
                 pieces.close()
 
+    def restream(
+        self,
+        conversation: str,
+        seq: int,
+        pieces: Iterable[str | Update],
+        *,
+        client_id: str | None = None,
+    ) -> Sent | None:
+        """Like that of `AsyncClient`, without a timeout."""
+        work = self._async_client.restream(conversation, seq, pieces, client_id=client_id)
+        return self._wait(work, None)
+
     user = as_blocking(AsyncClient.user)
     send = as_blocking(AsyncClient.send)
     post = as_blocking(AsyncClient.post)
     flush = as_blocking(AsyncClient.flush)
     edit = as_blocking(AsyncClient.edit)
     stop = as_blocking(AsyncClient.stop)
+    regenerate = as_blocking(AsyncClient.regenerate)
     recall = as_blocking(AsyncClient.recall)
     react = as_blocking(AsyncClient.react)
     reactions = as_blocking(AsyncClient.reactions)

@@ -7,6 +7,7 @@ reprocesses a message after a crash therefore sends no duplicate, and needs no s
 from __future__ import annotations
 
 import asyncio
+import functools
 import inspect
 import itertools
 import logging
@@ -14,53 +15,39 @@ import re
 import ssl
 from collections import Counter, deque
 from collections.abc import (
+    AsyncGenerator,
     AsyncIterable,
     Awaitable,
     Callable,
+    Coroutine,
     Generator,
     Iterable,
     Iterator,
-    Sequence,
+    Mapping,
 )
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from dataclasses import dataclass, replace
 from os import PathLike
-from typing import TypeVar
+from typing import Any, TypeVar
 
-from roost_im.attachments import File
 from roost_im.client import AsyncClient
-from roost_im.errors import ClientIdReused, Refused, Restored
+from roost_im.errors import RESTARTED, ClientIdReused, Forbidden, Refused, Restored, Stopped
 from roost_im.files import Files, Transfers
 from roost_im.inbox import Ticket
-from roost_im.items import MessageItem
-from roost_im.model import Message
+from roost_im.items import Delivery, EditItem, MessageItem, ReactionItem
+from roost_im.model import Json, Message, Sent, content_fields, given
 from roost_im.nodes import Addresses
+from roost_im.replies import QUESTION, REGENERABLE, REGENERATE, Reply as Reply, Update
+from roost_im.runs import Run, restart
 from roost_im.store import Store
-from roost_im.streaming import START, Stream
+from roost_im.streaming import START, Draft, Stream, Whole, elements
 from roost_im.tokens import TokenSource
 
 log = logging.getLogger("roost_im")
 
-
-@dataclass(frozen=True, slots=True)
-class Reply:
-    """An answer with files: the bot's uploads, or files of messages that it sees."""
-
-    body: str | bytes = ""
-    files: Sequence[File] = ()
-
-    def __post_init__(self) -> None:
-        # An error raised here fails only the handler, and does not block the conversation.
-        object.__setattr__(self, "files", tuple(self.files))
-        if not isinstance(self.body, str | bytes):
-            raise TypeError(f"a reply's body is a text or bytes, not {self.body!r}")
-        if not all(isinstance(file, File) for file in self.files):
-            raise TypeError("a reply's files are what `upload` returns, or those of a message")
-
-
 Part = str | bytes | Reply
-Parts = Generator[Part, None, object] | AsyncIterable[Part]
-Answer = Part | Iterable[Part] | AsyncIterable[Part] | None
+Parts = Generator[Part | Update, None, object] | AsyncIterable[Part | Update]
+Answer = Part | Iterable[Part | Update] | AsyncIterable[Part | Update] | None
 Handler = Callable[[Message], Answer | Awaitable[Answer]]
 H = TypeVar("H", bound=Handler)
 
@@ -68,8 +55,22 @@ WEEK_S = 7 * 86_400.0
 # A message is acknowledged once it is answered, so other conversations can run this many items
 # ahead of a slow reply. This is the maximum that nodes allow.
 WINDOW = 4096
+# The longest that one reply waits for slow mode, in total.
+MAX_SLOW_WAIT_S = 600.0
 # Matches the client IDs of replies from a `Bot` or a webhook.
 BOT_CLIENT_ID = re.compile(r"re-\d+-\d+$|bot/")
+# The value of `QUESTION`: a `seq`, and a handler's index.
+ORIGIN = re.compile(r"(\d+)/(\d+)")
+
+
+@dataclass(frozen=True, slots=True)
+class Job:
+    """A message to answer. `item.seq` is that of the queue item that asked for the answer."""
+
+    item: MessageItem
+    ticket: Ticket
+    # The `seq` of a reply to write again, and the index of the handler that wrote it.
+    again: tuple[int, int] | None = None
 
 
 class Bot(Files):
@@ -89,6 +90,10 @@ class Bot(Files):
         max_age_s: float = WEEK_S,
         tls: ssl.SSLContext | None = None,
         max_chain: int = 100,
+        content_type: str | None = None,
+        data: Mapping[str, str] | None = None,
+        thinking: bool = False,
+        regenerate: bool | Callable[[str, Message], bool] = False,
     ) -> None:
         """Takes the arguments of `AsyncClient`, and the limit on concurrent conversations.
 
@@ -97,23 +102,33 @@ class Bot(Files):
 
         It handles at most `max_chain` consecutive replies from other bots in a conversation; 0
         means no limit. Any other message there resets the count.
+
+        Its replies have `data`, and those with text `content_type`. With `thinking`, a reply starts
+        before the handler runs, so that it shows and can be stopped. `regenerate` implies that, and
+        lets the sender of a question have it answered again in place. As a function of a user and
+        the question, it decides who may.
         """
         self.client = AsyncClient(
             nodes, token=token, store=store, device=device, window=WINDOW, tls=tls
         )
         self._max_age_ms = max_age_s * 1000
         self._max_chain = max_chain
+        self._content_type, self._data = content_type, dict(data or {})
+        self._thinking, self._regenerate = thinking or bool(regenerate), regenerate
         self._chains: Counter[str] = Counter()
         self._handlers: list[Handler] = []
         self._concurrency = asyncio.Semaphore(parallel)
-        self._lanes: dict[str, deque[tuple[MessageItem, Ticket]]] = {}
+        # The conversations that hold a slot of `_concurrency`.
+        self._active: set[str] = set()
+        self._lanes: dict[str, deque[Job]] = {}
+        self._streams: dict[str, Stream] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 
     def on_message(self, handler: H) -> H:
         """Registers a message handler, which returns a string or `Reply`, several, or None.
 
         Strings yielded by a generator are streamed as one message. A yielded `Reply` ends that
-        message and is sent separately.
+        message and is sent separately. A yielded `Update` changes its status, sources or data.
 
         The handler may be `async`. Otherwise it runs in a thread, and may block.
         """
@@ -131,15 +146,68 @@ class Bot(Files):
             user = await client.user()
             try:
                 while True:
-                    item, ticket = await client.take()
-                    if isinstance(item, MessageItem) and self._should_handle(item.message, user):
-                        self._enqueue(item, ticket)
-                    else:
-                        await client.finish(ticket)
+                    await self._dispatch(*await client.take(), user)
             finally:
                 for task in self._tasks:
                     task.cancel()
                 await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    async def _dispatch(self, item: Delivery, ticket: Ticket, user: str) -> None:
+        if isinstance(item, MessageItem) and self._should_handle(item.message, user):
+            self._enqueue(Job(item, ticket))
+        elif (
+            self._regenerate
+            and isinstance(item, ReactionItem)
+            and item.text == REGENERATE
+            and item.on
+        ):
+            self._spawn(self._consider(item, ticket, user))
+        else:
+            if (
+                isinstance(item, EditItem)
+                and not item.message.streaming
+                and (draft := self._draft(item.message.conversation, item.message.seq))
+            ):
+                draft.wake()
+            await self.client.finish(ticket)
+
+    def _draft(self, conversation: str, seq: int) -> Draft | None:
+        stream = self._streams.get(conversation)
+        return None if stream is None else stream.draft(seq)
+
+    async def _consider(self, item: ReactionItem, ticket: Ticket, user: str) -> None:
+        """Has a reply written again, if the user who reacted may ask for that."""
+        job = None
+        try:
+            job = await self._job_again(item, ticket, user)
+        except (Refused, Restored) as error:
+            self._check_running(error)
+        except Exception as error:
+            self._check_running(error)
+            log.exception(
+                "`regenerate` failed at message %d of %s", item.message_seq, item.conversation
+            )
+        waiting = list(self._lanes.get(item.conversation, ()))[1:]
+        if job is None or any(other.again == job.again for other in waiting):
+            await self.client.finish(ticket)
+            return
+        if draft := self._draft(item.conversation, item.message_seq):
+            draft.fail(Stopped("forbidden", RESTARTED))
+        self._enqueue(job)
+
+    async def _job_again(self, item: ReactionItem, ticket: Ticket, user: str) -> Job | None:
+        reply = await self.client.message(item.conversation, item.message_seq)
+        if reply is None or reply.sender != user or not self._is_recent(reply):
+            return None
+        if not (origin := ORIGIN.fullmatch(reply.data.get(QUESTION, ""))):
+            return None
+        question = await self.client.message(item.conversation, int(origin[1]))
+        if question is None:
+            return None
+        decide = self._regenerate
+        if not (decide(item.user, question) if callable(decide) else item.user == question.sender):
+            return None
+        return Job(MessageItem(item.seq, question), ticket, (reply.seq, int(origin[2])))
 
     def _transfers(self) -> Transfers:
         try:
@@ -148,9 +216,11 @@ class Bot(Files):
             return self.client._transfers()
         raise RuntimeError("this call would block the event loop: await that of `bot.client`")
 
+    def _is_recent(self, message: Message) -> bool:
+        return self.client.now_ms() - message.at_ms <= self._max_age_ms
+
     def _should_handle(self, message: Message, user: str) -> bool:
-        is_recent = self.client.now_ms() - message.at_ms <= self._max_age_ms
-        return is_recent and message.sender != user and not self._ends_chain(message)
+        return self._is_recent(message) and message.sender != user and not self._ends_chain(message)
 
     def _ends_chain(self, message: Message) -> bool:
         if not BOT_CLIENT_ID.match(message.client_id):
@@ -162,26 +232,41 @@ class Bot(Files):
             log.warning("bots keep answering each other in %s: skipping them", message.conversation)
         return excess > 0
 
-    def _enqueue(self, item: MessageItem, ticket: Ticket) -> None:
-        conversation = item.message.conversation
+    def _enqueue(self, job: Job) -> None:
+        conversation = job.item.message.conversation
         if conversation in self._lanes:
-            self._lanes[conversation].append((item, ticket))
+            self._lanes[conversation].append(job)
             return
-        self._lanes[conversation] = deque([(item, ticket)])
-        task = asyncio.create_task(self._drain_lane(conversation))
+        self._lanes[conversation] = deque([job])
+        self._spawn(self._drain_lane(conversation))
+
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     async def _drain_lane(self, conversation: str) -> None:
         lane = self._lanes[conversation]
         while lane:
-            item, ticket = lane[0]
-            if (message := await self._wait_until_complete(item.message)) is not None:
-                async with self._concurrency:
-                    await self._answer(replace(item, message=message))
-            await self.client.finish(ticket)
+            job = lane[0]
+            if (message := await self._wait_until_complete(job.item.message)) is not None:
+                await self._take_slot(conversation)
+                try:
+                    await self._answer(replace(job.item, message=message), job.again)
+                finally:
+                    self._release_slot(conversation)
+            await self.client.finish(job.ticket)
             lane.popleft()
         del self._lanes[conversation]
+
+    async def _take_slot(self, conversation: str) -> None:
+        await self._concurrency.acquire()
+        self._active.add(conversation)
+
+    def _release_slot(self, conversation: str) -> None:
+        if conversation in self._active:
+            self._active.remove(conversation)
+            self._concurrency.release()
 
     async def _wait_until_complete(self, message: Message) -> Message | None:
         """Waits until a message has stopped streaming. Returns None if it is gone by then."""
@@ -200,11 +285,20 @@ class Bot(Files):
         if error is self.client._link.ended_by:
             raise error
 
-    async def _answer(self, item: MessageItem) -> None:
+    async def _answer(self, item: MessageItem, again: tuple[int, int] | None) -> None:
         reply_indexes = itertools.count()
-        for handler in self._handlers:
+        for index, handler in enumerate(self._handlers):
+            if again is not None and again[1] != index:
+                continue
+            if self._thinking:
+                start = self._starter(item, reply_indexes, index, again[0] if again else None)
+                await self._stream(item, reply_indexes, parts_of(handler, item.message), start)
+                continue
             try:
                 answers = await call_handler(handler, item.message)
+            except Stopped as error:
+                self._log_rejection(item, error)
+                continue
             except Exception:
                 # A message that fails its handler must not block the others.
                 log.exception("a handler failed at message %d of %s", *where(item))
@@ -213,42 +307,121 @@ class Bot(Files):
                 for answer in answers:
                     await self._reply(item, next(reply_indexes), answer)
             else:
-                await self._stream(item, reply_indexes, answers)
+                start = self._starter(item, reply_indexes, index, None)
+                await self._stream(item, reply_indexes, answers, start)
 
     async def _reply(self, item: MessageItem, reply_index: int, reply: Reply) -> None:
+        is_text = isinstance(reply.body, str) and reply.body
+        content = content_fields(reply.body, reply.files) | given(
+            content_type=reply.content_type or (self._content_type if is_text else None),
+            data=reply.update.apply(self._data) or None,
+        )
+        await self._send_or_log(item, reply_index, content)
+
+    async def _send_whole(
+        self, item: MessageItem, reply_index: int, text: str, data: Mapping[str, str]
+    ) -> Sent | None:
+        content = given(body=text, content_type=self._content_type, data=data or None)
+        return await self._send_or_log(item, reply_index, content)
+
+    async def _send_or_log(self, item: MessageItem, reply_index: int, content: Json) -> Sent | None:
         try:
-            await self.client.answer(item, reply_index, reply.body, reply.files)
+            return await self._send(item, reply_index, content)
         except (Refused, Restored) as error:
             self._log_rejection(item, error)
+            return None
 
-    async def _stream(self, item: MessageItem, reply_indexes: Iterator[int], parts: Parts) -> None:
-        # In a group, quote the question: that permits its sender to stop the reply.
-        is_direct = item.message.conversation.startswith("d-")
-        start = START if is_direct else {**START, "reply_to": item.message.seq}
-        stream = Stream(
-            self.client._link, lambda: self.client._answer(item, next(reply_indexes), start)
-        )
+    async def _send(self, item: MessageItem, reply_index: int, content: Json) -> Sent:
+        """Sends a reply. While it waits for slow mode, another conversation can have its slot."""
+        conversation, remaining_s = item.message.conversation, MAX_SLOW_WAIT_S
+        while True:
+            try:
+                return await self.client._answer(item, reply_index, content)
+            except Forbidden as error:
+                if error.retry_after is None or error.retry_after >= remaining_s:
+                    raise
+                wait_s = max(error.retry_after, 0.1)
+            remaining_s -= wait_s
+            self._release_slot(conversation)
+            await asyncio.sleep(wait_s)
+            await self._take_slot(conversation)
 
-        async def write(part: Part) -> None:
-            if isinstance(part, str):
+    def _starter(
+        self,
+        item: MessageItem,
+        reply_indexes: Iterator[int],
+        handler_index: int,
+        again_seq: int | None,
+    ) -> Callable[[], Awaitable[Run | Whole]]:
+        """Starts each streamed message of one handler's answer. Only the first can be restarted."""
+        link, conversation = self.client._link, item.message.conversation
+        is_first = True
+
+        async def start() -> Run | Whole:
+            nonlocal is_first
+            was_first, is_first = is_first, False
+            index, data = next(reply_indexes), self._data
+            if was_first and again_seq is not None:
+                return await restart(link, conversation, again_seq, f"re-{item.seq}-{index}")
+            if was_first and self._regenerate:
+                data = {**data, REGENERABLE: "1", QUESTION: f"{item.message.seq}/{handler_index}"}
+            fields = {**START, **given(content_type=self._content_type, data=data or None)}
+            # In a group, quote the question: that permits its sender to stop the reply.
+            if not conversation.startswith("d-"):
+                fields["reply_to"] = item.message.seq
+            try:
+                return Run.first(await self._send(item, index, fields), fields)
+            except (Forbidden, ClientIdReused) as error:
+                self._check_running(error)
+                if error.retry_after is not None:
+                    raise
+            # The bot may not stream here, or an earlier program has sent this reply whole.
+            return Whole(self._data, functools.partial(self._send_whole, item, index))
+
+        return start
+
+    async def _stream(
+        self,
+        item: MessageItem,
+        reply_indexes: Iterator[int],
+        parts: Parts,
+        start: Callable[[], Awaitable[Run | Whole]],
+    ) -> None:
+        async def write(part: Part | Update) -> None:
+            if isinstance(part, str | Update):
                 await stream.write(part)
-            else:
-                reply = as_reply(part)
+                return
+            reply = as_reply(part)
+            is_alike = not reply.files and reply.content_type in (None, self._content_type)
+            if not stream.is_blank:
                 await stream.finish()
-                await self._reply(item, next(reply_indexes), reply)
+            elif is_alike and isinstance(reply.body, str):
+                await stream.write(reply.update)
+                await stream.write(reply.body)
+                await stream.finish()
+                return
+            await self._reply(item, next(reply_indexes), reply)
+            # A blank message is recalled last: after a crash, the bot would not get past it.
+            await stream.finish()
 
+        conversation = item.message.conversation
+        stream = self._streams[conversation] = Stream(self.client._link, start)
         try:
-            await stream.write_all(parts, write)
+            await stream.write_all(parts, write, at_once=self._thinking)
         except (Refused, Restored) as error:
             self._log_rejection(item, error)
         except Exception as error:
             self._check_running(error)
             log.exception("a handler failed at message %d of %s", *where(item))
+        finally:
+            del self._streams[conversation]
 
     def _log_rejection(self, item: MessageItem, error: Refused | Restored) -> None:
         self._check_running(error)
         if isinstance(error, ClientIdReused):
             log.info("message %d of %s was answered before, in other words", *where(item))
+        elif isinstance(error, Stopped):
+            log.info("the answer to message %d of %s was stopped", *where(item))
         else:
             log.warning("no answer to message %d of %s: %s", *where(item), error)
 
@@ -275,7 +448,14 @@ async def call_handler(handler: Handler, message: Message) -> list[Reply] | Part
     return [as_reply(part) for part in answers]
 
 
-def as_reply(answer: Part) -> Reply:
+async def parts_of(handler: Handler, message: Message) -> AsyncGenerator[Part | Update, None]:
+    """A handler's answers. It is called when the first one is asked for."""
+    async with aclosing(elements(await call_handler(handler, message))) as parts:
+        async for part in parts:
+            yield part
+
+
+def as_reply(answer: Part | Update) -> Reply:
     """One answer of a handler as a `Reply`."""
     if not isinstance(answer, str | bytes | Reply):
         raise TypeError(f"an answer is a text, bytes or a `Reply`, not {answer!r}")

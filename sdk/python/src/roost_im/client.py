@@ -9,7 +9,6 @@ import threading
 import uuid
 from collections.abc import (
     AsyncGenerator,
-    AsyncIterable,
     AsyncIterator,
     Coroutine,
     Iterable,
@@ -43,8 +42,10 @@ from roost_im.nodes import Addresses, Nodes
 from roost_im.notices import Devices, Notices
 from roost_im.operations import Operations
 from roost_im.outbox import Outbox, log_rejection
+from roost_im.replies import first_data
+from roost_im.runs import Run, restart
 from roost_im.store import AsyncStore, MemoryStore, Outgoing, SqliteStore, Store
-from roost_im.streaming import START, Stream
+from roost_im.streaming import START, Pieces, Stream
 from roost_im.tokens import AsyncTokens, TokenSource, for_threads
 
 # The delay for batching acknowledgements, and the timeout of the final one on close.
@@ -357,7 +358,7 @@ class AsyncClient(Operations, AsyncFiles):
 
     async def send_stream(
         self,
-        pieces: Iterable[str] | AsyncIterable[str],
+        pieces: Pieces,
         *,
         to: str | None = None,
         conversation: str | None = None,
@@ -370,23 +371,37 @@ class AsyncClient(Operations, AsyncFiles):
         silent: bool = False,
         thread: int | None = None,
         keep_unread: bool = True,
+        regenerate: bool = False,
     ) -> Sent | None:
         """Sends one message that members see grow; None if `pieces` has no text.
+
+        An `Update` among the pieces changes its status, sources or data. `regenerate` lets readers
+        ask for another text.
 
         A plain iterable is read in a thread, so it may block. If it raises, the call is cancelled
         or the text passes 64 KiB (`TooLarge`), the message is marked as interrupted. The same
         `client_id` again completes that message. A recall stops `pieces`, and raises `NotFound`.
-        So does a `stop`, with `Forbidden`.
+        So does a `stop`, with `Stopped`.
         """
         options = given(content_type=content_type, ttl_ms=ttl_ms) | thread_fields(
             thread, keep_unread
         )
-        options |= extra_fields(reply_to, mentions, data, silent)
+        options |= extra_fields(reply_to, mentions, first_data(data, regenerate), silent)
         stream = await self._stream_of(outgoing(START, to, conversation, client_id, options))
         return await stream.write_all(pieces, stream.write)
 
     async def _stream_of(self, start: Outgoing) -> Stream:
-        return Stream(self._link, lambda: self._send(start))
+        async def send() -> Run:
+            return Run.first(await self._send(start), start.fields)
+
+        return Stream(self._link, send)
+
+    async def restream(
+        self, conversation: str, seq: int, pieces: Pieces, *, client_id: str | None = None
+    ) -> Sent | None:
+        """Streams one of the user's messages again, in place. Its earlier writer gets `Stopped`."""
+        stream = Stream(self._link, lambda: restart(self._link, conversation, seq, client_id))
+        return await stream.write_all(pieces, stream.write, at_once=True)
 
     async def post(
         self,

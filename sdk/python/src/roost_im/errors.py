@@ -76,6 +76,10 @@ class Forbidden(Refused):
     """The user, or the token, may not do this."""
 
 
+class Stopped(Forbidden):
+    """The streamed message was stopped, or restarted by another writer."""
+
+
 class NotAMember(Refused):
     """The user is not a member of the conversation."""
 
@@ -89,7 +93,7 @@ class NotFound(Refused):
 
 
 class AlreadyExists(Refused):
-    """The object already exists."""
+    """The object already exists, or a message no longer has the `version` of an edit."""
 
 
 class ClientIdReused(Refused):
@@ -103,6 +107,9 @@ class TooLarge(Refused):
 class Busy(Refused):
     """A temporary failure: the node is overloaded, has no leader, or timed out."""
 
+
+# How the messages of `Stopped` begin. It has no code of its own.
+STOPS = STOPPED, RESTARTED = "this reply was stopped", "this reply was restarted"
 
 BY_CODE: dict[str, type[Refused]] = {
     "bad_request": BadRequest,
@@ -127,9 +134,11 @@ def refused(error: Mapping[str, Any]) -> Refused:
     """The exception for an `error` object of the protocol or the HTTP API."""
     code = str(error.get("code", "internal"))
     wait_ms = error.get("retry_after_ms")
-    return BY_CODE.get(code, Refused)(
+    message = str(error.get("message", ""))
+    is_stop = code == "forbidden" and message.startswith(STOPS)
+    return (Stopped if is_stop else BY_CODE.get(code, Refused))(
         code,
-        str(error.get("message", "")),
+        message,
         retry=bool(error.get("retry", False)),
         retry_after=None if wait_ms is None else wait_ms / 1000,
     )

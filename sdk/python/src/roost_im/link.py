@@ -56,6 +56,26 @@ class Session(Protocol):
         """Called when the link has ended permanently."""
 
 
+class Requests(Protocol):
+    """The part of a `Link` that a streamed message needs."""
+
+    life: int
+
+    async def connection(self) -> object:
+        """Waits until requests can be made."""
+
+    async def attempt(
+        self, operation: str, fields: Json, waits: Backoff, life: int | None, /
+    ) -> Json | None:
+        """Returns None if the request may be retried now."""
+
+    async def call(self, operation: str, fields: Json, *, sequences: bool = False) -> Json:
+        """Retries until there is a response."""
+
+    async def once(self, operation: str, fields: Json) -> Json:
+        """Raises `Unreachable` if there is no response."""
+
+
 class Link:
     """Runs from construction until `close` or a fatal error. `ended_by` holds the reason."""
 

@@ -103,19 +103,21 @@ class Live:
                 follower.put_nowait(piece)
 
     async def follow(self, conversation: str, seq: int) -> AsyncGenerator[str, None]:
-        """Yields a streaming message's whole text each time it grows, and then the final text."""
+        """Yields a streaming message's whole text each time it changes, and then the final text."""
         updates: asyncio.Queue[Piece | None] = asyncio.Queue()
         self._followers[updates] = (conversation, seq)
-        text, piece, streaming = b"", None, True
+        text, piece, streaming, run = b"", None, True, None
         try:
             while True:
                 before = text
-                if piece is not None and piece.offset <= len(text):
+                if piece is not None and piece.edited_at_ms == run and piece.offset <= len(text):
                     text += piece.text.encode()[len(text) - piece.offset :]
                 else:
                     message_ref = {"conversation": conversation, "seq": seq}
                     ok = await self._link.call("partial", message_ref, sequences=True)
                     found, streaming = ok["body"].encode(), ok["streaming"]
+                    if (found_run := ok.get("edited_at_ms")) != run:
+                        text, run = b"", found_run
                     # Keep the longer text, since a node may have less of it after a failover.
                     text = max(text, found, key=len) if streaming else found
                 if text != before:

@@ -91,6 +91,12 @@ def extra_fields(
     return present if reply_to is None else {"reply_to": reply_to, **present}
 
 
+def terms_fields(terms: Terms) -> dict[str, Any]:
+    """The permissions that were set. The others must stay unchanged."""
+    unset = asdict(Terms())
+    return {name: value for name, value in asdict(terms).items() if value != unset[name]}
+
+
 def change_fields(
     version: int | None,
     name: str | None,
@@ -104,7 +110,7 @@ def change_fields(
         name=name,
         picture=picture_field(picture),
         data=None if data is None else dict(data),
-        terms=None if terms is None else given(**asdict(terms)),
+        terms=None if terms is None else terms_fields(terms),
     )
 
 

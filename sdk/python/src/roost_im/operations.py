@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 
 from roost_im.attachments import Attachment
 from roost_im.errors import TooLarge
-from roost_im.link import Link
+from roost_im.link import Link, Requests
 from roost_im.model import (
     Changed,
     Conversation,
@@ -28,6 +28,7 @@ from roost_im.model import (
     given,
     picture_field,
 )
+from roost_im.replies import REGENERATE
 from roost_im.search import SearchPage
 from roost_im.wire import ReadersPage
 
@@ -49,10 +50,22 @@ class Operations:
         body: str | bytes | None = None,
         *,
         data: Mapping[str, str] | None = None,
-    ) -> None:
-        """Replaces the body, the `data` or both of one of the user's messages."""
+        version: int | None = None,
+    ) -> int | None:
+        """Replaces the body, the `data` or both of one of the user's messages.
+
+        With `version`, it raises `AlreadyExists` if the message has changed, and returns the new
+        version.
+        """
         fields = {"conversation": conversation, "seq": seq, "client_id": uuid.uuid4().hex}
-        await self._link.call("edit", {**fields, **edit_fields(body, data)}, sequences=True)
+        change = edit_fields(body, data) | given(version=version)
+        return (await self._link.call("edit", {**fields, **change}, sequences=True)).get("version")
+
+    async def regenerate(self, conversation: str, seq: int) -> None:
+        """Asks a bot to write its reply again."""
+        # Adding a reaction that the user already has would not reach the bot.
+        for on in (False, True):
+            await self.react(conversation, seq, REGENERATE, on=on)
 
     async def stop(self, conversation: str, seq: int) -> None:
         """Permanently stops a streaming message, with its text so far."""
@@ -152,11 +165,18 @@ class Operations:
         return PartialText.parse(ok)
 
     async def conversations(
-        self, *, after: str | None = None, limit: int | None = None, newest_first: bool = False
+        self,
+        *,
+        after: str | None = None,
+        limit: int | None = None,
+        newest_first: bool = False,
+        label: str | None = None,
     ) -> Page[Conversation]:
-        """The user's conversations. Older nodes have them in the order of their ids only."""
+        """The user's conversations, or those with a `label`, which nodes before 0.1.5 ignore."""
         order = "activity" if newest_first else None
-        ok = await self._link.call("conversations", given(after=after, limit=limit, order=order))
+        ok = await self._link.call(
+            "conversations", given(after=after, limit=limit, order=order, label=label)
+        )
         found = [Conversation.parse(conversation) for conversation in ok["conversations"]]
         return Page(found, ok["more"], ok["next"])
 
@@ -165,9 +185,9 @@ class Operations:
         ok = await self._link.call("conversation", {"conversation": conversation})
         return Conversation.parse(ok["conversation"], ok.get("banned", ()))
 
-    async def unread(self) -> int:
-        """How many messages the user has not read, in all conversations."""
-        return int((await self._link.call("unread", {}))["unread"])
+    async def unread(self, *, label: str | None = None) -> int:
+        """How many messages the user has not read, in all conversations or with a `label`."""
+        return int((await self._link.call("unread", given(label=label)))["unread"])
 
     async def arrange(
         self,
@@ -376,7 +396,7 @@ class Operations:
         await self._link.call("set_notifications", params)
 
 
-async def read_message(link: Link, conversation: str, seq: int) -> Message | None:
+async def read_message(link: Requests, conversation: str, seq: int) -> Message | None:
     """One message, if the user sees it."""
     params = {"conversation": conversation, "before": seq + 1, "limit": 1}
     found = (await link.call("history", params, sequences=True))["messages"]

@@ -70,7 +70,9 @@ class OwnMessages:
             params = given(order="activity", after=after, limit=PAGE)
             page = await self._link.call("conversations", params)
             for summary in page["conversations"]:
-                if summary["kind"] == "direct" and summary.get("with") == other:
+                # A managed one has a backend's key, and `to` does not address it.
+                is_managed = summary.get("terms", {}).get("managed")
+                if summary["kind"] == "direct" and summary.get("with") == other and not is_managed:
                     return str(summary["id"])
             after, more = page["next"], page["more"]
         return None

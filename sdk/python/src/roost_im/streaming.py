@@ -10,27 +10,34 @@ import asyncio
 import codecs
 import contextvars
 import uuid
-from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable
+from collections.abc import AsyncGenerator, AsyncIterable, Awaitable, Callable, Iterable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import aclosing, suppress
 from typing import TypeVar
 
 from roost_im.backoff import Backoff
 from roost_im.errors import (
+    RESTARTED,
+    STOPPED,
+    AlreadyExists,
     BadRequest,
-    Forbidden,
+    NotFound,
     Refused,
     Restored,
     RoostError,
+    Stopped,
     TooLarge,
     UnknownOperation,
     Unreachable,
 )
-from roost_im.link import Link
-from roost_im.model import Json, Sent
+from roost_im.link import Requests
+from roost_im.model import Json, Sent, given
 from roost_im.operations import read_message
+from roost_im.replies import STATUS, Update, without
+from roost_im.runs import Run
 
 T = TypeVar("T")
+Pieces = Iterable[str | Update] | AsyncIterable[str | Update]
 
 # The fields of the `send` that starts a message.
 START: Json = {"body": "", "streaming": True}
@@ -46,54 +53,83 @@ INTERRUPT_S = 2.0
 
 
 class Stream:
-    """Writes one message at a time. The first text starts it, by calling `start`."""
+    """Writes one message at a time. The first text or `Update` starts it, by calling `start`."""
 
-    def __init__(self, link: Link, start: Callable[[], Awaitable[Sent]]) -> None:
+    def __init__(self, link: Requests, start: Callable[[], Awaitable[Run | Whole]]) -> None:
         self._link = link
         self._start = start
-        self._draft: Draft | None = None
+        self._draft: Draft | Whole | None = None
         self._failed = asyncio.Event()
         # Joins a surrogate pair that two pieces split. A lone surrogate becomes U+FFFD.
         self._decoder = codecs.getincrementaldecoder("utf-16-le")("replace")
 
-    async def write(self, text: str) -> None:
-        """Appends text. Raises if the message accepts no more."""
-        if not isinstance(text, str):
-            raise TypeError(f"a piece of a streamed message is a string, not {text!r}")
-        await self._add(self._decoder.decode(text.encode("utf-16-le", "surrogatepass")))
+    async def write(self, text: str | Update) -> None:
+        """Appends text, or changes the data. Raises if the message accepts no more."""
+        if isinstance(text, Update):
+            (await self.begin()).update(text)
+            await asyncio.sleep(0)
+        elif isinstance(text, str):
+            await self._add(self._decoder.decode(text.encode("utf-16-le", "surrogatepass")))
+        else:
+            raise TypeError(f"a piece of a streamed message is a string or `Update`, not {text!r}")
+
+    async def begin(self) -> Draft | Whole:
+        """Starts a message, unless one is being written."""
+        if self._draft is None:
+            run = await self._start()
+            if isinstance(run, Whole):
+                self._draft = run
+            else:
+                self._draft = Draft(self._link, run, self._failed)
+                await self._draft.begin()
+        return self._draft
+
+    @property
+    def is_blank(self) -> bool:
+        """Whether a message was started, and has no text yet."""
+        return self._draft is not None and self._draft.is_blank
+
+    def draft(self, seq: int) -> Draft | None:
+        """The message with this `seq`, if it is being written."""
+        draft = self._draft
+        return draft if isinstance(draft, Draft) and draft.sent.seq == seq else None
 
     async def _add(self, text: str) -> None:
         if piece := text.encode():
-            if self._draft is None:
-                self._draft = Draft(self._link, await self._start(), self._failed)
-                await self._draft.begin()
-            self._draft.add(piece)
+            (await self.begin()).add(piece)
         # A source that never waits must not keep the appends from running.
         await asyncio.sleep(0)
 
     async def finish(self) -> Sent | None:
-        """Stores the whole text; None if there was none."""
+        """Stores the whole text. Without any, it recalls the message and returns None."""
         await self._add(self._decoder.decode(b"", final=True))
         if self._draft is None:
             return None
         await self._draft.finish()
-        sent, self._draft = self._draft.sent, None
-        return sent
+        draft, self._draft = self._draft, None
+        return None if draft.is_blank else draft.sent
 
     async def interrupt(self) -> None:
         """Marks an unfinished message as interrupted."""
         draft, self._draft = self._draft, None
-        if draft is not None:
+        if isinstance(draft, Draft):
             await draft.interrupt()
 
     async def write_all(
         self,
         source: Iterable[T] | AsyncIterable[T],
         write: Callable[[T], Awaitable[None]],
+        *,
+        at_once: bool = False,
     ) -> Sent | None:
-        """Calls `write` with each element, and finishes. A failure also stops the source."""
+        """Calls `write` with each element, and finishes. A failure also stops the source.
+
+        With `at_once`, the message starts before the first element.
+        """
 
         async def read() -> Sent | None:
+            if at_once:
+                await self.begin()
             async with aclosing(elements(source)) as pieces:
                 async for piece in pieces:
                     await write(piece)
@@ -102,7 +138,7 @@ class Stream:
         reader, failed = asyncio.create_task(read()), asyncio.create_task(self._failed.wait())
         try:
             await asyncio.wait([reader, failed], return_when=asyncio.FIRST_COMPLETED)
-            if not reader.done() and self._draft is not None:
+            if not reader.done() and isinstance(self._draft, Draft):
                 self._draft.check()
             return await reader
         finally:
@@ -112,11 +148,48 @@ class Stream:
             await self.interrupt()
 
 
+class Whole:
+    """Collects a message that may not be streamed, and calls `send` once it is complete."""
+
+    def __init__(
+        self,
+        data: Mapping[str, str],
+        send: Callable[[str, Mapping[str, str]], Awaitable[Sent | None]],
+    ) -> None:
+        self.sent: Sent | None = None
+        self._data, self._send = data, send
+        self._text = bytearray()
+
+    @property
+    def is_blank(self) -> bool:
+        """Whether the source has given no text."""
+        return not self._text
+
+    def update(self, update: Update) -> None:
+        """Changes the message's data."""
+        self._data = update.apply(self._data)
+
+    def add(self, piece: bytes) -> None:
+        """Adds a piece."""
+        self._text += piece
+        if len(self._text) > MAX_BODY_BYTES:
+            raise TooLarge("too_large", f"a message has at most {MAX_BODY_BYTES} bytes")
+
+    async def finish(self) -> None:
+        """Sends the text, if there is any."""
+        if self._text:
+            self.sent = await self._send(self._text.decode(), without(self._data, STATUS))
+
+
 class Draft:
     """A message that has been started. One task appends to it, with one request at a time."""
 
-    def __init__(self, link: Link, sent: Sent, failed: asyncio.Event) -> None:
-        self.sent = sent
+    def __init__(self, link: Requests, run: Run, failed: asyncio.Event) -> None:
+        self.sent = sent = run.sent
+        self._version, self._edited_at_ms = run.version, run.edited_at_ms
+        # The data as the source wants it, and as stored. Edits omit it unless it was ever changed.
+        self._data = self._stored_data = run.data
+        self._changes_data = STATUS in run.data
         self._link = link
         self._epoch = link.life
         self._message_ref = {"conversation": sent.conversation, "seq": sent.seq}
@@ -134,9 +207,35 @@ class Draft:
         """Begins to append, unless an earlier program finished the message."""
         if self.sent.duplicate:
             stored = await read_message(self._link, self.sent.conversation, self.sent.seq)
-            self._complete = stored is not None and not (stored.streaming or stored.interrupted)
+            if stored is not None:
+                is_restarted = (
+                    self._version is not None and stored.edited_at_ms != self._edited_at_ms
+                )
+                self._complete = is_restarted or not (stored.streaming or stored.interrupted)
+                self._changes_data |= STATUS in stored.data
         if not self._complete:
             self._append_task = asyncio.create_task(self._run())
+
+    @property
+    def is_blank(self) -> bool:
+        """Whether the source has given no text."""
+        return not self._text
+
+    def wake(self) -> None:
+        """Appends now, which shows whether the message was stopped."""
+        self._append_due.set()
+
+    def fail(self, error: RoostError) -> None:
+        """Ends the stream with an error."""
+        self._error = error
+        self._failed.set()
+
+    def update(self, update: Update) -> None:
+        """Changes the message's data."""
+        self.check()
+        self._data = update.apply(self._data)
+        self._changes_data |= self._data != self._stored_data
+        self._append_due.set()
 
     def check(self) -> None:
         """Raises the error of a rejected append."""
@@ -157,7 +256,10 @@ class Draft:
         await self._stop_appending()
         self.check()
         try:
-            await self._edit({"body": self._text.decode()})
+            if self.is_blank and not self._complete:
+                await self._link.call("recall", self._request(), sequences=True)
+            else:
+                await self._end({"body": self._text.decode()}, self._data)
         except RoostError as error:
             self._error = error
             raise
@@ -168,15 +270,46 @@ class Draft:
         has_more = self._error is None and self._text.startswith(self._node_text)
         text = self._text if has_more else self._node_text
         with suppress(RoostError, asyncio.TimeoutError):
-            edit = self._edit({"body": text.decode(), "interrupted": True})
+            edit = self._end({"body": text.decode(), "interrupted": True}, self._stored_data)
             await asyncio.wait_for(edit, INTERRUPT_S)
 
-    async def _edit(self, change: Json) -> None:
-        fields, backoff = {**self._message_ref, "client_id": uuid.uuid4().hex, **change}, Backoff()
-        while not self._complete:
-            self._complete = (
-                await self._link.attempt("edit", fields, backoff, self._epoch) is not None
+    def _request(self, **fields: object) -> Json:
+        return {**self._message_ref, "client_id": uuid.uuid4().hex, **given(**fields)}
+
+    async def _end(self, change: Json, data: Mapping[str, str]) -> None:
+        if not self._complete:
+            await self._edit(
+                {**change, "data": without(data, STATUS) if self._changes_data else None}
             )
+            self._complete = True
+
+    async def _edit(self, change: Json) -> None:
+        """Edits the message, unless another run has begun."""
+        fields, backoff = self._request(**change, version=self._version), Backoff()
+        while True:
+            try:
+                ok = await self._link.attempt("edit", fields, backoff, self._epoch)
+            except AlreadyExists:
+                await self._read_version(backoff)
+                fields = self._request(**change, version=self._version)
+                continue
+            if ok is not None:
+                self._version = None if self._version is None else ok.get("version")
+                return
+
+    async def _read_version(self, backoff: Backoff) -> None:
+        """Takes over a version that is still this run's, as after an interruption."""
+        stored = await read_message(self._link, self.sent.conversation, self.sent.seq)
+        if stored is None:
+            raise NotFound("not_found", "the message was recalled")
+        if stored.version <= (self._version or 0):
+            # The node has not applied the change yet.
+            await asyncio.sleep(backoff.next())
+        elif stored.edited_at_ms != self._edited_at_ms:
+            self._complete = True
+            raise Stopped("forbidden", RESTARTED)
+        else:
+            self._version = stored.version
 
     async def _stop_appending(self) -> None:
         if self._append_task is not None:
@@ -193,16 +326,16 @@ class Draft:
         except UnknownOperation:
             pass  # The node is older. The edit still completes the message.
         except RoostError as error:
-            self._error = error
-            self._failed.set()
+            # The message is no longer this run's to interrupt.
+            self._complete |= isinstance(error, Stopped)
+            self.fail(error)
 
     async def _wait_for_stop(self) -> None:
         """Raises once a message that takes no more pieces can no longer be completed."""
         while True:
             stored = await read_message(self._link, self.sent.conversation, self.sent.seq)
             if stored is not None and not (stored.streaming or stored.interrupted):
-                self._complete = True
-                raise Forbidden("forbidden", "this reply was stopped")
+                raise Stopped("forbidden", STOPPED)
             await asyncio.sleep(KEEP_ALIVE_S)
             with suppress(BadRequest):
                 await self._append(b"")
@@ -219,6 +352,9 @@ class Draft:
             finally:
                 timer.cancel()
             self._append_due.clear()
+            if (data := self._data) != self._stored_data:
+                await self._edit({"data": data})
+                self._stored_data = data
             continues = self._text.startswith(self._node_text)
             if await self._append(bytes(self._text[len(self._node_text) :]) if continues else b""):
                 backoff.reset()
@@ -238,6 +374,7 @@ class Draft:
         offset = len(self._node_text)
         try:
             fields = {**self._message_ref, "offset": offset, "body": piece.decode()}
+            fields |= given(edited_at_ms=self._edited_at_ms)
             length = (await self._link.once("append", fields))["offset"]
         except Unreachable:
             return False

@@ -15,7 +15,7 @@ ConversationKind = Literal["direct", "group", "channel"]
 DeviceKind = Literal["app", "web", "official_account", "mini_program"]
 Held = Literal["window_closed", "allowance_spent", "unreachable"]
 Role = Literal["owner", "admin", "member"]
-Who = Literal["members", "admins"]
+Who = Literal["members", "admins", "backend"]
 Whom = Literal["anyone", "shared", "contacts", "back_end"]
 # What `Backend.act` does for a user. `Backend.queue` stands for `pull`.
 Operation = Literal[
@@ -135,7 +135,9 @@ class Message:
     mentions: tuple[str, ...] = ()
     """The users that it mentions."""
     data: Mapping[str, str] = field(default_factory=dict, hash=False)
-    """The application's own data. At most 2048 bytes, keys included."""
+    """The application's own data. At most 2048 bytes, keys included. A message's `roost.sources`
+    may have 16384 more.
+    """
     silent: bool = False
     """Whether it neither counts as unread nor causes a notification."""
     system: bool = False
@@ -154,6 +156,8 @@ class Message:
     """Whether its text stopped arriving before it was complete."""
     notify: bool = False
     """Whether it counts as unread and causes a notification, although it is a `system` message."""
+    version: int = field(default=0, kw_only=True)
+    """A number that grows with each edit, by any amount; absent before the first."""
 
     @property
     def text(self) -> str:
@@ -194,6 +198,7 @@ class Message:
             message.get("streaming", False),
             message.get("interrupted", False),
             message.get("notify", False),
+            version=message.get("version", 0),
         )
 
 
@@ -204,11 +209,13 @@ class PartialText:
     text: str
     streaming: bool
     """Whether more may follow."""
+    edited_at_ms: int | None = field(default=None, kw_only=True)
+    """While the message streams again: its `edited_at_ms`, as in each of its pieces."""
 
     @classmethod
     def parse(cls, found: Json) -> PartialText:
         """Converts its JSON object."""
-        return cls(found["body"], found["streaming"])
+        return cls(found["body"], found["streaming"], edited_at_ms=found.get("edited_at_ms"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -232,20 +239,41 @@ class Sent:
 
 @dataclass(frozen=True, slots=True)
 class Terms:
-    """A conversation's permissions. An omitted one depends on its kind: in a channel only the
-    owner and admins write, add and change, elsewhere all members do; and new members see the
-    whole history.
-    """
+    """A conversation's permissions. An omitted one has its default."""
 
     write: Who | None = None
-    """Who writes."""
+    """Who writes: by default admins in a channel, and elsewhere members."""
     add: Who | None = None
-    """Who adds members."""
+    """Who adds members; the default is as for `write`."""
     change: Who | None = None
-    """Who changes its name, picture, data and pinned messages."""
+    """Who changes its name, picture and data; the default is as for `write`."""
     history: Literal["all", "joined"] | None = None
     """What new members see: all messages, or those sent after they joined."""
     join: Literal["added", "anyone"] | None = None
+    leave: Who | None = field(default=None, kw_only=True)
+    """Who leaves; members by default."""
+    remove: Who | None = field(default=None, kw_only=True)
+    """Who removes other members; admins by default."""
+    recall: Who | None = field(default=None, kw_only=True)
+    """Who recalls their own messages, or sends them with a lifetime; members by default."""
+    edit: Who | None = field(default=None, kw_only=True)
+    """Who edits their own messages; members by default."""
+    react: Who | None = field(default=None, kw_only=True)
+    """Who reacts; members by default."""
+    pin: Who | None = field(default=None, kw_only=True)
+    """Who pins messages; by default as `change`."""
+    attach: Who | None = field(default=None, kw_only=True)
+    """Who sends files; members by default."""
+    clear: Who | None = field(default=None, kw_only=True)
+    """Who clears the history for themselves; members by default."""
+    delete: Who | None = field(default=None, kw_only=True)
+    """Who deletes the history for everybody, by setting the retention; admins by default."""
+    slow_ms: int | None = field(default=None, kw_only=True)
+    """Slow mode: the minimum time between two messages of a plain member, in milliseconds. 0
+    turns it off.
+    """
+    managed: bool | None = field(default=None, kw_only=True)
+    """Whether it has no owner, and only the backend sets its permissions and roles."""
 
     @classmethod
     def parse(cls, found: Json) -> Terms:
@@ -256,6 +284,17 @@ class Terms:
             found.get("change"),
             found.get("history"),
             found.get("join"),
+            leave=found.get("leave"),
+            remove=found.get("remove"),
+            recall=found.get("recall"),
+            edit=found.get("edit"),
+            react=found.get("react"),
+            pin=found.get("pin"),
+            attach=found.get("attach"),
+            clear=found.get("clear"),
+            delete=found.get("delete"),
+            slow_ms=found.get("slow_ms"),
+            managed=found.get("managed"),
         )
 
 
@@ -303,11 +342,15 @@ class Conversation:
     picture: str | None = None
     """Its picture's address."""
     data: Mapping[str, str] = field(default_factory=dict, hash=False)
-    """The application's own data. At most 2048 bytes, keys included."""
+    """The application's own data. At most 2048 bytes, keys included. A message's `roost.sources`
+    may have 16384 more.
+    """
     version: int = 0
     """How often name, picture or data were changed."""
     terms: Terms = Terms()
-    """The permissions that were set."""
+    """The permissions that were set. In `write`, `add` and `change`, `backend` is shown as
+    `admins`; see `may`.
+    """
     pins: tuple[int, ...] = ()
     """Messages that are pinned for all, by their sequences."""
     muted_until_ms: int | None = None
@@ -335,6 +378,13 @@ class Conversation:
     delivered_to: int | None = field(default=None, kw_only=True)
     """With `times`: the newest message that an earlier `until_delivered` retention removed.
     Devices may hold the only copies up to it.
+    """
+    label: str | None = field(default=None, kw_only=True)
+    """The backend's label for it in this user's list."""
+    may: tuple[str, ...] | None = field(default=None, kw_only=True)
+    """What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`,
+    `pin`, `clear`, `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role` and
+    `set_terms`. Nodes before 0.1.5 omit it.
     """
 
     @property
@@ -374,6 +424,8 @@ class Conversation:
             active_at_ms=found.get("active_at_ms"),
             stale_at_ms=found.get("stale_at_ms"),
             delivered_to=found.get("delivered_to"),
+            label=found.get("label"),
+            may=None if (value := found.get("may")) is None else tuple(value),
         )
 
 
@@ -411,7 +463,9 @@ class Profile:
     picture: str | None = None
     """The picture's address."""
     data: Mapping[str, str] = field(default_factory=dict, hash=False)
-    """The application's own data. At most 2048 bytes, keys included."""
+    """The application's own data. At most 2048 bytes, keys included. A message's `roost.sources`
+    may have 16384 more.
+    """
     picture_file: FileRef | None = field(default=None, compare=False, repr=False)
     """Its picture, if that is a file to download."""
 
@@ -525,7 +579,9 @@ class ConversationInfo:
     picture: str | None
     """The address of its picture."""
     data: Json
-    """The application's own data. At most 2048 bytes, keys included."""
+    """The application's own data. At most 2048 bytes, keys included. A message's `roost.sources`
+    may have 16384 more.
+    """
     version: int
     """How often its name, picture, data or permissions were changed."""
     terms: Terms
@@ -538,6 +594,10 @@ class ConversationInfo:
     """How many members it has."""
     key: str | None = None
     """The application's own name for it."""
+    label: str | None = field(default=None, kw_only=True)
+    """Its label in its members' lists."""
+    labels: Mapping[str, str] = field(default_factory=dict, hash=False, kw_only=True)
+    """The labels of single `members`, which they see in place of `label`."""
 
     @property
     def picture_file(self) -> FileRef | None:
@@ -563,6 +623,8 @@ class ConversationInfo:
             found.get("banned", []),
             found.get("member_count", len(found["members"])),
             found.get("key"),
+            label=found.get("label"),
+            labels=found.get("labels", {}),
         )
 
 
@@ -581,7 +643,9 @@ class ConversationEntry:
     picture: str | None
     """The address of its picture."""
     data: Json
-    """The application's own data. At most 2048 bytes, keys included."""
+    """The application's own data. At most 2048 bytes, keys included. A message's `roost.sources`
+    may have 16384 more.
+    """
     terms: Terms
     """The permissions that were set."""
     created_at_ms: int
@@ -852,6 +916,33 @@ class Policies:
     """Whose profile a user reads. Unless it is `anyone`, a block also hides the blocker's."""
     group_visibility: Literal["anyone", "members"] = "anyone"
     """Who can tell that a group or channel exists."""
+    contact_requests: Literal["anyone", "shared", "back_end"] = field(
+        default="anyone", kw_only=True
+    )
+    """Whom a user may send a contact request. Anybody may accept one."""
+    recipients: Literal["anyone", "known"] = field(default="anyone", kw_only=True)
+    """Whether a user may name somebody who does not exist yet, which creates that user."""
+    user_request_rate: int | None = field(default=None, kw_only=True)
+    """A user's requests of every kind per minute, at each node, counting one more for each 16
+    KiB. Beyond it, connections are slowed down, and new connections and HTTP requests are
+    refused.
+    """
+    user_upload_rate: int | None = field(default=None, kw_only=True)
+    """A user's requests per minute that begin, continue or cancel an upload, at each node."""
+    user_bytes_per_day: int | None = field(default=None, kw_only=True)
+    """The bytes that a user's writes may store per day, at each node, including the references
+    in members' queues.
+    """
+    user_file_bytes_per_day: int | None = field(default=None, kw_only=True)
+    """The bytes of files that a user may upload per day, at each node."""
+    user_conversations_per_day: int | None = field(default=None, kw_only=True)
+    """The groups, channels and direct conversations that a user may begin per day, at each node."""
+    user_recipients_per_day: int | None = field(default=None, kw_only=True)
+    """The others whom a user may bring into conversations per day, at each node."""
+    user_contact_requests_per_day: int | None = field(default=None, kw_only=True)
+    """The contact requests that a user may send per day, at each node."""
+    user_devices_per_day: int | None = field(default=None, kw_only=True)
+    """The devices that a user may register per day, at each node."""
 
     @classmethod
     def parse(cls, found: Json) -> Policies:
@@ -869,6 +960,60 @@ class Policies:
             found.get("push_tokens", "shared"),
             found.get("profile_readers", "anyone"),
             found.get("group_visibility", "anyone"),
+            contact_requests=found.get("contact_requests", "anyone"),
+            recipients=found.get("recipients", "anyone"),
+            user_request_rate=found.get("user_request_rate"),
+            user_upload_rate=found.get("user_upload_rate"),
+            user_bytes_per_day=found.get("user_bytes_per_day"),
+            user_file_bytes_per_day=found.get("user_file_bytes_per_day"),
+            user_conversations_per_day=found.get("user_conversations_per_day"),
+            user_recipients_per_day=found.get("user_recipients_per_day"),
+            user_contact_requests_per_day=found.get("user_contact_requests_per_day"),
+            user_devices_per_day=found.get("user_devices_per_day"),
+        )
+
+
+@dataclass(frozen=True, slots=True)
+class UserLimits:
+    """A user's own values for the policies of the same names. `null` leaves the policy's value.
+    Where a policy sets no limit, the user has none either.
+    """
+
+    user_rate: int | None = None
+    """Replaces the policy `user_rate`."""
+    connection_rate: int | None = None
+    """Replaces the policy `connection_rate`."""
+    user_request_rate: int | None = None
+    """Replaces the policy `user_request_rate`."""
+    user_upload_rate: int | None = None
+    """Replaces the policy `user_upload_rate`."""
+    user_bytes_per_day: int | None = None
+    """Replaces the policy `user_bytes_per_day`."""
+    user_file_bytes_per_day: int | None = None
+    """Replaces the policy `user_file_bytes_per_day`."""
+    user_conversations_per_day: int | None = None
+    """Replaces the policy `user_conversations_per_day`."""
+    user_recipients_per_day: int | None = None
+    """Replaces the policy `user_recipients_per_day`."""
+    user_contact_requests_per_day: int | None = None
+    """Replaces the policy `user_contact_requests_per_day`."""
+    user_devices_per_day: int | None = None
+    """Replaces the policy `user_devices_per_day`."""
+
+    @classmethod
+    def parse(cls, found: Json) -> UserLimits:
+        """Converts its JSON object."""
+        return cls(
+            found.get("user_rate"),
+            found.get("connection_rate"),
+            found.get("user_request_rate"),
+            found.get("user_upload_rate"),
+            found.get("user_bytes_per_day"),
+            found.get("user_file_bytes_per_day"),
+            found.get("user_conversations_per_day"),
+            found.get("user_recipients_per_day"),
+            found.get("user_contact_requests_per_day"),
+            found.get("user_devices_per_day"),
         )
 
 
@@ -908,11 +1053,21 @@ class Piece:
     """
     text: str
     """The piece. Text of at most 65536 bytes."""
+    edited_at_ms: int | None = field(default=None, kw_only=True)
+    """In a message that streams again: its `edited_at_ms`, which is the `at_ms` of the edit that
+    restarted it.
+    """
 
     @classmethod
     def parse(cls, found: Json) -> Piece:
         """Converts its JSON object."""
-        return cls(found["conversation"], found["seq"], found["offset"], found["body"])
+        return cls(
+            found["conversation"],
+            found["seq"],
+            found["offset"],
+            found["body"],
+            edited_at_ms=found.get("edited_at_ms"),
+        )
 
 
 @dataclass(frozen=True, slots=True)

@@ -24,7 +24,7 @@ import RoostIM
         case "retry": try await roost.retry(fields.require("client_id"))
         case "discard": return ["done": try await roost.discard(fields.require("client_id"))]
         case "create": return ["conversation": try await roost.createConversation(members: fields.require("members"))]
-        case "edit": try await roost.edit(seq, in: id, body: fields.get("body"))
+        case "edit": try await roost.edit(seq, in: id, body: fields.get("body"), version: fields.get("version"))
         case "recall": try await roost.recall(seq, in: id)
         case "react": try await roost.react(to: seq, in: id, with: fields.require("reaction"), on: fields.get("on") ?? true)
         case "stop": try await roost.stop(seq, in: id)
@@ -37,6 +37,8 @@ import RoostIM
         case "search": return ["messages": try await roost.search(fields.require("text")).hits.map(\.message.snapshot)]
         case "history": return ["count": HistoryPage(json: try await roost.call("history", ["conversation": id]))!.messages.count]
         case "call": return try await roost.call(fields.require("name"), fields["fields"])
+        case "unread": return ["unread": try await roost.unreadCount(label: fields.require("label"))]
+        case "set_terms": try await roost.changeConversation(id, terms: Terms(react: .admins, slowMs: fields.get("slow_ms")))
         case "set_profile": try await roost.setProfile(name: fields.get("name"))
         case "set_push": try await roost.setPush(token: fields.get("token"), service: fields.get("service"))
         case "typing": roost.sendTyping(in: id)
@@ -107,7 +109,8 @@ import RoostIM
 
     private func view(_ fields: JSON) async throws -> JSON {
         for one in roost.conversations.value where fields.get("timelines") != false {
-            if histories[one.id] == nil { histories[one.id] = try await roost.history(one.peer.map(Chat.user) ?? .conversation(one.id)) }
+            let peer = one.terms?.managed == true ? nil : one.peer
+            if histories[one.id] == nil { histories[one.id] = try await roost.history(peer.map(Chat.user) ?? .conversation(one.id)) }
             if let count: Int = fields.get("older"), count > 0 { try await histories[one.id]?.older(count) }
         }
         let summaries = roost.conversations.value.map { one in
@@ -133,7 +136,7 @@ extension Conversation {
         [
             "id": id, "name": name, "role": role, "with": peer, "tail": tail, "read": read, "unread": unread, "mentions": mentions,
             "member_count": memberCount, "cleared_to": clearedTo, "pinned": pinned, "pins": pins, "marked_unread": markedUnread,
-            "last": last?.snapshot,
+            "last": last?.snapshot, "label": label, "may": may, "terms": ["react": terms?.react, "slow_ms": terms?.slowMs] as JSON,
         ]
     }
 }
@@ -154,6 +157,7 @@ extension Message {
         return [
             "seq": seq, "sender": sender, "body": body, "body_base64": bodyBase64, "client_id": clientId, "thread": thread,
             "expires_at_ms": expiresAtMs, "reply_count": replyCount, "streaming": streaming, "reactions": reactions, "files": files,
+            "version": version,
         ]
     }
 }
@@ -162,7 +166,7 @@ extension Outgoing {
     var snapshot: JSON {
         [
             "operation": operation.rawValue, "client_id": id, "body": body, "error": error?.code.rawValue,
-            "paths": localFiles.map(\.url.path),
+            "paths": localFiles.map(\.url.path), "conflict": isConflict,
         ]
     }
 }

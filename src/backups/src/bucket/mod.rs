@@ -9,11 +9,12 @@ pub(crate) mod errors;
 pub(crate) mod variables;
 mod encryption;
 pub(crate) mod objects;
+pub(crate) mod window;
 
-use std::io::Write as _;
+use std::io::Write;
 use std::path::Path;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
@@ -35,7 +36,7 @@ use roost_config::duration;
 use roost_outbound::Backoff;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::transport::{Connector, TransientError, is_on};
+use self::transport::{Connector, Signer, TransientError, is_on};
 use super::limits::MAX_LISTING_PAGES;
 use super::location::Content;
 use super::sealed::create;
@@ -64,8 +65,10 @@ pub(crate) struct Bucket {
     options: ClientOptions,
     region: String,
     connector: Connector,
+    _signer: Arc<OnceLock<Signer>>,
     /// Whether a request has succeeded. Before that, a wrong address is likelier than an outage.
     has_answered: AtomicBool,
+    window: window::Shared,
 }
 
 /// The failures since the last progress.
@@ -79,7 +82,7 @@ struct Failures {
 impl Bucket {
     /// Reads `bucket/prefix`. The `AWS_*` variables say where the store is, and give the credentials.
     pub(crate) fn new(address: &str) -> anyhow::Result<Self> {
-        Self::open(address, Connector { stall: STALL_TIMEOUT, is_for_backups: true })
+        Self::open(address, Connector::new(STALL_TIMEOUT, true))
     }
 
     fn open(address: &str, mut connector: Connector) -> anyhow::Result<Self> {
@@ -107,10 +110,12 @@ impl Bucket {
             }
         }
         let region = builder.get_config_value(&AmazonS3ConfigKey::Region);
+        let (region, signer) = (region.unwrap_or_else(|| "us-east-1".to_owned()), Arc::default());
+        connector.signer = Arc::downgrade(&signer);
         let store = builder
             .with_bucket_name(bucket)
             .with_client_options(options.clone())
-            .with_http_connector(connector)
+            .with_http_connector(connector.clone())
             .with_retry(RetryConfig {
                 max_retries: if connector.is_for_backups { 9 } else { 2 },
                 retry_timeout: Duration::MAX,
@@ -121,13 +126,19 @@ impl Bucket {
                 },
             })
             .build()?;
+        signer.get_or_init(|| Signer {
+            credentials: store.credentials().clone(),
+            region: region.clone(),
+        });
         Ok(Self {
+            _signer: signer,
             store,
             prefix: ObjectPath::parse(prefix.trim_end_matches('/'))?,
             options,
-            region: region.unwrap_or_else(|| "us-east-1".to_owned()),
+            region,
             connector,
             has_answered: AtomicBool::new(false),
+            window: window::Shared::default(),
         })
     }
 
@@ -214,18 +225,29 @@ impl Bucket {
 
     /// Downloads an object into a new file.
     pub(crate) async fn get(&self, name: &str, to: &Path) -> anyhow::Result<()> {
-        let (from, mut file) = (self.prefix.child(name), create(to)?);
-        let (mut offset, mut etag, mut failures) = (0, None, Failures::default());
+        self.download(name, 0, None, &mut create(to)?).await.map(drop)
+    }
+
+    /// Downloads an object from `offset` to `end`, or to its own end. Returns its whole length.
+    pub(crate) async fn download(
+        &self,
+        name: &str,
+        mut offset: u64,
+        end: Option<u64>,
+        file: &mut (impl Write + Send),
+    ) -> anyhow::Result<u64> {
+        let (from, mut etag, mut failures) = (self.prefix.child(name), None, Failures::default());
         loop {
-            let range = Some(GetRange::Offset(offset));
-            let options = GetOptions { range, if_match: etag.clone(), ..GetOptions::default() };
+            let range = end.map_or(GetRange::Offset(offset), |end| GetRange::Bounded(offset..end));
+            let options =
+                GetOptions { range: Some(range), if_match: etag.clone(), ..GetOptions::default() };
             let found = self.retry(|| self.store.get_opts(&from, options.clone())).await?;
             let size = found.meta.size;
             etag.clone_from(&found.meta.e_tag);
             let mut chunks = found.into_stream();
             let why = loop {
-                if offset >= size {
-                    return Ok(());
+                if offset >= end.map_or(size, |end| end.min(size)) {
+                    return Ok(size);
                 }
                 match timeout(self.connector.stall, chunks.next()).await {
                     Ok(Some(Ok(chunk))) => {

@@ -76,10 +76,8 @@ impl S3Objects {
         if let Some((_, bucket)) = open.iter().find(|(cached, _)| *cached == address) {
             return Ok(bucket.clone());
         }
-        let bucket = Bucket::open(
-            address.trim_start_matches(SCHEME),
-            Connector { stall: STALL_TIMEOUT, is_for_backups: false },
-        );
+        let bucket =
+            Bucket::open(address.trim_start_matches(SCHEME), Connector::new(STALL_TIMEOUT, false));
         open.insert(0, (address, Arc::new(bucket.map_err(cause)?)));
         open.truncate(2);
         Ok(open[0].1.clone())

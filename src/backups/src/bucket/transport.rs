@@ -1,21 +1,22 @@
 //! An HTTP connector that makes `object_store` use the [shared client](roost_outbound), which has a stall timeout
 //! instead of a timeout for the whole request.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use async_trait::async_trait;
 use http_body_util::BodyExt as _;
 use md5::{Digest as _, Md5};
+use object_store::aws::{AwsAuthorizer, AwsCredentialProvider};
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
     HttpResponseBody, HttpService,
 };
 use object_store::{ClientConfigKey, ClientOptions};
 use parking_lot::Mutex;
-use reqwest::header::RANGE;
+use reqwest::header::{AUTHORIZATION, RANGE};
 use reqwest::{Certificate, ClientBuilder, Method, NoProxy, Proxy, StatusCode, redirect};
 use roost_outbound::{
     Client, Error, Monitor, Network, Problem, Profile, Reach, Scope, is_temporary,
@@ -68,9 +69,42 @@ pub(super) fn is_true(value: &str) -> bool {
     ["1", "true", "on", "yes", "y"].contains(&value.to_lowercase().as_str())
 }
 
+/// Signs a request again. The library signs it once, before its retries, and Amazon refuses headers that were added later.
+#[derive(Debug)]
+pub(super) struct Signer {
+    pub(super) credentials: AwsCredentialProvider,
+    pub(super) region: String,
+}
+
+impl Signer {
+    async fn sign(&self, request: &mut HttpRequest) -> Result<(), HttpError> {
+        let headers = request.headers();
+        // Anonymous requests have no signature, and S3 Express has its own credentials.
+        if !headers.contains_key(AUTHORIZATION) || headers.contains_key("x-amz-s3session-token") {
+            return Ok(());
+        }
+        let Some(digest) = headers.get("x-amz-content-sha256") else { return Ok(()) };
+        let signs_payload = digest != "UNSIGNED-PAYLOAD";
+        let credential = self.credentials.get_credential().await;
+        let credential = credential.map_err(|why| HttpError::new(HttpErrorKind::Request, why))?;
+        AwsAuthorizer::new(&credential, "s3", &self.region)
+            .with_sign_payload(signs_payload)
+            .authorize(request, None);
+        Ok(())
+    }
+}
+
+impl Connector {
+    pub(super) fn new(stall: Duration, is_for_backups: bool) -> Self {
+        Self { signer: Weak::new(), stall, is_for_backups }
+    }
+}
+
 /// Creates HTTP clients for `object_store`.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(super) struct Connector {
+    /// Weak, since the provider of credentials has a client of this connector.
+    pub(super) signer: Weak<OnceLock<Signer>>,
     /// The stall timeout.
     pub(super) stall: Duration,
     /// Whether the backups' monitor is notified of each request.
@@ -90,6 +124,8 @@ impl HttpConnector for Connector {
             monitor,
             allows_long_waits: self.is_for_backups,
             needs_checksum: false.into(),
+            has_waited: false.into(),
+            signer: self.signer.clone(),
         }))
     }
 }
@@ -149,6 +185,9 @@ struct Transport {
     allows_long_waits: bool,
     /// Whether the service has asked for checksums, as Amazon does with Object Lock.
     needs_checksum: AtomicBool,
+    /// Whether a `Retry-After` was awaited, during which a signature may expire.
+    has_waited: AtomicBool,
+    signer: Weak<OnceLock<Signer>>,
 }
 
 #[async_trait]
@@ -175,6 +214,12 @@ impl HttpService for Transport {
                 data_encoding::BASE64.encode(&digest).parse().expect("Base64 is ASCII"),
             );
             lacks_checksum = false;
+        }
+        if (request.headers().contains_key("content-md5")
+            || self.has_waited.load(Ordering::Relaxed))
+            && let Some(signer) = self.signer.upgrade().as_deref().and_then(OnceLock::get)
+        {
+            signer.sign(&mut request).await?;
         }
         let mut response = self.client.forward(request).await.map_err(failed)?;
         let status = response.head.status();
@@ -216,6 +261,7 @@ impl HttpService for Transport {
                 return Err(why.into());
             }
             // The library retries errors of this kind, but does not read `Retry-After`.
+            self.has_waited.fetch_or(!wait.is_zero(), Ordering::Relaxed);
             tokio::time::sleep(wait).await;
             return Err(HttpError::new(HttpErrorKind::Request, why));
         }

@@ -12,7 +12,7 @@ pub(crate) const BUSY_SESSIONS: u32 = 16;
 /// The time for which active sessions are counted.
 const PERIOD_MS: u64 = 50;
 /// Maximum delay of an acknowledgement or write.
-const HOLD_MS: u64 = 50;
+const HOLD_MS: u64 = 45;
 /// Holds end at multiples of this, so that sessions share timer ticks and log entries.
 const TICK_MS: u64 = 10;
 
@@ -90,6 +90,6 @@ mod tests {
     fn holds_that_begin_close_together_end_together() {
         let load = Load::busy_from(BUSY_SESSIONS);
         let at = |ms| load.began + Duration::from_millis(ms);
-        assert_eq!([0, 9, 10].map(|ms| load.hold_until(at(ms))), [50, 50, 60].map(at));
+        assert_eq!([5, 14, 15].map(|ms| load.hold_until(at(ms))), [50, 50, 60].map(at));
     }
 }

@@ -12,6 +12,7 @@ use roost_api::nodes::{
     DEMOTE_PATH, LEADER_PATH, NODE_PATH, NODES_PATH, NewNode, NodeAdded, NodeAddress, NodeMoved,
     NodeRemoval, NodeRemoved, PROMOTE_PATH, RoleChanged,
 };
+use roost_api::verdict::{CLOCK_PATH, VERDICT_PATH};
 use roost_protocol::ErrorCode;
 use roost_service::Admin;
 
@@ -27,6 +28,15 @@ pub(super) fn routes() -> Vec<Route> {
         get(CLUSTER_PATH, "getCluster", bind!(node_status(&by))).immediate()
             .summary("Read this node's view of itself and of the cluster")
             .ok(200, "The node's view"),
+        get(VERDICT_PATH, "getVerdict", bind!(verdict(&by))).immediate()
+            .summary("Read whether sends work, why not, and the command to run next")
+            .details("It takes a few seconds if sends do not work. A node that is starting, repairing itself or waiting for disk \
+                 space answers this route too, without a token, and every other one with 503.")
+            .ok(200, "This node's verdict"),
+        post(CLOCK_PATH, "acceptClock", bind!(accept_clock(&by)))
+            .summary("Accept clocks that are behind the cluster's log")
+            .details("Use it if the clocks were ahead, and are right now. Tokens that had expired in between are valid again.")
+            .ok(200, "Tokens expire by the clocks"),
         post(NODES_PATH, "addNode", add_node)
             .summary("Add a node that is running and has no data yet")
             .details("It becomes a voter once it has caught up with the others. Until then the status is 202: repeat the request.")

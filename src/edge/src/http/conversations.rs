@@ -6,8 +6,8 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use roost_api::conversations::{
-    BAN_PATH, CONVERSATION_PATH, CONVERSATIONS_PATH, MEMBER_PATH, MEMBERS_PATH, MESSAGE_PATH,
-    MESSAGES_PATH, MUTE_PATH, NOTIFICATIONS_PATH, NewConversation, NewMute, READERS_PATH,
+    BAN_PATH, CONVERSATION_PATH, CONVERSATIONS_PATH, CreateRequest, MEMBER_PATH, MEMBERS_PATH,
+    MESSAGE_PATH, MESSAGES_PATH, MUTE_PATH, NOTIFICATIONS_PATH, NewMute, READERS_PATH,
     RETENTION_PATH, ROLE_PATH, SendRequest,
 };
 use roost_config::auth::Scope;
@@ -36,7 +36,7 @@ pub(super) fn routes() -> Vec<Route> {
             .errors(&[404]),
         patch(CONVERSATION_PATH, "changeConversation", bind!(change_conversation(&by, &path, body)))
             .scope(Scope::Conversations)
-            .summary("Change a conversation's name, picture, data or permissions")
+            .summary("Change a conversation's name, picture, data, permissions or labels")
             .details(
                 "Omitted fields stay; an empty string clears one. Members get a `conversation` item.",
             )
@@ -164,7 +164,7 @@ async fn create(
     State(context): State<Arc<Context>>,
     By(by): By<Backend>,
     Extension(details): Extension<SharedDetails>,
-    JsonBody(request): JsonBody<NewConversation>,
+    JsonBody(request): JsonBody<CreateRequest>,
 ) -> Result<(StatusCode, Json<Created>), ApiError> {
     let members = request.members.join(",");
     let result = context.create_conversation(&by, request).await?;

@@ -13,14 +13,14 @@ use axum::http::header::{
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method};
 use axum::middleware::Next;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt as _;
 use roost_api::conversations::CONVERSATIONS_PATH;
 use roost_api::events::EVENTS_PATH;
 use roost_config::auth::Rights;
 use roost_protocol::ErrorCode;
 use roost_service::webhooks::MAX_WAIT;
-use roost_service::{Authenticated, Lease};
+use roost_service::{Authenticated, Lease, Requester};
 use tokio::time::timeout;
 use tower_http::cors::{AllowMethods, AllowOrigin, CorsLayer};
 use tracing::Instrument as _;
@@ -67,8 +67,10 @@ pub(super) async fn require(
     if by.scopes().is_some() {
         check_limits(&by, scoped, &mut request).await?;
     }
+    context.meter_request(&by).await?;
     request.extensions_mut().insert(by.clone());
-    let response = super::trace::answer(&context, by.rights, request, next).await;
+    let answer = super::trace::answer(&context, by.rights, request, next);
+    let response = Requester::of(&by).scope(answer).await;
     if is_read || response.status().is_client_error() {
         by.check_not_revoked(&context)?;
     }
@@ -92,11 +94,7 @@ async fn check_limits(by: &Lease, scoped: Scoped, request: &mut Request) -> Resu
 }
 
 /// Breaks a streamed response off once its lease has ended.
-pub(super) fn while_valid(
-    context: Arc<Context>,
-    lease: Arc<Lease>,
-    mut response: Response,
-) -> Response {
+fn while_valid(context: Arc<Context>, lease: Arc<Lease>, mut response: Response) -> Response {
     if response.body().size_hint().exact().is_some() {
         return response;
     }
@@ -106,14 +104,30 @@ pub(super) fn while_valid(
     response.map(|body| Body::from_stream(body.into_data_stream().map(checked)))
 }
 
-/// Keeps a route without a token from streaming, unless it has found a lease in another way.
-pub(super) async fn refuse_unleased(response: Response) -> Response {
-    if response.body().size_hint().exact().is_some()
-        || response.extensions().get::<Leased>().is_some()
-    {
-        return response;
+/// The response of a route that needs no token. Such a handler does not compile with a plain [`Response`], whose body might
+/// go on after the access has ended.
+pub(crate) struct Public(Response);
+
+impl Public {
+    /// A response that is complete before its first byte is sent.
+    pub(crate) async fn whole(response: impl IntoResponse) -> Self {
+        let (head, body) = response.into_response().into_parts();
+        Self(match axum::body::to_bytes(body, usize::MAX).await {
+            Ok(bytes) => Response::from_parts(head, bytes.into()),
+            Err(why) => ApiError::new(ErrorCode::Internal, why.to_string()).into_response(),
+        })
     }
-    ApiError::new(ErrorCode::Internal, "a streamed response needs a lease").into_response()
+
+    /// A stream that ends with its lease.
+    pub(super) fn leased(context: Arc<Context>, lease: Lease, response: Response) -> Self {
+        Self(while_valid(context, Arc::new(lease), response))
+    }
+}
+
+impl IntoResponse for Public {
+    fn into_response(self) -> Response {
+        self.0
+    }
 }
 
 /// Authenticates a request's bearer token.

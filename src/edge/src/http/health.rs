@@ -15,7 +15,7 @@ use roost_service::metrics::as_prometheus_text;
 use utoipa::openapi::ObjectBuilder;
 
 use super::route::{Route, get, group};
-use super::{ApiError, guard, no_such_route};
+use super::{ApiError, Public, guard, no_such_route};
 use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -64,11 +64,11 @@ pub(crate) fn metrics_router(context: &Arc<Context>) -> Router {
 async fn client_metrics(
     context: State<Arc<Context>>,
     headers: HeaderMap,
-) -> Result<Response, ApiError> {
+) -> Result<Public, ApiError> {
     if context.has_metrics_port {
         guard::check(&context, Rights::Admin, &Method::GET, &headers).await?;
     }
-    Ok(metrics(context, headers).await)
+    Ok(Public::whole(metrics(context, headers).await).await)
 }
 
 async fn metrics(State(context): State<Arc<Context>>, headers: HeaderMap) -> Response {
@@ -82,6 +82,6 @@ async fn metrics(State(context): State<Arc<Context>>, headers: HeaderMap) -> Res
     ([(CONTENT_TYPE, format)], as_prometheus_text(&text)).into_response()
 }
 
-async fn openapi() -> Response {
-    ([(CONTENT_TYPE, "application/json")], super::openapi()).into_response()
+async fn openapi() -> Public {
+    Public::whole(([(CONTENT_TYPE, "application/json")], super::openapi())).await
 }

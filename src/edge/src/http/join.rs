@@ -6,7 +6,6 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
-use axum::response::{IntoResponse as _, Response};
 use roost_api::authority::CA_CERTIFICATES_PATH;
 use roost_api::nodes::{JOIN_PATH, JoinRequest, JoinResponse, NodeAdded};
 
@@ -35,8 +34,8 @@ pub(super) fn routes() -> Vec<Route> {
 
 const PEM: &str = "application/x-pem-file";
 
-async fn authority(State(context): State<Arc<Context>>) -> Result<Response, ApiError> {
-    Ok(([(CONTENT_TYPE, PEM)], context.ca_certificates().await?).into_response())
+async fn authority(State(context): State<Arc<Context>>) -> Result<super::Public, ApiError> {
+    Ok(super::Public::whole(([(CONTENT_TYPE, PEM)], context.ca_certificates().await?)).await)
 }
 
 async fn join(

@@ -7,6 +7,7 @@
 
 mod error;
 mod server;
+pub(crate) mod stand_in;
 mod client_connection;
 mod phase;
 mod guard;
@@ -50,7 +51,7 @@ use std::sync::{Arc, LazyLock};
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
-use axum::middleware::{from_fn, from_fn_with_state, map_response};
+use axum::middleware::{from_fn, from_fn_with_state};
 
 use self::route::Route;
 use super::Context;
@@ -61,6 +62,7 @@ use super::pages::{self, dev, links};
 pub(crate) use client_connection::overloaded;
 pub use error::status;
 pub(crate) use error::{ApiError, no_such_route};
+pub(crate) use guard::Public;
 pub(crate) use health::metrics_router;
 pub(crate) use input::{By, JsonBody};
 pub(crate) use phase::TrackedStream;
@@ -134,7 +136,6 @@ pub(crate) fn router(context: &Arc<Context>) -> Router {
     router
         .fallback(error::no_such_route)
         .method_not_allowed_fallback(error::no_such_method)
-        .layer(map_response(guard::refuse_unleased))
         .layer(DefaultBodyLimit::max(MAX_REQUEST_BODY_BYTES))
         .layer(from_fn_with_state(Arc::clone(context), guard::enforce_timeout))
         .layer(guard::cors_layer(context))

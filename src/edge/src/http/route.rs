@@ -74,6 +74,8 @@ pub(crate) fn binary() -> Schema {
 pub(crate) trait Describe {
     /// The rights that it demands of the caller.
     const RIGHTS: Option<Rights> = None;
+    /// Whether its body may be a stream, which only the guard of a route with a token ends.
+    const MAY_STREAM: bool = false;
 
     fn describe(_: &mut Shape) {}
 }
@@ -81,7 +83,11 @@ pub(crate) trait Describe {
 impl Describe for State<Arc<Context>> {}
 impl Describe for HeaderMap {}
 impl Describe for Request {}
-impl Describe for Response {}
+impl Describe for super::Public {}
+
+impl Describe for Response {
+    const MAY_STREAM: bool = true;
+}
 
 /// The path's template names its parameters.
 impl<T> Describe for Path<T> {
@@ -98,12 +104,16 @@ impl<T: ToSchema> Describe for Json<T> {
 }
 
 impl<T: Describe> Describe for (StatusCode, T) {
+    const MAY_STREAM: bool = T::MAY_STREAM;
+
     fn describe(shape: &mut Shape) {
         T::describe(shape);
     }
 }
 
 impl<T: Describe> Describe for Result<T, ApiError> {
+    const MAY_STREAM: bool = T::MAY_STREAM;
+
     fn describe(shape: &mut Shape) {
         T::describe(shape);
     }
@@ -123,6 +133,10 @@ macro_rules! signatures {
             R: Future<Output: Describe>,
         {
             fn rights() -> Option<Rights> {
+                const {
+                    let has_lease = $($argument::RIGHTS.is_some() ||)* false;
+                    assert!(has_lease || !R::Output::MAY_STREAM, "without a token, respond with `Public`");
+                }
                 None$(.max($argument::RIGHTS))*
             }
 

@@ -81,7 +81,7 @@ pub(crate) async fn serve(
 }
 
 /// Whether a client is on this machine, whichever of its addresses it uses.
-fn is_local_client(stream: &TcpStream, client: IpAddr) -> bool {
+pub(super) fn is_local_client(stream: &TcpStream, client: IpAddr) -> bool {
     let client = client.to_canonical();
     client.is_loopback() || stream.local_addr().is_ok_and(|own| own.ip().to_canonical() == client)
 }

@@ -8,7 +8,7 @@ use roost_api::Deleted;
 use roost_api::queues::QUEUE_PATH;
 use roost_api::users::{
     DEVICE_PATH, DEVICE_PUSH_PATH, DEVICES_PATH, LOGOUT_PATH, Logout, PushRegistration,
-    REQUESTS_PATH, USER_CONVERSATIONS_PATH, UserRequest, UserResponse,
+    REQUESTS_PATH, RequestQuery, USER_CONVERSATIONS_PATH, UserRequest, UserResponse,
 };
 use roost_config::auth::Scope;
 use roost_protocol::current::Done;
@@ -19,7 +19,7 @@ use roost_service::requests::backend::decode;
 use super::ApiError;
 use super::audit::{Audit, SharedDetails};
 use super::bind::bind;
-use super::input::{By, JsonBody, Path};
+use super::input::{By, JsonBody, Params, Path};
 use super::route::{Route, delete, get, group, post, put};
 use crate::Context;
 
@@ -89,6 +89,7 @@ async fn request_as_user(
     State(context): State<Arc<Context>>,
     By(by): By<Backend>,
     Path(user): Path<String>,
+    Params(query): Params<RequestQuery>,
     Extension(details): Extension<SharedDetails>,
     JsonBody(body): JsonBody<UserRequest>,
 ) -> Result<Json<UserResponse>, ApiError> {
@@ -105,7 +106,7 @@ async fn request_as_user(
         details.lock().subject =
             Some(format!("{name} {}", words.join(" ")).trim_end().replace('"', ""));
     }
-    Ok(Json(context.request_as_user(&by, &user, request).await?))
+    Ok(Json(context.request_as_user(&by, &user, request, query.as_backend).await?))
 }
 
 async fn set_push(

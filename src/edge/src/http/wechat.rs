@@ -6,7 +6,6 @@ use axum::body::to_bytes;
 use axum::extract::{Query, Request, State};
 use axum::http::Uri;
 use axum::http::header::X_CONTENT_TYPE_OPTIONS;
-use axum::response::{IntoResponse as _, Response};
 use roost_api::wechat::{
     ACCOUNT_PATH, ACCOUNT_PAUSE_PATH, ACCOUNTS_PATH, FOLLOWER_PATH, FOLLOWERS_PATH, WeChatQuery,
 };
@@ -14,11 +13,11 @@ use roost_config::auth::Scope;
 use roost_protocol::ErrorCode;
 use roost_service::limits::MAX_WECHAT_CALLBACK_BYTES;
 
-use super::ApiError;
 use super::audit::Audit;
 use super::bind::bind;
 use super::input::{Params, Path};
 use super::route::{Route, binary, delete, get, group, post, put};
+use super::{ApiError, Public};
 use crate::Context;
 
 pub(super) fn routes() -> Vec<Route> {
@@ -92,10 +91,10 @@ async fn echo(
     State(context): State<Arc<Context>>,
     Path(name): Path<String>,
     Params(query): Params<WeChatQuery>,
-) -> Result<Response, ApiError> {
+) -> Result<Public, ApiError> {
     // The signature does not cover `echostr`, so no browser may take it for a page.
-    Ok(([(X_CONTENT_TYPE_OPTIONS, "nosniff")], context.echo_wechat(&name, &query).await?)
-        .into_response())
+    let echo = context.echo_wechat(&name, &query).await?;
+    Ok(Public::whole(([(X_CONTENT_TYPE_OPTIONS, "nosniff")], echo)).await)
 }
 
 async fn receive(
@@ -103,7 +102,7 @@ async fn receive(
     Path(name): Path<String>,
     Params(query): Params<WeChatQuery>,
     request: Request,
-) -> Result<Response, ApiError> {
+) -> Result<Public, ApiError> {
     // A client whose body ends early does not receive this.
     let body = to_bytes(request.into_body(), MAX_WECHAT_CALLBACK_BYTES).await.map_err(|_| {
         let why = format!("the callback is longer than {MAX_WECHAT_CALLBACK_BYTES} bytes");
@@ -113,5 +112,5 @@ async fn receive(
         ApiError::new(ErrorCode::TooLarge, why)
     })?;
     context.receive_wechat(&name, &query, &body).await?;
-    Ok(().into_response())
+    Ok(Public::whole(()).await)
 }

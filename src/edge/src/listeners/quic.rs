@@ -60,6 +60,7 @@ pub(crate) fn server_config(
         .with_single_cert(certificate.chain, certificate.key)
         .map_err(|why| refused(&why))?;
     tls.alpn_protocols = vec![ALPN.to_vec()];
+    tls.ticketer = rustls::crypto::ring::Ticketer::new().map_err(|why| refused(&why))?;
     tls.max_early_data_size = 0;
     let tls = QuicServerConfig::try_from(tls).map_err(|why| refused(&why))?;
     let mut config = ServerConfig::with_crypto(Arc::new(tls));

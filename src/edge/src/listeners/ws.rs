@@ -64,7 +64,11 @@ pub(crate) fn routes() -> Vec<Route> {
     group("clients", vec![route])
 }
 
-async fn upgrade(State(context): State<Arc<Context>>, mut request: Request) -> Response {
+async fn upgrade(State(context): State<Arc<Context>>, request: Request) -> crate::http::Public {
+    crate::http::Public::whole(begin_session(context, request)).await
+}
+
+fn begin_session(context: Arc<Context>, mut request: Request) -> Response {
     if !origin::is_origin_allowed(request.headers(), &context) {
         let page = request.headers().get(ORIGIN);
         tracing::warn!(

@@ -39,6 +39,11 @@ impl Acks {
         self.waiting.len()
     }
 
+    /// Whether none waits or is proposed.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.waiting.is_empty() && !self.proposed
+    }
+
     /// The highest sequence that a request has named.
     pub(crate) fn newest(&self) -> u64 {
         self.newest

@@ -4,6 +4,7 @@
 //! together. It holds no buffer while idle.
 
 mod clock;
+mod pace;
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -16,6 +17,7 @@ use std::task::{Context as TaskContext, Poll, Waker, ready};
 use std::time::Duration;
 
 use roost_protocol::{CloseCode, ErrorCode, Framing};
+use roost_service::Requester;
 use roost_service::devices::admit::{Admitted, admit};
 use roost_service::devices::session::DeviceSession;
 use roost_service::devices::turns::Turns;
@@ -54,6 +56,8 @@ thread_local! {
 enum Done {
     Event(Event),
     Admitted(Box<Admitted>),
+    /// A [pause](pace) is over.
+    Paused,
 }
 
 struct Driver<L> {
@@ -229,7 +233,9 @@ impl<L: Link> Driver<L> {
                 event = Event::End(code);
             }
             self.session.set_max_unsent(self.unsent.capacity());
+            let (request, unsent) = (pace::Work::of(&event), self.session.unsent_bytes());
             self.session.step(&|| self.context.unix_ms(), event, &mut actions);
+            self.pace(request, unsent);
             self.unsent.set(self.session.unsent_bytes());
             flow = actions.drain(..).try_for_each(|action| {
                 self.execute(action).map_continue(|event| {
@@ -288,6 +294,7 @@ impl<L: Link> Driver<L> {
     fn done(&mut self, done: Done) -> Event {
         match done {
             Done::Event(event) => event,
+            Done::Paused => self.resume(),
             Done::Admitted(admitted) => {
                 let Admitted { admission, seat: registration, expires_at_ms, device_session } =
                     *admitted;
@@ -384,13 +391,10 @@ impl<L: Link> Driver<L> {
                 }
                 return ControlFlow::Continue(self.await_outcome(job, started));
             }
-            Action::Acknowledge { ids, seq } => {
-                let started = self.context.start_acknowledgement(
-                    self.device(),
-                    &self.notifier,
-                    seq,
-                    self.now,
-                );
+            Action::Hurry => self.context.hurry(self.device()),
+            Action::Acknowledge { ids, seq, wait } => {
+                let started =
+                    self.context.start_acknowledgement(self.device(), seq, wait, self.now);
                 let job = Job::Acks { ids, seq };
                 return ControlFlow::Continue(self.await_outcome(job, started.map_err(Into::into)));
             }
@@ -413,8 +417,9 @@ impl<L: Link> Driver<L> {
                     (user.clone(), Some(device.clone()), Arc::clone(&self.notifier));
                 let (context, deadline) = (Arc::clone(&self.context), self.deadline());
                 self.start(async move {
+                    let requester = Requester::User(user.clone());
                     let by = Reader { service: &context, user, device, notifier, seen, deadline };
-                    let result = answer(request, by).await;
+                    let result = requester.scope(answer(request, by)).await;
                     Done::Event(Event::Answered { id, operation, result })
                 });
             }

@@ -1,6 +1,7 @@
 //! Events and actions: the interface between a session's state machine and its driver.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use roost_cluster::{Committed, SubmitError};
@@ -123,7 +124,14 @@ pub(crate) enum Action {
     /// Submit a write, in the order of these actions; [`Event::Committed`] or [`Event::Denied`] follows.
     Submit { id: u64, request: Request, attempt: Attempt },
     /// Submit the coalesced acknowledgement of these requests.
-    Acknowledge { ids: Vec<u64>, seq: u64 },
+    Acknowledge {
+        ids: Vec<u64>,
+        seq: u64,
+        /// How long it may wait for the next log entry.
+        wait: Duration,
+    },
+    /// End the wait of a deferred acknowledgement.
+    Hurry,
     /// Answer a query; [`Event::Answered`] follows.
     Read {
         /// The request ID.

@@ -64,6 +64,8 @@ pub(crate) struct Session {
     busy: bool,
     /// Whether its user has used up the share of the write path. No request is read then, unless it has no write in flight.
     pub(super) is_throttled: bool,
+    /// Running pauses for its user's request rate, during which no request is read.
+    pub(super) pauses: u16,
 
     /// The client's sequence offset. Internally, sequences are the queue's own.
     numbers: Numbers,
@@ -114,6 +116,7 @@ impl Session {
             shutting_down: false,
             busy: false,
             is_throttled: false,
+            pauses: 0,
 
             numbers: Numbers::default(),
         }
@@ -130,6 +133,7 @@ impl Session {
         let waits =
             self.is_throttled && matches!(&self.phase, Phase::Open(open) if open.hold.commands > 0);
         open && !waits
+            && self.pauses == 0
             && self.in_flight + self.queued_frames < MAX_IN_FLIGHT
             && self.queued_bytes < self.max_unsent
     }

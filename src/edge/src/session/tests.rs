@@ -118,7 +118,8 @@ fn format_action(action: &Action) -> Option<String> {
         Action::Submit { id, request, attempt } => {
             format!("submit {id}: {}", format_write(request, *attempt))
         }
-        Action::Acknowledge { ids, seq } => format!("submit {ids:?}: acknowledge {seq}"),
+        Action::Acknowledge { ids, seq, .. } => format!("submit {ids:?}: acknowledge {seq}"),
+        Action::Hurry => "hurry".to_owned(),
         Action::Read { id, request, seen } => {
             format!("read {id}: {} seen {seen}", request.kind().as_str())
         }

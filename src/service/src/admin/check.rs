@@ -55,7 +55,7 @@ fn start_check(service: &Service) -> watch::Receiver<CheckResult> {
     let store = Arc::clone(service.cluster.store());
     let has_peers = !service.cluster.peers().is_empty();
     let on_passed = service.on_check_passed.get().cloned();
-    let cluster = service.cluster.clone();
+    let (cluster, reported) = (service.cluster.clone(), Arc::clone(&service.corruption));
     // The search index repairs itself, so it is not part of the result.
     service.hub.search_index().verify();
     host::spawn(async move {
@@ -65,6 +65,7 @@ fn start_check(service: &Service) -> watch::Receiver<CheckResult> {
         let inspected = host::background(move || checked.inspect()).await;
         let corruption = inspected.as_ref().ok().and_then(|found| found.wrong.clone());
         if let Some(on_passed) = on_passed.filter(|_| inspected.is_ok() && corruption.is_none()) {
+            *reported.lock() = None;
             // Fails only if the runtime ends.
             let _ = host::run_blocking(move || on_passed()).await;
         }

@@ -137,7 +137,7 @@ impl Service {
         })?;
         by.check(self)?;
         let signer = signers::signer(self).await?;
-        let now = self.cluster.unix_ms();
+        let now = self.unix_ms();
         let mut expires_at_ms = now + u64::try_from(SESSION_TTL.as_millis()).unwrap_or(u64::MAX);
         // A page cannot prolong its session.
         if by.is_derived() || identity == LinkIdentity::Person {

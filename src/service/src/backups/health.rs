@@ -5,6 +5,7 @@ use roost_api::Warning;
 use roost_api::backups::{BackupHealth, BackupState};
 use roost_backups::{Outcome, Record, Schedule, schedule_key};
 use roost_cluster::jobs::{self};
+use roost_storage::feed::PAUSED_BY_RESTORE;
 
 use super::Service;
 use super::backlog::Lane;
@@ -18,7 +19,8 @@ const LOG_COPY_GRACE_MS: u64 = 20_000;
 /// Keeps the metrics current.
 pub(super) async fn follow(service: &Service) {
     while jobs::tick().await {
-        service.metrics.backups(health(service).as_ref());
+        let is_at_risk = !service.backup_risks.lock().is_empty();
+        service.metrics.backups.set(health(service).as_ref(), is_at_risk);
     }
 }
 
@@ -49,10 +51,25 @@ pub(crate) fn health(service: &Service) -> Option<BackupHealth> {
     Some(health)
 }
 
-/// The warning while the newest backup still lacks files.
+/// The warning while the schedule is paused, or the newest backup still lacks files.
 pub(crate) fn warning(service: &Service) -> Option<Warning> {
-    let why = health(service).filter(|it| it.state == BackupState::Pending)?.reason?;
-    Some(Warning::new("backup_incomplete", why, "Wait, and keep the older backups meanwhile", true))
+    let BackupHealth { state, reason, .. } = health(service)?;
+    match (state, reason?) {
+        (BackupState::Pending, why) => Some(Warning::new(
+            "backup_incomplete",
+            why,
+            "Wait, and keep the older backups meanwhile",
+            true,
+        )),
+        // Nobody chose that pause.
+        (BackupState::Paused, why) if why == PAUSED_BY_RESTORE => Some(Warning::new(
+            "backups_paused",
+            "no backups are made since the restore".to_owned(),
+            "Once the old cluster is stopped: roost backup schedule paused=no",
+            true,
+        )),
+        _ => None,
+    }
 }
 
 fn evaluate(

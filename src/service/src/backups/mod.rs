@@ -2,6 +2,7 @@
 //!
 //! This file decides when to poll the destination, and [`round`] what to save there. [`destination`] tests a new
 //! schedule, and [`health`] reports its status. Uploaded files follow in [`backlog`], and return through [`recovery`].
+//! [`standby`] keeps the other nodes able to take over.
 
 pub(crate) mod destination;
 pub(crate) mod health;
@@ -10,6 +11,7 @@ mod backlog;
 pub(crate) mod recovery;
 mod holds;
 mod admin;
+mod standby;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +19,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use futures_util::FutureExt as _;
 use roost_backups::{Location, Outcome, Schedule, Tip, schedule_key};
+use roost_cluster::ErasureWait;
 use roost_cluster::jobs::{self, Job};
 use roost_config::quote::remote_error;
 use roost_protocol::ErrorBody;
@@ -27,6 +30,8 @@ use self::round::Round;
 use crate::Service;
 use crate::outbound::BUCKET;
 use crate::settings::{keep, read};
+
+pub use self::standby::{KEY_PREFIX, SavedDestination};
 
 /// Poll interval for leadership and due backups.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
@@ -44,6 +49,7 @@ pub(crate) fn start(service: &Arc<Service>) {
     service.spawn(backups, |it| run(it).boxed());
     backlog::Lane::ALL.into_iter().for_each(|lane| lane.start(service));
     recovery::start(service);
+    standby::start(service);
 }
 
 async fn run(service: &Arc<Service>) {
@@ -135,7 +141,8 @@ impl Scheduler {
     fn delays_erasure(&mut self, service: &Service) -> bool {
         let status = service.cluster.erasure();
         let pass = (status.erased_before_ms, status.setting.requested_ms);
-        status.obstacle == Some(Obstacle::Log) && self.expedited_erasure.replace(pass) != Some(pass)
+        status.wait == Some(ErasureWait::For(Obstacle::Log))
+            && self.expedited_erasure.replace(pass) != Some(pass)
     }
 
     /// Whether the cluster knows of no recent full backup to this destination.

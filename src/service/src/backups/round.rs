@@ -256,7 +256,11 @@ impl<'a> Round<'a> {
         let (mark, upto) =
             lineage.mark().zip(lineage.applied).context("the file names no history")?;
         let origin = Some(Origin { cluster: self.cluster.clone(), mark, start });
-        let name = catalog.next_name(self.service.cluster.unix_ms(), origin, self.key.is_some());
+        let (now_ms, is_sealed) = (self.service.cluster.unix_ms(), self.key.is_some());
+        let name = match crate::clock::behind_ms(&self.service.cluster) {
+            None => catalog.next_name_at(now_ms, origin, is_sealed),
+            Some(_) => catalog.next_name(now_ms, origin, is_sealed),
+        };
         Ok((
             name.clone(),
             Tip { name: name.text, upto, key: self.key.as_ref().map(Key::fingerprint) },

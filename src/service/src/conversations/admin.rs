@@ -1,9 +1,9 @@
 //! Backend operations on conversations.
 
-use roost_api::conversations::{Conversation, ConversationChange, Membership, NewConversation};
+use roost_api::conversations::{ChangeRequest, ConversationDetails, CreateRequest, Membership};
 use roost_api::{Deleted, Freshness};
 use roost_protocol::current::{
-    ChangeConversation, ConversationVersion, CreateConversation, Created,
+    ChangeConversation, ConversationKind, ConversationVersion, CreateConversation, Created,
 };
 use roost_protocol::{ErrorBody, ErrorCode, build};
 use roost_storage::command::Command;
@@ -24,9 +24,9 @@ impl Service {
     pub async fn create_conversation(
         &self,
         _: &Backend,
-        request: NewConversation,
+        request: CreateRequest,
     ) -> Result<Created, ErrorBody> {
-        let NewConversation {
+        let CreateRequest {
             owner,
             kind,
             members,
@@ -36,8 +36,21 @@ impl Service {
             key,
             picture,
             data,
-            terms,
+            mut terms,
+            managed,
+            label,
+            labels,
+            ..
         } = request;
+        if managed {
+            terms.managed = Some(true);
+        }
+        if terms.managed == Some(true) && owner.is_some() && kind != ConversationKind::Direct {
+            return Err(bad_request("a managed conversation has no `owner`"));
+        }
+        if kind == ConversationKind::Direct && key.is_some() {
+            terms.managed.get_or_insert(true);
+        }
         let owner = owner.as_ref().or(members.first());
         let owner = owner
             .ok_or_else(|| bad_request("`owner` or at least one entry in `members` is required"))?;
@@ -53,7 +66,9 @@ impl Service {
             key,
             picture,
             data,
-            terms
+            terms,
+            label,
+            labels
         });
         self.as_user(owner, creation).await
     }
@@ -64,7 +79,7 @@ impl Service {
         _: &Backend,
         id: &str,
         freshness: Freshness,
-    ) -> Result<Conversation, ErrorBody> {
+    ) -> Result<ConversationDetails, ErrorBody> {
         let id = conversation_id(id)?;
         self.read_barrier_unless(freshness.local).await?;
         let applied = self.cluster.applied();
@@ -72,12 +87,15 @@ impl Service {
             let Some(record) = view.conversation(&id)? else { return Ok(None) };
             let members = view.members_after(&id, None, MAX_INLINE_MEMBERS)?;
             let (member_count, details) = (view.member_count(&id)?, view.card(&id)?);
+            let labels = view.member_labels(&id, members.len())?;
             let members = members.into_iter().map(|(user, member)| Membership {
                 user: user.into(),
                 role: role_out(member.role),
                 joined_at_ms: member.joined_at_ms,
             });
-            Ok(Some(Conversation {
+            Ok(Some(build!(ConversationDetails {
+                label: view.shared_label(&id)?,
+                labels: labels.into_iter().map(|(user, label)| (user.into(), label)).collect(),
                 kind: conversation_kind_out(record.kind),
                 name: record.name,
                 retention: retention_out(record.retention),
@@ -90,32 +108,33 @@ impl Service {
                 data: details.data,
                 version: details.version,
                 pins: details.pinned,
-                terms: terms_out(record.terms),
+                terms: terms_out(record.terms, &view.controls(&id)?),
                 key: view.key_of(&id)?,
                 banned: view.banned(&id)?.into_iter().map(Into::into).collect(),
                 id: id.into(),
                 applied,
-            }))
+            })))
         });
         found.await?.ok_or_else(|| error(ErrorCode::NotFound, "conversation not found"))
     }
 
-    /// Changes a conversation's name, picture, data or permissions.
+    /// Changes a conversation's name, picture, data, permissions or labels.
     pub async fn change_conversation(
         &self,
         _: &Backend,
         id: &str,
-        change: ConversationChange,
+        change: ChangeRequest,
     ) -> Result<ConversationVersion, ErrorBody> {
-        let ConversationChange { version, name, picture, data, terms } = change;
-
+        let ChangeRequest { version, name, picture, data, terms, label, labels, .. } = change;
         let change = build!(ChangeConversation {
             conversation: id.into(),
             version,
             name,
             picture,
             data,
-            terms
+            terms,
+            label,
+            labels
         });
         self.as_backend(change).await
     }

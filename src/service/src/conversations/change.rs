@@ -9,9 +9,10 @@ use roost_protocol::limits::{
 };
 use roost_storage::command::{Command, Creation, Details};
 use roost_storage::conversations::ConversationUpdate;
+use roost_storage::governance::Governance;
 use serde_json::{Value, json};
 
-use super::{conversation_kind, terms};
+use super::{conversation_kind, governance, terms};
 use crate::convert::{client_id, conversation_id, user_ids};
 use crate::filter::question::Content;
 use crate::limits::{check_count, check_data, check_text};
@@ -40,9 +41,11 @@ impl Write for CreateConversation {
         let (kind, members) = (conversation_kind(self.kind), user_ids(&self.members)?);
         let retention = retention(self.retention.unwrap_or_default())?;
         let (name, client_id) = (self.name.clone().map(String::from), client_id(&self.client_id)?);
+        let governance = governance(self.terms, self.label.as_deref(), &self.labels)?;
+        let is_governed = governance != Governance::default();
         // Without details, it is the command that all releases know.
-        Ok(match details == Details::default() {
-            true => Command::CreateConversation {
+        if details == Details::default() && !is_governed {
+            return Ok(Command::CreateConversation {
                 owner,
                 kind,
                 members,
@@ -50,18 +53,22 @@ impl Write for CreateConversation {
                 retention,
                 client_id,
                 attempt,
-            },
-            false => Command::Create(Box::new(Creation {
-                owner,
-                kind,
-                members,
-                name,
-                retention,
-                client_id,
-                attempt,
-                by_back_end: by.is_privileged,
-                details,
-            })),
+            });
+        }
+        let creation = Box::new(Creation {
+            owner,
+            kind,
+            members,
+            name,
+            retention,
+            client_id,
+            attempt,
+            by_back_end: by.is_privileged,
+            details,
+        });
+        Ok(match is_governed {
+            true => Command::CreateGoverned { creation, governance: Box::new(governance) },
+            false => Command::Create(creation),
         })
     }
 }
@@ -87,12 +94,14 @@ impl Write for ChangeConversation {
         check_text("name", name.as_deref(), MAX_NAME_BYTES)?;
         check_text("picture", picture.as_deref(), MAX_PICTURE_BYTES)?;
         data.as_ref().map_or(Ok(()), check_data)?;
-        Ok(Command::Describe {
-            actor: by.actor(),
-            conversation: conversation_id(&self.conversation)?,
-            version,
-            wanted: ConversationUpdate { name, picture, data, terms: terms(self.terms) },
-        })
+        let (actor, conversation) = (by.actor(), conversation_id(&self.conversation)?);
+        let update = ConversationUpdate { name, picture, data, terms: terms(self.terms) };
+        let governance = governance(self.terms, self.label.as_deref(), &self.labels)?;
+        if governance == Governance::default() {
+            return Ok(Command::Describe { actor, conversation, version, wanted: update });
+        }
+        let (update, governance) = (Box::new(update), Box::new(governance));
+        Ok(Command::Govern { actor, conversation, version, update, governance })
     }
 }
 

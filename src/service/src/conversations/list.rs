@@ -2,16 +2,17 @@
 
 use std::cmp::Reverse;
 
-use roost_api::users::ConversationsQuery;
+use roost_api::users::ListQuery;
 use roost_protocol::current::{
     self as protocol, Arrange, ConversationOrder, ConversationShown, Conversations,
-    ConversationsPage, OneConversation,
+    ConversationsPage, Label, OneConversation,
 };
-use roost_protocol::limits::{MAX_ID_BYTES, MAX_PLACE_BYTES};
+use roost_protocol::limits::{MAX_ID_BYTES, MAX_LABEL_BYTES, MAX_PLACE_BYTES};
 use roost_protocol::size::MAX_PAGE_BYTES;
 use roost_protocol::{CompactString, ErrorBody, ErrorCode, build, format_compact};
 use roost_storage::Fault;
 use roost_storage::command::Command;
+use roost_storage::governance::{Controls, Permission};
 use roost_storage::model::{self, ConversationId, UserId};
 use roost_storage::notifications::PreferencesUpdate;
 use roost_storage::store::{Activity, ConversationSummary, View};
@@ -62,15 +63,18 @@ impl Service {
         &self,
         _: &Backend,
         user: &str,
-        query: ConversationsQuery,
+        query: ListQuery,
     ) -> Result<ConversationsPage, ErrorBody> {
-        let ConversationsQuery { order, after, limit, local } = query;
+        let ListQuery { order, after, limit, local, label, .. } = query;
+        let invalid_label =
+            || bad_request(format!("`label` must be 1 to {MAX_LABEL_BYTES} bytes long"));
+        let label = label.map(|text| Label::new(&text).ok_or_else(invalid_label)).transpose()?;
         let is_by_activity = order == Some(ConversationOrder::Activity);
         let max = if is_by_activity { MAX_PLACE_BYTES } else { MAX_ID_BYTES };
         check_text("after", after.as_deref(), max).map_err(|why| bad_request(why.message))?;
         let user = user_id(user)?;
         self.read_barrier_unless(local).await?;
-        let page = build!(Conversations { order, after, limit, applied: None });
+        let page = build!(Conversations { order, after, limit, label });
         self.reads.conversations(user, page).await
     }
 }
@@ -88,7 +92,8 @@ impl Reads {
         let applied = self.cluster.applied();
         let clock_ms = self.cluster.unix_ms();
         let found = self.view(move |view| {
-            conversations_page(view, clock_ms, &user, after, limit, request.times)
+            let label = request.label.as_ref().map(Label::as_str);
+            conversations_page(view, clock_ms, (&user, label), after, limit, request.times)
         });
         let (conversations, next) = found.await?;
         Ok(build!(ConversationsPage { conversations, more: next.is_some(), next, applied }))
@@ -167,7 +172,7 @@ impl Cursor {
 fn conversations_page(
     view: &View<'_>,
     clock_ms: u64,
-    user: &UserId,
+    (user, label): (&UserId, Option<&str>),
     mut after: Cursor,
     limit: usize,
     times: bool,
@@ -179,14 +184,14 @@ fn conversations_page(
         let chunk = BATCH_SIZE.min(limit - found.len());
         let (page, more): (Vec<_>, bool) = match &after {
             Cursor::ById(id) => {
-                let (page, more) = view.conversations(user, id.as_ref(), chunk, now_ms)?;
+                let (page, more) = view.labelled((user, label), id.as_ref(), chunk, now_ms)?;
                 let entries =
                     page.into_iter().map(|entry| (Cursor::ById(Some(entry.id.clone())), entry));
                 (entries.collect(), more)
             }
             Cursor::ByActivity(cursor) => {
                 let (page, more) =
-                    view.conversations_by_activity(user, cursor.as_ref(), chunk, now_ms)?;
+                    view.labelled_by_activity((user, label), cursor.as_ref(), chunk, now_ms)?;
                 let entries = page
                     .into_iter()
                     .map(|(cursor, entry)| (Cursor::ByActivity(Some(cursor)), entry));
@@ -227,9 +232,16 @@ fn summary_for_member(
     let own_reactions =
         summary.last.as_ref().map(|last| view.reacts(user, &summary.id, last)).transpose()?;
     let mentions_only = summary.wishes.is_quiet && view.mentions_only(&summary.id, user)?;
-    let join = terms_out(summary.record.terms)
-        .join
-        .filter(|_| summary.record.kind != model::ConversationKind::Direct);
+    let mut controls = view.controls(&summary.id)?;
+    let conversation = (&summary.id, &summary.record, &controls);
+    let may = view.allowed_actions((user, summary.role), conversation, now_ms)?;
+    let label = view.label_for(&summary.id, user)?;
+    // Released clients accept no third value for these. The stored terms have `admins`.
+    for permission in [Permission::Write, Permission::Add, Permission::Change] {
+        controls.set(permission, None);
+    }
+    let mut terms = terms_out(summary.record.terms, &controls);
+    terms.join.take_if(|_| summary.record.kind == model::ConversationKind::Direct);
     let stale_at_ms = if times { view.stale_at_ms(user, &summary, now_ms)? } else { None };
     let active_at_ms = match position {
         _ if !times => None,
@@ -240,7 +252,8 @@ fn summary_for_member(
     let mut summary = summary_out(summary);
     summary.delivered_to = (delivered_to > 0).then_some(delivered_to);
     (summary.active_at_ms, summary.stale_at_ms) = (active_at_ms, stale_at_ms);
-    (summary.mentions_only, summary.terms.join) = (mentions_only, join);
+    (summary.mentions_only, summary.terms, summary.label) = (mentions_only, terms, label);
+    summary.may = Some(may.into_iter().map(CompactString::const_new).collect());
     if let Some((last, own_reactions)) = summary.last.as_mut().zip(own_reactions) {
         mark_own(last, &own_reactions);
     }
@@ -267,7 +280,7 @@ pub(crate) fn summary_out(summary: ConversationSummary) -> protocol::Conversatio
         data: summary.card.data,
         version: summary.card.version,
         pins: summary.card.pinned,
-        terms: terms_out(model::Terms { is_open: None, ..record.terms }),
+        terms: terms_out(model::Terms { is_open: None, ..record.terms }, &Controls::default()),
         muted_until_ms: summary.muted_until_ms,
         pinned: preferences.is_pinned,
         hidden: preferences.hidden_at == Some(record.tail),

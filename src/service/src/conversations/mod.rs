@@ -4,8 +4,14 @@ pub(crate) mod change;
 pub(crate) mod list;
 pub(crate) mod admin;
 
-use roost_protocol::{build, current as protocol};
+use std::collections::BTreeMap;
+
+use roost_protocol::{CompactString, ErrorBody, build, current as protocol};
+use roost_storage::governance::{Allowed, Controls, Governance, Permission};
 use roost_storage::model;
+
+use crate::convert::user_id;
+use crate::errors::field;
 
 /// A conversation's kind, for the store.
 pub(crate) fn conversation_kind(kind: protocol::ConversationKind) -> model::ConversationKind {
@@ -41,15 +47,46 @@ pub(crate) fn terms(terms: protocol::Terms) -> model::Terms {
     }
 }
 
+/// The store's permissions, each with the protocol's. Both list them in one order.
+fn permissions() -> impl Iterator<Item = (Permission, protocol::Permission)> {
+    Permission::ALL.into_iter().zip(protocol::Permission::ALL.iter().copied())
+}
+
+/// What [`terms`] leaves out, and the labels, for the store.
+pub(crate) fn governance(
+    terms: protocol::Terms,
+    label: Option<&str>,
+    labels: &BTreeMap<CompactString, CompactString>,
+) -> Result<Governance, ErrorBody> {
+    let mut controls = build!(Controls { slow_ms: terms.slow_ms, managed: terms.managed });
+    let basic = terms_out(self::terms(terms), &Controls::default());
+    for (stored, named) in permissions() {
+        let who = terms.who(named).filter(|who| Some(*who) != basic.who(named));
+        controls.set(
+            stored,
+            who.map(|who| match who {
+                protocol::Allowed::Members => Allowed::Members,
+                protocol::Allowed::Admins => Allowed::Admins,
+                _ => Allowed::Backend,
+            }),
+        );
+    }
+    let labels = labels.iter().map(|(user, label)| Ok((user_id(user)?, label.clone())));
+    let labels = field("labels", labels.collect())?;
+    Ok(build!(Governance { controls, label: label.map(Into::into), labels }))
+}
+
 /// A conversation's permissions, for clients.
-pub(crate) fn terms_out(terms: model::Terms) -> protocol::Terms {
+pub(crate) fn terms_out(terms: model::Terms, controls: &Controls) -> protocol::Terms {
     let who = |who| match who {
         model::Who::Members => protocol::Who::Members,
         model::Who::Admins => protocol::Who::Admins,
     };
     let model::Terms { write, add, change, hides_past, is_open } = terms;
     let past = |hides| if hides { protocol::Past::Joined } else { protocol::Past::All };
-    build!(protocol::Terms {
+    let mut terms = build!(protocol::Terms {
+        slow_ms: controls.slow_ms,
+        managed: controls.managed,
         write: write.map(who),
         add: add.map(who),
         change: change.map(who),
@@ -59,5 +96,27 @@ pub(crate) fn terms_out(terms: model::Terms) -> protocol::Terms {
         } else {
             protocol::Joining::Added
         }),
-    })
+    });
+    for (stored, named) in permissions() {
+        let who = controls.who(stored).map(|who| match who {
+            Allowed::Members => protocol::Allowed::Members,
+            Allowed::Admins => protocol::Allowed::Admins,
+            _ => protocol::Allowed::Backend,
+        });
+        terms.set(named, who.or(terms.who(named)));
+    }
+    terms
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_store_and_the_protocol_list_the_same_permissions() {
+        assert_eq!(Permission::ALL.len(), protocol::Permission::ALL.len());
+        for (stored, named) in permissions() {
+            assert_eq!(format!("{stored:?}"), format!("{named:?}"));
+        }
+    }
 }

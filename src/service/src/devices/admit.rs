@@ -8,7 +8,7 @@ use roost_cluster::{ClaimTime, SubmitError, host};
 use roost_config::auth::Credential;
 use roost_protocol::current::{Connect, Connected, Limits};
 use roost_protocol::limits::window_size;
-use roost_protocol::{ErrorBody, ErrorCode, build};
+use roost_protocol::{CloseCode, ErrorBody, ErrorCode, build};
 use roost_storage::command::Command;
 use roost_storage::model::{DeviceId, UserId};
 use roost_storage::planted::{self, Bug};
@@ -19,8 +19,10 @@ use super::resume::{ClientPosition, MAX_AFTER, Numbers, Start};
 use super::session::DeviceSession;
 use crate::convert::device_id;
 use crate::errors::{bad_request, error, submit_error};
-use crate::hub::notifier::Notifier;
+use crate::hub::notifier::{Notifier, REPLACED};
 use crate::hub::registry::{Registration, UntimestampedSession};
+use crate::policies::metering::REQUESTS_PER_CONNECTION;
+use crate::policies::rates::Allowance;
 use crate::{Lease, Service, providers};
 
 /// Delay before asking the leader again for a connection's timestamp.
@@ -73,6 +75,7 @@ pub async fn admit(
     service.await_start().await;
     service.check_fit()?;
     let lease = Lease::new(authorize(service, &connect, &device).await?);
+    let requests = [Allowance::Requests.times(REQUESTS_PER_CONNECTION)];
     let deadline = service.deadline();
 
     let arrival = service.hub.arrival();
@@ -85,6 +88,8 @@ pub async fn admit(
         Some(rejection) => return Err(rejection),
         None => {}
     }
+    // Not before: a revoked token must not use up its user's allowance.
+    Box::pin(service.meter(&lease.user, &requests)).await?;
     let user = lease.user.clone();
     let expires_at_ms = lease.expires_at_ms;
     let kind = device_kind(connect.device.kind);
@@ -103,8 +108,13 @@ pub async fn admit(
     };
 
     let now_ms = service.cluster.unix_ms();
-    let registration =
-        service.hub.register(&user, (&device, kind), (arrival, since), now_ms, notifier);
+    let registration = service.hub.register(
+        &user,
+        (&device, kind),
+        (arrival, since),
+        now_ms,
+        Arc::clone(&notifier),
+    );
     match since {
         Some(since) => service.cluster.claim_device(&user, &device, since),
         None => claim_later(service, registration.untimestamped(), &user, &device),
@@ -121,10 +131,11 @@ pub async fn admit(
     }
     let cursor = match service.reads.device(&user, &device)? {
         Some(record) => record.cursor,
-        None if service.reads.was_removed(&user, &device)? => {
-            return Err(error(ErrorCode::Unauthorized, "this device was removed"));
+        None if service.reads.why_gone(&user, &device)? == Some(CloseCode::Replaced) => {
+            notifier.set_flag(REPLACED);
+            0
         }
-        None => 0,
+        None => return Err(error(ErrorCode::Unauthorized, "this device was removed")),
     };
 
     let position = ClientPosition {

@@ -1,23 +1,21 @@
 //! Registers a session's device in the store.
 //!
 //! A device is registered on connect and once a day, since a user's least recently used device is evicted for a new one.
-//! A device that is evicted while connected registers again with its next acknowledgement.
-
-use std::sync::Arc;
+//! An evicted device's connection is closed, so a user has no more connections than devices.
 
 use parking_lot::Mutex;
-use roost_cluster::{Committed, Pending, SubmitError};
-use roost_protocol::{ErrorBody, ErrorCode};
-use roost_storage::command::{Command, Rejection, Reply};
+use roost_cluster::Committed;
+use roost_protocol::{CloseCode, ErrorBody, ErrorCode};
+use roost_storage::command::{Command, Reply};
 use roost_storage::limits::DEVICE_USE_MS;
 use roost_storage::model::{DeviceId, DeviceKind, UserId};
 use roost_storage::version;
 use tokio::sync::RwLock;
 use tokio::time::Instant;
 
-use crate::errors::{submit_error, unexpected_reply};
-use crate::hub::notifier::Notifier;
-use crate::policies::rates::Allowances;
+use crate::errors::unexpected_reply;
+use crate::policies::rates::{Allowance, Allowances};
+use crate::requests::submit::Failure;
 use crate::{Lease, Service};
 
 /// A connection's user and device.
@@ -43,11 +41,11 @@ impl DeviceSession {
         self.lease.check_as(service, Some(&self.device))
     }
 
-    /// Whether the device was removed, or its token revoked.
-    pub fn has_ended(&self, service: &Service) -> Result<bool, ErrorBody> {
+    /// Why the connection is to end, if the device is gone or its token revoked.
+    pub fn why_ended(&self, service: &Service) -> Result<Option<CloseCode>, ErrorBody> {
         match self.check(service) {
-            Ok(()) => service.reads.was_removed(&self.user, &self.device),
-            Err(why) if why.code == ErrorCode::Unauthorized => Ok(true),
+            Ok(()) => service.reads.why_gone(&self.user, &self.device),
+            Err(why) if why.code == ErrorCode::Unauthorized => Ok(Some(CloseCode::Unauthorized)),
             Err(why) => Err(why),
         }
     }
@@ -67,45 +65,20 @@ impl DeviceSession {
         }) {
             return Ok(());
         }
-        let done = service.cluster.submit(self.registration(), deadline).await;
-        match done.map_err(|why| submit_error(&why))? {
+        let mut taken = None;
+        if existing.is_none_or(|record| record.kind != self.kind) {
+            taken = Box::pin(service.meter(&self.user, &[Allowance::Devices.times(1)])).await?;
+            service.hub.usage.wrote(&self.user, (0, 0), Instant::now());
+        }
+        let (user, device, kind) = (self.user.clone(), self.device.clone(), self.kind);
+        let done = service.cluster.submit(Command::RegisterDevice { user, device, kind }, deadline);
+        let done = done.await.map_err(Failure::Submit);
+        taken.into_iter().for_each(|taken| service.settle(*taken, &done));
+        match done? {
             Committed { reply: Reply::Cursor { .. }, index } => {
                 service.reads.wait(index, deadline).await
             }
             _ => Err(unexpected_reply()),
         }
-    }
-
-    fn registration(&self) -> Command {
-        let (user, device, kind) = (self.user.clone(), self.device.clone(), self.kind);
-        Command::RegisterDevice { user, device, kind }
-    }
-
-    /// Submits an acknowledgement. If the device was evicted, registers it again and retries; a removed device stays
-    /// removed.
-    pub(crate) fn submit(
-        self: &Arc<Self>,
-        service: &Arc<Service>,
-        notifier: &Arc<Notifier>,
-        command: Command,
-        deadline: Instant,
-    ) -> Pending {
-        let submitted = service.cluster.submit(command.clone(), deadline);
-        let (service, notifier, device_session) =
-            (Arc::clone(service), Arc::clone(notifier), Arc::clone(self));
-        Box::pin(async move {
-            let result = submitted.await;
-            let unknown = matches!(&result, Err(SubmitError::Rejected(Rejection::NotFound(what))) if what == "device");
-            if !unknown {
-                return result;
-            }
-            // By then this node has seen all that happened to the device.
-            service.cluster.read_barrier(deadline).await?;
-            if notifier.is_removed() {
-                return result;
-            }
-            service.cluster.submit(device_session.registration(), deadline).await?;
-            service.cluster.submit(command, deadline).await
-        })
     }
 }

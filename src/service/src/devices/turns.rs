@@ -1,10 +1,17 @@
 //! Keeps a session's commands in order in the log, even if one has to wait or be resubmitted.
 //!
 //! Each command holds a [`Turn`], a position in a FIFO chain. Commands that are conditional on the same version of the
-//! cluster's settings may be pipelined: if one is rejected as stale, so are the later ones.
+//! cluster's settings and of their user's access may be pipelined: if one is rejected as stale, so are the later ones.
 
+use std::time::Duration;
+
+use roost_cluster::MAX_DEFERRAL;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
+use tokio::time::Instant;
+
+/// A session's read marks that follow each other faster than this are not deferred: it may be working through a list.
+const MIN_READ_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The tail of a session's command order.
 #[derive(Debug, Default)]
@@ -14,6 +21,8 @@ pub struct Turns {
     version: Option<u64>,
     /// The settings version on which the last command may still be submitted, and the signal of its [`Slot`].
     slot: Option<(u64, oneshot::Receiver<()>)>,
+    /// When the last read mark was submitted.
+    read_at: Option<Instant>,
 }
 
 /// Permission to submit a command before its turn, conditional on a settings version. If the slot is dropped, later
@@ -31,6 +40,8 @@ pub(crate) struct Slot {
 pub(crate) struct Turn {
     before: Option<oneshot::Receiver<()>>,
     _next: oneshot::Sender<()>,
+    /// Whether an earlier command may be waiting for the next entry.
+    follows_deferred: bool,
 }
 
 /// Nothing is sent on the channel: closing it ends the turn.
@@ -49,7 +60,13 @@ impl Turns {
     pub(crate) fn next(&mut self, version: Option<u64>) -> Turn {
         let (next, last) = oneshot::channel();
         (self.version, self.slot) = (version, None);
-        Turn { before: self.last.replace(last), _next: next }
+        let follows_deferred = self.read_at.is_some_and(|at| at.elapsed() < MAX_DEFERRAL);
+        Turn { before: self.last.replace(last), _next: next, follows_deferred }
+    }
+
+    /// Records a read mark, and returns whether it may be deferred.
+    pub(crate) fn defers_read(&mut self, now: Instant) -> bool {
+        self.read_at.replace(now).is_none_or(|last| now >= last + MIN_READ_INTERVAL)
     }
 
     /// Like [`Self::next`], for a command that is checked first and then submitted on this version.
@@ -81,6 +98,11 @@ impl Slot {
 }
 
 impl Turn {
+    /// Whether it would wait for a command that may be deferred.
+    pub(crate) fn is_behind_deferred(&mut self) -> bool {
+        self.follows_deferred && !is_over(&mut self.before)
+    }
+
     /// Waits until all earlier turns have ended.
     pub(crate) async fn wait_for_earlier(&mut self) {
         if let Some(before) = self.before.take() {

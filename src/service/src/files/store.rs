@@ -110,6 +110,7 @@ impl Service {
         let state = self.bucket().await?;
         self.require_version(version::FILE_BUCKETS)?;
         let previous = self.reads.view(|view| view.relocation()).await?.map(|it| it.from);
+        let is_settled = previous.is_none();
         let (to, mut version) = (destination(&state, &change, previous)?, state.version);
         let new_bucket = to.clone().filter(|_| to != state.destination);
         if let Some(at) = &new_bucket {
@@ -131,9 +132,18 @@ impl Service {
         }
         if let Some(to) = new_bucket.filter(|_| has_objects(&state)) {
             self.require_version(version::RELOCATIONS)?;
+            // Otherwise the operator would be told to delete the old folder, which is the only one.
+            let is_renamed = match &state.destination {
+                Some(old) if is_settled => self.cluster.is_same_folder(&to, old).await,
+                _ => false,
+            };
             self.commit(Command::Bucket(BucketCommand::Relocate { version, to: to.into() }))
                 .await?;
             version += 1;
+            if is_renamed {
+                self.commit(Command::Bucket(BucketCommand::Relocated { version, upto: None }))
+                    .await?;
+            }
         }
         let (to, after_ms) = (to.map(Box::new), change.after_ms.unwrap_or(after_ms(&state)));
         self.commit(Command::Bucket(BucketCommand::Set {

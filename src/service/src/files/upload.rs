@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::stream::{BoxStream, StreamExt as _};
-use parking_lot::Mutex;
 use roost_api::files::NewFile;
 use roost_cluster::{FileError, FileWriter, SubmitError};
 use roost_config::auth::Rights;
@@ -24,7 +23,7 @@ use crate::errors::{bad_request, error, field, unexpected_reply};
 use crate::limits::{MIN_TRANSFER_BYTES, TRANSFER_TIMEOUT, check_text};
 use crate::policies::rates::Allowance;
 use crate::settings::active;
-use crate::{Authenticated, Service, policies};
+use crate::{Authenticated, Service};
 
 /// The media type of a file that names none.
 const DEFAULT_CONTENT_TYPE: &str = "application/octet-stream";
@@ -195,6 +194,7 @@ impl Service {
         (offset, length): (u64, Option<u64>),
         body: Body<'_>,
     ) -> Result<UploadState, UploadError> {
+        self.meter_upload(by).await?;
         let slot = self.slot_of(by);
         let _permit = slot.upload_permit(length).await;
         let record = self.own_upload(by, id).await?;
@@ -219,6 +219,7 @@ impl Service {
 
     /// Deletes an upload, or a file that was never sent.
     pub async fn cancel_upload(&self, by: &Authenticated, id: &str) -> Result<(), ErrorBody> {
+        self.meter_upload(by).await?;
         let record = self.own_upload(by, id).await?;
         let (owner, id) = (record.owner.ok_or_else(no_file)?, record.upload.file.id);
         self.commit(Command::CancelFile { owner, id }).await.map(drop)
@@ -299,17 +300,41 @@ impl Service {
         metadata: &str,
     ) -> Result<(FileRecord, Option<u64>), ErrorBody> {
         let deadline = self.deadline();
+        let mut taken = None;
         if let Some(by) = by.filter(|by| by.rights < Rights::Backend) {
-            let rates = policies::rates::of(&active::fresh(self, deadline).await?.policies);
+            active::fresh(self, deadline).await?;
             by.check_not_revoked(self)?;
-            self.rate_limiters.take(
-                rates,
-                owner,
-                &Mutex::default(),
-                Allowance::Changes,
-                Instant::now(),
-            )?;
+            let is_new = !self.reads.read_inline(|view| view.has_upload(owner, &upload))?;
+            let bytes = if is_new { upload.file.size } else { 0 };
+            let [write, request] = [Allowance::Changes, Allowance::Uploads].map(|it| it.times(1));
+            taken = self.meter(owner, &[write, request, Allowance::FileBytes.times(bytes)]).await?;
+            self.hub.usage.wrote(owner, (bytes, 0), Instant::now());
         }
+        let begun = self.commit_upload(owner, upload, metadata, deadline).await;
+        if let (Some(taken), Err(why)) = (taken, &begun)
+            && why.code != ErrorCode::NotAvailable
+        {
+            self.refund(&taken);
+        }
+        begun
+    }
+
+    /// Counts a user's request about an upload that has begun.
+    async fn meter_upload(&self, by: &Authenticated) -> Result<(), ErrorBody> {
+        if by.rights < Rights::Backend {
+            self.meter(&by.user, &[Allowance::Uploads.times(1)]).await?;
+            self.hub.usage.wrote(&by.user, (0, 0), Instant::now());
+        }
+        Ok(())
+    }
+
+    async fn commit_upload(
+        &self,
+        owner: &UserId,
+        upload: Upload,
+        metadata: &str,
+        deadline: Instant,
+    ) -> Result<(FileRecord, Option<u64>), ErrorBody> {
         if let Err(why) = self.cluster.check_space(upload.file.size).await {
             // An upload that is resumed has some of its bytes on the disks already.
             self.read_barrier().await?;
@@ -387,5 +412,7 @@ async fn copy_body(
         let existing_len = usize::try_from(skipped.saturating_sub(count)).unwrap_or(usize::MAX);
         count += chunk.len() as u64;
         writer.write(chunk.get(existing_len..).unwrap_or_default()).await?;
+        // A fast client always has more, and sends would wait for the thread.
+        tokio::task::yield_now().await;
     }
 }

@@ -63,7 +63,7 @@ impl Service {
         let readings = readings.collect::<Result<Vec<_>, _>>()?;
         self.read_barrier().await?;
         by.check_not_revoked(self)?;
-        let now_ms = self.cluster.unix_ms();
+        let now_ms = self.unix_ms();
         let is_backend = by.rights >= Rights::Backend;
         let readable = self.reads.view(move |view| {
             let find = |request: DownloadRequest| {
@@ -140,7 +140,7 @@ impl Service {
         if download_request.id.to_string() != id {
             return Err(invalid());
         }
-        if until_ms <= self.cluster.unix_ms() {
+        if until_ms <= self.unix_ms() {
             return Err(forbidden("this URL has expired"));
         }
         let rights = match (is_user_token, is_admin) {

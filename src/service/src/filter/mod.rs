@@ -31,6 +31,7 @@ use crate::Service;
 use crate::errors::error;
 use crate::limits::{MAX_FILTER_REASON_BYTES, check_bytes, check_text};
 use crate::messages::message_body;
+use crate::requests::shares::Sender;
 use crate::settings::active::Active;
 use crate::webhooks::call::{Call, Caller};
 
@@ -252,7 +253,9 @@ async fn apply_filter(
     kind: Kind,
     payload: &Value,
 ) -> Result<Option<Rewrite>, ErrorBody> {
-    let _slot = service.filter.shares.enter(sender, service.deadline()).await?;
+    let share =
+        service.reads.shares.wait(Sender::FilterCalls(sender.clone()), 1, service.deadline());
+    let _share = share.await.map_err(|_| shares::exceeded())?;
     let started = Instant::now();
     let verdict = service.filter.request_verdict(settings, sender, kind, payload).await;
     let (outcome, result) = match (verdict, settings.otherwise) {

@@ -1,17 +1,15 @@
-//! Per-user limits on filter calls, so that one user cannot starve the others.
+//! Per-user limits on filter calls for streaming messages, so that one user cannot starve the others.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{ConversationId, UserId};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
 use crate::errors::error;
-use crate::limits::{FILTER_CALLS_PER_USER, FILTERED_PIECES_PER_SECOND};
+use crate::limits::FILTERED_PIECES_PER_SECOND;
 
 const SECOND: Duration = Duration::from_secs(1);
 /// Users whose share is remembered before the idle ones are forgotten.
@@ -24,14 +22,13 @@ pub(crate) struct Shares(Mutex<HashMap<UserId, Share>>);
 
 #[derive(Debug)]
 struct Share {
-    calls: Arc<Semaphore>,
     /// Leaky bucket state: when the user's calls for streaming messages will have drained.
     busy_until: Instant,
     /// The last few messages that had a piece in the past two seconds, and when.
     messages: Vec<((ConversationId, u64), Instant)>,
 }
 
-fn exceeded() -> ErrorBody {
+pub(super) fn exceeded() -> ErrorBody {
     error(ErrorCode::RateLimited, "this user's share of the message filter is used up")
         .after_ms(500)
 }
@@ -40,28 +37,10 @@ impl Shares {
     fn of(&self, user: &UserId) -> MappedMutexGuard<'_, Share> {
         let (mut all, now) = (self.0.lock(), Instant::now());
         if all.len() >= EVICT_ABOVE_USERS && all.len() == all.capacity() {
-            all.retain(|_, share| share.busy_until > now || Arc::strong_count(&share.calls) > 1);
+            all.retain(|_, share| share.busy_until > now);
         }
-        let new = || Share {
-            calls: Arc::new(Semaphore::new(FILTER_CALLS_PER_USER)),
-            busy_until: now,
-            messages: Vec::new(),
-        };
+        let new = || Share { busy_until: now, messages: Vec::new() };
         MutexGuard::map(all, |all| all.entry(user.clone()).or_insert_with(new))
-    }
-
-    /// Waits for a slot among a user's concurrent calls.
-    pub(super) async fn enter(
-        &self,
-        user: &UserId,
-        deadline: Instant,
-    ) -> Result<OwnedSemaphorePermit, ErrorBody> {
-        let calls = Arc::clone(&self.of(user).calls);
-        timeout_at(deadline, calls.acquire_owned())
-            .await
-            .ok()
-            .and_then(Result::ok)
-            .ok_or_else(exceeded)
     }
 
     /// Reserves a filter call for a streaming message, and returns when it may start. Only a piece of the message
@@ -101,12 +80,5 @@ mod tests {
         assert_eq!((times.len(), times[9], times[19]), (20, now, now + SECOND));
         assert_eq!((0..1_000).filter_map(|seq| chunk(&bot, seq)).collect::<Vec<_>>(), [now; 10]);
         assert_eq!(chunk(&ann, 2), Some(now));
-
-        let mut permits = Vec::new();
-        while let Ok(permit) = shares.enter(&eve, now + SECOND).await {
-            permits.push(permit);
-        }
-        assert_eq!(permits.len(), FILTER_CALLS_PER_USER);
-        assert!(shares.enter(&ann, now + 2 * SECOND).await.is_ok());
     }
 }

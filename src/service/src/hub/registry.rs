@@ -92,6 +92,7 @@ pub struct Hub {
     pub(crate) live: Live,
     pub(crate) profiles: ProfileWatches,
     pub(crate) wechat_watches: Watches,
+    pub(crate) usage: Arc<crate::usage::Counts>,
 }
 
 impl Hub {
@@ -114,6 +115,7 @@ impl Hub {
             live: Live::default(),
             profiles: ProfileWatches::default(),
             wechat_watches: Watches::default(),
+            usage: Arc::default(),
         })
     }
 
@@ -336,6 +338,11 @@ impl Observer for Hub {
             return;
         }
         let (mut blocked, mut grown) = (Vec::new(), Vec::new());
+        let end = |user, device: Option<&DeviceId>, flag| {
+            let sessions = users.get::<UserId>(user).into_iter().flatten();
+            let ended = sessions.filter(|entry| device.is_none_or(|it| *it == entry.device));
+            ended.for_each(|entry| entry.notifier.set_flag(flag));
+        };
         for effect in effects {
             match effect {
                 Effect::QueueGrew { user, seq } => {
@@ -352,19 +359,12 @@ impl Observer for Hub {
                         self.subscribers.changed([user]);
                     }
                 }
-                Effect::DeviceRemoved { user, device } => {
-                    let sessions = users.get(user).into_iter().flatten();
-                    sessions
-                        .filter(|entry| entry.device == *device)
-                        .for_each(|entry| entry.notifier.set_flag(REMOVED));
+                Effect::DeviceRemoved { user, device } => end(user, Some(device), REMOVED),
+                // A new device has taken its place.
+                Effect::CursorMoved { user, device, cursor: 0 } => {
+                    end(user, Some(device), REPLACED);
                 }
-                Effect::SignedOut { user } => {
-                    users
-                        .get(user)
-                        .into_iter()
-                        .flatten()
-                        .for_each(|entry| entry.notifier.set_flag(REMOVED));
-                }
+                Effect::SignedOut { user } => end(user, None, REMOVED),
                 Effect::Barred { user, by } => {
                     let sessions = users.get(user).into_iter().flatten();
                     blocked.extend(sessions.map(|entry| (Arc::clone(&entry.notifier), by)));
@@ -448,6 +448,10 @@ impl Observer for Hub {
 
     fn live(&self, view: &View<'_>, events: Vec<LiveEvent>) -> Result<Vec<Gap>, Fault> {
         signals::deliver(self, view, events)
+    }
+
+    fn usage(&self) -> Vec<u8> {
+        serde_json::to_vec(&self.usage.report()).unwrap_or_default()
     }
 
     fn turn_away(&self) {

@@ -7,13 +7,14 @@ use roost_api::imports::{
 use roost_protocol::current::{ConversationKind, FileRef, Profile};
 use roost_protocol::limits::{MAX_CONVERSATION_KEY_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 use roost_protocol::{ErrorBody, build};
+use roost_storage::governance::Governance;
 use roost_storage::imports::{
     Description, Details, FormerMember, Import, ImportedMember, ImportedMessage, ImportedRelation,
     Position, Restriction, Source, Step,
 };
 use roost_storage::model::{Extras, FileId, Progress, UserId};
 
-use crate::conversations::terms;
+use crate::conversations::{governance, terms};
 use crate::convert::{client_id, device_id, user_id};
 use crate::errors::{bad_request, field};
 use crate::limits::{check_count, check_data, check_text};
@@ -79,6 +80,9 @@ pub(super) fn source(it: &ImportSource) -> Result<Source, ErrorBody> {
     check_text("key", it.key.as_deref(), MAX_CONVERSATION_KEY_BYTES)?;
     match (it.kind, &it.key, &it.users[..]) {
         (ConversationKind::Direct, None, [a, b]) => Ok(Source::Direct([user_id(a)?, user_id(b)?])),
+        (ConversationKind::Direct, Some(key), [a, b]) => {
+            Ok(Source::KeyedDirect(key.into(), [user_id(a)?, user_id(b)?]))
+        }
         (ConversationKind::Group, Some(key), []) => Ok(Source::Group(key.into())),
         (ConversationKind::Channel, Some(key), []) => Ok(Source::Channel(key.into())),
         _ => Err(bad_request("a direct conversation has two `users`, and any other a `key`")),
@@ -103,14 +107,25 @@ pub(super) fn part(
         (false, _) => Import::Begin(source.clone()),
     }));
     let outline = field("outline", hash(&part.outline))?;
+    let governance = governance_of(&part)?;
     let mut push_step = |at, step, mut details: Details| {
         let (source, is_plain) = (source.clone(), !has_details && details == Details::default());
         details.outline = outline;
-        steps.push(if is_plain {
-            Import::Continue { source, at, step }
-        } else {
-            Import::ContinueWith { source, at, step, details }
-        });
+        steps.push(
+            if governance != Governance::default() && !matches!(step, Step::Messages { .. }) {
+                Import::ContinueGoverned {
+                    source,
+                    at,
+                    step,
+                    details,
+                    governance: governance.clone(),
+                }
+            } else if is_plain {
+                Import::Continue { source, at, step }
+            } else {
+                Import::ContinueWith { source, at, step, details }
+            },
+        );
     };
     if !part.messages.is_empty() {
         let (count, hash) = (part.messages.len() as u64, field("hash", hash(&part.hash))?);
@@ -145,6 +160,16 @@ pub(super) fn part(
         None => {}
     }
     Ok(steps)
+}
+
+fn governance_of(part: &ImportPart) -> Result<Governance, ErrorBody> {
+    let description = part.description.as_ref();
+    let labels = part
+        .members
+        .iter()
+        .filter_map(|it| Some((it.user.as_str().into(), it.label.as_ref()?.into())));
+    let terms = description.map(|it| it.terms).unwrap_or_default();
+    governance(terms, description.and_then(|it| it.label.as_deref()), &labels.collect())
 }
 
 fn hash(text: &str) -> Result<u128, ErrorBody> {

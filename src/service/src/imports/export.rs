@@ -58,7 +58,8 @@ impl Service {
                 || export.members(after_member.as_ref(), &mut page.members)?;
             Ok(Some(page))
         });
-        found.await?.ok_or_else(|| error(ErrorCode::NotFound, "conversation not found"))
+        let found = crate::Requester::Export.scope(found).await?;
+        found.ok_or_else(|| error(ErrorCode::NotFound, "conversation not found"))
     }
 }
 
@@ -89,7 +90,8 @@ impl Export<'_, '_> {
                 name: record.name.clone().filter(|name| !name.is_empty()),
                 picture: details.picture.map(Into::into),
                 data: details.data,
-                terms: terms_out(record.terms),
+                terms: terms_out(record.terms, &view.controls(id)?),
+                label: view.shared_label(id)?.map(Into::into),
                 retention: retention_out(record.retention),
                 pins: details.pinned,
                 banned: view.banned(id)?.iter().map(UserId::to_string).collect(),
@@ -195,6 +197,7 @@ impl Export<'_, '_> {
                 muted_until_ms: view.shown_mute(id, (user, member.role), self.now_ms)?,
                 quiet: preferences.is_quiet,
                 mentions_only: view.mentions_only(id, user)?,
+                label: view.member_label(id, user)?.map(Into::into),
                 pinned: preferences.is_pinned,
                 hidden: preferences.hidden_at == Some(record.tail),
             }));

@@ -216,10 +216,10 @@ fn subject(step: &Import) -> String {
         | Import::Adopt(source)
         | Import::AdoptUnchanged { source, .. }
         | Import::ContinueWith { source, .. }
+        | Import::ContinueGoverned { source, .. }
         | Import::Continue { source, .. } => match source {
             Source::Direct([user, other]) => format!("{user}, {other}"),
-            Source::Group(key) | Source::Channel(key) => key.to_string(),
-            _ => String::new(),
+            _ => source.key().map(ToString::to_string).unwrap_or_default(),
         },
         _ => String::new(),
     }

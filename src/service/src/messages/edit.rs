@@ -1,75 +1,96 @@
 //! Editing and recalling a message.
 
 use roost_api::Deleted;
-use roost_api::conversations::EditRequest;
-use roost_protocol::current::{Body, Done, Edit, Recall};
+use roost_api::conversations::{EditRequest, MessageEdited};
+use roost_protocol::current::{Body, Edit, Recall};
 use roost_protocol::limits::MAX_BODY_BYTES;
 use roost_protocol::{ErrorBody, ErrorCode, build};
 use roost_storage::command::{Actor, Amendment, Command, Revision};
-use roost_storage::messages::{PostRequest, StreamingEnd};
+use roost_storage::messages::{PostRequest, StreamingEnd, VersionedEdit};
 use roost_storage::store::HistoryRange;
 use roost_storage::version;
 use serde_json::{Value, json};
 
 use super::{body_field, message_body};
 use crate::convert::{client_id, conversation_id};
-use crate::errors::error;
+use crate::errors::{bad_request, error};
 use crate::filter::question::Content;
-use crate::limits::{check_bytes, check_data};
+use crate::limits::{check_bytes, check_message_data};
 use crate::reads::shown_ms;
 use crate::requests::backend::unique_key;
 use crate::requests::write::{Encoder, Write};
+use crate::signals::shown::as_amendment;
 use crate::{Backend, Service};
 
 impl Write for Edit {
     fn encode(&self, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
-        let body = self.body.clone().map(Body::into_bytes);
-        check_bytes("body", body.as_ref().map_or(0, |body| body.len()), MAX_BODY_BYTES)?;
-        self.data.as_ref().map_or(Ok(()), check_data)?;
-        let (conversation, seq) = (conversation_id(&self.conversation)?, self.seq);
-        let (client_id, attempt) = (client_id(&self.client_id)?, by.attempt);
-        let is_plain = self.data.is_none() && !self.interrupted && !self.is_final;
-        // Use the oldest command format that can express the edit.
-        let command = |asked, body| match (by.actor(), body, asked) {
-            (Actor::User(user), Some(body), None) if is_plain => {
-                let revision = Revision::Edit { body };
-                Command::Revise { user, conversation, seq, client_id, attempt, revision }
-            }
-            (Actor::User(user), Some(body), asked) if is_plain => Command::Post {
-                user,
+        let command = unconditional(self, by)?;
+        if self.follows.is_some() && self.version.is_none() {
+            return Err(bad_request("`follows` needs `version`"));
+        }
+        // Until all nodes are upgraded, a device's condition is ignored, as older nodes do: its outbox must not stall.
+        let is_ignored = by.is_device && by.version < version::MESSAGE_VERSIONS;
+        if !self.streaming && (self.version.is_none() || is_ignored) {
+            return Ok(command);
+        }
+        let Some(end) = as_amendment(&command) else { return Ok(command) };
+        let mut edit = VersionedEdit::new(end);
+        edit.version = self.version;
+        edit.follows = self.follows.as_deref().map(client_id).transpose()?;
+        edit.restarts = self.streaming;
+        Ok(Command::EditVersion(Box::new(edit)))
+    }
+}
+
+/// The command for an edit, without its condition and its `streaming`.
+fn unconditional(edit: &Edit, by: &Encoder<'_>) -> Result<Command, ErrorBody> {
+    let body =
+        edit.body.clone().or_else(|| edit.streaming.then(Body::default)).map(Body::into_bytes);
+    check_bytes("body", body.as_ref().map_or(0, |body| body.len()), MAX_BODY_BYTES)?;
+    edit.data.as_ref().map_or(Ok(()), check_message_data)?;
+    let (conversation, seq) = (conversation_id(&edit.conversation)?, edit.seq);
+    let (client_id, attempt) = (client_id(&edit.client_id)?, by.attempt);
+    let is_plain = edit.data.is_none() && !edit.interrupted && !edit.is_final;
+    // Use the oldest command format that can express the edit.
+    let command = |asked, body| match (by.actor(), body, asked) {
+        (Actor::User(user), Some(body), None) if is_plain => {
+            let revision = Revision::Edit { body };
+            Command::Revise { user, conversation, seq, client_id, attempt, revision }
+        }
+        (Actor::User(user), Some(body), asked) if is_plain => Command::Post {
+            user,
+            client_id,
+            attempt,
+            asked,
+            wanted: PostRequest::Edit { conversation, seq, body },
+        },
+        (actor, body, asked) => {
+            let mut end = StreamingEnd::new(Amendment {
+                actor,
+                conversation,
+                seq,
                 client_id,
                 attempt,
                 asked,
-                wanted: PostRequest::Edit { conversation, seq, body },
-            },
-            (actor, body, asked) => {
-                let mut end = StreamingEnd::new(Amendment {
-                    actor,
-                    conversation,
-                    seq,
-                    client_id,
-                    attempt,
-                    asked,
-                    body,
-                    data: self.data.clone(),
-                    interrupts: self.interrupted,
-                });
-                end.is_final = self.is_final;
-                if end.is_final {
-                    Command::EndStreaming(Box::new(end))
-                } else {
-                    Command::Amend(Box::new(end.edit))
-                }
+                body,
+                data: edit.data.clone(),
+                interrupts: edit.interrupted,
+            });
+            end.is_final = edit.is_final;
+            if end.is_final {
+                Command::EndStreaming(Box::new(end))
+            } else {
+                Command::Amend(Box::new(end.edit))
             }
-        };
-        // The filter cannot rewrite a body that it was not shown.
-        let Some(rewrite) = by.rewrite.filter(|_| body.is_some()) else {
-            return Ok(command(None, body));
-        };
-        // A retry is recognized by what the user sent.
-        let original = command.clone()(None, body).fingerprint();
-        Ok(command(original, Some(rewrite.body.clone())))
-    }
+        }
+    };
+    // The filter cannot rewrite a body that it was not shown.
+    let Some(rewrite) = by.rewrite.filter(|_| edit.body.is_some()) else {
+        return Ok(command(None, body));
+    };
+    // A retry is recognized by what the user sent.
+    let original = command.clone()(None, body).fingerprint();
+    Ok(command(original, Some(rewrite.body.clone())))
 }
 
 impl Content for Edit {
@@ -110,8 +131,18 @@ impl Service {
         id: &str,
         seq: u64,
         change: EditRequest,
-    ) -> Result<Done, ErrorBody> {
-        let EditRequest { body, body_base64, data, interrupted, is_final, client_id, .. } = change;
+    ) -> Result<MessageEdited, ErrorBody> {
+        let EditRequest {
+            body,
+            body_base64,
+            data,
+            interrupted,
+            is_final,
+            client_id,
+            version,
+            streaming,
+            ..
+        } = change;
         let keeps_body = body.is_none() && body_base64.is_none();
         let body = (!keeps_body).then(|| message_body(body, body_base64)).transpose()?;
         let client_id = client_id.unwrap_or_else(unique_key);
@@ -122,9 +153,16 @@ impl Service {
             body,
             data,
             interrupted,
-            is_final
+            is_final,
+            version,
+            streaming
         });
-        Ok(build!(Done { applied: self.as_backend(edit).await?.applied }))
+        let changed = self.as_backend(edit).await?;
+        Ok(build!(MessageEdited {
+            applied: changed.applied,
+            version: changed.version,
+            edited_at_ms: streaming.then_some(changed.at_ms)
+        }))
     }
 
     /// Recalls a message for all members, whoever sent it.

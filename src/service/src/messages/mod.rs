@@ -22,6 +22,7 @@ use crate::reactions::{mark_own, reactions_out};
 pub(crate) fn message_out(stored: model::Message) -> Message {
     let mut message = build!(Message {
         files: stored.files().iter().map(attachment_out).collect(),
+        version: stored.version(),
         seq: stored.seq,
         sender: stored.sender.into(),
         at_ms: stored.at_ms,

@@ -15,7 +15,7 @@ use super::{body_field, message_body};
 use crate::convert::{client_id, conversation_id, user_id, user_ids};
 use crate::errors::{bad_request, field};
 use crate::filter::question::Content;
-use crate::limits::{check_bytes, check_count, check_data, check_text};
+use crate::limits::{check_bytes, check_count, check_message_data, check_text};
 use crate::requests::write::{Encoder, Write};
 use crate::retention::check_ttl;
 use crate::{Backend, Service, files};
@@ -40,7 +40,7 @@ pub(crate) fn validate(send: &SendMessage) -> Result<FullAnswer, ErrorBody> {
         ttl_ms: send.ttl_ms,
     };
     check_count("mentions", send.mentions.len(), MAX_MENTIONS)?;
-    check_data(&send.data)?;
+    check_message_data(&send.data)?;
     let extras = Extras {
         reply_to: send.reply_to,
         mentions: field("mentions", user_ids(&send.mentions))?,

@@ -1,4 +1,4 @@
-//! The dates of the HTTPS certificate in use, as metrics. A node with neither files nor ACME exports none.
+//! Certificates' dates, as metrics. A node with neither files nor ACME exports none for HTTPS.
 
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
@@ -17,6 +17,7 @@ struct SourceLabels {
 pub struct CertificateMetrics {
     expiry: Family<SourceLabels, Gauge64>,
     lifetime: Family<SourceLabels, Gauge64>,
+    cluster_expiry: Gauge64,
 }
 
 impl CertificateMetrics {
@@ -32,10 +33,17 @@ impl CertificateMetrics {
             "Length of the validity period of the HTTPS certificate in use, in seconds",
             self.lifetime.clone(),
         );
+        registry.register(
+            "cluster_certificate_expiry_timestamp_seconds",
+            "Expiry time of the cluster's CA or of this node's certificate, whichever is earlier, in seconds since the \
+             Unix epoch; 0 if unknown",
+            self.cluster_expiry.clone(),
+        );
     }
 
     /// Reads the certificate that is in use now.
     pub(crate) fn refresh(&self, service: &Service) {
+        self.cluster_expiry.set(service.certificates_end_ms.lock().unwrap_or(0) / 1_000);
         let validity = service.certificates.get().and_then(|served| served.validity());
         let source = match (service.options.acme_domains.is_empty(), &validity) {
             (false, _) => "acme",

@@ -1,4 +1,4 @@
-//! Background jobs and a stalled disk, as metrics.
+//! Background jobs and a stalled or cold disk, as metrics.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -23,8 +23,11 @@ pub(super) struct JobMetrics {
     failures: Family<Labels, Counter>,
     since_success: Family<Labels, Seconds>,
     erasure_overdue: Gauge,
+    no_recovery_copy: Gauge,
     disk_stall: Seconds,
     disk_hung: Gauge,
+    prefetched: Counter,
+    missed: Counter,
 }
 
 impl JobMetrics {
@@ -50,6 +53,11 @@ impl JobMetrics {
             self.erasure_overdue.clone(),
         );
         registry.register(
+            "no_recovery_copy",
+            "1 while this node runs on sled without disk space for the copy that protects it from a power loss",
+            self.no_recovery_copy.clone(),
+        );
+        registry.register(
             "disk_stall_seconds",
             "How long this node's disk has completed none of the waiting writes, in seconds",
             self.disk_stall.clone(),
@@ -58,6 +66,16 @@ impl JobMetrics {
             "disk_hung",
             "1 while this node does not serve because its disk completes no write",
             self.disk_hung.clone(),
+        );
+        registry.register(
+            "apply_prefetched_reads",
+            "Reads from the store's tables that were made concurrently, before an entry was applied",
+            self.prefetched.clone(),
+        );
+        registry.register(
+            "apply_missed_reads",
+            "Reads from the store's tables that were made one at a time, while an entry was being applied",
+            self.missed.clone(),
         );
     }
 
@@ -69,7 +87,11 @@ impl JobMetrics {
             let since_success = job.since_success.map(|time| time.as_secs_f64());
             self.set(&job.name, job.problem.is_some(), job.failures, since_success);
         }
+        self.no_recovery_copy.set(cluster.store().lacks_space_for_copy().into());
         self.erasure_overdue.set(cluster.erasure().is_overdue.into());
+        let reads = cluster.store().cold_reads();
+        self.prefetched.inner().store(reads.prefetched, Ordering::Relaxed);
+        self.missed.inner().store(reads.missed, Ordering::Relaxed);
         self.disk_stall.set(cluster.disk_stall().as_secs_f64());
         self.disk_hung.set((cluster.unfit() == Some(Unfit::DiskHung)).into());
     }

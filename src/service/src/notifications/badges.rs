@@ -32,6 +32,8 @@ const DEBOUNCE_MS: u64 = 2_000;
 const MAX_WAITING: usize = 200_000;
 /// Users checked, and records swept, per step.
 const USERS_PER_STEP: usize = 200;
+/// More records than this belong to a burst of notifications, which must not wait for other entries.
+const MAX_DEFERRED_RECORDS: usize = 4;
 const SWEEP_PAUSE: Duration = Duration::from_secs(3);
 /// The sweep's pause as a multiple of a step's duration, and its maximum.
 const SWEEP_THROTTLE: (u32, Duration) = (20, Duration::from_secs(10));
@@ -138,11 +140,11 @@ async fn record(
     service: &Service,
     state: BTreeMap<MetadataKey, Option<DeviceBadge>>,
 ) -> Result<(), ErrorBody> {
-    let deadline = service.deadline();
+    let (deadline, is_deferred) = (service.deadline(), state.len() <= MAX_DEFERRED_RECORDS);
     let submitted = state.into_iter().map(|(about, state)| {
         let value = state.map(|state| state.encode().into());
         // A `Note` command sets or removes the metadata record with the key `about`.
-        service.cluster.submit(Command::Note { about, value }, deadline)
+        service.forward(Command::Note { about, value }, deadline, is_deferred)
     });
     for result in join_all(submitted.collect::<Vec<_>>()).await {
         match result {
@@ -231,6 +233,12 @@ impl Badges {
         if self.waiting.len() > MAX_WAITING {
             self.waiting.pop_last();
         }
+    }
+
+    /// Whether no check becomes due within this time.
+    pub(crate) fn can_sleep(&self, service: &Service, time: Duration) -> bool {
+        let until_ms = service.cluster.unix_ms() + time.as_millis() as u64;
+        self.waiting.first().is_none_or(|(at_ms, _)| *at_ms > until_ms)
     }
 
     /// The next badge updates to send. They stay pending until marked as [sent](Self::sent).

@@ -17,6 +17,8 @@ use crate::webhooks::receiver::Receiver;
 
 /// Maximum notifications per call.
 pub(crate) const BATCH_SIZE: usize = 200;
+/// Maximum scans in one read of the store.
+const SCANS_PER_READ: usize = 32;
 
 /// Whether a webhook wants notifications, and nothing else.
 pub(crate) fn wants_only_notifications(settings: &WebhookSettings) -> bool {
@@ -39,20 +41,34 @@ pub(crate) async fn notify(
     let service = to.service;
     let style = style(to).await?.without_large();
     let (mut waiting, mut skipped_large) = (Vec::new(), Vec::new());
-    let mut position = Some((hook.taken + 1, None));
-    while let Some((seq, after)) = position {
-        let (source, now_ms) = (source.clone(), service.cluster.unix_ms());
+    let (mut position, last) = (Some((hook.taken + 1, None)), hook.next);
+    while position.is_some() {
+        let (source, now_ms, mut count) =
+            (source.clone(), service.cluster.unix_ms(), waiting.len());
         let read = service.reads.view(move |view| {
-            push::notices_for_event(view, &source, seq, after.as_ref(), style, now_ms)
+            let mut scans = Vec::new();
+            while count < BATCH_SIZE
+                && scans.len() < SCANS_PER_READ
+                && let Some((seq, after)) = position
+            {
+                let mut notices =
+                    push::notices_for_event(view, &source, seq, after.as_ref(), style, now_ms)?;
+                position = match notices.next.take() {
+                    Some(member) => Some((seq, Some(member))),
+                    None => (seq < last).then_some((seq + 1, None)),
+                };
+                count += notices.found.len();
+                scans.push((seq, notices));
+            }
+            Ok((scans, position))
         });
-        let Notices { found, badge_checks, next, is_large } = read.await?;
-        skipped_large.extend(is_large.then_some(seq));
-        waiting.extend(found);
-        badge_checks.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
-        position = match next {
-            Some(member) => Some((seq, Some(member))),
-            None => (seq < hook.next).then_some((seq + 1, None)),
-        };
+        let scans;
+        (scans, position) = read.await?;
+        for (seq, Notices { found, badge_checks, is_large, .. }) in scans {
+            skipped_large.extend(is_large.then_some(seq));
+            waiting.extend(found);
+            badge_checks.into_iter().for_each(|(user, at_ms)| badges.check_after(user, at_ms));
+        }
         if waiting.len() >= BATCH_SIZE || position.is_none() && !waiting.is_empty() {
             send_notices(to, std::mem::take(&mut waiting)).await?;
         }

@@ -4,11 +4,13 @@
 
 mod blocks;
 pub(crate) mod rates;
+pub(crate) mod metering;
+mod presets;
 mod admin;
 
 use roost_protocol::current::{
     self as protocol, AddMembers, CreateConversation, Edit, MarkRead, Profile, SendMessage,
-    SetPush, Target,
+    SetPush, SetRelation, Target,
 };
 use roost_protocol::{CompactString, ErrorBody, ErrorCode};
 use roost_storage::Fault;
@@ -18,12 +20,14 @@ use roost_storage::store::{MetadataKey, View};
 
 use crate::Service;
 use crate::conversations::change::details;
-use crate::convert::{conversation_id, user_ids};
+use crate::convert::{conversation_id, user_id, user_ids};
 use crate::errors::{error, submit_error};
 use crate::notifications::senders::check_registration;
 use crate::settings::decode;
 
-pub(crate) use roost_api::policies::{Blocks, Edits, PolicySet as Policies, PushTokens, Whom};
+pub(crate) use roost_api::policies::{
+    Blocks, Edits, PolicySet as Policies, PushTokens, Recipients, Whom,
+};
 
 pub(crate) use self::blocks::{are_blocks_strict, hide_read_marks, typing_audience};
 
@@ -45,6 +49,8 @@ pub(crate) enum Policy<'a> {
     /// `direct` for a direct conversation; else `groups` and `add`.
     Creation(&'a CreateConversation),
     Add(&'a AddMembers),
+    /// `contact_requests`.
+    Relation(&'a SetRelation),
     Edits(&'a Edit),
     Profiles(&'a Profile),
     /// `blocks`, which rejects nothing, but decides who is notified.
@@ -70,14 +76,34 @@ impl Policy<'_> {
             Self::Direct(_)
             | Self::Creation(_)
             | Self::Add(_)
+            | Self::Relation(_)
             | Self::Edits(_)
             | Self::Profiles(_) => false,
         }
     }
 
+    /// The other users whom the request would create, if they do not exist.
+    fn named(&self) -> &[CompactString] {
+        match self {
+            Self::Direct(SendMessage { target: Target::User(other), .. })
+            | Self::Relation(SetRelation { user: other, .. }) => std::slice::from_ref(other),
+            Self::Creation(request) => &request.members,
+            Self::Add(request) => &request.members,
+            _ => &[],
+        }
+    }
+
     /// Whether it may refuse the request under these policies.
     pub(crate) fn restricts(self, policies: &Policies) -> bool {
+        self.restricts_audience(policies)
+            || policies.recipients == Recipients::Known && !self.named().is_empty()
+    }
+
+    fn restricts_audience(self, policies: &Policies) -> bool {
         match self {
+            Self::Relation(request) => {
+                request.contact == Some(true) && policies.contact_requests != Whom::Anyone
+            }
             Self::Direct(send) => {
                 matches!(send.target, Target::User(_)) && policies.direct != Whom::Anyone
             }
@@ -86,7 +112,8 @@ impl Policy<'_> {
             Self::Add(_) => policies.add != Whom::Anyone,
             // A stop adds no content.
             Self::Edits(edit) => {
-                policies.edits == Edits::Writers && (edit.body.is_some() || edit.data.is_some())
+                policies.edits == Edits::Writers
+                    && (edit.body.is_some() || edit.data.is_some() || edit.streaming)
             }
             Self::Profiles(_profile) => policies.profiles != Whom::Anyone,
             Self::Blocks(_) => false,
@@ -105,8 +132,35 @@ impl Policy<'_> {
         policies: &Policies,
         user: &UserId,
     ) -> Result<Vec<Ground>, ErrorBody> {
-        let user = user.clone();
+        // The audience first: whom it excludes learns nothing about who exists.
+        let preconditions = match self.restricts_audience(policies) {
+            true => self.authorize_audience(service, policies, user.clone()).await?,
+            false => Vec::new(),
+        };
+        if policies.recipients == Recipients::Known {
+            check_exist(service, self.named()).await?;
+        }
+        Ok(preconditions)
+    }
+
+    async fn authorize_audience(
+        self,
+        service: &Service,
+        policies: &Policies,
+        user: UserId,
+    ) -> Result<Vec<Ground>, ErrorBody> {
         match self {
+            Self::Relation(request) => {
+                let (audience, other) = (policies.contact_requests, user_id(&request.user)?);
+                let allowed = service.reads.view(move |view| {
+                    Ok(match view.relation(&user, &other)?.contact {
+                        Contact::Wanted | Contact::Yes => Some(Vec::new()),
+                        _ => precondition(view, &user, audience, &other)?.map(|it| vec![it]),
+                    })
+                });
+                let refusal = "this cluster does not let you send this user a contact request";
+                allowed.await?.ok_or_else(|| forbidden_error(refusal))
+            }
             Self::Direct(SendMessage { target: Target::User(other), .. }) => {
                 authorize_recipients(service, policies, user, std::slice::from_ref(other), true)
                     .await
@@ -139,6 +193,25 @@ impl Policy<'_> {
 
 fn forbidden_error(message: &str) -> ErrorBody {
     error(ErrorCode::Forbidden, message)
+}
+
+/// A user who exists stays in the store, so `apply` need not check this again.
+async fn check_exist(service: &Service, users: &[CompactString]) -> Result<(), ErrorBody> {
+    let users = user_ids(users)?;
+    let is_one = users.len() <= 1;
+    let unknown = move |view: &View<'_>| {
+        for user in users {
+            if !view.has_user(&user)? {
+                return Ok(Some(user));
+            }
+        }
+        Ok(None)
+    };
+    let reads = &service.reads;
+    match if is_one { reads.read_inline(unknown)? } else { reads.view(unknown).await? } {
+        Some(user) => Err(error(ErrorCode::NotFound, format!("recipients: user {user} not found"))),
+        None => Ok(()),
+    }
 }
 
 /// Checks that a user may message others directly, or add them to a conversation. Returns the preconditions.

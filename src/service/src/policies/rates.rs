@@ -1,142 +1,306 @@
-//! Rate limits: how many writes a minute a user and a connection may make.
+//! Every per-user rate: those that the policies set, and the fixed ones for signals and searches.
+//!
+//! Each node counts by itself, in memory. So a user who uses all nodes gets each allowance once at each.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use roost_api::usage::UserLimits;
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::UserId;
 use tokio::time::Instant;
 
-use super::Policies;
 use crate::errors::error;
+use crate::limits::{SEARCHES_PER_MINUTE, SIGNALS_PER_MINUTE};
 
+const MINUTE: Duration = Duration::from_secs(60);
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// The burst size is the rate per minute divided by this.
-const BURST_DIVISOR: u32 = 6;
-
+const BURST_DIVISOR: u64 = 6;
 /// Minimum burst size.
-const MIN_BURST: u32 = 5;
-
+const MIN_BURST: u64 = 5;
 /// Read marks have an allowance of their own, this many times the rate.
-const READ_RATE_FACTOR: u32 = 10;
-
+const READ_RATE_FACTOR: u64 = 10;
 /// And at least this many a minute: marking a long list of conversations as read is one tap.
-const MIN_READ_RATE: u32 = 1_800;
-
+const MIN_READ_RATE: u64 = 1_800;
 /// Number of tracked users above which idle ones are evicted.
 const EVICT_ABOVE_USERS: usize = 1_024;
 
-/// The `budget` column of the table of operations.
+/// What a rate counts. The first two are the `budget` column of the table of operations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Allowance {
     Changes,
     ReadMarks,
+    ConnectionChanges,
+    ConnectionReadMarks,
+    Requests,
+    Uploads,
+    Signals,
+    Searches,
+    Bytes,
+    FileBytes,
+    Conversations,
+    Recipients,
+    ContactRequests,
+    Devices,
 }
 
-/// The rate limits of these policies.
-pub(crate) fn of(policies: &Policies) -> Rates {
-    Rates { user: policies.user_rate, connection: policies.connection_rate }
+impl Allowance {
+    /// Its name in errors, and its rate; `None` if there is no limit.
+    fn rate(self, limits: &UserLimits) -> Option<(&'static str, Rate)> {
+        let marks =
+            |rate: u64| Rate::per_minute(rate.saturating_mul(READ_RATE_FACTOR).max(MIN_READ_RATE));
+        macro_rules! policy {
+            ($name:ident, $rate:expr) => {
+                (stringify!($name), $rate(limits.$name?))
+            };
+        }
+        Some(match self {
+            Self::Changes => policy!(user_rate, Rate::per_minute),
+            Self::ReadMarks => policy!(user_rate, marks),
+            Self::ConnectionChanges => policy!(connection_rate, Rate::per_minute),
+            Self::ConnectionReadMarks => policy!(connection_rate, marks),
+            Self::Requests => policy!(user_request_rate, Rate::per_minute),
+            Self::Uploads => policy!(user_upload_rate, Rate::per_minute),
+            Self::Signals => ("signals", Rate::per_minute(SIGNALS_PER_MINUTE.into())),
+            // A whole minute's searches may come at once, as typing and paging make them.
+            Self::Searches => ("searches", Rate::at_once(SEARCHES_PER_MINUTE.into(), MINUTE)),
+            Self::Bytes => policy!(user_bytes_per_day, Rate::per_day),
+            Self::FileBytes => policy!(user_file_bytes_per_day, Rate::per_day),
+            Self::Conversations => policy!(user_conversations_per_day, Rate::per_day),
+            Self::Recipients => policy!(user_recipients_per_day, Rate::per_day),
+            Self::ContactRequests => policy!(user_contact_requests_per_day, Rate::per_day),
+            Self::Devices => policy!(user_devices_per_day, Rate::per_day),
+        })
+    }
+
+    /// The same kind of write, counted for one connection.
+    pub(crate) fn of_connection(self) -> Self {
+        if self == Self::ReadMarks { Self::ConnectionReadMarks } else { Self::ConnectionChanges }
+    }
+
+    fn is_of_connection(self) -> bool {
+        matches!(self, Self::ConnectionChanges | Self::ConnectionReadMarks)
+    }
 }
 
-/// How many changes a minute a user and a connection may make.
+/// What one request takes from an allowance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Rates {
-    user: Option<u32>,
-    connection: Option<u32>,
+pub(crate) struct Demand {
+    pub(crate) allowance: Allowance,
+    pub(crate) amount: u64,
+    /// Whether it may use as much again as the allowance.
+    pub(crate) may_overdraw: bool,
+}
+
+impl Allowance {
+    pub(crate) fn times(self, amount: u64) -> Demand {
+        Demand { allowance: self, amount, may_overdraw: false }
+    }
+}
+
+/// So much in each period, of which `burst` may be taken at once.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Rate {
+    amount: u64,
+    period: Duration,
+    burst: u64,
+}
+
+impl Rate {
+    pub(crate) fn per_minute(amount: u64) -> Self {
+        Self { amount, period: MINUTE, burst: (amount / BURST_DIVISOR).max(MIN_BURST) }
+    }
+
+    fn per_day(amount: u64) -> Self {
+        Self::at_once(amount, DAY)
+    }
+
+    fn at_once(amount: u64, period: Duration) -> Self {
+        Self { amount, period, burst: amount }
+    }
+
+    /// The time in which this amount is regained, up to a year.
+    fn time_for(self, amount: u64) -> Duration {
+        let nanos = self.period.as_nanos() * u128::from(amount) / u128::from(self.amount.max(1));
+        Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX)).min(365 * DAY)
+    }
+}
+
+/// A token bucket, as the time at which it is full again. A changed rate resets it.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct RateLimiter(Option<(Instant, u64)>);
+
+impl RateLimiter {
+    /// Admits one request, or returns the retry delay.
+    pub(crate) fn take(&mut self, rate: Rate, now: Instant) -> Result<(), Duration> {
+        self.wait(rate, 1, rate.burst, now).map_or(Ok(()), Err)?;
+        self.add(rate, 1, now);
+        Ok(())
+    }
+
+    fn full_at(&self, rate: Rate, now: Instant) -> Instant {
+        self.0.filter(|(_, amount)| *amount == rate.amount).map_or(now, |(at, _)| at.max(now))
+    }
+
+    /// How long it takes until this amount fits into `capacity`, unless it does now.
+    fn wait(&self, rate: Rate, amount: u64, capacity: u64, now: Instant) -> Option<Duration> {
+        let excess = self.full_at(rate, now) + rate.time_for(amount) - now;
+        excess.checked_sub(rate.time_for(capacity)).filter(|wait| !wait.is_zero())
+    }
+
+    fn add(&mut self, rate: Rate, amount: u64, now: Instant) {
+        self.0 = Some((self.full_at(rate, now) + rate.time_for(amount), rate.amount));
+    }
+
+    fn is_idle(&self, now: Instant) -> bool {
+        self.0.is_none_or(|(full_at, _)| full_at <= now)
+    }
+}
+
+/// A user's or a connection's rate limiters.
+#[derive(Debug, Default)]
+pub(crate) struct Allowances(Vec<(Allowance, RateLimiter)>);
+
+impl Allowances {
+    fn of(&mut self, allowance: Allowance) -> &mut RateLimiter {
+        let index = self.0.iter().position(|(it, _)| *it == allowance).unwrap_or_else(|| {
+            self.0.push((allowance, RateLimiter::default()));
+            self.0.len() - 1
+        });
+        &mut self.0[index].1
+    }
 }
 
 /// The rate limiters of this node's users.
 #[derive(Debug, Default)]
-pub(crate) struct RateLimiters {
-    users: Mutex<HashMap<UserId, Allowances>>,
-}
+pub(crate) struct RateLimiters(Mutex<HashMap<UserId, Allowances>>);
 
 impl RateLimiters {
-    /// Counts a write against its user's and its connection's limits.
+    /// Takes all of these demands, or none.
     ///
     /// # Errors
-    /// `rate_limited`, with a retry delay.
+    /// `rate_limited`, with the limit that lasts longest and a retry delay; `too_large` for what no wait would admit.
     pub(crate) fn take(
         &self,
-        rates: Rates,
-        user: &UserId,
-        connection: &Mutex<Allowances>,
-        allowance: Allowance,
+        (user, connection): (&UserId, &mut Allowances),
+        limits: &UserLimits,
+        demands: &[Demand],
         now: Instant,
     ) -> Result<(), ErrorBody> {
-        let is_read = allowance == Allowance::ReadMarks;
-        let wait = |left: Duration| {
-            let message = "per-user rate limit exceeded";
-            error(ErrorCode::RateLimited, message).after_ms(left.as_millis() as u64 + 1)
-        };
-        if let Some(rate) = rates.connection {
-            connection.lock().take(is_read, rate, now).map_err(wait)?;
+        let limited = demands.iter().filter_map(|it| Some((it, it.allowance.rate(limits)?)));
+        self.with(user, now, |user| {
+            let mut longest = None;
+            for (demand, (name, rate)) in limited.clone() {
+                let capacity = rate.burst.saturating_mul(1 + u64::from(demand.may_overdraw));
+                if demand.amount > capacity {
+                    let message = format!(
+                        "{name}: this request needs {}, and the limit is {}",
+                        demand.amount, rate.amount
+                    );
+                    return Err(error(ErrorCode::TooLarge, message));
+                }
+                let owner =
+                    if demand.allowance.is_of_connection() { &mut *connection } else { &mut *user };
+                let wait = owner.of(demand.allowance).wait(rate, demand.amount, capacity, now);
+                if wait > longest.map(|(wait, _, _)| wait) {
+                    longest = wait.map(|wait| (wait, name, rate));
+                }
+            }
+            if let Some((wait, name, rate)) = longest {
+                return Err(exceeded(name, rate, wait));
+            }
+            for (demand, (_, rate)) in limited {
+                let owner =
+                    if demand.allowance.is_of_connection() { &mut *connection } else { &mut *user };
+                owner.of(demand.allowance).add(rate, demand.amount, now);
+            }
+            Ok(())
+        })
+    }
+
+    /// Counts what has happened already. Returns how long the user is over the limit.
+    pub(crate) fn count(
+        &self,
+        user: &UserId,
+        limits: &UserLimits,
+        Demand { allowance, amount, .. }: Demand,
+        now: Instant,
+    ) -> Option<Duration> {
+        let (_, rate) = allowance.rate(limits)?;
+        self.with(user, now, |user| {
+            let limiter = user.of(allowance);
+            limiter.add(rate, amount, now);
+            limiter.wait(rate, 0, rate.burst, now)
+        })
+    }
+
+    /// Returns the daily amounts of a request that has stored nothing.
+    pub(crate) fn refund(&self, user: &UserId, limits: &UserLimits, demands: &[Demand]) {
+        let mut users = self.0.lock();
+        let Some(user) = users.get_mut(user) else { return };
+        for demand in demands {
+            if let Some((_, rate)) =
+                demand.allowance.rate(limits).filter(|(_, it)| it.period == DAY)
+                && let RateLimiter(Some((full_at, amount))) = user.of(demand.allowance)
+                && *amount == rate.amount
+            {
+                *full_at = full_at.checked_sub(rate.time_for(demand.amount)).unwrap_or(*full_at);
+            }
         }
-        let Some(rate) = rates.user else { return Ok(()) };
-        let mut users = self.users.lock();
+    }
+
+    fn with<T>(&self, user: &UserId, now: Instant, change: impl FnOnce(&mut Allowances) -> T) -> T {
+        let mut users = self.0.lock();
         if users.len() >= EVICT_ABOVE_USERS && users.len() == users.capacity() {
-            users.retain(|_, limiter| !limiter.is_idle(now));
+            users.retain(|_, all| !all.0.iter().all(|(_, limiter)| limiter.is_idle(now)));
+            // Otherwise a table that stays nearly full would be scanned for each new user.
+            let kept = users.len();
+            users.reserve(kept);
         }
-        users.entry(user.clone()).or_default().take(is_read, rate, now).map_err(wait)
+        change(users.entry(user.clone()).or_default())
     }
 }
 
-/// A user's or connection's rate limiters: read marks never use up the allowance for other writes.
-#[derive(Debug, Default)]
-pub(crate) struct Allowances {
-    changes: RateLimiter,
-    reads: RateLimiter,
-}
-
-impl Allowances {
-    fn take(&mut self, is_read: bool, rate: u32, now: Instant) -> Result<(), Duration> {
-        match is_read {
-            true => self.reads.take(rate.saturating_mul(READ_RATE_FACTOR).max(MIN_READ_RATE), now),
-            false => self.changes.take(rate, now),
-        }
-    }
-
-    fn is_idle(&self, now: Instant) -> bool {
-        self.changes.is_idle(now) && self.reads.is_idle(now)
-    }
-}
-
-/// A rate limiter's state, and the rate that it was computed for.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct RateLimiter(Option<(Instant, u32)>);
-
-impl RateLimiter {
-    /// Admits one request, or returns the retry delay. A changed rate resets the limiter.
-    pub(crate) fn take(&mut self, rate: u32, now: Instant) -> Result<(), Duration> {
-        let interval = Duration::from_secs(60) / rate;
-        let latest = now + interval * (rate / BURST_DIVISOR).max(MIN_BURST);
-        let counted = self.0.filter(|(_, counted_at)| *counted_at == rate);
-        let next = counted.map_or(now, |(next, _)| next.max(now)) + interval;
-        if next > latest {
-            return Err(next - latest);
-        }
-        self.0 = Some((next, rate));
-        Ok(())
-    }
-
-    /// Whether the full allowance is available.
-    pub(crate) fn is_idle(&self, now: Instant) -> bool {
-        self.0.is_none_or(|(next, _)| next <= now)
-    }
+/// Clients rely on the message beginning with the limit's name and a colon.
+fn exceeded(name: &str, rate: Rate, wait: Duration) -> ErrorBody {
+    let wait_ms = wait.as_millis() as u64 + 1;
+    let message = format!(
+        "{name}: per-user rate limit exceeded ({} a {}); try again in {}",
+        rate.amount,
+        if rate.period == DAY { "day" } else { "minute" },
+        humantime::format_duration(Duration::from_secs(wait_ms.div_ceil(1_000)))
+    );
+    error(ErrorCode::RateLimited, message).after_ms(wait_ms)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn limits(json: &str) -> UserLimits {
+        serde_json::from_str(json).unwrap()
+    }
+
+    fn take(
+        all: &RateLimiters,
+        limits: &UserLimits,
+        demands: &[Demand],
+        now: Instant,
+    ) -> Result<(), ErrorBody> {
+        all.take((&"eve".parse().unwrap(), &mut Allowances::default()), limits, demands, now)
+    }
+
     #[test]
     fn a_burst_passes_then_so_many_in_a_minute() {
         let (mut limiter, started) = (RateLimiter::default(), Instant::now());
+        let rate = Rate::per_minute(60);
         let admitted = |limiter: &mut RateLimiter, now| {
-            (0..1_000).filter(|_| limiter.take(60, now).is_ok()).count()
+            (0..1_000).filter(|_| limiter.take(rate, now).is_ok()).count()
         };
         assert_eq!(admitted(&mut limiter, started), 10);
-        let left = limiter.take(60, started).unwrap_err();
+        let left = limiter.take(rate, started).unwrap_err();
         assert_eq!(left, Duration::from_secs(1));
         assert_eq!(admitted(&mut limiter, started + left), 1, "who waits as told is let in");
         assert_eq!(admitted(&mut limiter, started + Duration::from_secs(600)), 10);
@@ -145,29 +309,58 @@ mod tests {
     #[test]
     fn a_higher_rate_holds_at_once() {
         let (mut limiter, now) = (RateLimiter::default(), Instant::now());
-        while limiter.take(1, now).is_ok() {}
-        assert_eq!(limiter.take(600, now), Ok(()));
+        while limiter.take(Rate::per_minute(1), now).is_ok() {}
+        assert_eq!(limiter.take(Rate::per_minute(600), now), Ok(()));
     }
 
     #[test]
     fn read_marks_have_a_larger_allowance_of_their_own() {
-        let (mut allowances, now) = (Allowances::default(), Instant::now());
-        let mut admitted =
-            |is_read| (0..1_000).filter(|_| allowances.take(is_read, 12, now).is_ok()).count();
-        assert_eq!((admitted(true), admitted(false)), (300, 5));
+        let (all, limits) = (RateLimiters::default(), limits(r#"{"user_rate": 12}"#));
+        let now = Instant::now();
+        let admitted = |it: Allowance| {
+            (0..1_000).filter(|_| take(&all, &limits, &[it.times(1)], now).is_ok()).count()
+        };
+        assert_eq!((admitted(Allowance::ReadMarks), admitted(Allowance::Changes)), (300, 5));
+    }
+
+    #[test]
+    fn a_refusal_takes_nothing_and_names_the_limit_that_lasts_longest() {
+        let (all, now) = (RateLimiters::default(), Instant::now());
+        let limits = limits(r#"{"user_bytes_per_day": 240, "user_recipients_per_day": 24}"#);
+        let both =
+            |bytes, users| [Allowance::Bytes.times(bytes), Allowance::Recipients.times(users)];
+        take(&all, &limits, &both(200, 24), now).unwrap();
+        let why = take(&all, &limits, &both(50, 2), now).unwrap_err();
+        assert!(why.message.starts_with("user_recipients_per_day: "), "{}", why.message);
+        assert_eq!((why.code, why.retry_after_ms), (ErrorCode::RateLimited, Some(7_200_001)));
+        assert_eq!(take(&all, &limits, &both(1, 25), now).unwrap_err().code, ErrorCode::TooLarge);
+        take(&all, &limits, &both(40, 0), now).unwrap();
+
+        let overdraft = |amount| [Demand { may_overdraw: true, ..Allowance::Bytes.times(amount) }];
+        take(&all, &limits, &overdraft(240), now).unwrap();
+        assert!(take(&all, &limits, &overdraft(1), now).is_err());
+        all.refund(&"eve".parse().unwrap(), &limits, &both(250, 1));
+        take(&all, &limits, &both(10, 1), now).unwrap();
+        assert!(take(&all, &limits, &both(1, 0), now).is_err());
+    }
+
+    #[test]
+    fn the_largest_limits_do_not_overflow() {
+        let max = u64::MAX;
+        let limits = limits(&format!(r#"{{"user_rate": {max}, "user_bytes_per_day": {max}}}"#));
+        let demands = [Allowance::ReadMarks.times(1), Allowance::Bytes.times(max)];
+        take(&RateLimiters::default(), &limits, &demands, Instant::now()).unwrap();
     }
 
     #[test]
     fn slow_senders_are_forgotten() {
-        let (limiters, rates) =
-            (RateLimiters::default(), Rates { user: Some(60), connection: None });
+        let (all, limits) = (RateLimiters::default(), limits(r#"{"user_rate": 60}"#));
         let mut now = Instant::now();
         for n in 0..100_000 {
             now += Duration::from_millis(10);
             let user = UserId::new(format!("u{n}")).unwrap();
-
-            limiters.take(rates, &user, &Mutex::default(), Allowance::ReadMarks, now).unwrap();
+            assert_eq!(all.count(&user, &limits, Allowance::ReadMarks.times(1), now), None);
         }
-        assert!(limiters.users.lock().len() <= 4 * EVICT_ABOVE_USERS);
+        assert!(all.0.lock().len() <= 4 * EVICT_ABOVE_USERS);
     }
 }

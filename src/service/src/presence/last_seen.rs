@@ -14,6 +14,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::Service;
+use crate::errors::submit_error;
 use crate::limits::{LAST_SEEN_MS, LAST_SEEN_REFRESH_MS};
 
 /// How long connects and disconnects are batched, to share a log entry.
@@ -81,7 +82,8 @@ async fn record(service: &Service, users: Vec<UserId>) -> Result<(), ErrorBody> 
     });
     let stale = stale.await?;
     if !stale.is_empty() {
-        service.commit(Command::Seen(stale)).await?;
+        let done = service.forward(Command::Seen(stale), service.deadline(), true).await;
+        done.map_err(|why| submit_error(&why))?;
     }
     Ok(())
 }

@@ -99,7 +99,14 @@ impl Query for Typing {
             Some(why) => Ok(Err(why)),
             None => policies::typing_audience(view, &conversation, &user).map(Ok),
         };
-        let members = service.reads.view(read).await?.map_err(refused)?;
+        let cached = service.cluster.store().view_if_cached(|view| {
+            view.has_few_members(&typist.0)?.then(|| read(view)).transpose()
+        });
+        let members = match cached {
+            Some(members) => members,
+            None => service.reads.view(read).await?,
+        };
+        let members = members.map_err(refused)?;
         if service.typing_throttle.try_forward(typist.clone(), Instant::now()) {
             let (conversation, user) = typist;
             show(&service.hub, &conversation, &user, &members);

@@ -20,7 +20,7 @@ use crate::messages::message_out;
 use crate::reads::{Reads, page_limit};
 use crate::relations::relation_out;
 use crate::requests::query::{Query, Reader};
-use crate::{Backend, Service};
+use crate::{Backend, Requester, Service};
 
 /// Pages that start within this distance of the tail are read inline.
 const MAX_INLINE_DISTANCE: u64 = 64;
@@ -124,7 +124,8 @@ impl Reads {
         after: u64,
         limit: usize,
     ) -> Result<PushPage, ErrorBody> {
-        let (chunk, applied) = self.queue(user, after, limit).await?;
+        let requester = Requester::User(user.clone());
+        let (chunk, applied) = requester.scope(self.queue(user, after, limit)).await?;
         Ok(chunk.into_push(applied))
     }
 

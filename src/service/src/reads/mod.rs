@@ -1,7 +1,7 @@
 //! Store reads for clients: consistency, page limits, and moving slow queries off the event loop.
 //!
 //! Queries are synchronous. Near a queue's tail they touch only memory and run inline; deeper pages may need the disk
-//! and run on a blocking thread. Both their concurrency and their memory ([`paging`]) are bounded.
+//! and run on a blocking thread. Their memory is bounded ([`paging`]), and each [`Requester`] has a share of the threads.
 //!
 //! Installing a snapshot takes seconds, so queries do not wait for it: clients get `not_available` and may try another
 //! node.
@@ -13,12 +13,13 @@ pub(crate) mod paging;
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use quick_cache::sync::Cache;
 use roost_cluster::{Cluster, host};
 use roost_protocol::limits::{DEFAULT_PAGE, MAX_PAGE};
-use roost_protocol::{ErrorBody, ErrorCode};
+use roost_protocol::{CloseCode, ErrorBody, ErrorCode};
 use roost_storage::Fault;
 use roost_storage::limits::MAX_DEVICES_PER_USER;
 use roost_storage::model::{ConversationId, DeviceId, DeviceRecord, UserId};
@@ -29,25 +30,32 @@ use tokio::time::Instant;
 
 use crate::devices::resume::Numbers;
 use crate::errors::{bad_request, error, fault, submit_error};
+use crate::limits::MAX_RUNNING_READS;
+use crate::requests::shares::{Requester, Sender, Shares};
+use crate::usage;
 
-/// Maximum concurrent blocking reads.
-const MAX_BLOCKING: usize = 16;
+/// How long a query waits while sled is rebuilt. After that, the client is told to retry, perhaps at another node.
+const MAX_REBUILD_WAIT: Duration = Duration::from_secs(2);
 
 /// Reads for clients; cheap to clone.
 #[derive(Clone)]
 pub struct Reads {
     pub(crate) cluster: Cluster,
     blocking: Arc<Semaphore>,
+    pub(crate) shares: Arc<Shares>,
+    usage: Arc<usage::Counts>,
     /// Sequence offsets of devices without resume tokens whose position predated a restore.
     renumbered: Arc<Cache<(UserId, DeviceId), Numbers>>,
 }
 
 impl Reads {
     /// Reads from this node's store.
-    pub(crate) fn new(cluster: Cluster) -> Self {
+    pub(crate) fn new(cluster: Cluster, usage: Arc<usage::Counts>) -> Self {
         Self {
             cluster,
-            blocking: Arc::new(Semaphore::new(MAX_BLOCKING)),
+            blocking: Arc::new(Semaphore::new(MAX_RUNNING_READS)),
+            shares: Shares::fixed(),
+            usage,
             renumbered: Arc::new(Cache::new(epochs::MAX_RENUMBERED)),
         }
     }
@@ -79,12 +87,21 @@ impl Reads {
         self.metadata(key)
     }
 
-    /// Whether a registered device was removed. At the user's device limit, a missing device is assumed to have been
-    /// evicted instead.
-    pub(crate) fn was_removed(&self, user: &UserId, device: &DeviceId) -> Result<bool, ErrorBody> {
+    /// Why a registered device's connection is to end, if the device is gone. At the user's device limit, it is assumed to
+    /// have been evicted, and otherwise to have been removed.
+    pub(crate) fn why_gone(
+        &self,
+        user: &UserId,
+        device: &DeviceId,
+    ) -> Result<Option<CloseCode>, ErrorBody> {
         self.read_inline(|view| {
-            let is_known = view.device(user, device)?.is_some();
-            Ok(!is_known && view.devices(user)?.len() < MAX_DEVICES_PER_USER)
+            Ok(match view.device(user, device)? {
+                Some(_) => None,
+                None if view.devices(user)?.len() < MAX_DEVICES_PER_USER => {
+                    Some(CloseCode::Unauthorized)
+                }
+                None => Some(CloseCode::Replaced),
+            })
         })
     }
 
@@ -96,12 +113,26 @@ impl Reads {
         outcome(self.cluster.store().try_view(read))
     }
 
-    /// Makes a query on a thread that may block.
+    /// Makes a query on a thread that may block. It waits out a short rebuild of the store.
     pub async fn view<T: Send + 'static>(
         &self,
         query: impl FnOnce(&View<'_>) -> Result<T, Fault> + Send + 'static,
     ) -> Result<T, ErrorBody> {
-        outcome(self.blocking(move |store| store.try_view(query)).await?)
+        let deadline = Instant::now() + MAX_REBUILD_WAIT;
+        let mut query = Some(query);
+        loop {
+            let attempt = move |store: &Store| {
+                let was_rebuilding = store.is_rebuilding();
+                let found = store.try_view(|view| query.take().map(|it| it(view)).transpose());
+                (found.and_then(Result::transpose), query, was_rebuilding || store.is_rebuilding())
+            };
+            let (found, unused, is_rebuilding) = self.blocking(attempt).await?;
+            if found.is_some() || !is_rebuilding || Instant::now() >= deadline {
+                return outcome(found);
+            }
+            query = unused;
+            tokio::time::sleep(MAX_REBUILD_WAIT / 40).await;
+        }
     }
 
     /// Runs a store call on a blocking thread, for calls that a snapshot installation does not delay.
@@ -109,12 +140,22 @@ impl Reads {
         &self,
         ask: impl FnOnce(&Store) -> T + Send + 'static,
     ) -> Result<T, ErrorBody> {
+        let requester = Requester::current();
+        let share = match requester.clone() {
+            Some(requester) => Some(self.shares.enter(Sender::Reads(requester), 1).await),
+            None => None,
+        };
         let permit = Arc::clone(&self.blocking).acquire_owned().await;
-        let store = Arc::clone(self.cluster.store());
+        let (store, usage) = (Arc::clone(self.cluster.store()), Arc::clone(&self.usage));
         let result = host::run_blocking(move || {
-            // Hold the permit until the thread finishes, even if the caller is gone.
-            let _permit = permit;
-            ask(&store)
+            // Hold both until the thread finishes, even if the caller is gone.
+            let _permits = (permit, share);
+            let began = Instant::now();
+            let found = ask(&store);
+            if let Some(Requester::User(user)) = requester {
+                usage.read(&user, began.elapsed());
+            }
+            found
         });
         result.await.map_err(|why| blocking_task_error(&why))
     }
@@ -125,11 +166,14 @@ pub(crate) fn blocking_task_error(why: &io::Error) -> ErrorBody {
     error(ErrorCode::Internal, "the read ended early")
 }
 
-/// Converts a query's result; `None` means that a snapshot is being installed.
+/// Converts a query's result; `None` means that the store is being replaced.
 fn outcome<T>(found: Option<Result<T, Fault>>) -> Result<T, ErrorBody> {
     match found {
         Some(found) => found.map_err(|why| fault(&why)),
-        None => Err(error(ErrorCode::NotAvailable, "this node is installing a snapshot")),
+        None => Err(error(
+            ErrorCode::NotAvailable,
+            "this node is installing a snapshot, or rebuilding its store",
+        )),
     }
 }
 

@@ -68,19 +68,20 @@ impl Service {
         response(Ok(done))
     }
 
-    /// Executes one operation of the client protocol as this user, with only that user's rights.
+    /// Executes one operation of the client protocol as this user. Unless it `is_privileged`, it has only that user's rights.
     pub async fn request_as_user(
         &self,
         by: &Backend,
         user: &str,
         request: Request,
+        is_privileged: bool,
     ) -> Result<UserResponse, ErrorBody> {
         by.check_scope(access::of(&request).scope)?;
         by.check_conversation(None)?;
         let user = field("user", user_id(user))?;
         let deadline = self.deadline();
         let response = if request.kind().is_write() {
-            self.execute(Origin::backend(user, false), request).await?
+            self.execute(Origin::backend(user, is_privileged), request).await?
         } else {
             self.read_barrier().await?;
             let notifier = Arc::default();

@@ -1,10 +1,9 @@
-//! Admission control for commands: an AIMD limit on concurrency.
+//! Admission control for commands: fixed bounds on their number and bytes.
 //!
-//! Queued commands take memory and finish too late to be useful. The limit shrinks while latency exceeds
-//! [`TARGET_LATENCY`], and grows otherwise. From half of it, heavy senders [wait](super::shares). Waiting leaves each user
-//! one command in flight, so commands are rejected only when the users alone exceed the limit.
+//! From half of either, heavy senders [wait](super::shares). Waiting leaves each user one command in flight, so commands
+//! are rejected only when the users alone exceed a bound.
 //!
-//! Acknowledgements are counted separately, against the fixed limit only. A connection has at most one in flight, and a
+//! Acknowledgements are counted separately. A connection has at most one in flight, and a
 //! message to many readers causes a burst, which must neither be rejected nor displace sends.
 //!
 //! A command with a large fan-out, such as hundreds of users joining a group, costs far more than its bytes. So queue
@@ -12,7 +11,6 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_cluster::{SubmitError, Timing};
@@ -24,10 +22,8 @@ use tokio::time::Instant;
 use super::shares::{self, Shares};
 use crate::EdgeOptions;
 
-/// The latency above which the limit shrinks.
-const TARGET_LATENCY: Duration = Duration::from_millis(500);
-/// The limit's floor, unless the configured maximum is lower.
-const MIN_COMMANDS: usize = 256;
+/// Fewer commands never count as congestion.
+const MIN_CONGESTED_COMMANDS: usize = 128;
 /// References that commands of one user may have under way; a single command may pass it.
 const USER_REFERENCES: usize = MAX_FAN_OUT;
 /// Maximum references in flight for all users of this node: about a tenth of a second of work.
@@ -40,13 +36,11 @@ const COMMAND_BYTES: usize = 256;
 pub(crate) struct Budget {
     max_commands: usize,
     max_bytes: usize,
-    /// [`TARGET_LATENCY`], scaled for the links and disks.
-    target: Duration,
     state: Mutex<State>,
     pub(crate) shares: Arc<Shares>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct State {
     commands: usize,
     acks: usize,
@@ -54,11 +48,8 @@ struct State {
     references: usize,
     /// The nonzero counts by user.
     users: HashMap<UserId, usize>,
-    limit: usize,
     /// The value last given to the shares.
     congested_capacity: Option<usize>,
-    /// When the limit was lowered last.
-    last_decrease: Option<Instant>,
 }
 
 /// A command's reservation, released on drop.
@@ -68,6 +59,8 @@ pub(crate) struct Permit {
     acquired_at: Instant,
     bytes: usize,
     is_ack: bool,
+    /// Whether its command may wait for the next entry, so that its latency says nothing about queues.
+    pub(super) is_deferred: bool,
     /// Its user, and its estimated queue references.
     references: Option<(UserId, usize)>,
 }
@@ -75,23 +68,8 @@ pub(crate) struct Permit {
 impl Budget {
     pub(crate) fn new(options: &EdgeOptions, timing: Timing) -> Arc<Self> {
         let (max_commands, max_bytes) = (options.max_commands, options.max_command_bytes);
-        let state = State {
-            commands: 0,
-            acks: 0,
-            bytes: 0,
-            references: 0,
-            users: HashMap::new(),
-            limit: max_commands,
-            last_decrease: None,
-            congested_capacity: None,
-        };
-        Arc::new(Self {
-            max_commands,
-            max_bytes,
-            target: timing.scale(TARGET_LATENCY),
-            state: Mutex::new(state),
-            shares: Shares::new(max_bytes),
-        })
+        let shares = Shares::new(max_bytes, timing.scale(shares::MAX_LATENCY));
+        Arc::new(Self { max_commands, max_bytes, state: Mutex::default(), shares })
     }
 
     /// Reserves capacity for a user's command with its estimated queue references.
@@ -108,15 +86,7 @@ impl Budget {
         let bytes = COMMAND_BYTES + command.encoded_len();
         let mut state = self.state.lock();
         let is_ack = matches!(command, Command::Acknowledge { .. });
-        let is_full = match is_ack {
-            true => state.acks >= self.max_commands,
-            // After a decrease, heavy senders keep the count above the limit for a while.
-            false => {
-                state.commands >= self.max_commands
-                    || state.commands >= state.limit && self.shares.active_users() > state.limit
-            }
-        };
-        if is_full || state.bytes + bytes > self.max_bytes {
+        if *state.count(is_ack) >= self.max_commands || state.bytes + bytes > self.max_bytes {
             return Err(SubmitError::Overloaded);
         }
         if references > 0 {
@@ -136,38 +106,26 @@ impl Budget {
         state.bytes += bytes;
         self.update_congestion(&mut state);
         let references = (references > 0).then(|| (user.clone(), references));
-        Ok(Permit { budget: Arc::clone(self), acquired_at: now, bytes, is_ack, references })
+        Ok(Permit {
+            budget: Arc::clone(self),
+            acquired_at: now,
+            bytes,
+            is_ack,
+            is_deferred: false,
+            references,
+        })
     }
 
     fn update_congestion(&self, state: &mut State) {
-        let limit = state.limit.max(MIN_COMMANDS);
-        let is_congested = 2 * state.commands > limit || 2 * state.bytes > self.max_bytes;
+        let is_congested = state.commands > MIN_CONGESTED_COMMANDS.max(self.max_commands / 2)
+            || 2 * state.bytes > self.max_bytes;
         // Bounded by what is still free, so that senders who arrive in turn cannot add up to the fixed limits.
         let capacity = is_congested.then(|| {
-            let commands = limit.min(self.max_commands - state.commands);
+            let commands = self.max_commands - state.commands;
             commands.saturating_mul(shares::cost(0, 0)).min(self.max_bytes - state.bytes) / 2
         });
         if std::mem::replace(&mut state.congested_capacity, capacity) != capacity {
             self.shares.set_congested_capacity(capacity);
-        }
-    }
-
-    fn record_latency(&self, acquired_at: Instant, now: Instant) {
-        self.shares.record_latency(acquired_at, now);
-        let age = now.saturating_duration_since(acquired_at);
-        let mut state = self.state.lock();
-        if age <= self.target {
-            state.limit = self.max_commands.min(state.limit + 1);
-            return;
-        }
-        // Commands admitted before the last decrease must not cause another.
-        if state.last_decrease.is_none_or(|at| acquired_at >= at) {
-            let in_progress = state.commands.min(state.limit);
-            // Scale the limit to what would have met the target latency, assuming that other load is constant.
-            let share = (self.target.as_secs_f64() / age.as_secs_f64()).clamp(0.25, 0.75);
-            let scaled_limit = (in_progress as f64 * share) as usize;
-            state.limit = MIN_COMMANDS.max(scaled_limit).min(self.max_commands);
-            state.last_decrease = Some(now);
         }
     }
 }
@@ -181,8 +139,8 @@ impl State {
 impl Permit {
     /// Releases the reservation when the command completes.
     pub(crate) fn done(self, now: Instant) {
-        if !self.is_ack {
-            self.budget.record_latency(self.acquired_at, now);
+        if !self.is_ack && !self.is_deferred {
+            self.budget.shares.record_latency(self.acquired_at, now);
         }
     }
 }
@@ -209,6 +167,7 @@ impl Drop for Permit {
 #[cfg(test)]
 mod tests {
     use std::collections::VecDeque;
+    use std::time::Duration;
 
     use roost_storage::command::{Attempt, Target};
     use roost_storage::model::UserId;
@@ -295,12 +254,13 @@ mod tests {
                 now += SERVICE_TIME;
                 let (name, (permit, _charge)) = queue.pop_front().unwrap();
                 let latency = now - permit.acquired_at;
-                assert!(tick < 10_000 || latency < 2 * TARGET_LATENCY, "{senders}: {latency:?}");
+                assert!(
+                    tick < 10_000 || latency < 2 * shares::MAX_LATENCY,
+                    "{senders}: {latency:?}"
+                );
                 permit.done(now);
                 ready.extend((name != "quiet").then_some(name));
             }
-            drop(queue);
-            assert_eq!(budget.shares.active_users(), 0);
         }
     }
 
@@ -312,8 +272,7 @@ mod tests {
             (permit, budget.shares.charge(Sender::OnBehalfOf(name), shares::cost(200, 0)))
         };
         let mut flood: Vec<_> = (0..1_000).map(|n| start_for(user(&n.to_string()))).collect();
-        flood.pop().unwrap().0.done(now + 4 * TARGET_LATENCY);
-        assert_eq!(budget.state.lock().limit, MIN_COMMANDS);
+        flood.pop().unwrap().0.done(now + 4 * shares::MAX_LATENCY);
         assert!(start(&budget, "quiet", 200, now).is_some());
     }
 
@@ -339,55 +298,14 @@ mod tests {
     }
 
     #[test]
-    fn late_outcomes_lower_the_bound_once_a_round_down_to_a_floor() {
-        let budget = new();
-        let mut now = Instant::now();
-        let mut slots = vec![fill(&budget, 0, now).len()];
-        for _ in 0..20 {
-            let permits = fill(&budget, 0, now);
-            now += TARGET_LATENCY * 2;
-            permits.into_iter().for_each(|permit| permit.done(now));
-            slots.push(fill(&budget, 0, now).len());
-        }
-        // Twice the target latency halves the limit.
-        assert!(slots.windows(2).all(|two| two[1] == MIN_COMMANDS.max(two[0] / 2)), "{slots:?}");
-        assert_eq!(slots.last(), Some(&MIN_COMMANDS));
-    }
-
-    #[test]
     fn acknowledgements_have_the_fixed_bound_and_displace_no_send() {
         let (budget, now) = (new(), Instant::now());
-        budget.state.lock().limit = MIN_COMMANDS;
         let device = "phone".parse().unwrap();
         let ack = Command::Acknowledge { user: user("bob"), device, seq: 1 };
         let acks = || std::iter::from_fn(|| budget.take(&user("bob"), &ack, 0, now).ok());
         let permits: Vec<_> = acks().collect();
-        assert_eq!((permits.len(), fill(&budget, 0, now).len()), (MAX_COMMANDS, MIN_COMMANDS));
+        assert_eq!((permits.len(), fill(&budget, 0, now).len()), (MAX_COMMANDS, MAX_COMMANDS));
         drop(permits);
         assert!(acks().next().is_some());
-    }
-
-    #[test]
-    fn timely_outcomes_raise_it_again() {
-        let budget = new();
-        let mut now = Instant::now();
-        for _ in 0..20 {
-            let permits = fill(&budget, 0, now);
-            now += TARGET_LATENCY * 2;
-            permits.into_iter().for_each(|permit| permit.done(now));
-        }
-        while fill(&budget, 0, now).len() < MAX_COMMANDS {
-            let permits = fill(&budget, 0, now);
-            now += TARGET_LATENCY / 2;
-            permits.into_iter().for_each(|permit| permit.done(now));
-        }
-    }
-
-    #[test]
-    fn a_permit_dropped_without_an_outcome_does_not_change_the_limit() {
-        let budget = new();
-        let now = Instant::now();
-        drop(fill(&budget, 0, now));
-        assert_eq!(fill(&budget, 0, now + TARGET_LATENCY * 9).len(), MAX_COMMANDS);
     }
 }

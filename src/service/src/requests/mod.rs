@@ -12,5 +12,6 @@ pub mod access;
 mod conceal;
 pub(crate) mod budget;
 pub(crate) mod shares;
+mod admission;
 pub mod submit;
 pub mod backend;

@@ -1,7 +1,8 @@
-//! Fair sharing of the write path: a sender with more than its share in flight waits, and is not refused.
+//! Fair sharing: a sender with more than its share in flight waits, and is not refused.
 //!
 //! All commands pass through the same links, disks and apply loop, so others keep their latency only while those queues are
-//! short. The share therefore follows the queueing delay, as a congestion window does, whichever resource is the limit.
+//! short. The share of writes therefore follows the queueing delay, as a congestion window does, whichever resource is the limit.
+//! It is the only adaptive limit on admission. Reads, searches and filter calls have fixed shares.
 
 use std::collections::VecDeque;
 use std::collections::hash_map::{Entry, HashMap};
@@ -10,14 +11,22 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use roost_cluster::SubmitError;
+use roost_config::auth::{Identity, Rights};
 use roost_storage::model::UserId;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout_at};
 
+use crate::limits::{
+    FILTER_CALLS_PER_USER, MAX_RUNNING_SEARCHES, READS_PER_BACKEND, READS_PER_USER,
+};
+
 /// Costs are in bytes. These are the equivalents of a command's fixed work, and of one reference in a queue.
-const COMMAND_COST: usize = 1024;
-const REFERENCE_COST: usize = 16;
+pub(crate) const COMMAND_COST: usize = 1024;
+pub(crate) const REFERENCE_COST: usize = 16;
 const MIN_SHARE: usize = 32 * 1024;
+/// Above this latency, many heavy senders get less than [`MIN_SHARE`] each, but at least [`MIN_TOTAL`] together.
+pub(super) const MAX_LATENCY: Duration = Duration::from_millis(500);
+const MIN_TOTAL: usize = 4 * MIN_SHARE;
 const INITIAL_SHARE: usize = 1024 * 1024;
 const MAX_SHARE: usize = 4 * 1024 * 1024;
 /// The tolerated queueing delay is this part of the time without a heavy sender, plus [`MIN_TOLERANCE`].
@@ -45,6 +54,57 @@ pub(crate) enum Sender {
     Import,
     /// The callbacks of all WeChat accounts.
     WeChat,
+    /// Reads on blocking threads.
+    Reads(Requester),
+    /// The searches for one user, or all of the backends'.
+    Searches(Option<UserId>),
+    /// Calls of the message filter about one user's content.
+    FilterCalls(UserId),
+}
+
+impl Sender {
+    /// How many it may have in flight, unless it writes.
+    fn fixed_share(&self) -> Option<usize> {
+        Some(match self {
+            Self::Reads(Requester::User(_) | Requester::Export) => READS_PER_USER,
+            Self::Reads(Requester::Backend(_)) => READS_PER_BACKEND,
+            Self::Searches(Some(_)) => 1,
+            Self::Searches(None) => MAX_RUNNING_SEARCHES,
+            Self::FilterCalls(_) => FILTER_CALLS_PER_USER,
+            _ => return None,
+        })
+    }
+}
+
+/// Whose request a task is working on. Its reads and uploads wait for that one's share, whichever code makes them.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum Requester {
+    /// A user's own device or token.
+    User(UserId),
+    /// A backend or administrator with this name.
+    Backend(UserId),
+    /// Any export.
+    Export,
+}
+
+tokio::task_local!(static REQUESTER: Requester);
+
+impl Requester {
+    /// The holder of a token.
+    pub fn of(by: &Identity) -> Self {
+        let name = by.user.clone();
+        if by.rights == Rights::User { Self::User(name) } else { Self::Backend(name) }
+    }
+
+    /// Runs work on this one's behalf.
+    pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
+        REQUESTER.scope(self, work)
+    }
+
+    /// `None` in the node's own jobs.
+    pub(crate) fn current() -> Option<Self> {
+        REQUESTER.try_with(Self::clone).ok()
+    }
 }
 
 /// The in-flight cost of each sender on a node.
@@ -60,6 +120,7 @@ struct State {
     mean_cost: usize,
     share: usize,
     max: usize,
+    max_latency: Duration,
     /// While the node's budget is half used, the cost that is divided among the users. The rest is kept for light senders.
     congested_capacity: Option<usize>,
     /// How long a command takes without a heavy sender.
@@ -68,6 +129,8 @@ struct State {
     /// Whether the previous round, whose commands complete in this one, had no heavy sender.
     was_light: bool,
     was_lowered: bool,
+    /// Whether the share has been lowered since its senders last left most of it unused.
+    has_met_limit: bool,
 }
 
 /// Lasts until a command that began in it is done, so that it shows the effect of the last adjustment.
@@ -97,8 +160,13 @@ pub(crate) struct Charge {
 }
 
 impl Shares {
-    /// For a node with a budget of `budget_bytes`.
-    pub(crate) fn new(budget_bytes: usize) -> Arc<Self> {
+    /// For senders with fixed shares.
+    pub(crate) fn fixed() -> Arc<Self> {
+        Self::new(0, Duration::MAX)
+    }
+
+    /// For the writes of a node with a budget of `budget_bytes`.
+    pub(super) fn new(budget_bytes: usize, max_latency: Duration) -> Arc<Self> {
         let max = (budget_bytes / 8).clamp(MIN_SHARE, MAX_SHARE);
         let (accounts, round) = (HashMap::new(), Round::from(Instant::now()));
         Arc::new(Self(Mutex::new(State {
@@ -107,11 +175,13 @@ impl Shares {
             mean_cost: COMMAND_COST,
             share: INITIAL_SHARE.min(max),
             max,
+            max_latency,
             congested_capacity: None,
             base_latency: Duration::MAX,
             round,
             was_light: true,
             was_lowered: false,
+            has_met_limit: false,
         })))
     }
 
@@ -125,13 +195,18 @@ impl Shares {
         state.accounts.get(sender).is_some_and(|it| it.in_flight >= state.limit(sender))
     }
 
-    /// Charges a sender once it is within its share, in the order of the calls.
+    /// Like [`Self::enter`], with a deadline.
     pub(crate) async fn wait(
         self: &Arc<Self>,
         sender: Sender,
         cost: usize,
         deadline: Instant,
     ) -> Result<Charge, SubmitError> {
+        timeout_at(deadline, self.enter(sender, cost)).await.map_err(|_| SubmitError::Overloaded)
+    }
+
+    /// Charges a sender once it is within its share, in the order of the calls.
+    pub(crate) async fn enter(self: &Arc<Self>, sender: Sender, cost: usize) -> Charge {
         let granted = {
             let mut state = self.0.lock();
             let limit = state.limit(&sender);
@@ -139,18 +214,13 @@ impl Shares {
             let Some(account) =
                 account.filter(|it| it.in_flight >= limit || !it.waiting.is_empty())
             else {
-                return Ok(state.charge(self, sender, cost));
+                return state.charge(self, sender, cost);
             };
             let (grant, granted) = oneshot::channel();
             account.waiting.push_back((cost, grant));
             granted
         };
-        timeout_at(deadline, granted).await.ok().and_then(Result::ok).ok_or(SubmitError::Overloaded)
-    }
-
-    /// The number of users whose devices have commands in flight.
-    pub(super) fn active_users(&self) -> usize {
-        self.0.lock().users
+        granted.await.expect("an account outlasts those who wait in it")
     }
 
     pub(super) fn set_congested_capacity(&self, capacity: Option<usize>) {
@@ -176,12 +246,17 @@ impl From<Instant> for Round {
 
 impl State {
     fn limit(&self, sender: &Sender) -> usize {
+        if let Some(share) = sender.fixed_share() {
+            return share;
+        }
         match (self.congested_capacity, sender) {
-            (None, _) => self.share,
             // Every user gets one command, however large, so a sender of small ones gets several.
-            (Some(capacity), Sender::User(_)) => {
-                (capacity / self.users.max(1)).max(self.mean_cost / 2).min(MIN_SHARE)
+            (capacity, Sender::User(_)) => {
+                let part = capacity.map(|capacity| (capacity / self.users.max(1)).min(MIN_SHARE));
+                let share = part.map_or(self.share, |part| part.min(self.share));
+                share.max((self.mean_cost / 2).min(MIN_SHARE))
             }
+            (None, _) => self.share.max(MIN_SHARE),
             (Some(_), _) => MIN_SHARE,
         }
     }
@@ -204,19 +279,35 @@ impl State {
         // Latency without a heavy sender is due to the links, the disks or the number of users.
         let is_light = peak.min(self.share) <= MIN_SHARE && self.was_light;
         self.was_light = peak.min(self.share) <= MIN_SHARE;
+        self.has_met_limit &= !is_light || peak >= self.share / 2;
         self.base_latency = if is_light { mean } else { self.base_latency.min(mean) };
         let (delay, tolerated) = (
             mean.saturating_sub(self.base_latency),
             self.base_latency.mul_f64(TOLERANCE) + MIN_TOLERANCE,
         );
         self.base_latency += delay.min(tolerated) / BASE_ROUNDS;
+        let floor = (MIN_TOTAL / self.users.max(1)).clamp(1, MIN_SHARE);
+        if mean > self.max_latency && floor < MIN_SHARE {
+            let factor = self.max_latency.div_duration_f64(mean).clamp(0.25, 0.75);
+            // A round completes what was in flight when it began.
+            let mean_in_flight = commands as usize * self.mean_cost / self.users;
+            self.share = floor.max((self.share.min(mean_in_flight) as f64 * factor) as usize);
+            return;
+        }
+        if self.share < MIN_SHARE {
+            self.share = floor.max(self.share + self.share / 4 + 1);
+            return;
+        }
         // The commands of the round after a decrease were admitted before it.
         if std::mem::take(&mut self.was_lowered) {
             return;
         }
         let share = if delay > tolerated {
             self.was_lowered = true;
-            (self.share.min(peak) as f64 * DRAIN_FACTOR * self.base_latency.div_duration_f64(mean))
+            // A burst's first delay may come from links that are still speeding up, so it only stops the queue's growth.
+            let factor =
+                if std::mem::replace(&mut self.has_met_limit, true) { DRAIN_FACTOR } else { 1.0 };
+            (self.share.min(peak) as f64 * factor * self.base_latency.div_duration_f64(mean))
                 as usize
         } else {
             let step = if delay > tolerated / 2 { self.share / 8 } else { self.share / 2 };
@@ -256,85 +347,4 @@ impl Drop for Charge {
 }
 
 #[cfg(test)]
-mod tests {
-    use futures_util::FutureExt as _;
-
-    use super::*;
-
-    /// Floods a path that takes `floor_ms`, behind a queue that serves a fixed number of bytes a millisecond. Returns
-    /// the mean time in milliseconds, and the part of the capacity that was used, after the share has settled.
-    fn flood(
-        shares: &Arc<Shares>,
-        now: &mut Instant,
-        floor_ms: u64,
-        bytes_per_ms: u32,
-    ) -> (f64, f64) {
-        const COMMANDS: u32 = 100_000;
-        let service = Duration::from_millis(4_096) / bytes_per_ms;
-        let (mut in_flight, mut free, mut since, mut total) =
-            (VecDeque::new(), *now, *now, Duration::ZERO);
-        for count in 0..2 * COMMANDS {
-            while !shares.is_exhausted(&Sender::Import) {
-                free = free.max(*now) + service;
-                in_flight.push_back((
-                    *now,
-                    free + Duration::from_millis(floor_ms),
-                    shares.charge(Sender::Import, 4_096),
-                ));
-            }
-            let (started, done, _charge) = in_flight.pop_front().unwrap();
-            *now = done;
-            shares.record_latency(started, done);
-            total += done - started;
-            if count == COMMANDS {
-                (since, total) = (done, Duration::ZERO);
-            }
-        }
-        (
-            (total / COMMANDS).as_secs_f64() * 1e3,
-            (service * COMMANDS).div_duration_f64(*now - since),
-        )
-    }
-
-    #[test]
-    fn a_flood_keeps_the_queue_short_and_the_path_busy_as_the_path_changes() {
-        let (shares, mut now) = (Shares::new(usize::MAX), Instant::now());
-        for (floor_ms, bytes_per_ms) in
-            [(2, 30_000), (200, 2_500), (20, 10_000), (100, 500), (2, 30_000)]
-        {
-            let (mean_ms, used) = flood(&shares, &mut now, floor_ms, bytes_per_ms);
-            assert!(
-                mean_ms < floor_ms as f64 * 1.5 + 15.0 && used > 0.8,
-                "{floor_ms}: {mean_ms} ms, {used}"
-            );
-        }
-    }
-
-    #[test]
-    fn small_commands_are_pipelined_while_many_users_have_one_large_one_each() {
-        let shares = Shares::new(usize::MAX);
-        shares.set_congested_capacity(Some(128 * COMMAND_COST));
-        let send = |user: u32, bytes| {
-            shares.charge(Sender::User(user.to_string().parse().unwrap()), cost(bytes, 0))
-        };
-        let large: Vec<_> = (1..=200).map(|user| send(user, 60_000)).collect();
-        let small: Vec<_> = (0..10).map(|_| send(0, 200)).collect();
-        assert!(large.iter().all(|it| it.is_last));
-        assert!(small.iter().all(|it| !it.is_last));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn only_the_heavy_sender_waits_in_order_and_until_its_deadline() {
-        let (shares, deadline) = (Shares::new(usize::MAX), Instant::now() + Duration::from_secs(1));
-        let wait = |sender| Box::pin(shares.wait(sender, MAX_SHARE, deadline));
-        let first = wait(Sender::Backend).await.unwrap();
-        let mut later = [(); 3].map(|()| wait(Sender::Backend));
-        assert!(later.iter_mut().all(|it| it.now_or_never().is_none()));
-        assert!(wait(Sender::Import).now_or_never().unwrap().is_ok());
-        let [cancelled, second, third] = later;
-        drop((cancelled, first));
-        assert_eq!(third.await.unwrap_err(), SubmitError::Overloaded);
-        drop(second.await.unwrap());
-        assert!(shares.0.lock().accounts.is_empty());
-    }
-}
+mod tests;

@@ -1,6 +1,6 @@
 //! The write path of every [`Caller`]: token, rate limit, policies, filter and budget.
 //!
-//! If this node's cached settings require no check, the write is submitted at once, conditional on their version. So is
+//! If this node's cached settings require no check, the write is submitted at once, conditional on their [version](Basis). So is
 //! a send that the cached policies and filter allow. Any other write, or one rejected as stale, is checked against fresh
 //! settings and submitted once. Its conditions are that the facts on which the policy relied still hold, and that the
 //! user's name was not reused. A command keeps its [turn](crate::devices::turns) in the connection's order while it may
@@ -9,23 +9,23 @@
 mod check;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use roost_api::Deleted;
-use roost_cluster::{Committed, Pending, SubmitError};
+use roost_cluster::{Committed, MAX_DEFERRAL, Pending, SubmitError};
 use roost_protocol::ErrorBody;
 use roost_protocol::current::{Request, SendMessage};
 use roost_storage::command::{Command, Condition, Ground, Rejection, Reply};
 use roost_storage::feed::FullAnswer;
 use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::UserId;
-use roost_storage::planted::{self, Bug};
 use roost_storage::version;
 use tokio::time::Instant;
 
-use self::check::Check;
+use self::check::{Basis, Check, Undecided};
 use super::budget::Permit;
 use super::caller::{Caller, Checks};
-use super::shares::{self, Charge, Sender};
+use super::shares::{self, Charge, Requester, Sender};
 use super::table::{self, Row};
 use super::write::Encoder;
 use super::{access, conceal};
@@ -34,10 +34,9 @@ use crate::devices::session::DeviceSession;
 use crate::devices::turns::{Slot, Turn, Turns};
 use crate::errors::{submit_error, unexpected_reply};
 use crate::filter::{self, Rewrite};
-use crate::hub::notifier::Notifier;
 use crate::messages::send::validate;
 use crate::policies::Policy;
-use crate::policies::rates::{self, Rates};
+use crate::policies::metering::Taken;
 use crate::requests::caller::Origin;
 use crate::settings::active::Active;
 use crate::signals::shown;
@@ -90,17 +89,17 @@ enum Stage {
     /// Submitted on the condition that this node's settings are current.
     Conditional(Submission, Permit, Pending),
     /// To be checked against this copy of the settings first.
-    Optimistic(Submission, (Arc<Active>, Slot)),
-    /// To be checked against fresh settings; with the result of counting it against the rate limits.
-    Unchecked(Submission, Result<(), ErrorBody>),
+    Optimistic(Submission, (Arc<Active>, Basis, Slot)),
+    /// To be checked against fresh settings.
+    Unchecked(Submission),
 }
 
 /// A write that may still have to be checked.
 struct Submission {
     origin: Origin,
     request: Request,
-    /// The rate limits that it was counted against.
-    rates: Rates,
+    /// What it has taken from its user's allowances; `None` if it is not counted yet, or there are no limits.
+    taken: Option<Box<Taken>>,
     turn: Turn,
     deadline: Instant,
 }
@@ -108,7 +107,7 @@ struct Submission {
 impl Service {
     /// [Submits](Self::submit) a command with a request's usual deadline.
     pub(crate) async fn commit(&self, command: Command) -> Result<Committed, ErrorBody> {
-        let _charges = self.await_share(&UserId::feed(), &command).await?;
+        let _charges = self.await_own_share(&command).await?;
         self.submit(command, self.deadline()).await.map_err(|why| submit_error(&why))
     }
 
@@ -145,6 +144,25 @@ impl Service {
         Ok(done)
     }
 
+    /// Submits a command, bypassing the budget. A deferred one may wait for the next entry.
+    pub(crate) fn forward(
+        &self,
+        command: Command,
+        deadline: Instant,
+        is_deferred: bool,
+    ) -> Pending {
+        self.cluster.defer(
+            command,
+            if is_deferred { MAX_DEFERRAL } else { Duration::ZERO },
+            deadline,
+        )
+    }
+
+    /// Ends the wait of a device's deferred commands, with an acknowledgement that has no effect.
+    pub fn hurry(&self, device: &DeviceSession) {
+        drop(self.start_acknowledgement(device, 0, Duration::ZERO, Instant::now()));
+    }
+
     /// Starts a write, ordered after all earlier ones in `turns`. This call fixes the order, not the later wait.
     ///
     /// # Errors
@@ -167,37 +185,60 @@ impl Service {
         if !is_governed {
             return Ok(self.start_command(&origin.user, command, now)?);
         }
-        let charge = checks.device.map(|it| {
-            self.budget.shares.charge(Sender::User(it.user.clone()), self.cost(&command))
-        });
-        let (rates, deadline) = (rates::of(&cached.policies), now + self.options.request_timeout);
-        let rate_result =
-            checks.device.map_or(Ok(()), |it| self.charge_rate_limit(it, rates, &row, now));
-        let is_admitted = rate_result.is_ok()
-            && !needs_text
-            && checks.device.is_none_or(|device| device.check(self).is_ok());
+        let deadline = now + self.options.request_timeout;
+        // Before the user's limits are read, whose changes the lease counts.
+        let is_signed_in = checks.device.is_none_or(|device| device.check(self).is_ok());
+        let (mut charge, mut metered) = (None, Ok(None));
+        if let Some(device) = checks.device {
+            let (bytes, references) = (command.encoded_len(), self.cluster.fan_out(&command));
+            let sender = Sender::User(device.user.clone());
+            charge = Some(self.budget.shares.charge(sender, shares::cost(bytes, references)));
+            let limits = self.limits_of(&device.user, &cached);
+            metered = self.meter_write(device, limits, (&command, references, row.allowance), now);
+            if metered.is_ok() {
+                self.hub.usage.wrote(&device.user, (bytes as u64, references), now);
+            }
+        }
+        let is_admitted = metered.is_ok() && !needs_text && is_signed_in;
         let needs_no_check = is_admitted
             && applicable_policy(checks, &row, &cached).is_none()
             && filter::applicable(&cached, checks.filter, row.content).is_none();
-        let Some(version) =
-            cached.version.filter(|version| needs_no_check && turns.admits(*version))
-        else {
-            let is_optimistic =
-                needs_no_check || is_admitted && matches!(request, Request::Send(_));
-            if let Some(version) = cached.version.filter(|_| is_optimistic) {
-                let (turn, slot) = turns.next_on(version);
-                let submission = Submission { origin, request, rates, turn, deadline };
-                return Ok(Started(Stage::Optimistic(submission, (cached, slot)), charge));
+        let is_optimistic = needs_no_check || is_admitted && matches!(request, Request::Send(_));
+        let basis = cached.version.filter(|_| is_optimistic).map(|it| Basis::of(self, checks, it));
+        let taken = metered.unwrap_or_default();
+        let stage = match basis {
+            Some(basis) if needs_no_check && turns.admits(basis.version()) => {
+                let permit = self.permit(&origin.user, &command, now);
+                let mut permit =
+                    permit.inspect_err(|_| taken.iter().for_each(|it| self.refund(it)))?;
+                permit.is_deferred = checks.device.is_some()
+                    && matches!(request, Request::Read(_))
+                    && turns.defers_read(now);
+                let command = command.only_if(basis.condition(&origin.user));
+                let pending = self.forward(command, deadline, permit.is_deferred);
+                let turn = turns.next(Some(basis.version()));
+                Stage::Conditional(
+                    Submission { origin, request, taken, turn, deadline },
+                    permit,
+                    pending,
+                )
             }
-            let submission =
-                Submission { origin, request, rates, turn: turns.next(None), deadline };
-            return Ok(Started(Stage::Unchecked(submission, rate_result), charge));
+            Some(basis) => {
+                let (turn, slot) = turns.next_on(basis.version());
+                Stage::Optimistic(
+                    Submission { origin, request, taken, turn, deadline },
+                    (cached, basis, slot),
+                )
+            }
+            None => Stage::Unchecked(Submission {
+                origin,
+                request,
+                taken,
+                turn: turns.next(None),
+                deadline,
+            }),
         };
-        let permit = self.permit(&origin.user, &command, now)?;
-        let pending = self.cluster.submit(command.only_if(Condition::Settings(version)), deadline);
-        let submission =
-            Submission { origin, request, rates, turn: turns.next(Some(version)), deadline };
-        Ok(Started(Stage::Conditional(submission, permit, pending), charge))
+        Ok(Started(stage, charge))
     }
 
     /// Submits a command that needs no further check, within this user's share of the budget.
@@ -232,21 +273,21 @@ impl Service {
         Ok(message)
     }
 
-    /// Starts a device's acknowledgement. No setting governs it, and no command depends on it.
+    /// Starts a device's acknowledgement, which may `wait` for the next entry. No setting governs it, and no command depends on it.
     ///
     /// # Errors
     /// Why the budget has no capacity for it.
     pub fn start_acknowledgement(
-        self: &Arc<Self>,
-        device: &Arc<DeviceSession>,
-        notifier: &Arc<Notifier>,
+        &self,
+        device: &DeviceSession,
         seq: u64,
+        wait: Duration,
         now: Instant,
     ) -> Result<Started, SubmitError> {
         let command =
             Command::Acknowledge { user: device.user.clone(), device: device.device.clone(), seq };
         let permit = self.permit(&device.user, &command, now)?;
-        let pending = device.submit(self, notifier, command, now + self.options.request_timeout);
+        let pending = self.cluster.defer(command, wait, now + self.options.request_timeout);
         Ok(Started(Stage::Submitted(permit, pending), None))
     }
 
@@ -256,40 +297,48 @@ impl Service {
     /// What a check, the budget or the cluster says.
     pub async fn finish(&self, started: Started) -> Result<Committed, Failure> {
         let Started(stage, _charge) = started;
-        let (request, rate_result, cached_settings) = match stage {
+        let (submission, cached_settings, undecided) = match stage {
             Stage::Submitted(permit, pending) => {
                 return outcome(permit, pending).await.map_err(Failure::Submit);
             }
-            Stage::Conditional(mut request, permit, pending) => {
+            Stage::Conditional(mut submission, permit, pending) => {
                 let result = outcome(permit, pending).await;
                 if !is_stale(&result) {
-                    request.turn.wait_for_earlier().await;
+                    let Submission { origin, request, taken, turn, .. } = &mut submission;
+                    let result = result.map_err(Failure::Submit);
+                    taken.take().into_iter().for_each(|taken| self.settle(*taken, &result));
+                    turn.wait_for_earlier().await;
                     return match result {
                         Ok(done) => Ok(done),
-                        Err(why) => Err(Box::pin(self.conceal(
-                            &request.origin,
-                            &request.request,
-                            why.into(),
-                        ))
-                        .await),
+                        Err(why) => Err(Box::pin(self.conceal(origin, request, why)).await),
                     };
                 }
-                (request, Ok(()), None)
+                (submission, None, Undecided::Rejected)
             }
-            Stage::Unchecked(request, rate_result) => (request, rate_result, None),
-            Stage::Optimistic(request, cached_settings) => (request, Ok(()), Some(cached_settings)),
+            Stage::Unchecked(submission) => (submission, None, Undecided::NotSubmitted),
+            Stage::Optimistic(submission, cached) => {
+                (submission, Some(cached), Undecided::NotSubmitted)
+            }
         };
+        let device = submission.origin.caller.checks().device;
+        let requester = device.map(|it| Requester::User(it.user.clone()));
         // Boxed, so that the usual command does not carry this future's size.
-        Box::pin(async move {
-            let Submission { origin, request, rates, turn, deadline } = request;
+        let checked = Box::pin(async move {
+            let Submission { origin, request, mut taken, turn, deadline } = submission;
             let check =
                 Check { service: self, origin: &origin, row: &table::row(&request)?, deadline };
-            match self.check_and_submit(check, turn, (rates, rate_result), cached_settings).await {
+            let result =
+                self.check_and_submit(check, turn, (&mut taken, undecided), cached_settings).await;
+            taken.into_iter().for_each(|taken| self.settle(*taken, &result));
+            match result {
                 Ok(done) => Ok(done),
                 Err(why) => Err(self.conceal(&origin, &request, why).await),
             }
-        })
-        .await
+        });
+        match requester {
+            Some(requester) => requester.scope(checked).await,
+            None => checked.await,
+        }
     }
 
     /// The failure that a device may see.
@@ -304,24 +353,32 @@ impl Service {
         &self,
         check: Check<'_>,
         mut turn: Turn,
-        (rates, rate_result): (Rates, Result<(), ErrorBody>),
-        cached_settings: Option<(Arc<Active>, Slot)>,
+        (taken, mut undecided): (&mut Option<Box<Taken>>, Undecided),
+        cached_settings: Option<(Arc<Active>, Basis, Slot)>,
     ) -> Result<Committed, Failure> {
         let Check { origin, deadline, .. } = check;
         let checks = origin.caller.checks();
         let mut filter_result = None;
-        if let Some(cached_settings) = cached_settings
-            && let Some(result) =
-                check.try_optimistic(&mut turn, cached_settings, &mut filter_result).await
-        {
-            turn.wait_for_earlier().await;
-            return result;
+        if let Some(cached_settings) = cached_settings {
+            match check.try_optimistic(&mut turn, cached_settings, &mut filter_result).await {
+                Some(Err(Failure::Submit(SubmitError::Rejected(Rejection::Changed)))) => {
+                    undecided = Undecided::Rejected;
+                }
+                Some(result) => {
+                    turn.wait_for_earlier().await;
+                    return result;
+                }
+                None => {}
+            }
         }
-        let checked = check.run_checks(&mut turn, rates, rate_result, filter_result).await;
+        if let Some(device) = checks.device.filter(|_| turn.is_behind_deferred()) {
+            self.hurry(device);
+        }
+        let checked = check.run_checks(&mut turn, taken, undecided, filter_result).await;
         turn.wait_for_earlier().await;
         let (mut command, mut preconditions) = checked?;
         let is_rewritten = matches!(
-            command,
+            command.unguarded(),
             Command::Post { asked: Some(_), .. }
                 | Command::PostKeepingUnread { asked: Some(_), .. }
         );
@@ -365,10 +422,12 @@ impl Service {
         settings: &Active,
         rewrite: Option<&Rewrite>,
     ) -> Result<Command, ErrorBody> {
+        let is_privileged = matches!(origin.caller, Caller::Backend { is_privileged: true });
         let command = row.write.encode(&Encoder {
             user: &origin.user,
             device: origin.device.as_ref(),
-            is_privileged: matches!(origin.caller, Caller::Backend { is_privileged: true }),
+            is_privileged,
+            is_device: origin.caller.checks().device.is_some(),
             attempt: origin.attempt,
             version: self.version(),
             policies: &settings.policies,
@@ -379,7 +438,8 @@ impl Service {
             command.required_version() >= row.since,
             "a command is older than its operation"
         );
-        Ok(command)
+        let is_marked = is_privileged && self.version() >= version::GOVERNANCE;
+        Ok(if is_marked { command.by_backend() } else { command })
     }
 
     /// Calls the filter if it applies to a write. Returns its rewrite, if any.
@@ -403,60 +463,6 @@ impl Service {
         let Some(id) = row.client_id else { return Ok(false) };
         let (user, id, clock_ms) = (user.clone(), client_id(id)?, self.cluster.unix_ms());
         self.reads.view(move |view| view.remembers(&user, &id, clock_ms)).await
-    }
-
-    /// Counts a write against a device's rate limits.
-    fn charge_rate_limit(
-        &self,
-        device: &DeviceSession,
-        rates: Rates,
-        row: &Row<'_>,
-        now: Instant,
-    ) -> Result<(), ErrorBody> {
-        self.rate_limiters.take(rates, &device.user, &device.pace, row.allowance, now)
-    }
-
-    /// A command's cost against its sender's share.
-    pub(crate) fn cost(&self, command: &Command) -> usize {
-        shares::cost(command.encoded_len(), self.cluster.fan_out(command))
-    }
-
-    /// Whether a user's connections may start more writes.
-    pub fn is_within_share(&self, user: &UserId) -> bool {
-        !self.budget.shares.is_exhausted(&Sender::User(user.clone()))
-    }
-
-    /// How long an HTTP request may wait for its share. Its command's [deadline](Self::deadline) starts afterwards.
-    pub(crate) fn share_deadline(&self) -> Instant {
-        Instant::now() + self.options.request_timeout / 2
-    }
-
-    /// Waits for the user's share, and then for the share of all backends. The latter is twice as large, so that a flood
-    /// on behalf of one user leaves capacity for the others.
-    pub(super) async fn await_share(
-        &self,
-        user: &UserId,
-        command: &Command,
-    ) -> Result<[Charge; 2], Failure> {
-        let (shares, cost) = (&self.budget.shares, self.cost(command));
-        let deadline = self.share_deadline();
-        let own = shares.wait(Sender::OnBehalfOf(user.clone()), cost, deadline).await?;
-        Ok([own, shares.wait(Sender::Backend, cost / 2, deadline).await?])
-    }
-
-    /// Reserves capacity for a command in the node's budget.
-    fn permit(
-        &self,
-        user: &UserId,
-        command: &Command,
-        now: Instant,
-    ) -> Result<Permit, SubmitError> {
-        let references = self.cluster.references(command);
-        self.budget.take(user, command, references, now).inspect_err(|_| {
-            if planted::is(Bug::RefusedYetDone) {
-                drop(self.cluster.submit(command.clone(), now + self.options.request_timeout));
-            }
-        })
     }
 }
 

@@ -24,6 +24,7 @@ pub(crate) struct Encoder<'a> {
     pub(crate) device: Option<&'a DeviceId>,
     /// Whether it has the backend's rights, and not only its user's.
     pub(crate) is_privileged: bool,
+    pub(crate) is_device: bool,
     pub(crate) attempt: Attempt,
     /// The active state machine version.
     pub(crate) version: u32,
@@ -54,6 +55,9 @@ pub fn response(result: Result<Committed, SubmitError>) -> Result<Response, Erro
         }
         Reply::Cursor { cursor } => build!(Acked { cursor, applied }).into(),
         Reply::Revised { seq, at_ms } => build!(Changed { seq, at_ms, applied }).into(),
+        Reply::Edited { seq, at_ms, version } => {
+            build!(Changed { seq, at_ms, applied, version: Some(version) }).into()
+        }
         Reply::Read { seq } => build!(ReadMark { seq, applied }).into(),
         Reply::Done => build!(Done { applied }).into(),
         Reply::Described { version, done } => {

@@ -2,6 +2,7 @@
 
 use roost_api::Warning;
 use roost_api::erasure::{ErasureSettings, ErasureStatus};
+use roost_cluster::ErasureWait;
 use roost_protocol::ErrorBody;
 use roost_storage::limits::CLOCK_SKEW_MS;
 use roost_storage::retention::erasure::{MAX_DEADLINE_MS, MIN_DEADLINE_MS, Obstacle, Setting};
@@ -20,7 +21,7 @@ impl Service {
             (own.setting.deadline_ms, own.setting.requested_ms);
         (status.erased_before_ms, status.tables_skipped) = (own.erased_before_ms, own.skips_tables);
         (status.running, status.overdue) = (own.is_running, own.is_overdue);
-        status.waiting_for = own.obstacle.map(|it| describe(it).to_owned());
+        status.waiting_for = own.wait.map(|it| describe(it).to_owned());
         status.next_pass_ms = own.next_pass_ms;
         Ok(status)
     }
@@ -73,7 +74,7 @@ impl Service {
 /// The warning of a node that has missed the deadline.
 pub(crate) fn warning(service: &Service) -> Option<Warning> {
     let status = Some(service.cluster.erasure()).filter(|status| status.is_overdue)?;
-    let cause = status.obstacle.map(|it| format!("; it waits for {}", describe(it)));
+    let cause = status.wait.map(|it| format!("; it waits for {}", describe(it)));
     let message =
         format!("the erasure of deleted text is past its deadline{}", cause.unwrap_or_default());
     Some(Warning::new(
@@ -84,13 +85,36 @@ pub(crate) fn warning(service: &Service) -> Option<Warning> {
     ))
 }
 
-fn describe(obstacle: Obstacle) -> &'static str {
+/// The warning of a node on sled that has no disk space for its recovery copy.
+pub(crate) fn copy_warning(service: &Service) -> Option<Warning> {
+    let erasure = match service.cluster.erasure().skips_tables {
+        true => ", and deleted text stays in sled's files",
+        false => "",
+    };
+    service.cluster.store().lacks_space_for_copy().then(|| {
+        Warning::new(
+            "no_recovery_copy",
+            format!("there is no disk space for sled's recovery copy, so a power loss can corrupt this node's store{erasure}"),
+            "Add disk space or raise max_disk, until the store fits twice below 80 % of the limit",
+            false,
+        )
+    })
+}
+
+fn describe(wait: ErasureWait) -> &'static str {
+    let obstacle = match wait {
+        ErasureWait::For(obstacle) => obstacle,
+        ErasureWait::Turn => return "its turn, while another node erases",
+        ErasureWait::Peer => return "a peer that is down or behind, and needs the log",
+        ErasureWait::Parts => return "deleted files to leave this node's disk",
+        ErasureWait::Bucket => return "deleted files to leave the bucket",
+    };
     match obstacle {
         Obstacle::Upgrade => "the upgrade of all nodes and of their older messages",
         Obstacle::Leader => "contact with the leader",
         Obstacle::Deletions => "the leader to finish earlier deletions and expiry",
         Obstacle::Reader => "a running backup, snapshot or check",
-        Obstacle::DiskSpace => "disk space",
+        Obstacle::DiskSpace => roost_api::erasure::WAITING_FOR_SPACE,
         Obstacle::Log => "the log's purge, which a peer or a scheduled backup may delay",
         Obstacle::Search => "the search index's purge",
     }

@@ -53,6 +53,8 @@ impl Service {
     /// The state of this node's index. It needs no leader.
     pub fn search_status(&self, _: &Admin) -> Result<SearchStatus, ErrorBody> {
         let (setting, index) = (crate::search::setting(self)?, self.hub.search_index().status());
+        // So that the next status counts the changes that have gathered.
+        self.hub.search_index().hurry();
         let mut status = SearchStatus::default();
         (status.node, status.configured) = (self.node_id(), setting.is_some());
         status.enabled = setting.is_some_and(|it| it.enabled);

@@ -16,11 +16,13 @@ use roost_storage::model::UserId;
 use roost_storage::store::{Store, View};
 use tokio::time::{Instant, sleep};
 
+use super::admission::await_share;
 use crate::Service;
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{bad_request, error, fault, field};
 use crate::limits::check_bytes;
 use crate::messages::message_for_reader;
+use crate::policies::rates::Allowance;
 use crate::reads::{blocking_task_error, check_reader, shown_ms};
 use crate::requests::query::{self, Reader};
 
@@ -56,8 +58,11 @@ pub(crate) async fn search(
 ) -> Result<SearchPage, ErrorBody> {
     let (started, admission) = (Instant::now(), &service.searches.admission);
     let mut request = validate(&params)?;
+    let is_device = matches!(searcher, Searcher::Device(_));
     request.reader = match searcher {
-        Searcher::Device(user) => admission.count(&user, started).map(|()| Some(user))?,
+        Searcher::Device(user) => {
+            service.meter_fixed(&user, Allowance::Searches).map(|()| Some(user))?
+        }
         Searcher::Backend(user) => user,
     };
     service.reads.wait(seen, deadline).await?;
@@ -67,25 +72,32 @@ pub(crate) async fn search(
         service.reads.read_inline(|view| check_reader(view, id, request.reader.as_ref()))??;
     }
     let index_deadline = deadline.min(Instant::now() + MAX_LAG);
-    let slot = match &request.reader {
-        Some(user) => Some(admission.acquire_slot(user, deadline).await?),
-        None => None,
-    };
+    let mut shares = Vec::new();
+    if request.reader.is_some() {
+        shares.push(await_share(service, request.reader.clone(), deadline).await?);
+    }
+    if !is_device {
+        shares.push(await_share(service, None, deadline).await?);
+    }
     let admitted = admission.admit()?;
     let (index, applied) = (Arc::clone(service.hub.search_index()), service.cluster.applied());
     // An `applied` from before a restore may be ahead of this cluster.
     let required = seen.max(params.applied.unwrap_or(0)).min(applied);
-    wait_for(&index, required, index_deadline).await;
+    // Changes gather until somebody searches.
+    wait_for(&index, if index.is_outdated() { applied } else { required }, index_deadline).await;
     let run_permit = admission.run_permit().await;
     let (store, clock_ms) = (Arc::clone(service.cluster.store()), service.cluster.unix_ms());
+    let (usage, user) = (Arc::clone(&service.hub.usage), request.reader.clone());
     let found = host::run_blocking(move || {
         // The caller may be gone by now; the search counts until it is done.
-        let _permits = (run_permit, admitted, slot);
+        let _permits = (run_permit, admitted, shares);
+        let began = Instant::now();
         // Before and after: a build may end during the search, or begin.
         let was_complete = index.is_complete(required);
         let mut page = find(&index, &store, request, clock_ms)?;
         page.complete &= was_complete && index.is_complete(required);
         page.applied = applied;
+        user.filter(|_| is_device).inspect(|user| usage.read(user, began.elapsed()));
         Ok(page)
     });
     let page = found.await.map_err(|why| blocking_task_error(&why))?.map_err(search_error)?;

@@ -29,8 +29,6 @@ use crate::{Service, settings};
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Poll interval of the setting while search is off.
 const DISABLED_POLL_INTERVAL: Duration = Duration::from_secs(60);
-/// A build pauses when this much of the disk is used, in percent. Eviction begins at 90.
-const PAUSE_AT_DISK_PERCENT: u64 = 85;
 /// A deletion that is older gets a warning, as in `monitoring/alerts.yml`.
 const PURGE_OVERDUE: Duration = Duration::from_secs(45 * 60);
 
@@ -70,7 +68,7 @@ pub(crate) fn is_enabled(service: &Service) -> Result<bool, ErrorBody> {
 
 pub(crate) fn start(service: &Arc<Service>) {
     let job = Job::every("search_setting", POLL_INTERVAL).and_on(service.hub.settings_changed());
-    service.spawn(job.limit_minutes(30), |it| follow(it).boxed());
+    service.spawn(job.limit_minutes(30).sleeps_when_idle(), |it| follow(it).boxed());
     let (jobs, index) = (&service.jobs, service.hub.search_index());
     jobs.watch_thread(Job::on_demand("search_index").limit_minutes(60), index.indexing.clone());
     jobs.watch_thread(Job::on_demand("search_merge").limit_minutes(360), index.merging.clone());
@@ -80,7 +78,7 @@ pub(crate) fn start(service: &Arc<Service>) {
 async fn follow(service: &Arc<Service>) {
     let Some(data) = &service.options.data else { return };
     let (mut every, mut is_on) = (POLL_INTERVAL, None);
-    while jobs::tick_after(every).await {
+    while jobs::tick_or_sleep(every).await {
         let requested = is_enabled(service).ok();
         if requested == Some(true) {
             // `room` is the disk space: `used` bytes of a limit of `most`.
@@ -101,7 +99,7 @@ async fn follow(service: &Arc<Service>) {
 }
 
 fn space(space: DiskSpace) -> Space {
-    if space.used >= space.most / 100 * PAUSE_AT_DISK_PERCENT {
+    if space.available(roost_cluster::Consumer::SearchBuild) == 0 {
         Space::NearlyFull
     } else if space.is_scarce() {
         Space::Scarce

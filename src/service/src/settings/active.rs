@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
+use roost_api::usage::UserLimits;
 use roost_protocol::ErrorBody;
 use roost_storage::command::Command;
 use roost_storage::model::UserId;
@@ -13,7 +14,7 @@ use tokio::time::Instant;
 
 use super::stored;
 use crate::errors::submit_error;
-use crate::policies::Policies;
+use crate::policies::{Policies, metering};
 use crate::revocations::Revocations;
 use crate::{Service, filter, signers};
 
@@ -26,6 +27,8 @@ pub(crate) struct Active {
     applied: Option<u64>,
     /// The cluster's policies.
     pub policies: Policies,
+    /// Their per-user limits, if they set any.
+    pub(crate) limits: Option<UserLimits>,
     /// The message filter, if one is set.
     pub filter: Option<filter::Settings>,
     pub(crate) revocations: Revocations,
@@ -68,7 +71,8 @@ pub(crate) fn load(service: &Service) -> Result<Arc<Active>, ErrorBody> {
     if filter != cached.filter {
         service.filter.reset();
     }
-    let active = Arc::new(Active { version, applied, policies, filter, revocations });
+    let limits = Some(metering::limits_in(&policies)).filter(|it| *it != UserLimits::default());
+    let active = Arc::new(Active { version, applied, policies, limits, filter, revocations });
     *cache.active.write() = Arc::clone(&active);
     if active.revocations != cached.revocations {
         service.hub.recheck_sessions();
@@ -85,14 +89,19 @@ pub(crate) async fn fresh(service: &Service, deadline: Instant) -> Result<Arc<Ac
     load(service)
 }
 
-/// [`fresh`] for a command, which counts against the node's budget while it waits.
+/// [`fresh`] for a command, which counts against the node's budget while it waits. If it `was_rejected` as stale, the entry
+/// that rejected it replaces the read barrier, since it follows all that was acknowledged before the command began.
 pub(crate) async fn fresh_for(
     service: &Service,
-    command: &Command,
+    (command, was_rejected): (&Command, bool),
     deadline: Instant,
 ) -> Result<Arc<Active>, ErrorBody> {
     // Without references, it takes nothing of any user's share.
     let waiting = service.budget.take(&UserId::feed(), command, 0, Instant::now());
     let _waiting = waiting.map_err(|why| submit_error(&why))?;
-    fresh(service, deadline).await
+    if !was_rejected {
+        return fresh(service, deadline).await;
+    }
+    service.reads.wait(service.cluster.decided_index(), deadline).await?;
+    load(service)
 }

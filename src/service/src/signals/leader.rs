@@ -9,7 +9,7 @@ use roost_storage::store::View;
 use roost_storage::{Fault, version};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::texts::Key;
+use super::texts::{Key, offset_in};
 use super::{may_still_write, streaming_message};
 use crate::Service;
 use crate::errors::error;
@@ -68,11 +68,12 @@ pub(crate) fn answer(
     let mut texts = hub.live.texts.lock();
     let from = match request {
         TextRequest::Extend { offset, piece: chunk } => {
-            let chunk = if texts.is_held(key) { "" } else { chunk };
-            texts.append(&key.0, &message, (*offset, chunk)).ok().and(usize::try_from(*offset).ok())
+            let Some(offset) = offset_in(&message, *offset) else { return Ok(None) };
+            let chunk = if texts.is_held(key, &message) { "" } else { chunk };
+            texts.append(&key.0, &message, (offset, chunk)).ok().and(usize::try_from(offset).ok())
         }
         TextRequest::Hold => texts.hold(&key.0, &message).ok().map(|()| 0),
         _ => Some(0),
     };
-    Ok(from.and_then(|from| texts.text(key)?.get(from..)).map(str::to_owned))
+    Ok(from.and_then(|from| texts.text(key, &message)?.get(from..)).map(str::to_owned))
 }

@@ -12,7 +12,6 @@ pub(crate) mod shown;
 pub(crate) mod silence;
 mod texts;
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -24,20 +23,17 @@ use roost_storage::Fault;
 use roost_storage::command::Rejection;
 use roost_storage::model::{ConversationId, DeviceId, Message, Progress, UserId};
 use roost_storage::store::View;
-use tokio::time::Instant;
 
 use self::relay::Relay;
-use self::texts::{Key, Texts};
+use self::texts::{Key, Texts, offset_in};
 use crate::convert::{conversation_id, user_id};
 use crate::errors::{error, field, submit_error};
 use crate::hub::registry::Hub;
-use crate::limits::{MAX_SIGNAL_MEMBERS, SIGNALS_PER_MINUTE};
+use crate::limits::MAX_SIGNAL_MEMBERS;
 use crate::policies;
-use crate::policies::rates::RateLimiter;
+use crate::policies::rates::Allowance;
 use crate::requests::query::{Query, Reader};
 
-/// Number of rate-limited users above which idle ones are evicted.
-const EVICT_ABOVE_USERS: usize = 1_024;
 /// How far [`Live::clock_ms`] may be behind. The last moments of a mute are left to the sender's node.
 const CLOCK_LAG_MS: u64 = 2_000;
 
@@ -50,22 +46,6 @@ pub(crate) struct Live {
     clock_ms: AtomicU64,
     /// The newest term that this node has noticed, and the cluster's time when it did.
     term: Mutex<Option<(u64, u64)>>,
-    rate_limiters: Mutex<HashMap<UserId, RateLimiter>>,
-}
-
-impl Live {
-    fn pace(&self, user: &UserId) -> Result<(), ErrorBody> {
-        let (mut limiters, now) = (self.rate_limiters.lock(), Instant::now());
-        if limiters.len() >= EVICT_ABOVE_USERS && limiters.len() == limiters.capacity() {
-            limiters.retain(|_, pace| !pace.is_idle(now));
-        }
-        limiters.entry(user.clone()).or_default().take(SIGNALS_PER_MINUTE, now).map_err(
-            |retry_after| {
-                let message = format!("a user can send {SIGNALS_PER_MINUTE} signals a minute");
-                error(ErrorCode::RateLimited, message).after_ms(retry_after.as_millis() as u64 + 1)
-            },
-        )
-    }
 }
 
 fn refused(why: Rejection) -> ErrorBody {
@@ -101,7 +81,7 @@ impl Query for protocol::Signal {
         let conversation = conversation_id(&self.conversation)?;
         let to = field("to", self.to.as_deref().map(user_id).transpose())?;
 
-        service.hub.live.pace(&user)?;
+        service.meter_fixed(&user, Allowance::Signals)?;
         // A mute or block may have been acknowledged at another node.
         service.cluster.read_barrier(deadline).await.map_err(|why| submit_error(&why))?;
         let content = LiveContent::Signal { to: to.clone(), kind: self.kind, data: self.data };
@@ -151,10 +131,8 @@ pub(crate) fn deliver(
                 notify(hub, &recipients, from, Push::Signal(push));
             }
             LiveContent::Piece { seq, offset, text } => {
-                let text_len =
-                    deliver_piece(hub, view, (&conversation, seq), from, (offset, &text))?;
-                let text_len = text_len.filter(|text_len| *text_len < offset);
-                gaps.extend(text_len.map(|offset| Gap { conversation, seq, offset }));
+                let gap = deliver_piece(hub, view, (&conversation, seq), from, (offset, &text))?;
+                gaps.extend(gap.map(|offset| Gap { conversation, seq, offset }));
             }
         }
     }
@@ -187,27 +165,29 @@ fn signal_recipients(
     Ok(recipients)
 }
 
-/// Appends a piece, and pushes undelivered text to local sessions. Returns the text's length, unless the message is no
-/// longer streaming or a limit is reached.
+/// Appends a piece, and pushes undelivered text to local sessions. Returns the text's length if the piece follows a gap.
 fn deliver_piece(
     hub: &Hub,
     view: &View<'_>,
     (conversation, seq): (&ConversationId, u64),
     from: (&UserId, Option<&DeviceId>),
-    chunk: (u64, &str),
+    (position, piece): (u64, &str),
 ) -> Result<Option<u64>, Fault> {
     let key = (conversation.clone(), seq);
     let message = streaming_message(view, &key, view.shown_ms())?;
     let (Some(message), Some(record)) = (message, view.conversation(conversation)?) else {
         return Ok(None);
     };
-    let (text_len, is_notified) = {
+    let Some(offset) = offset_in(&message, position) else { return Ok(None) };
+    let (gap, is_notified) = {
         let mut texts = hub.live.texts.lock();
-        let Ok(text_len) = texts.append(conversation, &message, chunk) else { return Ok(None) };
-        (text_len, texts.is_delivered(&key))
+        let Ok(text_len) = texts.append(conversation, &message, (offset, piece)) else {
+            return Ok(None);
+        };
+        (Some(text_len).filter(|len| *len < offset), texts.is_delivered(&key))
     };
     if is_notified {
-        return Ok(Some(text_len));
+        return Ok(gap);
     }
     let mut members = view.company(conversation)?.keys().cloned().collect();
     hub.retain_connected(&mut members);
@@ -219,12 +199,13 @@ fn deliver_piece(
     }
     // Under the lock, so that pieces from several nodes are pushed in order.
     let mut texts = hub.live.texts.lock();
-    let Some((offset, body)) = texts.take_undelivered(&key) else { return Ok(Some(text_len)) };
+    let Some((offset, body)) = texts.take_undelivered(&key, &message) else { return Ok(gap) };
     let mut push = Append::default();
     push.conversation = CompactString::from(conversation.clone());
     (push.seq, push.offset, push.body) = (seq, offset, body);
+    push.edited_at_ms = message.restarted_at_ms();
     notify(hub, &recipients, from, Push::Piece(push));
-    Ok(Some(text_len))
+    Ok(gap)
 }
 
 fn notify(hub: &Hub, recipients: &[UserId], from: (&UserId, Option<&DeviceId>), push: Push) {

@@ -12,7 +12,7 @@ use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::model::{DeviceId, UserId};
 use tokio::time::sleep;
 
-use super::texts::Key;
+use super::texts::{Key, position};
 use crate::Service;
 use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::hub::registry::Hub;
@@ -67,10 +67,11 @@ impl PeerQueue {
             && let Some(key) = self.order.pop_front()
         {
             if let Some(TextUpdate { user, device, offset }) = self.texts.remove(&key)
-                && let Some(text) =
-                    texts.text(&key).and_then(|text| text.get(usize::try_from(offset).ok()?..))
+                && let Some((restarted_at_ms, text)) = texts.newest(&key)
+                && let Some(text) = usize::try_from(offset).ok().and_then(|from| text.get(from..))
             {
                 bytes += text.len();
+                let offset = position(restarted_at_ms, offset);
                 let content = LiveContent::Piece { seq: key.1, offset, text: text.to_owned() };
                 events.push(LiveEvent { conversation: key.0, user, device, content });
             }

@@ -18,9 +18,9 @@ use crate::devices::session::DeviceSession;
 use crate::settings::active;
 use crate::{Service, filter};
 
-/// An edit that would end a streaming message, with the same fingerprint: its retry may find the message ended.
-fn as_streaming_end(command: &Command) -> Option<StreamingEnd> {
-    let end = match command {
+/// An edit in its most general form, with the same fingerprint: its retry may take another form.
+pub(crate) fn as_amendment(command: &Command) -> Option<StreamingEnd> {
+    Some(match command {
         Command::Revise {
             user,
             conversation,
@@ -48,13 +48,23 @@ fn as_streaming_end(command: &Command) -> Option<StreamingEnd> {
         }),
         Command::Amend(edit) => StreamingEnd::new((**edit).clone()),
         Command::EndStreaming(end) => (**end).clone(),
+        Command::EditVersion(edit) if !edit.restarts => edit.end.clone(),
         _ => return None,
-    };
-    (end.edit.interrupts || end.edit.body.is_some()).then_some(end)
+    })
+}
+
+/// An edit that would end a streaming message.
+fn as_streaming_end(command: &Command) -> Option<StreamingEnd> {
+    as_amendment(command).filter(|end| end.edit.interrupts || end.edit.body.is_some())
 }
 
 /// Whether a command has to be [completed](complete).
 pub(crate) fn is_needed(service: &Service, command: &Command) -> bool {
+    // This node may not know yet that the message streams again.
+    let interrupts = as_streaming_end(command).is_some_and(|end| end.edit.interrupts);
+    if interrupts && service.version() >= version::MESSAGE_VERSIONS {
+        return true;
+    }
     let key = match command {
         Command::ReportMessage(report) => Some((report.conversation.clone(), report.seq)),
         _ => as_streaming_end(command).map(|end| (end.edit.conversation, end.edit.seq)),
@@ -80,14 +90,21 @@ pub(crate) async fn complete(
         report.so_far = longest_text(&texts).map(|text| text.to_owned().into());
     }
     let Some(mut end) = as_streaming_end(&command) else { return Ok(command) };
-    let id = end.edit.conversation.clone();
-    if service
-        .reads
-        .view(move |view| view.conversation(&id))
-        .await?
-        .is_none_or(|it| it.tail < end.edit.seq)
-    {
-        // An earlier write of this connection may be the message's start.
+    let version = match &command {
+        Command::EditVersion(edit) => edit.version.filter(|_| edit.follows.is_none()),
+        _ => None,
+    };
+    let is_outdated = move |message: &Message| version.is_some_and(|it| it != message.version());
+    let (id, seq) = (end.edit.conversation.clone(), end.edit.seq);
+    let may_be_behind = service.reads.view(move |view| {
+        Ok(view.conversation(&id)?.is_none_or(|it| it.tail < seq)
+            || version.is_some()
+                && view
+                    .message(&id, None, seq, view.shown_ms())?
+                    .is_some_and(|it| is_outdated(&it)))
+    });
+    if may_be_behind.await? || end.edit.interrupts {
+        // An earlier write of this connection may be the message's start, and another node may have restarted it.
         if let Some(device) = device {
             drop(device.submitted.write().await);
         }
@@ -110,9 +127,15 @@ pub(crate) async fn complete(
         end.is_final |= !is_own;
         Ok(is_allowed.then_some((end, message)))
     });
-    let Some((mut end, message)) = found.await? else { return Ok(command) };
+    // An earlier run's end must not freeze the text of the run that replaced it.
+    let found = found.await?.filter(|(_, message)| !is_outdated(message));
+    let Some((mut end, message)) = found else { return Ok(command) };
     compare(service, &mut end, &message, deadline).await?;
-    Ok(Command::EndStreaming(Box::new(end)))
+    let Command::EditVersion(edit) = &mut command else {
+        return Ok(Command::EndStreaming(Box::new(end)));
+    };
+    edit.end = end;
+    Ok(command)
 }
 
 /// Freezes a streaming message's text, and compares the final body with it. Without a body, the filtered text is used.
@@ -145,13 +168,17 @@ async fn collect_texts(
     request: TextRequest,
     deadline: Instant,
 ) -> Result<Vec<String>, ErrorBody> {
-    let own = service.hub.live.texts.lock().text(key).map(str::to_owned);
+    let own = service.hub.live.texts.lock().newest(key).map(|(run, text)| (run, text.to_owned()));
     let leader_text = leader::ask(service, key, request, deadline).await?;
-    let mut texts = Vec::from_iter(own.into_iter().chain(leader_text));
     let (requested, since_ms) = (key.clone(), leader::record_term(service));
-    let message =
-        service.reads.view(move |view| streaming_message(view, &requested, view.shown_ms()));
-    if service.version() >= version::STOPS && message.await?.is_some_and(|it| it.at_ms <= since_ms)
+    let message = service
+        .reads
+        .view(move |view| streaming_message(view, &requested, view.shown_ms()))
+        .await?;
+    let own = own.filter(|(run, _)| message.as_ref().is_none_or(|it| it.restarted_at_ms() == *run));
+    let mut texts = Vec::from_iter(own.map(|(_, text)| text).into_iter().chain(leader_text));
+    if service.version() >= version::STOPS
+        && message.is_some_and(|it| it.streaming_since_ms() <= since_ms)
     {
         let ask = |peer| service.cluster.ask_shown(peer, key.clone());
         let answers = join_all(service.cluster.peers().into_iter().map(ask)).await;
@@ -185,7 +212,8 @@ async fn filter_text(
         Ok(change) => Ok(change.map_or_else(|| text.to_owned().into(), |change| change.body)),
         Err(why)
             if why.retry
-                && service.cluster.unix_ms().abs_diff(message.at_ms) < MAX_STREAMING_MS =>
+                && service.cluster.unix_ms().abs_diff(message.streaming_since_ms())
+                    < MAX_STREAMING_MS =>
         {
             Err(why)
         }

@@ -10,7 +10,7 @@ use roost_cluster::jobs::{self, Job};
 use roost_protocol::ErrorBody;
 use roost_protocol::limits::{MAX_STREAMING_MS, STREAMING_SILENCE_MS};
 use roost_storage::command::{Actor, Amendment, Attempt, Command};
-use roost_storage::messages::StreamingEnd;
+use roost_storage::messages::{StreamingEnd, VersionedEdit};
 use roost_storage::model::{ClientId, Message};
 use roost_storage::store::Streaming;
 use roost_storage::version;
@@ -27,10 +27,9 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BATCH_SIZE: usize = 256;
 
 pub(crate) fn start(service: &Arc<Service>) {
-    service.spawn(Job::every("streamed_replies", POLL_INTERVAL), |it| clean_up(it).boxed());
-    service.spawn(Job::every("abandoned_replies", POLL_INTERVAL).on_leader(), |it| {
-        interrupt_abandoned(it).boxed()
-    });
+    let job = |name| Job::every(name, POLL_INTERVAL).sleeps_when_idle();
+    service.spawn(job("streamed_replies"), |it| clean_up(it).boxed());
+    service.spawn(job("abandoned_replies").on_leader(), |it| interrupt_abandoned(it).boxed());
 }
 
 /// Drops the texts of messages that have ended.
@@ -38,7 +37,17 @@ async fn clean_up(service: &Service) {
     loop {
         service.hub.live.clock_ms.store(service.cluster.unix_ms(), Ordering::Relaxed);
         leader::record_term(service);
-        jobs::tick().await;
+        // Pieces are not logged, so they would not keep the node awake.
+        if service.reads.read_inline(|view| view.streaming(None, 1)).is_ok_and(|it| !it.is_empty())
+        {
+            service.jobs.wake();
+        }
+        tokio::select! {
+            biased;
+            _ = jobs::tick() => {}
+            // The clock must be current before the first piece arrives.
+            () = service.jobs.awake(), if service.jobs.is_idle() => {}
+        }
         // Whatever fails is tried again in the next step.
         let _ = drop_ended(service).await;
     }
@@ -88,12 +97,13 @@ async fn interrupt_silent(
         let mut silent = Vec::new();
         for Streaming { conversation, seq, at_ms } in &open {
             let (key, age) = ((conversation.clone(), *seq), clock_ms.abs_diff(*at_ms));
-            let received = hub.live.texts.lock().last_piece_at(&key);
+            let Some(message) = streaming_message(view, &key, shown_ms(view, clock_ms))? else {
+                continue;
+            };
+            let received = hub.live.texts.lock().last_piece_at(&key, &message);
             let quiet = received.map_or(Duration::from_millis(age), |at| at.elapsed());
             if quiet >= silence || age >= MAX_STREAMING_MS {
-                silent.extend(
-                    streaming_message(view, &key, shown_ms(view, clock_ms))?.map(|it| (key, it)),
-                );
+                silent.push((key, message));
             }
         }
         let has_more = open.len() == BATCH_SIZE;
@@ -129,6 +139,12 @@ async fn interrupt(
     });
     shown::compare(service, &mut end, &message, service.deadline()).await?;
     let command = match service.version() >= version::STOPS {
+        // It must not end a later run.
+        true if service.version() >= version::MESSAGE_VERSIONS => {
+            let mut edit = VersionedEdit::new(end);
+            edit.version = Some(message.version());
+            Command::EditVersion(Box::new(edit))
+        }
         true => Command::EndStreaming(Box::new(end)),
         false => Command::Amend(Box::new(Amendment { body: end.so_far, ..end.edit })),
     };

@@ -12,10 +12,11 @@ use tokio::time::sleep_until;
 
 use super::leader;
 use super::relay::{self, TextUpdate};
-use super::texts::{Key, LimitReached, new_suffix};
+use super::texts::{Key, LimitReached, new_suffix, position};
 use crate::convert::conversation_id;
 use crate::errors::{OVERLOADED_RETRY_MS, error};
 use crate::filter;
+use crate::policies::rates::Allowance;
 use crate::reads::{check_reader, shown_ms};
 use crate::requests::query::{Query, Reader};
 use crate::settings::active;
@@ -35,7 +36,11 @@ fn message_for(
 }
 
 /// The message that a user may append to.
-async fn appendable_message(by: &Reader<'_>, key: &Key) -> Result<Message, ErrorBody> {
+async fn appendable_message(
+    by: &Reader<'_>,
+    key: &Key,
+    restarted_at_ms: Option<u64>,
+) -> Result<Message, ErrorBody> {
     let (user, key, clock_ms) = (by.user.clone(), key.clone(), by.service.cluster.unix_ms());
     let found = by.service.reads.view(move |view| {
         if let Some(why) = view.why_not_write(&user, &key.0, clock_ms)? {
@@ -44,6 +49,15 @@ async fn appendable_message(by: &Reader<'_>, key: &Key) -> Result<Message, Error
         Ok(match message_for(view, &user, &key, clock_ms)? {
             Ok(message) if message.sender != user => {
                 Err(error(ErrorCode::Forbidden, "this message is somebody else's"))
+            }
+            Ok(message)
+                if message.progress() == Progress::Streaming
+                    && message.restarted_at_ms() != restarted_at_ms =>
+            {
+                Err(error(
+                    ErrorCode::Forbidden,
+                    "this reply was restarted: a piece needs its `edited_at_ms`",
+                ))
             }
             Ok(message) => view
                 .why_not_streaming(&key.0, &message)?
@@ -82,13 +96,38 @@ async fn extend(
     }
     // Send filtered text whole, so that no node appends it to a different prefix. A new leader may also lack the prefix.
     for from in filter.is_none().then_some(existing_len).into_iter().chain([0]) {
-        let request = TextRequest::Extend { offset: from as u64, piece: text[from..].to_owned() };
+        let request = TextRequest::Extend {
+            offset: position(message.restarted_at_ms(), from as u64),
+            piece: text[from..].to_owned(),
+        };
         if let Some(accepted) = leader::ask(service, key, request, by.deadline).await? {
             return Ok((from, accepted));
         }
     }
     active::fresh(service, by.deadline).await?;
-    appendable_message(by, key).await.and(Err(limit_error(LimitReached)))
+    appendable_message(by, key, message.restarted_at_ms()).await.and(Err(limit_error(LimitReached)))
+}
+
+/// Counts a device's new text as stored, since an interrupted message keeps it.
+async fn extend_within_limits(
+    by: &Reader<'_>,
+    key: &Key,
+    message: &Message,
+    (text, existing_len): (&str, usize),
+) -> Result<(usize, String), ErrorBody> {
+    if by.device.is_none() {
+        return extend(by, key, message, (text, existing_len)).await;
+    }
+    let (service, bytes) = (by.service, (text.len() - existing_len) as u64);
+    let taken = service.meter(&by.user, &[Allowance::Bytes.times(bytes)]).await?;
+    let result = extend(by, key, message, (text, existing_len)).await;
+    match &result {
+        Ok(_) => service.hub.usage.streamed(&by.user, bytes),
+        // The leader may have the text.
+        Err(why) if why.code.outcome_unknown() => {}
+        Err(_) => taken.iter().for_each(|taken| service.refund(taken)),
+    }
+    result
 }
 
 impl Query for Append {
@@ -98,12 +137,13 @@ impl Query for Append {
     async fn answer(self, by: Reader<'_>) -> Result<Appended, ErrorBody> {
         by.catch_up(None).await?;
         let key = (conversation_id(&self.conversation)?, self.seq);
-        if !self.body.is_empty() {
-            // A mute, a stop or a filter may have been acknowledged at another node.
+        if !self.body.is_empty() || self.edited_at_ms.is_some() {
+            // A mute, a stop, a restart or a filter may have been acknowledged at another node.
             active::fresh(by.service, by.deadline).await?;
         }
-        let (message, texts) = (appendable_message(&by, &key).await?, &by.service.hub.live.texts);
-        let text = texts.lock().text(&key).map(str::to_owned);
+        let (message, texts) =
+            (appendable_message(&by, &key, self.edited_at_ms).await?, &by.service.hub.live.texts);
+        let text = texts.lock().text(&key, &message).map(str::to_owned);
         let mut text = text.unwrap_or_else(|| String::from_utf8_lossy(&message.body).into_owned());
         let existing_len = text.len();
         text.push_str(new_suffix(existing_len, (self.offset, &self.body)));
@@ -125,7 +165,7 @@ impl Query for Append {
         if text.len() == existing_len {
             return publish(existing_len, "");
         }
-        match Box::pin(extend(&by, &key, &message, (&text, existing_len))).await {
+        match Box::pin(extend_within_limits(&by, &key, &message, (&text, existing_len))).await {
             Ok((from, chunk)) => publish(from, &chunk),
             // A rate-limited sender must not time out as inactive.
             Err(why) if why.code == ErrorCode::RateLimited => {
@@ -144,15 +184,18 @@ impl Query for Partial {
         let Reader { service, user, .. } = by;
         let key = (conversation_id(&self.conversation)?, self.seq);
         // Before the message, which may end in between: a text is dropped only after that.
-        let text = service.hub.live.texts.lock().text(&key).map(str::to_owned);
+        let text =
+            service.hub.live.texts.lock().newest(&key).map(|(run, text)| (run, text.to_owned()));
         let clock_ms = service.cluster.unix_ms();
         let message =
             service.reads.view(move |view| message_for(view, &user, &key, clock_ms)).await??;
         let mut answer = PartialText::default();
         answer.streaming = message.progress() == Progress::Streaming;
-        answer.body = text
-            .filter(|_| answer.streaming)
-            .unwrap_or_else(|| String::from_utf8_lossy(&message.body).into_owned());
+        answer.edited_at_ms = message.restarted_at_ms();
+        answer.body = match text {
+            Some((run, text)) if answer.streaming && run == answer.edited_at_ms => text,
+            _ => String::from_utf8_lossy(&message.body).into_owned(),
+        };
         Ok(answer)
     }
 }

@@ -1,9 +1,10 @@
 //! A bounded in-memory store of streaming messages' partial texts.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use roost_protocol::limits::STREAMING_SILENCE_MS;
+use roost_protocol::limits::{MAX_BODY_BYTES, STREAMING_SILENCE_MS};
 use roost_storage::model::{ConversationId, Message, UserId};
 use tokio::time::Instant;
 
@@ -19,9 +20,27 @@ pub(super) type Key = (ConversationId, u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct LimitReached;
 
+/// The low bits of a [position](position), which hold the offset.
+const OFFSET_BITS: u32 = 17;
+const _: () = assert!(MAX_BODY_BYTES < 1 << OFFSET_BITS);
+
+/// What nodes tell each other in place of an offset. A message can stream again, so it also has the time of that
+/// restart: a late piece of an earlier run then fits no text. In the first run, it equals the offset.
+pub(super) fn position(restarted_at_ms: Option<u64>, offset: u64) -> u64 {
+    restarted_at_ms.unwrap_or(0) << OFFSET_BITS | offset
+}
+
+/// The offset at a [position], if that is in the message's present run.
+pub(super) fn offset_in(message: &Message, at: u64) -> Option<u64> {
+    let offset = at ^ position(message.restarted_at_ms(), 0);
+    (offset < 1 << OFFSET_BITS).then_some(offset)
+}
+
 #[derive(Debug)]
 struct Text {
     sender: UserId,
+    /// The run that it belongs to.
+    restarted_at_ms: Option<u64>,
     text: String,
     /// Bytes already delivered to this node's sessions.
     delivered: usize,
@@ -72,13 +91,27 @@ impl Texts {
         message: &Message,
     ) -> Result<&mut Text, LimitReached> {
         let key = (conversation.clone(), message.seq);
+        let restarted_at_ms = message.restarted_at_ms();
+        match self.texts.get(&key).map(|entry| entry.restarted_at_ms.cmp(&restarted_at_ms)) {
+            Some(Ordering::Less) => self.remove(&key),
+            // The caller read the message before its restart.
+            Some(Ordering::Greater) => return Err(LimitReached),
+            _ => {}
+        }
         if !self.texts.contains_key(&key) {
             let text = String::from_utf8_lossy(&message.body).into_owned();
             self.reserve(&message.sender, OVERHEAD_BYTES + text.len())?;
             let (sender, delivered) = (message.sender.clone(), text.len());
             self.texts.insert(
                 key.clone(),
-                Text { sender, text, delivered, last_piece_at: None, frozen_at: None },
+                Text {
+                    sender,
+                    restarted_at_ms,
+                    text,
+                    delivered,
+                    last_piece_at: None,
+                    frozen_at: None,
+                },
             );
         }
         Ok(self.texts.get_mut(&key).expect("inserted above"))
@@ -95,9 +128,14 @@ impl Texts {
     }
 
     /// Whether the command that ends it may still be under way.
-    pub(super) fn is_held(&self, key: &Key) -> bool {
-        let frozen_at = self.texts.get(key).and_then(|entry| entry.frozen_at);
+    pub(super) fn is_held(&self, key: &Key, message: &Message) -> bool {
+        let frozen_at = self.current(key, message).and_then(|entry| entry.frozen_at);
         frozen_at.is_some_and(|at| at.elapsed() < Duration::from_millis(STREAMING_SILENCE_MS))
+    }
+
+    /// The entry of the message's present run.
+    fn current(&self, key: &Key, message: &Message) -> Option<&Text> {
+        self.texts.get(key).filter(|entry| entry.restarted_at_ms == message.restarted_at_ms())
     }
 
     fn reserve(&mut self, sender: &UserId, bytes: usize) -> Result<(), LimitReached> {
@@ -110,14 +148,19 @@ impl Texts {
         Ok(())
     }
 
-    /// A message's text, if a piece of it has come.
-    pub(super) fn text(&self, key: &Key) -> Option<&str> {
-        self.texts.get(key).map(|entry| entry.text.as_str())
+    /// A message's text, if a piece of its present run has come.
+    pub(super) fn text(&self, key: &Key, message: &Message) -> Option<&str> {
+        self.current(key, message).map(|entry| entry.text.as_str())
     }
 
-    /// When the last piece arrived.
-    pub(super) fn last_piece_at(&self, key: &Key) -> Option<Instant> {
-        self.texts.get(key)?.last_piece_at
+    /// The newest text of a message that this node has, and the time of its run's restart.
+    pub(super) fn newest(&self, key: &Key) -> Option<(Option<u64>, &str)> {
+        self.texts.get(key).map(|entry| (entry.restarted_at_ms, entry.text.as_str()))
+    }
+
+    /// When the last piece of the present run arrived.
+    pub(super) fn last_piece_at(&self, key: &Key, message: &Message) -> Option<Instant> {
+        self.current(key, message)?.last_piece_at
     }
 
     /// Whether all of a text was delivered to sessions.
@@ -126,7 +169,12 @@ impl Texts {
     }
 
     /// Takes a text's undelivered suffix and its offset, and marks it as delivered.
-    pub(super) fn take_undelivered(&mut self, key: &Key) -> Option<(u64, String)> {
+    pub(super) fn take_undelivered(
+        &mut self,
+        key: &Key,
+        message: &Message,
+    ) -> Option<(u64, String)> {
+        self.current(key, message)?;
         let entry = self.texts.get_mut(key).filter(|entry| entry.delivered < entry.text.len())?;
         let offset = std::mem::replace(&mut entry.delivered, entry.text.len());
         Some((offset as u64, entry.text[offset..].to_owned()))
@@ -174,8 +222,30 @@ mod tests {
         let chunks = [(2, "好"), (2, "好!"), (0, "a "), (9, "late"), (5, "é"), (u64::MAX, "x")];
         let lengths = chunks.map(|chunk| texts.append(&key.0, &message("bot", 1, "a "), chunk));
         assert_eq!(lengths, [5, 6, 6, 6, 6, 6].map(Ok));
-        assert_eq!(texts.take_undelivered(&key), Some((2, "好!".to_owned())));
-        assert_eq!((texts.take_undelivered(&key), texts.text(&key)), (None, Some("a 好!")));
+        let first = message("bot", 1, "a ");
+        assert_eq!(texts.take_undelivered(&key, &first), Some((2, "好!".to_owned())));
+        assert_eq!(texts.take_undelivered(&key, &first), None);
+        assert_eq!(texts.text(&key, &first), Some("a 好!"));
+    }
+
+    #[test]
+    fn the_runs_of_a_message_do_not_mix() {
+        let (mut texts, key) = (Texts::default(), ("g".parse().unwrap(), 1));
+        let first = message("bot", 1, "");
+        let mut second = first.clone();
+        let more = second.more.get_or_insert_default();
+        more.extras.progress = roost_storage::model::Progress::Streaming;
+        more.edited_at_ms = Some(1_800_000_000_000);
+        assert_eq!(texts.append(&key.0, &first, (0, "old")), Ok(3));
+        assert_eq!(texts.text(&key, &second), None);
+        assert_eq!(texts.append(&key.0, &second, (0, "n")), Ok(1));
+        assert!(texts.append(&key.0, &first, (1, "late")).is_err());
+        let at = position(second.restarted_at_ms(), 5);
+        assert_eq!(
+            [offset_in(&second, at), offset_in(&first, at), offset_in(&second, 5)],
+            [Some(5), None, None]
+        );
+        assert_eq!(position(first.restarted_at_ms(), 5), 5);
     }
 
     #[test]

@@ -20,7 +20,7 @@ use roost_config::Otlp;
 use roost_outbound::{Health, Network};
 use tokio::time::Instant;
 
-use crate::policies::rates::RateLimiter;
+use crate::policies::rates::{Rate, RateLimiter};
 
 /// Timeout for exporting the last spans at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -51,7 +51,7 @@ impl Traces {
 
     /// Whether another request may be traced: all are while there are few, and the cost stays the same under load.
     pub fn samples(&self, now: Instant) -> bool {
-        self.rate > 0 && self.pace.lock().take(self.rate, now).is_ok()
+        self.rate > 0 && self.pace.lock().take(Rate::per_minute(self.rate.into()), now).is_ok()
     }
 
     /// Flushes the remaining spans.

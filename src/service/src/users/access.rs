@@ -42,7 +42,7 @@ impl Service {
         user: UserId,
         device: Option<DeviceId>,
     ) -> Result<(u64, u64), ErrorBody> {
-        let at_ms = self.cluster.unix_ms();
+        let at_ms = self.unix_ms();
         let done = self.change_access(by, user, AccessChange::SignOut { device, at_ms }).await?;
         self.await_second_after(at_ms).await;
         Ok((at_ms, done.index))
@@ -50,7 +50,7 @@ impl Service {
 
     /// `iat` counts whole seconds, so a revocation returns in the next one: a token that is issued afterwards is valid.
     pub(crate) async fn await_second_after(&self, at_ms: u64) {
-        let left_ms = (at_ms / 1_000 * 1_000 + 1_000).saturating_sub(self.cluster.unix_ms());
+        let left_ms = (at_ms / 1_000 * 1_000 + 1_000).saturating_sub(self.unix_ms());
         sleep(Duration::from_millis(left_ms.min(1_000))).await;
     }
 

@@ -24,7 +24,7 @@ use crate::reports::report_out;
 use crate::settings::{active, decode};
 use crate::wechat::account::Account;
 use crate::wechat::followers;
-use crate::{Backend, Service};
+use crate::{Backend, Requester, Service};
 
 /// The lines of an export, in parts. Each part is read once the previous one was taken.
 pub type Export = BoxStream<'static, Result<Vec<ExportLine>, ErrorBody>>;
@@ -104,7 +104,8 @@ impl Service {
             let (service, user) = (Arc::clone(&service), user.clone());
             async move {
                 let Some((part, count)) = state else { return Ok(None) };
-                let (lines, next) = read(&service, user, part, count).await?;
+                let (lines, next) =
+                    Requester::Export.scope(read(&service, user, part, count)).await?;
                 let count = count + lines.len() as u64;
                 Ok(Some((lines, next.map(|next| (next, count)))))
             }

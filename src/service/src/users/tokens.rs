@@ -25,8 +25,7 @@ impl Service {
         let user = field("user", user_id(&request.user))?;
         let device = field("device", request.device.as_deref().map(device_id).transpose())?;
         let signer = signers::signer(self).await?;
-        let (grant, now_ms) =
-            (Grant { user, device, rights: Rights::User, ttl_s }, self.cluster.unix_ms());
+        let (grant, now_ms) = (Grant { user, device, rights: Rights::User, ttl_s }, self.unix_ms());
         let token = signer.issue(by, &grant, now_ms);
         let token =
             token.map_err(|_| error(ErrorCode::Internal, "the token could not be signed"))?;

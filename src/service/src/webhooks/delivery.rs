@@ -17,11 +17,11 @@ use roost_cluster::{Committed, SubmitError};
 use roost_outbound::Backoff;
 use roost_storage::command::{Command, Condition, Rejection, Reply};
 use roost_storage::feed::{FeedStatus, FullAnswer, Webhook, WebhookSettings};
-use roost_storage::limits::MAX_ANSWERS;
+use roost_storage::limits::{MAX_ANSWERS, MAX_PAGE};
 use roost_storage::model::{Extras, UserId, WebhookId};
 use roost_storage::store::Store;
 use serde_json::Value;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 use super::Filter;
 use super::batch::{Batch, Source, batch};
@@ -40,12 +40,16 @@ pub(crate) use super::call::{Caller, new_secret};
 
 /// Maximum events per call.
 const BATCH: usize = 100;
+/// Maximum pages of the feed per step of a push webhook. Most events, such as read marks, cause no notification.
+const PUSH_PAGES: usize = 4;
 /// Maximum events per call to a bot: each may get several replies.
 const BOT_BATCH: usize = MAX_ANSWERS / 4;
 /// Successful calls before a reduced batch size doubles.
 const CALLS_TO_GROW: u32 = 32;
 /// Poll interval for webhooks and leadership.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The same for a webhook or a push sender on an idle node, which continues its sweep of badges.
+pub(crate) const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 /// Retry delay for submitting a bot's replies.
 const REPLY_RETRY_DELAY: Duration = Duration::from_millis(100);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(5 * 60));
@@ -89,7 +93,7 @@ pub(crate) fn all(store: &Store) -> Vec<(WebhookId, Webhook)> {
 }
 
 pub(crate) fn start(service: &Arc<Service>, caller: Caller) {
-    let job = Job::every("webhooks", POLL_INTERVAL).on_leader();
+    let job = Job::every("webhooks", POLL_INTERVAL).on_leader().sleeps_when_idle();
     service.jobs.spawn(job, (service.clone(), caller), |(it, caller)| run(it, caller).boxed());
 }
 
@@ -99,8 +103,8 @@ async fn run(service: &Arc<Service>, caller: &Caller) {
         for (id, hook) in all(service.cluster.store()) {
             let name = format!("webhook:{id}");
             if hook.settings.paused.is_none() && !service.jobs.has(&name) {
-                let (job, context) =
-                    (Job::on_demand(name).limit_minutes(30), (service.clone(), caller.clone(), id));
+                let job = Job::on_demand(name).limit_minutes(30).when_idle(IDLE_INTERVAL);
+                let context = (service.clone(), caller.clone(), id);
                 service.jobs.spawn(job, context, |it| serve(it.clone()).boxed());
             }
         }
@@ -124,7 +128,17 @@ async fn serve((service, caller, id): (Arc<Service>, Caller, WebhookId)) {
                 jobs::end_step().await;
             }
             Ok(Step::Nothing) => {
-                drop(jobs::idle(timeout(POLL_INTERVAL, queue_growth.changed())).await);
+                let poll = match lag(service.cluster.store(), &id, &hook) {
+                    Some(0) if task_state.badges.can_sleep(&service, IDLE_INTERVAL) => {
+                        jobs::tick_or_sleep(POLL_INTERVAL)
+                    }
+                    _ => jobs::tick_after(POLL_INTERVAL),
+                };
+                tokio::select! {
+                    biased;
+                    _ = poll => {}
+                    _ = queue_growth.changed() => {}
+                }
             }
             Err(Failure::Gone) => {
                 pause(&service, &id, hook).await;
@@ -221,10 +235,14 @@ impl DeliveryStep<'_> {
         let service = self.to.service;
         if notify::wants_only_notifications(self.to.settings) {
             let now_ms = service.cluster.unix_ms();
-            let due = service.reads.view(move |view| push::due(view, after, BATCH, now_ms));
+            let due = service.reads.view(move |view| {
+                (0..PUSH_PAGES).try_fold(after, |after, _| push::due(view, after, MAX_PAGE, now_ms))
+            });
             return due.await.ok();
         }
-        let end = self.read(after, u64::MAX, Filter::default()).await?.last;
+        // Without the means to shorten a call, a change of its kinds could make it too long.
+        let filter = if self.to.supports_bot_replies() { self.filter() } else { Filter::default() };
+        let end = self.read(after, u64::MAX, filter).await?.last;
         let reduced_batch = self.task_state.reduced_batch.map(|(max, _)| after.saturating_add(max));
         // In a replay, no call mixes events that have their replies with events that have none.
         let boundaries = self.replied_ranges().await?.into_iter().flat_map(<[u64; 2]>::from);
@@ -243,10 +261,25 @@ impl DeliveryStep<'_> {
         self.to.service.reads.view(move |view| view.answered(&bot, &id)).await.ok()
     }
 
+    fn filter(&self) -> Filter {
+        let kinds = self.to.settings.kinds.iter().map(|kind| kind.as_str().into()).collect();
+        Filter { kinds, conversation: None }
+    }
+
+    fn max_events(&self) -> usize {
+        if self.source.is_feed() { BATCH } else { BOT_BATCH }
+    }
+
+    /// Ends the pending call at an earlier event.
+    async fn shorten_call(&self, to: u64) -> Step {
+        let command = Command::ShortenCall { id: self.to.id.clone(), next: self.hook.next, to };
+        let done = self.to.service.cluster.submit(command, self.to.service.deadline()).await;
+        self.handle_commit(done.ok()).await
+    }
+
     async fn read(&self, after: u64, last: u64, filter: Filter) -> Option<Batch> {
         let (service, source) = (self.to.service, self.source.clone());
-        let now_ms = service.cluster.unix_ms();
-        let max = if source.is_feed() { BATCH } else { BOT_BATCH };
+        let (now_ms, max) = (service.cluster.unix_ms(), self.max_events());
         let read =
             service.reads.view(move |view| batch(view, &source, after, last, max, &filter, now_ms));
         read.await.ok()
@@ -254,11 +287,13 @@ impl DeliveryStep<'_> {
 
     async fn call(&mut self) -> Result<Step, Failure> {
         let Webhook { taken, next, .. } = *self.hook;
-        let kinds = self.to.settings.kinds.iter().map(|kind| kind.as_str().into()).collect();
-        let filter = Filter { kinds, conversation: None };
-        let Some(Batch { events, missed, .. }) = self.read(taken, next, filter).await else {
+        let Some(Batch { events, missed, .. }) = self.read(taken, next, self.filter()).await else {
             return Ok(Step::Nothing);
         };
+        // More events match than when the range was chosen.
+        if events.len() > self.max_events() && self.to.supports_bot_replies() {
+            return Ok(self.shorten_call(taken + self.max_events() as u64).await);
+        }
         if events.is_empty() && !missed {
             return Ok(self.advance(Vec::new()).await);
         }
@@ -281,11 +316,7 @@ impl DeliveryStep<'_> {
             (Err(Failure::TooLarge), [_, _, ..]) if self.to.supports_bot_replies() => {
                 let max = (next - taken) / 2;
                 self.task_state.reduced_batch = Some((max, 0));
-                let command =
-                    Command::ShortenCall { id: self.to.id.clone(), next, to: taken + max };
-                let service = self.to.service;
-                let done = service.cluster.submit(command, service.deadline()).await;
-                return Ok(self.handle_commit(done.ok()).await);
+                return Ok(self.shorten_call(taken + max).await);
             }
             (Err(why), _) => return Err(why),
         }
@@ -344,6 +375,8 @@ impl DeliveryStep<'_> {
     async fn commit_cursor(&self, taken: u64, next: u64, answers: Vec<FullAnswer>) -> Step {
         let Receiver { service, id, settings, .. } = self.to;
         let bot = settings.user.as_ref().filter(|_| !answers.is_empty());
+        // A bot's user is waiting, and a backlog must not be slowed down.
+        let is_deferred = self.source.is_feed() && next - taken < BATCH as u64;
         let has_extras = answers.iter().any(|full| full.extras != Extras::default());
         let command = if has_extras && self.to.supports_bot_replies() {
             Command::DeliverFull { id: id.clone(), taken, next, answers }
@@ -353,7 +386,7 @@ impl DeliveryStep<'_> {
         };
         let done = match bot {
             Some(bot) => reply(service, id, bot, &command).await.ok(),
-            None => service.cluster.submit(command, service.deadline()).await.ok(),
+            None => service.forward(command, service.deadline(), is_deferred).await.ok(),
         };
         self.handle_commit(done).await
     }

@@ -228,7 +228,7 @@ impl Downloads {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("wechat_media", POLL_INTERVAL)
+    Job::every("wechat_media", POLL_INTERVAL).sleeps_when_idle()
 }
 
 pub(crate) async fn run(service: &Arc<Service>) {
@@ -254,7 +254,8 @@ pub(crate) async fn run(service: &Arc<Service>) {
             Some(ended) = downloads.tasks.join_next_with_id() => {
                 downloads.end(ended.unwrap_or_else(|why| (why.id(), Err(why.to_string().into()))));
             }
-            _ = jobs::tick() => {}
+            // Failed downloads are retried by time.
+            _ = if accounts.is_empty() { jobs::tick() } else { jobs::tick_after(POLL_INTERVAL) } => {}
         }
     }
 }

@@ -59,7 +59,7 @@ struct Replies {
 }
 
 pub(crate) fn job() -> Job {
-    Job::every("wechat_replies", POLL_INTERVAL).on_leader()
+    Job::every("wechat_replies", POLL_INTERVAL).on_leader().sleeps_when_idle()
 }
 
 pub(crate) async fn run(service: &Arc<Service>) {
@@ -80,13 +80,15 @@ pub(crate) async fn run(service: &Arc<Service>) {
         // A store that cannot be read now is tried again.
         let is_sweeping = replies.poll().await.is_ok() && replies.sweep.is_some();
         replies.start_turns();
+        let pause = if is_sweeping { Duration::ZERO } else { POLL_INTERVAL };
+        let has_work = is_sweeping || !replies.timers.is_empty() || !replies.running.is_empty();
         tokio::select! {
             Some(ended) = replies.turns.join_next_with_id() => {
                 let (id, (user, next)) = ended.unwrap_or_else(|why| (why.id(), (None, Next::Failed(Duration::ZERO, 0))));
                 replies.end_turn(id, user, next);
             }
             () = service.hub.wechat_watches.changed.notified() => {}
-            _ = jobs::tick_after(if is_sweeping { Duration::ZERO } else { POLL_INTERVAL }) => {}
+            _ = if has_work { jobs::tick_after(pause) } else { jobs::tick() } => {}
         }
     }
     drop(replies.follow_accounts());

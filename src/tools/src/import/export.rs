@@ -30,8 +30,8 @@ use self::numbers::Numbers;
 use super::files::LocalFile;
 use super::findings::Findings;
 use super::folder_of;
-use super::format::read_only;
 use super::nodes::Nodes;
+use super::permissions::read_only;
 use super::plan::Counts;
 use super::reactions::limit_reactions;
 use super::spool::Sorter;
@@ -177,7 +177,7 @@ async fn find(nodes: &Nodes, wanted: &str) -> anyhow::Result<ConversationEntry> 
 /// A conversation's ID in the export. For a direct conversation it is recomputed, because the
 /// stored ID may derive from users who have since been deleted.
 async fn exported_id(nodes: &Nodes, entry: &ConversationEntry) -> anyhow::Result<String> {
-    if entry.kind != ConversationKind::Direct {
+    if entry.kind != ConversationKind::Direct || entry.key.is_some() {
         return Ok(entry
             .key
             .as_deref()

@@ -355,6 +355,18 @@ pub(super) fn time(json: &str) -> Parsed<u64> {
 
 /// Parses application data. Non-string values are kept as JSON text.
 pub(super) fn data(json: &str) -> Parsed<BTreeMap<CompactString, CompactString>> {
+    sized_data(json, |name, text| name.len() + text.len())
+}
+
+/// Like [`data`], for a message, whose sources have their own limit.
+pub(super) fn message_data(json: &str) -> Parsed<BTreeMap<CompactString, CompactString>> {
+    sized_data(json, roost_protocol::limits::counted_data_bytes)
+}
+
+fn sized_data(
+    json: &str,
+    size: fn(&str, &str) -> usize,
+) -> Parsed<BTreeMap<CompactString, CompactString>> {
     let (quoted, mut data, mut bytes) = (unquoted(json), BTreeMap::new(), 0);
     let json = quoted.as_deref().unwrap_or(json);
     // PHP and Lua write an empty object as a list.
@@ -364,7 +376,7 @@ pub(super) fn data(json: &str) -> Parsed<BTreeMap<CompactString, CompactString>>
     let Object(all) = serde_json::from_str(json).map_err(|_| "is not an object")?;
     for (name, json) in all.into_iter().filter(|(_, json)| *json != "null") {
         let text = if json.starts_with('"') { text(usize::MAX)(json)? } else { json.to_owned() };
-        bytes += name.len() + text.len();
+        bytes += size(&name, &text);
         if data.insert(name, text.into()).is_some() {
             return Err("has a name twice".to_owned());
         }

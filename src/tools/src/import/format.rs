@@ -13,7 +13,7 @@ use roost_api::imports::{
 };
 use roost_config::quote::excerpt;
 use roost_protocol::build;
-use roost_protocol::current::{ConversationKind, Past, Profile, Retention, Terms, Who};
+use roost_protocol::current::{ConversationKind, Joining, Past, Profile, Retention, Who};
 use roost_storage::limits::{
     MAX_BANNED, MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_CONVERSATION_KEY_BYTES,
     MAX_FILES_PER_MESSAGE, MAX_GREETING_BYTES, MAX_MENTIONS, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
@@ -23,14 +23,15 @@ use roost_storage::model::{DeviceId, FileId};
 use serde::{Deserialize, Serialize};
 
 use super::fields::{
-    Fields, Object, Parsed, Partial, data, fields, flag, id, into_partial, key, list, object, text,
-    time, user, whole, within, word,
+    Fields, Object, Parsed, Partial, data, fields, flag, id, into_partial, key, list, message_data,
+    object, text, time, user, whole, within, word,
 };
 use super::files::LocalFile;
 use super::findings::{
     SKIPPED_CONVERSATIONS, SKIPPED_LINES, SKIPPED_MEMBERS, SKIPPED_MESSAGES, SKIPPED_RELATIONS,
     SKIPPED_USERS,
 };
+use super::permissions::{label, read_only, terms};
 use super::reactions::reactions;
 use super::unreadable::not_json;
 
@@ -71,12 +72,6 @@ impl ConversationLine {
         (self.source.kind, self.source.key, self.description.terms) =
             (ConversationKind::Group, Some(key), read_only());
     }
-}
-
-/// Permissions that make a conversation read-only for ordinary members.
-pub(super) fn read_only() -> Terms {
-    let admins = Some(Who::Admins);
-    build!(Terms { write: admins, add: admins, change: admins })
 }
 
 /// A parsed `member` line. `joined_at_ms` is 0 if absent.
@@ -263,6 +258,7 @@ impl Context {
             terms: terms.unwrap_or_default(),
             retention: f.or_default("retention", retention),
             banned: f.users("banned", MAX_BANNED),
+            label: label(f),
         });
         if terms.is_none() && f.has_suspect_field(&["term", "histor"]) {
             it.terms = read_only();
@@ -276,8 +272,16 @@ impl Context {
         it.banned.sort();
         it.banned.dedup();
         let is_direct = kind == Some(ConversationKind::Direct);
+        // A managed direct conversation is one of a pair's many, and has a key.
+        let has_key = !is_direct || it.terms.managed == Some(true);
         if is_direct {
             f.check(users.len() == 2, "users", "must name the two users of a direct conversation");
+        }
+        if is_direct && has_key {
+            f.check(it.banned.is_empty(), "banned", "is only for groups and channels");
+            (it.banned, it.terms.join) =
+                (Vec::new(), it.terms.join.filter(|it| *it == Joining::Added));
+        } else if is_direct {
             for (name, is_absent) in [
                 ("picture", it.picture.is_none() && picture.is_none()),
                 ("data", it.data.is_empty()),
@@ -295,7 +299,7 @@ impl Context {
             );
             users.clear();
         }
-        let key = (!is_direct).then(|| format!("{}{id}", self.prefix));
+        let key = has_key.then(|| format!("{}{id}", self.prefix));
         let source = build!(ImportSource { kind: kind.unwrap_or_default(), key, users });
         let mut line = ConversationLine { source, description: it, picture, readers: None };
         if is_direct && line.source.users.len() != 2 {
@@ -317,6 +321,7 @@ impl Context {
             hidden: f.or_default("hidden", flag),
             marked_unread: f.or_default("marked_unread", flag),
             left: f.or_default("left", flag),
+            label: label(f),
         });
         let (read, read_at_ms) =
             (f.optional("read", id), f.optional("read_at_ms", |json| self.past(json)));
@@ -358,7 +363,7 @@ impl Context {
             body_base64,
             content_type: f.optional("content_type", text(MAX_CONTENT_TYPE_BYTES)),
             mentions: f.users("mentions", MAX_MENTIONS),
-            data: f.or_default("data", data),
+            data: f.or_default("data", message_data),
             silent: silent && !system,
             system,
             notify: notify && system && !silent,
@@ -404,22 +409,6 @@ fn relation(f: &mut Fields<'_>) -> ImportRelation {
     f.check(it.user != it.other || it.user.is_empty(), "other", "is the user itself");
     f.refuse_if_bad("other");
     it
-}
-
-fn terms(f: &mut Fields<'_>) -> Terms {
-    let names = ["write", "add", "change"];
-    let given = names.map(|name| (name, f.optional(name, word("`members` or `admins`"))));
-    let (history, join) = (
-        f.optional("history", word("`all` or `joined`")),
-        f.optional("join", word("`added` or `anyone`")),
-    );
-    // An unknown field may be a misspelling of any absent permission.
-    let is_unsure = |name, is_absent: bool| f.is_bad(name) || is_absent && f.has_unknown();
-    let [write, add, change] = given
-        .map(|(name, who)| if is_unsure(name, who.is_none()) { Some(Who::Admins) } else { who });
-    let history =
-        if is_unsure("history", history.is_none()) { Some(Past::Joined) } else { history };
-    build!(Terms { write, add, change, history, join: join.filter(|_| !f.is_bad("join")) })
 }
 
 fn retention(json: &str) -> Parsed<Retention> {

@@ -176,7 +176,7 @@ impl Input {
                         .chain(it.readers.iter().flatten())
                         .chain(&it.description.banned),
                 )?;
-                if let [a, b] = &it.source.users[..] {
+                if let ([a, b], None) = (&it.source.users[..], &it.source.key) {
                     let key =
                         [&[Section::Pairs as u8, a.len() as u8][..], a.as_bytes(), b.as_bytes()];
                     self.sorter.push(&key, &(line, [a, b]))?;

@@ -196,7 +196,7 @@ pub(super) async fn conversations(
                 ),
             );
         }
-        if !it.users.is_empty() && !planned.contains(&fingerprint(&it.id)) {
+        if it.key.is_none() && !it.users.is_empty() && !planned.contains(&fingerprint(&it.id)) {
             by_old_id
                 .entry(outline::origin(&it.outline))
                 .or_insert_with(|| Vec::with_capacity(1))

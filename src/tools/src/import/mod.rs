@@ -14,6 +14,7 @@ mod input;
 mod slack;
 mod nodes;
 mod outline;
+mod permissions;
 mod plan;
 mod resolve;
 mod replace;

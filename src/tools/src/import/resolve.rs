@@ -232,6 +232,14 @@ impl<'a, 'b> Resolver<'a, 'b> {
         self.joining += usize::from(!it.left);
         match it.role {
             _ if is_direct || it.left => it.role = Role::Member,
+            Role::Owner if self.head.conversation.description.terms.managed == Some(true) => {
+                findings.problem(
+                    line,
+                    "`role` names an owner, which a managed conversation lacks; make it `admin`",
+                );
+                findings.count(SKIPPED_FIELDS);
+                it.role = Role::Member;
+            }
             Role::Owner if self.owner.is_some() => {
                 findings.problem(line, "`role` names a second owner; make it `admin`");
                 findings.count(SKIPPED_FIELDS);

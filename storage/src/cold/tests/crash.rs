@@ -9,18 +9,27 @@ use super::*;
 /// One step of the crash script. An `Ok` is an acknowledgement.
 type Step = fn(&SimDisk, &Cold, &[u8]) -> Result<(), Fault>;
 
-const SCRIPT: [Step; 7] = [
+const SCRIPT: [Step; 10] = [
     |_, cold, _| cold.checkpoint_of(b"1", changes(1)),
     |_, cold, _| cold.checkpoint_of(b"2", changes(2)),
     |_, cold, _| cold.export().map(drop),
+    |_, cold, _| rebuild(cold, u64::MAX),
     |disk, cold, snapshot| receive(disk, cold, snapshot).and_then(|at| cold.import(&at)).map(drop),
     |_, cold, _| cold.checkpoint_of(b"4", changes(4)),
     |_, cold, _| cold.export().map(drop),
+    // The old copy has to make way for the new one.
+    |_, cold, _| rebuild(cold, 1_000),
     |_, cold, snapshot| cold.install_spool(spooled(cold, snapshot)?),
+    |_, cold, _| cold.renew_copy(),
 ];
 
+fn rebuild(cold: &Cold, max_bytes: u64) -> Result<(), Fault> {
+    cold.note_copy_space(u64::MAX, max_bytes);
+    if cold.needs_copy() { cold.rebuild(|work| work()).map(drop) } else { Ok(()) }
+}
+
 /// Spools the rest of the snapshot, across several files.
-fn spooled(cold: &Cold, snapshot: &[u8]) -> Result<Spool, Fault> {
+pub(super) fn spooled(cold: &Cold, snapshot: &[u8]) -> Result<Spool, Fault> {
     let mut spool = cold.open_spool(Some(100_000))?;
     let (_, received) = spool.position().unwrap_or_default();
     snapshot[received as usize..].chunks(70_000).try_for_each(|bytes| spool.append(1, bytes))?;
@@ -118,7 +127,10 @@ fn check_recovery(
     seed: u64,
 ) {
     for policy in policies(seed) {
-        let found = node.crash(policy, seed);
+        let mut found = node.crash(policy, seed);
+        if found.engine.needs_copy() && seed.is_multiple_of(2) && found.can_rebuild() {
+            found.engine = Arc::new(MemoryEngine::with_copy());
+        }
         let interrupted = found.crash(CrashPolicy::KeepAll, seed);
         interrupted.disk.stop_at(1 + seed % 6);
         interrupted.engine.fail_after(seed % 5);
@@ -145,6 +157,11 @@ fn every_crash_point_recovers_to_a_whole_state_that_is_not_older_than_acknowledg
 #[test]
 fn so_it_does_on_an_engine_that_takes_checkpoints_whole() {
     crash_at_every_point(MemoryEngine::whole);
+}
+
+#[test]
+fn so_it_does_on_an_engine_that_may_lose_everything() {
+    crash_at_every_point(MemoryEngine::with_copy);
 }
 
 fn crash_at_every_point(engine: fn() -> MemoryEngine) {

@@ -242,6 +242,12 @@ pub(in crate::files) fn sent(tx: &mut Tx<'_>, id: FileId) -> Result<(), Fault> {
         .map_or(Ok(()), |record| add_placement(tx, &record, now_ms))
 }
 
+/// Looks up what [`sent`] needs at this time, in a dry run.
+pub(in crate::files) fn look_up_sent(tx: &Tx<'_>, file: FileId, sent_ms: u64) {
+    let new = Placement { file, moves: 0, stage: Stage::Disk, sent_ms, size: 0, parts: 0 };
+    let _ = (placement(tx, file), state(tx), tx.metadata_at(&keys::listed(&new)));
+}
+
 /// Ends a file's placement, unless the bucket has the file and a backup still needs it.
 pub(in crate::files) fn remove(tx: &mut Tx<'_>, id: FileId, is_kept: bool) -> Result<(), Fault> {
     let old = placement(tx, id)?.filter(|it| !(is_kept && it.stage.is_in_bucket()));

@@ -17,12 +17,13 @@ use crate::model::LogPosition;
 use crate::webhooks::feed;
 use crate::{Fault, codec, legacy, version};
 
-/// Applies one entry whose position was checked.
+/// Applies one entry whose position was checked, unless it is a batch that is not ready.
 pub(super) fn entry(
     tx: &mut Tx<'_>,
     position: LogPosition,
     payload: Payload<'_>,
-) -> Result<Applied, Fault> {
+    is_ready: fn(&mut Tx<'_>, &Batch) -> bool,
+) -> Result<Option<Applied>, Fault> {
     let mut outcomes = Vec::new();
     match payload {
         Payload::Blank => {}
@@ -30,14 +31,18 @@ pub(super) fn entry(
             tx.ledger.state.membership = Some((position, bytes.to_vec()));
         }
         Payload::Batch(bytes) => {
-            outcomes = batch(tx, codec::decode_batch(bytes)?)?;
+            let decoded = codec::decode_batch(bytes)?;
+            if !is_ready(tx, &decoded) {
+                return Ok(None);
+            }
+            outcomes = batch(tx, decoded)?;
             if tx.ledger.state.since(version::EPOCHS) {
                 tx.ledger.state.rules.written = position.index + 1;
             }
         }
     }
     tx.ledger.state.applied = Some(position);
-    Ok(Applied { outcomes, effects: tx.publish() })
+    Ok(Some(Applied { outcomes, effects: tx.publish() }))
 }
 
 /// Rejects a gap in the log, or an entry applied twice.
@@ -111,6 +116,14 @@ pub(crate) fn activate(tx: &mut Tx<'_>, version: u32) -> Result<Reply, Refusal> 
     legacy::names::begin_migration(tx, version)?;
     legacy::expiry::begin_migration(tx, version)?;
     crate::files::gc_index::begin_migration(tx, version)?;
+    let state = &mut tx.ledger.state;
+    if version >= version::OWN_REVOCATIONS
+        && state.since(version::CONDITIONS)
+        && !state.since(version::OWN_REVOCATIONS)
+    {
+        // Writes in flight rely on the settings version to notice a revocation.
+        state.settings_version += 1;
+    }
     Ok(tx.ledger.state.raise_version(version, tx.ledger.batch_times.before_ms))
 }
 

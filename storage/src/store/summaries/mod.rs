@@ -150,7 +150,7 @@ impl<K: Eq + Hash + Clone, T> SummaryCache<K, T> {
 #[derive(Debug)]
 pub(crate) struct Summaries {
     pub(crate) unread: SummaryCache<UserId, UnreadTotal>,
-    pub(crate) activity: SummaryCache<UserId, ActivityOrder>,
+    pub(crate) activity: SummaryCache<UserId, Vec<ActivityOrder>>,
     pub(crate) endings: EndingSummaries,
     pub(crate) readers: SummaryCache<ConversationId, ReadSummary>,
     pub(crate) threads: SummaryCache<(ConversationId, u64), ThreadSummary>,

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use roost_storage::access::Access;
-use roost_storage::command::Command;
+use roost_storage::command::{Command, Condition, Ground};
 use roost_storage::model::{
     Card, Contact, ConversationId, ConversationKind, ConversationRecord, Deletion, DeviceKind,
     DeviceRecord, Existence, Extras, LetGo, LogPosition, Member, Members, MembershipRecord,
@@ -115,4 +115,12 @@ pub(super) fn records(vectors: &mut Vectors) {
 pub(super) fn change_access() -> Command {
     let change = AccessChange::SignOut { device: "phone".parse().ok(), at_ms: 300 };
     Command::ChangeAccess { user: "bob".parse().unwrap(), change, by_admin: true }
+}
+
+pub(super) fn grounds() -> Condition {
+    Condition::Grounds { user: user("bob"), grounds: vec![Ground::Writer(group())] }
+}
+
+pub(super) fn erase_reactions() -> Command {
+    Command::EraseReactions { messages: vec![(group(), 7)], completes_index: true }
 }

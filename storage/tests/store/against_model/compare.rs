@@ -93,6 +93,7 @@ pub(super) fn all(store: &Store, model: &Model, depth: Depth, round: usize) {
             members.iter().map(|(user, entry)| (user.clone(), entry.role)).collect();
         assert_same(&format!("members: of {id}"), &members, &model.members(id));
         super::readers::compare(store, model, id, round);
+        super::governance::conversation(store, model, id, now_ms);
         let (name, card) = model.description_of(id);
         assert_eq!(store.view(|view| view.card(id)).unwrap(), card, "card of {id}");
         let record = store.conversation(id).unwrap();
@@ -184,6 +185,9 @@ fn compare_access(store: &Store, model: &Model, who: &UserId) {
     assert_eq!(access, expected.access.get(who).copied().unwrap_or_default(), "access of {who}");
     let admin = store.view(|view| view.admin_access(who)).unwrap();
     assert_eq!(admin.as_ref(), expected.admins.get(who), "access of the administrator {who}");
+    let own = store.view(|view| Ok((view.revocations(who)?, view.user_limits(who)?))).unwrap();
+    let revocations = expected.revocations.get(who).copied().unwrap_or(0);
+    assert_eq!(own, (revocations, expected.limits.get(who).cloned()), "records of {who}");
     let signed_out = expected.signed_out.keys().filter(|(user, _)| user == who);
     let registered = model.devices(who).into_iter().map(|(device, ..)| device);
     for device in registered.chain(signed_out.map(|(_, device)| device.clone())) {
@@ -342,6 +346,7 @@ fn compare_member_view(store: &Store, model: &Model, who: &UserId, id: &Conversa
 }
 
 fn compare_conversation_list(store: &Store, model: &Model, who: &UserId, now_ms: u64) {
+    super::governance::lists(store, model, who, now_ms);
     let mut expected = model.list(who, now_ms);
     let size = page_size(2, expected.len());
     let mut listed = Vec::new();

@@ -14,8 +14,10 @@ use roost_storage::engine::memory::MemoryEngine;
 use roost_storage::engine::sled::SledEngine;
 use roost_storage::fs::sim::SimDisk;
 use roost_storage::fs::{Disk as _, OpenMode};
+use roost_storage::messages::PostRequest;
 use roost_storage::model::{ConversationId, UserId};
 use roost_storage::retention::erasure::Stage;
+use roost_storage::store::Applied;
 use roost_storage::store::{StoreOptions, Thresholds, check_snapshot_file};
 use roost_storage::version;
 use tempfile::TempDir;
@@ -110,6 +112,25 @@ pub(super) struct Harness {
     folder: TempDir,
 }
 
+/// Checks that a send, an acknowledgement or a read mark finds all that it needs in memory.
+fn apply_checking_prefetch(node: &mut Node, at_ms: u64, command: &Command) -> Applied {
+    let feed_head = |node: &Node| node.store.queue_bounds(&UserId::feed()).unwrap().head;
+    let before = feed_head(node);
+    let (applied, misses) = node.apply_prefetched(at_ms, vec![command.clone()]);
+    let is_prefetched = match command.unguarded() {
+        Command::Post { wanted, .. } | Command::PostKeepingUnread { wanted, .. } => {
+            matches!(wanted, PostRequest::Message { .. })
+        }
+        Command::Read { .. } | Command::ReadPrivately { .. } => true,
+        other => matches!(other, Command::Send { .. } | Command::Acknowledge { .. }),
+    };
+    // Any entry may trim the feed.
+    if is_prefetched && applied.outcomes[0].is_ok() && feed_head(node) == before {
+        assert_eq!(misses, 0, "reads that were not prefetched for {}", abbreviate(command));
+    }
+    applied
+}
+
 fn open_engine(medium: Medium, path: &Path, pause: &Pause) -> Arc<dyn Engine> {
     match medium {
         Medium::Memory => Arc::new(MemoryEngine::new()),
@@ -194,7 +215,14 @@ impl Harness {
             model.users().map(|who| (who.clone(), model.tail(who))).collect();
         let (feed_tail_before, active_version) =
             (model.feed_tail(), self.shadow.store.active_version());
-        let applied = self.current.node.apply_at(at_ms, commands.to_vec());
+        let node = &mut self.current.node;
+        let applied = match (self.shadow.log.len() % 3, commands) {
+            (0, _) => node.apply_at(at_ms, commands.to_vec()),
+            (_, [command]) if later_ms >= 0 && self.paused_checkpoint.is_none() => {
+                apply_checking_prefetch(node, at_ms, command)
+            }
+            _ => node.apply_prefetched(at_ms, commands.to_vec()).0,
+        };
         let in_memory = self.shadow.apply_at(at_ms, commands.to_vec());
         assert_same("outcomes without checkpoints", &applied.outcomes, &in_memory.outcomes);
         assert_same("effects without checkpoints", &applied.effects, &in_memory.effects);

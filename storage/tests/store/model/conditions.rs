@@ -39,6 +39,12 @@ impl Model {
             {
                 return Err(unsupported_version());
             }
+            Condition::Grounds { grounds, .. }
+                if !self.access_state.has_admins
+                    && grounds.iter().any(|it| matches!(it, Ground::Unchanged { .. })) =>
+            {
+                return Err(unsupported_version());
+            }
             Condition::Grounds { grounds, .. } if grounds.len() > MAX_MEMBERS_PER_COMMAND => {
                 return Err(too_large());
             }

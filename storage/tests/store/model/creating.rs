@@ -3,18 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use roost_storage::command::{Attempt, Creation, Details, Outcome, Rejection, Reply};
+use roost_storage::governance::{Controls, Governance};
 use roost_storage::limits::{
     MAX_CONVERSATION_KEY_BYTES, MAX_MEMBERS_PER_COMMAND, MAX_NAME_BYTES, MAX_PICTURE_BYTES,
     MAX_TTL_MS,
 };
 use roost_storage::model::{
-    Card, ClientId, ConversationId, ConversationKind, FileId, FileRef, MemberChange, Retention,
-    Role, ShardId, Terms, UserId,
+    Card, ClientId, ConversationChange, ConversationId, ConversationKind, FileId, FileRef,
+    MemberChange, Retention, Role, ShardId, Terms, UserId,
 };
 
 use super::describe::check_data;
+use super::feed::Event;
+use super::governance::{check_direct_terms, check_limits, check_user_terms, is_keyed_direct};
+use super::imports::require_valid;
 use super::retries::Request;
-use super::{Conversation, Model, bad_request, too_large};
+use super::{Conversation, Model, bad_request, forbidden, too_large};
 
 /// The fields shared by both conversation creation commands.
 pub(super) struct NewConversation {
@@ -121,7 +125,7 @@ impl Model {
         self.record_request(owner, client_id, request, attempt, reply)
     }
 
-    pub(super) fn create_detailed(&mut self, creation: Creation) -> Outcome {
+    pub(super) fn create_detailed(&mut self, creation: Creation, change: &Governance) -> Outcome {
         let Creation {
             owner,
             kind,
@@ -135,7 +139,7 @@ impl Model {
         } = creation;
         let new = NewConversation { owner: owner.clone(), kind, members, name, retention };
         let (all_members, request) = new.validate()?;
-        let request = Request::Detailed(Box::new((request, details.clone())));
+        let request = Request::Detailed(Box::new((request, details.clone(), change.clone())));
         let Details { key, picture, data, terms } = details;
         if key.as_ref().is_some_and(|key| key.len() > MAX_CONVERSATION_KEY_BYTES)
             || picture.as_ref().is_some_and(|picture| picture.len() > MAX_PICTURE_BYTES)
@@ -143,19 +147,39 @@ impl Model {
             return Err(too_large());
         }
         check_data(&data)?;
-        if kind == ConversationKind::Direct || key.as_deref() == Some("") {
+        let is_direct = kind == ConversationKind::Direct;
+        if is_direct && (key.is_none() || !self.supports_governance()) || key.as_deref() == Some("")
+        {
             return Err(bad_request());
         }
+        check_limits(change)?;
+        if !by_backend {
+            check_user_terms(Controls::default(), terms, change.controls)?;
+            if is_direct || change.label.is_some() || !change.labels.is_empty() {
+                return Err(forbidden());
+            }
+        }
+        if is_direct {
+            check_direct_terms(terms, change.controls)?;
+        }
+        require_valid(change.labels.keys().all(|user| all_members.contains(user)))?;
         if let Some(outcome) = self.deduplicate(&owner, &client_id, &request, attempt) {
             return outcome;
         }
-        if let Some(id) = key.as_ref().and_then(|key| self.keys().get(key)) {
+        let old = key.as_ref().and_then(|key| self.keys().get(key)).cloned();
+        if let Some(id) = &old {
             self.check_not_importing(id)?;
-            let reply = Reply::Created { conversation: id.clone(), duplicate: true };
-            return self.record_request(owner, client_id, request, attempt, reply);
+            let has_deleted = self.check_exist(self.conversations[id].members.keys()).is_err();
+            if !(is_direct && is_keyed_direct(id) && has_deleted) {
+                let reply = Reply::Created { conversation: id.clone(), duplicate: true };
+                return self.record_request(owner, client_id, request, attempt, reply);
+            }
         }
         self.check_exist(&all_members)?;
         self.check_not_blocked(&owner, &all_members)?;
+        for user in all_members.iter().filter(|_| is_direct) {
+            self.check_not_blocked(user, [&owner])?;
+        }
         let file = picture.as_deref().and_then(FileId::of_picture);
         if let Some(id) = file {
             self.check_attachable(
@@ -165,6 +189,9 @@ impl Model {
         }
         let id = self.make_group(new, &all_members);
         self.uploads.pictures.extend(file.map(|file| (id.clone(), file)));
+        self.govern(&id, terms, change);
+        let now_ms = self.now_ms;
+        self.directory.keys.extend(old.map(|id| (format!("replaced:{id}@{now_ms}").into(), id)));
         self.directory.keys.extend(key.map(|key| (key, id.clone())));
         let conversation = self.live(&id)?;
         (conversation.card.data, conversation.terms) = (data, terms);
@@ -184,13 +211,51 @@ impl Model {
         self.id_counter + self.skipped_ids
     }
 
+    pub(super) fn insert_conversation(
+        &mut self,
+        id: &ConversationId,
+        kind: ConversationKind,
+        retention: Retention,
+        members: &BTreeSet<UserId>,
+        owner: Option<&UserId>,
+    ) {
+        let direct = kind == ConversationKind::Direct && !is_keyed_direct(id);
+        let member = |user: &UserId| {
+            let role = match self.check_not_blocked(user, members) {
+                Err(_) if direct => Role::Muted,
+                _ if Some(user) == owner => Role::Owner,
+                _ => Role::Member,
+            };
+            (user.clone(), (role, 0))
+        };
+        let members: BTreeMap<_, _> = members.iter().map(member).collect();
+        for user in members.keys() {
+            self.users.entry(user.clone()).or_default();
+        }
+        self.emit_event(Event::Conversation(id.clone(), ConversationChange::Created));
+        self.report_members(id, members.keys(), MemberChange::Joined);
+        match self.conversations.get_mut(id) {
+            None => {
+                let conversation = Conversation::new(kind, retention, members);
+                self.conversations.insert(id.clone(), conversation);
+            }
+            Some(existing) => {
+                let tail = existing.messages.len() as u64;
+                let members = members.into_iter().map(|(user, (role, _))| (user, (role, tail)));
+                (existing.members, existing.retention) = (members.collect(), retention);
+                (existing.deleted, existing.name) = (false, None);
+            }
+        }
+    }
+
     fn make_group(
         &mut self,
         new: NewConversation,
         all_members: &BTreeSet<UserId>,
     ) -> ConversationId {
         let id = ConversationId::assigned(new.kind, ShardId(0), self.next_id_number());
-        self.insert_conversation(&id, new.kind, new.retention, all_members, Some(&new.owner));
+        let owner = Some(&new.owner).filter(|_| new.kind != ConversationKind::Direct);
+        self.insert_conversation(&id, new.kind, new.retention, all_members, owner);
         for member in all_members {
             self.notify_member(member, &id, member, MemberChange::Joined);
         }

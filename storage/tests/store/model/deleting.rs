@@ -41,6 +41,7 @@ impl Model {
         let members = std::mem::take(&mut self.live(id)?.members);
         self.uploads.pictures.remove(id);
         self.imports.all.remove(id);
+        self.governed.forget(id);
         self.directory.keys.retain(|_, known| known != id);
         let conversation = self.live(id)?;
         (conversation.deleted, conversation.soft_deleted_seq) = (true, conversation.messages.len());

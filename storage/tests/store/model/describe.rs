@@ -7,9 +7,12 @@ use std::collections::BTreeMap;
 use compact_str::CompactString;
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
 use roost_storage::conversations::ConversationUpdate;
+use roost_storage::governance::{Controls, Governance, Permission};
 use roost_storage::limits::{MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES};
 use roost_storage::model::{Card, ConversationId, FileId, FileRef, Role, Terms, UserId};
 
+use super::governance::{check_direct_terms, check_limits, check_user_terms, is_keyed_direct};
+use super::imports::require_valid;
 use super::people::is_permitted;
 use super::{Model, Reference, forbidden, too_large};
 
@@ -25,6 +28,7 @@ impl Model {
         id: &ConversationId,
         version: Option<u64>,
         update: ConversationUpdate,
+        change: &Governance,
     ) -> Outcome {
         let ConversationUpdate { name, picture, data, terms } = update;
         let long = |text: Option<&CompactString>, max| text.is_some_and(|text| text.len() > max);
@@ -32,13 +36,10 @@ impl Model {
             return Err(too_large());
         }
         data.as_ref().map_or(Ok(()), check_data)?;
-        let role = self.role_for_change(actor, id)?;
-        let conversation = self.live(id)?;
-        if !is_permitted(conversation, role, |terms| terms.change)
-            || terms != Terms::default() && !role.runs()
-        {
-            return Err(forbidden());
-        }
+        check_limits(change)?;
+        let describes = name.is_some() || picture.is_some() || data.is_some();
+        self.check_description_rights(actor, id, describes, (terms, change))?;
+        let (is_governed_alike, requested_terms) = (self.is_governed_by(id, terms, change), terms);
         let file = picture.as_deref().filter(|_| self.uploads.is_supported).map(FileId::of_picture);
         if let Some(file) =
             file.flatten().filter(|file| self.uploads.pictures.get(id) != Some(file))
@@ -66,8 +67,9 @@ impl Model {
         let new = (card, known_name, terms);
         let at = old.0.version;
         if version.is_some_and(|version| version != at) {
-            let done =
-                new == old && version.is_some_and(|version| version < at && at - version == 1);
+            let done = new == old
+                && is_governed_alike
+                && version.is_some_and(|version| version < at && at - version == 1);
             return Ok(Reply::Described { version: at, done });
         }
         (conversation.card, conversation.name, conversation.terms) = new;
@@ -78,8 +80,39 @@ impl Model {
             Some(None) => drop(self.uploads.pictures.remove(id)),
             None => {}
         }
+        self.govern(id, requested_terms, change);
         self.notify_members(id, &Reference::Changed(id.clone()));
         Ok(Reply::Described { version, done: true })
+    }
+
+    fn check_description_rights(
+        &mut self,
+        actor: &Actor,
+        id: &ConversationId,
+        describes: bool,
+        (terms, change): (Terms, &Governance),
+    ) -> Result<(), Rejection> {
+        let sets_terms = terms != Terms::default() || change.controls != Controls::default();
+        let labels = change.label.is_some() || !change.labels.is_empty();
+        let describes = describes || !sets_terms && !labels;
+        self.live(id)?;
+        if let Actor::User(user) = actor {
+            let (role, controls) = (self.role_for_change(actor, id)?, self.controls(id));
+            let may_describe = !describes
+                || self.check_controls(user, id, Permission::Change)?
+                || is_permitted(&self.conversations[id], role, |terms| terms.change);
+            if labels || !may_describe || sets_terms && (!role.runs() || controls.is_managed()) {
+                return Err(forbidden());
+            }
+            return check_user_terms(controls, terms, change.controls);
+        }
+        self.check_not_importing(id)?;
+        if is_keyed_direct(id) {
+            check_direct_terms(terms, change.controls)?;
+        } else if sets_terms || describes {
+            self.role_for_change(actor, id)?;
+        }
+        require_valid(change.labels.keys().all(|user| self.is_member(user, id)))
     }
 
     pub(super) fn set_role(
@@ -92,12 +125,13 @@ impl Model {
         if self.role_for_change(actor, id)? != Role::Owner {
             return Err(forbidden());
         }
+        let is_managed = self.controls(id).is_managed();
         let members = &mut self.live(id)?.members;
         let known = members.get(user).ok_or(Rejection::NotAMember)?.0;
         if known == role || known == Role::Muted && role == Role::Member {
             return Ok(Reply::Done);
         }
-        if known == Role::Owner {
+        if known == Role::Owner || role == Role::Owner && is_managed {
             return Err(forbidden());
         }
         if role == Role::Owner {

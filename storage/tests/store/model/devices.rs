@@ -3,6 +3,7 @@
 use roost_storage::command::{Outcome, Rejection, Reply};
 use roost_storage::limits::{DEVICE_USE_MS, MAX_DEVICES_PER_USER};
 use roost_storage::model::{DeviceId, DeviceKind, UserChange, UserId};
+use roost_storage::store::MetadataKey;
 
 use super::feed::Event;
 use super::{Model, bad_request, too_large};
@@ -12,6 +13,13 @@ fn no_device() -> Rejection {
 }
 
 impl Model {
+    /// Whether a device is evicted last, since version 21.
+    fn is_notified(&self, user: &UserId, device: &DeviceId) -> bool {
+        let token = MetadataKey::Device(user.clone(), device.clone());
+        let is_linked = self.links().get(device).is_some_and(|it| it.user.as_ref() == Some(user));
+        self.access_state.has_admins && (self.metadata().contains_key(&token) || is_linked)
+    }
+
     pub(super) fn register(
         &mut self,
         user: &UserId,
@@ -25,8 +33,9 @@ impl Model {
             if known.devices.len() == MAX_DEVICES_PER_USER {
                 // Since version 2, the least recently used device is evicted.
                 self.clocks.ok_if_supported().map_err(|_| too_large())?;
-                let unused = known.devices.keys().min_by_key(|device| known.used_ms[*device]);
-                let unused = unused.unwrap().clone();
+                let known = &self.users[user];
+                let rank = |id: &&DeviceId| (self.is_notified(user, id), known.used_ms[*id]);
+                let unused = known.devices.keys().min_by_key(rank).unwrap().clone();
                 self.remove_device(user, &unused)?;
             }
             let known = self.users.get_mut(user).unwrap();

@@ -8,6 +8,7 @@ use roost_storage::limits::MAX_MEMBERS_PER_COMMAND;
 use roost_storage::model::{ConversationId, ConversationKind, UserId};
 use roost_storage::store::MetadataKey;
 
+use super::governance::is_keyed_direct;
 use super::{Model, too_large};
 
 #[derive(Debug, Default)]
@@ -63,7 +64,10 @@ impl Model {
         for (id, known) in self.conversations.iter().filter(|(_, known)| !known.deleted) {
             all.insert(
                 id.clone(),
-                known.name.clone().filter(|_| known.kind != ConversationKind::Direct),
+                known
+                    .name
+                    .clone()
+                    .filter(|_| known.kind != ConversationKind::Direct || is_keyed_direct(id)),
             );
         }
         all

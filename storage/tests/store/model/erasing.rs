@@ -223,7 +223,7 @@ impl Model {
             self.deletions.earlier_ms.insert(user.clone(), self.deletions.at_ms[user]);
             self.mark_requests_inherited(user);
             if self.has_v7_permissions {
-                self.bump_settings_version();
+                self.count_revocation(user);
             }
         }
         self.deletions.all.remove(user);
@@ -288,6 +288,7 @@ impl Model {
         }
         self.report_profile(user, None);
         self.directory.seen_ms.remove(user);
+        self.access_state.limits.remove(user);
         self.remove_metadata(&[MetadataKey::User(user.clone()), MetadataKey::Queue(user.clone())]);
         (None, 0)
     }
@@ -366,6 +367,7 @@ impl Model {
         if index < tail || work > 0 && !self.deletions.is_full_deletion {
             return (Some(Erasing::Messages(id, index as u64 + 1)), work);
         }
+        self.governed.last_sends.remove(&(id.clone(), user.clone()));
         let known = self.conversations.get_mut(&id).unwrap();
         known.joined.remove(user);
         known.left_after.remove(user);

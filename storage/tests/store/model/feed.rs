@@ -52,6 +52,12 @@ pub(super) struct Feed {
 }
 
 impl Model {
+    /// The next event's global position, if positions are recorded.
+    pub(super) fn next_event_position(&mut self) -> Option<u64> {
+        self.events += 1;
+        self.clocks.ok_if_supported().is_ok().then_some(self.events)
+    }
+
     pub(super) fn set_feed_retention(&mut self, retention: Option<FeedKept>) -> Outcome {
         if !self.feed.is_supported {
             return Err(unsupported_version());

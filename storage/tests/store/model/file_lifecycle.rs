@@ -128,6 +128,9 @@ impl Model {
                 if actor.user().is_some() && actor.user() != owner.as_ref() {
                     return Err(no_file());
                 }
+                if actor.user().is_some() && self.governed.protected_files.contains(&id) {
+                    return Err(super::forbidden());
+                }
                 self.lifecycle.removed.insert(id);
                 self.delete_file(id);
                 return self.drop_files(upload.file.thumbnail.as_slice());
@@ -194,6 +197,7 @@ impl Model {
         let (record, parts) = self.uploads.all.remove(&id).unwrap();
         let (count, completed) = (parts.len(), self.lifecycle.completed.remove(&id).unwrap_or(0));
         self.lifecycle.attempts.remove(&id);
+        self.governed.protected_files.remove(&id);
         self.lifecycle.metadata.remove(&id);
         if record.is_complete() && count > 0 {
             self.lifecycle.keep_if_needed(

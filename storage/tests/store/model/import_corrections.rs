@@ -6,11 +6,13 @@ use std::mem::{Discriminant, discriminant};
 
 use roost_storage::command::{Command, Outcome, Reach, Rejection, Reply};
 use roost_storage::files::FileCommand;
+use roost_storage::governance::Controls;
 use roost_storage::imports::*;
 use roost_storage::messages::PostRequest;
 use roost_storage::model::{ConversationId, FileId, Retention, Terms, UserId};
 use roost_storage::store::MetadataKey;
 
+use super::governance::check_limits;
 use super::imports::require_valid;
 use super::{Model, unsupported_version};
 
@@ -33,7 +35,8 @@ pub(super) struct Corrections {
 /// The conversation that a command modifies, other than by adding a message.
 pub(super) fn modified_conversation(command: &Command) -> Option<ConversationId> {
     match (command, command.reach()) {
-        (Command::If { then, .. }, _) => modified_conversation(&then.clone().into_command()),
+        (Command::If { then, .. }, _) => modified_conversation(then.as_ref()),
+        (Command::ByBackend(inner), _) => modified_conversation(inner.as_ref()),
         (
             Command::Send { .. }
             | Command::ReleaseDue { .. }
@@ -49,12 +52,43 @@ pub(super) fn modified_conversation(command: &Command) -> Option<ConversationId>
     }
 }
 
+/// Whether an import's step has controls, labels or a direct conversation with a key.
+pub(super) fn is_governed(import: &Import) -> bool {
+    match import {
+        Import::Begin(source)
+        | Import::Adopt(source)
+        | Import::AdoptUnchanged { source, .. }
+        | Import::Continue { source, .. }
+        | Import::ContinueWith { source, .. } => matches!(source, Source::KeyedDirect(..)),
+        other => matches!(other, Import::ContinueGoverned { .. }),
+    }
+}
+
 impl Model {
     pub(super) fn correct_import(&mut self, import: Import) -> Outcome {
         match import {
             _ if !self.corrections.are_supported => Err(unsupported_version()),
             Import::ContinueWith { source, at, step, details } => {
                 self.continue_import(&source, at, step, Some(&details))
+            }
+            Import::ContinueGoverned { source, at, step, details, mut governance } => {
+                check_limits(&governance)?;
+                require_valid(!matches!(step, Step::Messages { .. }))?;
+                require_valid(
+                    source.key().is_some() || governance.controls == Controls::default(),
+                )?;
+                require_valid(
+                    source.users().is_none() || governance.controls.managed != Some(false),
+                )?;
+                if let (Step::Members { .. }, Ok(Some(id))) = (&step, self.resolve_source(&source))
+                {
+                    (governance.controls, governance.label) = (Controls::default(), None);
+                    governance.labels.retain(|user, _| !self.is_member(user, &id));
+                }
+                self.continue_import(&source, at, step, Some(&details))?;
+                let id = self.resolve_source(&source)?.unwrap();
+                self.govern(&id, Terms::default(), &governance);
+                Ok(Reply::Done)
             }
             Import::DiscardIf { .. } if !self.corrections.checks_discards => {
                 Err(unsupported_version())
@@ -111,6 +145,7 @@ impl Model {
         let is_free = known.banned.is_empty()
             && known.muted.is_empty()
             && known.terms == Terms::default()
+            && self.controls(&id) == Controls::default()
             && known.retention == Retention::Forever;
         if known.messages.len() > known.tail_at_deletion
             || hash.is_some_and(|hash| hash > 0 || !is_free)
@@ -121,9 +156,9 @@ impl Model {
         let mut keeps_id = known.kind == source.kind()
             && !self.large_deletions.streams.contains(&id)
             && known.members.len().max(former.count()) <= self.thresholds.stream_members;
-        if let Source::Direct(users) = source {
+        if let Some(users) = source.users() {
             self.check_importable(users, u64::MAX)?;
-            keeps_id = false;
+            keeps_id &= source.key().is_some();
         }
         self.delete_conversation(&id)?;
         if !keeps_id {

@@ -17,6 +17,8 @@ use roost_storage::store::MetadataKey;
 
 use super::describe::check_data;
 use super::files::check_file_refs;
+use super::governance::is_keyed_direct;
+use super::import_corrections::is_governed;
 use super::threads::check_new;
 use super::{Model, Reference, bad_request, forbidden, too_large, unsupported_version};
 
@@ -41,7 +43,7 @@ fn check_size(size: usize, max: usize) -> Result<(), Rejection> {
 
 impl Model {
     pub(super) fn import(&mut self, import: Import) -> Outcome {
-        if !self.imports.is_supported {
+        if !self.imports.is_supported || is_governed(&import) && !self.supports_governance() {
             return Err(unsupported_version());
         }
         let feed = self.feed.retention.take();
@@ -159,7 +161,7 @@ impl Model {
             Source::Direct([a, b]) => {
                 Ok(Some(self.direct_id(a, b)).filter(|id| self.live(id).is_ok()))
             }
-            Source::Group(key) | Source::Channel(key) => {
+            Source::Group(key) | Source::Channel(key) | Source::KeyedDirect(key, _) => {
                 check_size(key.len(), MAX_CONVERSATION_KEY_BYTES)
                     .and(require_valid(!key.is_empty()))?;
                 Ok(self.keys().get(key).cloned())
@@ -188,6 +190,7 @@ impl Model {
             self.check_importable([a, b], u64::MAX)?;
             self.direct_id(a, b)
         } else {
+            self.check_importable(source.users().into_iter().flatten(), u64::MAX)?;
             ConversationId::assigned(source.kind(), ShardId(0), self.next_id_number())
         };
         if self.conversations.contains_key(&id) {
@@ -197,7 +200,7 @@ impl Model {
     }
 
     pub(super) fn create_import_target(&mut self, source: &Source, id: ConversationId) -> Reply {
-        if let Source::Group(key) | Source::Channel(key) = source {
+        if let Some(key) = source.key() {
             self.directory.keys.insert(key.clone(), id.clone());
         }
         self.insert_conversation(&id, source.kind(), Retention::Forever, &BTreeSet::new(), None);
@@ -215,7 +218,9 @@ impl Model {
         step: Step,
         details: Option<&Details>,
     ) -> Outcome {
-        let id = self.resolve_source(source)?.ok_or(Rejection::Changed)?;
+        let is_keyed = matches!(source, Source::KeyedDirect(..));
+        let id = self.resolve_source(source)?.filter(|id| is_keyed_direct(id) == is_keyed);
+        let id = id.ok_or(Rejection::Changed)?;
         let mut record =
             *self.imports.all.get(&id).filter(|it| it.position == at).ok_or(Rejection::Changed)?;
         let (more, has_members) =
@@ -227,9 +232,7 @@ impl Model {
         }
         check_size(more.former.len(), MAX_STEP_MEMBERS)?;
         for it in &more.former {
-            require_valid(
-                has_members && !matches!(source, Source::Direct(_)) && it.cleared_to <= at.messages,
-            )?;
+            require_valid(has_members && source.users().is_none() && it.cleared_to <= at.messages)?;
             self.check_importable([&it.user], record.began_ms)?;
         }
         match (record.stage, step) {
@@ -240,7 +243,7 @@ impl Model {
                         self.threads.stopped.insert((id.clone(), record.base + number));
                     }
                 }
-                if let (Source::Direct(users), Some(_), 0) = (source, details, at.messages) {
+                if let (Some(users), Some(_), 0) = (source.users(), details, at.messages) {
                     for user in users {
                         if self.check_importable([user], u64::MAX).is_ok() {
                             self.users.entry(user.clone()).or_default();
@@ -256,13 +259,14 @@ impl Model {
                 messages.into_iter().for_each(|it| self.import_message(&id, record.base, it));
             }
             (Stage::Held, Step::Open { description: it, members, is_last }) => {
-                if let Source::Direct(users) = source {
+                if let Some(users) = source.users() {
                     require_valid(is_last && members.iter().all(|it| users.contains(&it.user)))?;
                     require_valid(
                         users.iter().all(|user| members.iter().any(|it| it.user == *user)),
                     )?;
-                    require_valid(it.picture.is_none() && it.terms == Terms::default())?;
-                    require_valid(it.data.is_empty() && it.banned.is_empty())?;
+                    let is_plain = it.picture.is_none() && it.terms == Terms::default();
+                    require_valid(is_keyed || is_plain && it.data.is_empty())?;
+                    require_valid(it.banned.is_empty() && it.terms.is_open != Some(true))?;
                 }
                 self.open_import(&id, &record, it, &members)?;
                 self.corrections
@@ -304,7 +308,8 @@ impl Model {
             check_size(it.body.len(), MAX_BODY_BYTES)?;
             check_size(it.content_type.as_deref().map_or(0, str::len), MAX_CONTENT_TYPE_BYTES)?;
             check_file_refs(&it.extras.files).and(check_new(&it.extras))?;
-            check_size(it.extras.mentions.len(), MAX_MENTIONS).and(check_data(&it.extras.data))?;
+            check_size(it.extras.mentions.len(), MAX_MENTIONS)
+                .and(self.check_message_data(&it.extras.data))?;
             require_valid(it.ttl_ms.is_none_or(|ms| (1..=MAX_TTL_MS).contains(&ms)))?;
             check_size(it.reactions.len(), MAX_REACTIONS)?;
             let mut texts = BTreeSet::from([""]);
@@ -435,13 +440,13 @@ impl Model {
         let (base, is_importing, now_ms) = (record.base, record.stage == Stage::Held, self.now_ms);
         for (index, it) in members.iter().enumerate() {
             let (user, own) = (&it.user, (it.user.clone(), id.clone()));
-            let is_blocked =
-                self.check_not_blocked(user, members.iter().map(|it| &it.user)).is_err()
-                    || self.corrections.are_supported
-                        && it.muted_until_ms == u64::MAX
-                        && members
-                            .iter()
-                            .any(|it| it.user != *user && it.user.as_str().starts_with("deleted-"));
+            let is_blocked = !is_keyed_direct(id)
+                && self.check_not_blocked(user, members.iter().map(|it| &it.user)).is_err()
+                || self.corrections.are_supported
+                    && it.muted_until_ms == u64::MAX
+                    && members
+                        .iter()
+                        .any(|it| it.user != *user && it.user.as_str().starts_with("deleted-"));
             let known = self.live(id).unwrap();
             let has_left = !is_importing && known.former_members.contains(user);
             if known.members.contains_key(user) || known.banned.contains(user) || has_left {

@@ -102,6 +102,7 @@ impl Model {
             let known = self.live(&id)?;
             known.changes.entry(index).or_insert(0);
             known.messages[index].more.get_or_insert_default().extras.files = files;
+            self.governed.versions.entry((id.clone(), seq)).or_insert(1);
             self.uploads.messages.extend([(id.clone(), index)]);
             self.notify_of_revision(&id, index, false);
         }

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
+use roost_storage::governance::Permission;
 use roost_storage::limits::{
     MAX_FAN_OUT, MAX_MEMBERS, MAX_MEMBERS_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES,
     MAX_MEMBERS_WITHOUT_STREAMS,
@@ -28,8 +29,9 @@ impl Model {
             return Err(too_large());
         }
         let role = self.role_for_change(actor, id)?;
+        let is_allowed = self.is_allowed(actor, id, Permission::Add)?;
         let conversation = self.live(id)?;
-        if !is_permitted(conversation, role, |terms| terms.add) {
+        if !is_allowed && !is_permitted(conversation, role, |terms| terms.add) {
             return Err(forbidden());
         }
         let new: BTreeSet<UserId> =
@@ -38,7 +40,7 @@ impl Model {
         if let Actor::User(actor) = actor {
             self.check_not_blocked(actor, &new)?;
         }
-        self.admit(id, &new, true)
+        self.admit(id, &new, !self.controls(id).is_managed())
     }
 
     pub(super) fn join(&mut self, user: UserId, id: &ConversationId) -> Outcome {
@@ -114,10 +116,13 @@ impl Model {
             return self.leave(user, id);
         }
         let role = self.role_for_change(actor, id)?;
-        if matches!(actor, Actor::User(_)) && !role.runs() {
+        if !self.is_allowed(actor, id, Permission::Remove)? && !role.runs() {
             return Err(forbidden());
         }
-        let spares_admins = self.has_v7_permissions && role == Role::Admin;
+        if let Some(user) = actor.user().filter(|user| departed.contains(*user)) {
+            self.check_controls(user, id, Permission::Leave)?;
+        }
+        let spares_admins = self.has_v7_permissions && role != Role::Owner;
         let conversation = self.live(id)?;
         departed.retain(|user| conversation.members.contains_key(user));
         let owned = departed.iter().any(|user| conversation.members[user].0 == Role::Owner);
@@ -145,6 +150,7 @@ impl Model {
             return Ok(Reply::Members { count });
         }
         self.role_for_change(&Actor::User(user.clone()), id)?;
+        self.check_controls(user, id, Permission::Leave)?;
         self.remove_members(id, &BTreeSet::from([user.clone()]), MemberChange::Left)
     }
 
@@ -211,6 +217,16 @@ impl Model {
         for user in changed {
             self.notify_member(user, id, user, change);
         }
+    }
+
+    /// [`Self::check_controls`], for a user or a backend.
+    pub(super) fn is_allowed(
+        &self,
+        actor: &Actor,
+        id: &ConversationId,
+        permission: Permission,
+    ) -> Result<bool, Rejection> {
+        actor.user().map_or(Ok(true), |user| self.check_controls(user, id, permission))
     }
 
     pub(super) fn role_for_change(

@@ -6,19 +6,19 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use roost_storage::command::{Attempt, Fingerprint, Outcome, Rejection, Reply, Revision, Target};
+use roost_storage::governance::Permission;
 use roost_storage::limits::{
     MAX_BODY_BYTES, MAX_CONTENT_TYPE_BYTES, MAX_MEMBERS_TOLD_OF_REACTIONS, MAX_MENTIONS,
     MAX_REACTION_BYTES, MAX_REACTIONS, MAX_REACTIONS_INTRODUCED, MAX_TTL_MS,
 };
 use roost_storage::messages::MessageDetails;
 use roost_storage::model::{
-    ClientId, ConversationId, ConversationKind, Extras, Message, Reaction, Retention, Role, UserId,
+    ClientId, ConversationId, ConversationKind, Extras, Message, Progress, Reaction, Retention,
+    UserId,
 };
 
-use super::describe::check_data;
 use super::feed::Event;
 use super::files::check_file_refs;
-use super::people::is_permitted;
 use super::releasing::with_retention;
 use super::retries::Request;
 use super::threads::{check_new, edit, no_root};
@@ -54,7 +54,7 @@ impl Model {
         if mentions.len() > MAX_MENTIONS {
             return Err(too_large());
         }
-        check_data(data)?;
+        self.check_message_data(data)?;
         if ttl_ms.is_some_and(|ttl_ms| ttl_ms == 0 || ttl_ms > MAX_TTL_MS) {
             return Err(bad_request());
         }
@@ -95,12 +95,8 @@ impl Model {
             self.check_not_importing(&id)?;
             self.check_exist([&sender])?;
         } else {
-            let role = self.live(&id)?.members.get(&sender).ok_or(Rejection::NotAMember)?.0;
-            self.check_muted(&sender, &id)?;
-            let role = if role == Role::Muted { Role::Member } else { role };
-            if !is_permitted(&self.conversations[&id], role, |terms| terms.write) {
-                return Err(forbidden());
-            }
+            self.role(&sender, &id)?;
+            self.check_writer(&sender, &id)?;
         }
         extras.thread.map_or(Ok(()), |root| self.check_root(&sender, &id, root))?;
         let hidden_to = match self.has_v7_permissions {
@@ -111,6 +107,10 @@ impl Model {
         };
         let seq = self.message_count(&id) + 1;
         check_reply_target(&extras, hidden_to, seq as usize - 1)?;
+        if is_member {
+            self.admit_content((&sender, &id), &extras, ttl_ms.is_some())?;
+        }
+        self.protect_files((&sender, &id), &extras);
         self.users.entry(sender.clone()).or_default();
         self.threads.record_send(&id, seq, &extras);
         let conversation = self.live(&id)?;
@@ -180,6 +180,10 @@ impl Model {
         if !is_recall {
             self.check_muted(&user, id)?;
         }
+        if is_recall && !by_backend {
+            self.check_controls(&user, id, Permission::Recall)?;
+        }
+        let may_edit = self.check_controls(&user, id, Permission::Edit).is_ok();
         if !by_backend {
             self.check_visible(&user, id, seq)?;
         }
@@ -208,6 +212,9 @@ impl Model {
             }
             Revision::Edit { body } if is_recorded => {
                 let replaces = detects_rewrites && !body.starts_with(&message.body);
+                if !may_edit && (replaces || message.progress() != Progress::Streaming) {
+                    return Err(forbidden());
+                }
                 ends_streaming = edit(message, Some(body), false, replaces, at_ms);
             }
             Revision::Edit { body } => message.body = body,
@@ -221,6 +228,9 @@ impl Model {
             Some(event) => drop(conversation.changes.insert(seq as usize - 1, event)),
             None if is_recall => drop(conversation.untracked_expiries.insert(seq as usize - 1)),
             None => {}
+        }
+        if event.is_some() {
+            self.governed.record_change(id, seq);
         }
         self.notify_of_revision(id, seq as usize - 1, ends_streaming);
         let reply = Reply::Revised { seq: self.tail(&user), at_ms };
@@ -246,6 +256,7 @@ impl Model {
             return Err(Rejection::NotAMember);
         }
         self.check_muted(user, id)?;
+        self.check_controls(user, id, Permission::React)?;
         self.check_visible(user, id, seq)?;
         let is_v7 = self.has_v7_permissions;
         let conversation = self.live(id)?;

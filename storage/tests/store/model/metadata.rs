@@ -21,11 +21,17 @@ pub(super) struct Metadata {
     times: BTreeMap<MetadataKey, u64>,
     /// The number of setting changes, in versions that count them.
     pub(super) settings_version: Option<u64>,
+    counts_revocations: bool,
 }
 
 impl Metadata {
     pub(super) fn raise_version(&mut self, version: u32) {
         self.are_supported |= version >= version::METADATA;
+        if version >= version::OWN_REVOCATIONS
+            && !std::mem::replace(&mut self.counts_revocations, true)
+        {
+            self.settings_version.iter_mut().for_each(|version| *version += 1);
+        }
         self.settings_version =
             self.settings_version.or((version >= version::CONDITIONS).then_some(0));
     }

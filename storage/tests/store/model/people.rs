@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
+use roost_storage::governance::Permission;
 use roost_storage::limits::{
     MAX_BANNED, MAX_GREETING_BYTES, MAX_MEMBERS_TOLD_OF_READS, MAX_NAME_BYTES, MAX_PINNED,
 };
@@ -122,7 +123,7 @@ impl Model {
     /// Rejects a muted or blocked member, regardless of the conversation's permissions.
     pub(super) fn check_muted(&self, user: &UserId, id: &ConversationId) -> Result<(), Rejection> {
         let conversation = &self.conversations[id];
-        if conversation.members[user].0 != Role::Muted {
+        if conversation.members[user].0 != Role::Muted && !self.is_blocked_in(user, id) {
             return Ok(());
         }
         if conversation.kind == ConversationKind::Direct {
@@ -145,6 +146,7 @@ impl Model {
         if !self.role_for_change(actor, id)?.runs() {
             return Err(forbidden());
         }
+        self.is_allowed(actor, id, Permission::Remove)?;
         let now_ms = self.now_ms;
         let exists = self.check_exist_since_v6([user]);
         let conversation = self.live(id)?;
@@ -203,7 +205,10 @@ impl Model {
         let shown_ms = self.visibility_time_ms();
         self.live(id)?;
         if let Actor::User(user) = actor {
-            if !is_permitted(&self.conversations[id], self.role(user, id)?, |terms| terms.change) {
+            let role = self.role(user, id)?;
+            if !self.check_controls(user, id, Permission::Pin)?
+                && !is_permitted(&self.conversations[id], role, |terms| terms.change)
+            {
                 return Err(forbidden());
             }
             self.check_visible(user, id, seq)?;
@@ -251,6 +256,7 @@ impl Model {
         }
         let PreferencesUpdate { notifications, pinned, hidden, unread, cleared_to } = update;
         if let Some(seq) = cleared_to {
+            self.check_controls(user, id, Permission::Clear)?;
             self.read(user, id, seq, self.has_v7_permissions)?;
         }
         let conversation = self.live(id)?;

@@ -90,19 +90,24 @@ impl Model {
                 }
                 if index < conversation.soft_deleted_seq || hidden || precedes_join || is_cleared {
                     ItemContent::Expired
-                } else if let Reference::Reaction(_, _, user, reaction_index, on) =
-                    reference.clone()
+                } else if let Reference::Reaction(_, _, by, reaction_index, on) = reference.clone()
                 {
                     let message = Some(message).filter(|message| is_visible(message, now_ms));
-                    let reactions = message.into_iter().flat_map(|message| message.more);
-                    let reaction = reactions.flat_map(|more| more.reactions).nth(reaction_index);
-                    reaction.map_or(ItemContent::Expired, |reaction| ItemContent::Reaction {
-                        conversation: id,
-                        message: index as u64 + 1,
-                        user,
-                        reaction,
-                        on,
-                    })
+                    let reactions = message.iter().flat_map(|message| &message.more);
+                    let reaction = reactions.flat_map(|more| &more.reactions).nth(reaction_index);
+                    match reaction.cloned().zip(message) {
+                        Some((reaction, _)) if !reaction.text.is_empty() => ItemContent::Reaction {
+                            conversation: id,
+                            message: index as u64 + 1,
+                            user: by,
+                            reaction,
+                            on,
+                        },
+                        Some((_, message)) if user.is_some() => {
+                            ItemContent::Edited { conversation: id, message }
+                        }
+                        _ => ItemContent::Expired,
+                    }
                 } else if message.expires_at_ms == Some(0) {
                     ItemContent::Recalled { conversation: id, message }
                 } else if !is_visible(&message, now_ms) {

@@ -23,6 +23,8 @@ pub(crate) struct AccessState {
     pub(super) has_admins: bool,
     pub(crate) access: BTreeMap<UserId, Access>,
     pub(crate) admins: BTreeMap<UserId, AdminAccess>,
+    pub(crate) revocations: BTreeMap<UserId, u64>,
+    pub(crate) limits: BTreeMap<UserId, Bytes>,
     pub(crate) signed_out: BTreeMap<(UserId, DeviceId), u64>,
     pub(crate) push_owners: BTreeMap<Bytes, (UserId, DeviceId)>,
     pub(crate) mentions_only: BTreeSet<(UserId, ConversationId)>,
@@ -89,8 +91,49 @@ impl Model {
         self.access_state = state;
     }
 
-    pub(super) fn bump_settings_version(&mut self) {
-        self.metadata.settings_version = self.metadata.settings_version.map(|version| version + 1);
+    pub(super) fn count_revocation(&mut self, user: &UserId) {
+        match self.access_state.has_admins {
+            true => *self.access_state.revocations.entry(user.clone()).or_default() += 1,
+            false => self.metadata.settings_version.iter_mut().for_each(|version| *version += 1),
+        }
+    }
+
+    pub(super) fn erase_reactions(&mut self, messages: Vec<(ConversationId, u64)>) -> Outcome {
+        if !self.access_state.has_admins {
+            return Err(unsupported_version());
+        }
+        if messages.len() > roost_storage::reactions::MAX_ERASED_REACTIONS {
+            return Err(super::too_large());
+        }
+        for (id, seq) in messages {
+            let (Ok(conversation), index) = (self.live(&id), (seq as usize).wrapping_sub(1)) else {
+                continue;
+            };
+            let is_shown = index >= conversation.soft_deleted_seq;
+            let message = conversation.messages.get_mut(index).filter(|_| is_shown);
+            let reactions = message.into_iter().flat_map(|it| &mut it.more);
+            let unused = reactions.flat_map(|it| &mut it.reactions).filter(|it| it.count == 0);
+            unused.for_each(|it| it.text.clear());
+        }
+        Ok(Reply::Done)
+    }
+
+    pub(super) fn set_limits(&mut self, user: UserId, limits: Option<Bytes>) -> Outcome {
+        if !self.access_state.has_admins {
+            return Err(unsupported_version());
+        }
+        if limits.as_ref().is_some_and(|it| it.len() > roost_storage::limits::MAX_NOTE_BYTES) {
+            return Err(super::too_large());
+        }
+        self.check_exist([&user])?;
+        if self.access_state.limits.remove(&user) != limits {
+            self.count_revocation(&user);
+        }
+        if let Some(limits) = limits {
+            self.users.entry(user.clone()).or_default();
+            self.access_state.limits.insert(user, limits);
+        }
+        Ok(Reply::Done)
     }
 
     pub(super) fn sign_out(
@@ -101,7 +144,7 @@ impl Model {
     ) -> Outcome {
         self.access_state.require_supported()?;
         self.check_exist([user])?;
-        self.bump_settings_version();
+        self.count_revocation(user);
         let Some(device) = device else {
             self.access_state.revoke_everywhere(user, Some(at_ms));
             let devices = self.devices(user).into_iter();
@@ -122,7 +165,7 @@ impl Model {
         self.access_state.require_supported()?;
         if on && !self.access_state.is_suspended(user) {
             self.check_exist([user])?;
-            self.bump_settings_version();
+            self.count_revocation(user);
         }
         let since = &mut self.access_state.access.entry(user.clone()).or_default().suspended_at_ms;
         *since = on.then_some(since.unwrap_or(self.now_ms));
@@ -177,8 +220,8 @@ impl Model {
             outcome = Ok(Reply::Done);
         }
         if outcome.is_ok() && new != old {
+            self.count_revocation(&user);
             self.access_state.admins.insert(user, new);
-            self.bump_settings_version();
         }
         outcome
     }

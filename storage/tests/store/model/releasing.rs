@@ -3,6 +3,7 @@
 //! Terminology: `Role::runs` is true for the owner and admins.
 
 use roost_storage::command::{Actor, Outcome, Rejection, Reply};
+use roost_storage::governance::Permission;
 use roost_storage::limits::{
     EXPIRED_KEPT_MS, MAX_EXPIRED_PER_COMMAND, MAX_MEMBERS_TOLD_OF_CHANGES, MAX_TTL_MS,
     RELEASED_PER_COMMAND,
@@ -63,7 +64,8 @@ impl Model {
         if let Actor::User(user) = actor {
             let role = self.live(id)?.members.get(user).ok_or(Rejection::NotAMember)?.0;
             self.check_muted(user, id)?;
-            if kind != ConversationKind::Direct && !role.runs() {
+            let is_shared = kind == ConversationKind::Direct && !self.controls(id).is_managed();
+            if !self.check_controls(user, id, Permission::Delete)? && !is_shared && !role.runs() {
                 return Err(forbidden());
             }
         }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use compact_str::CompactString;
 use roost_storage::command::{Attempt, Details, Fingerprint, Outcome, Rejection, Reply, Revision};
+use roost_storage::governance::Governance;
 use roost_storage::limits::DEDUP_WINDOW_MS;
 use roost_storage::model::{ClientId, ConversationId, ConversationKind, Extras, Retention, UserId};
 
@@ -16,7 +17,9 @@ pub(super) enum Request {
     Send(ConversationId, Vec<u8>, Option<String>, Option<u64>, Extras),
     Create(ConversationKind, BTreeSet<UserId>, Option<String>, Retention),
     /// A creation with its details.
-    Detailed(Box<(Self, Details)>),
+    Detailed(Box<(Self, Details, Governance)>),
+    /// An edit that streams its message again.
+    Restart(Box<Self>),
     Amend(ConversationId, u64, Option<Bytes>, Option<BTreeMap<CompactString, CompactString>>, bool),
     Revise(ConversationId, u64, Revision),
     /// A rewritten request, identified by its original fingerprint.
@@ -27,6 +30,8 @@ pub(super) enum Request {
 pub(super) struct DedupRecord {
     /// An upper bound on the request's time.
     pub(super) created_ms: u64,
+    /// Its position among all accepted requests, from 1.
+    pub(super) number: u64,
     attempt: Attempt,
     request: Request,
     reply: Reply,
@@ -42,10 +47,7 @@ impl Model {
         request: &Request,
         attempt: Attempt,
     ) -> Option<Outcome> {
-        let known = self.dedup.get(&(sender.clone(), client_id.clone()))?;
-        if self.settled_ms().saturating_sub(known.created_ms) >= DEDUP_WINDOW_MS {
-            return None;
-        }
+        let known = self.remembered(sender, client_id)?;
         if known.is_inherited && (&known.request, known.attempt) != (request, attempt) {
             return None;
         }
@@ -62,6 +64,12 @@ impl Model {
         Some(Ok(reply))
     }
 
+    /// A request that is still in the window.
+    pub(super) fn remembered(&self, sender: &UserId, client_id: &ClientId) -> Option<&DedupRecord> {
+        let known = self.dedup.get(&(sender.clone(), client_id.clone()));
+        known.filter(|it| self.settled_ms().saturating_sub(it.created_ms) < DEDUP_WINDOW_MS)
+    }
+
     /// Called when the name is reused.
     pub(super) fn mark_requests_inherited(&mut self, user: &UserId) {
         let own = self.dedup.iter_mut().filter(|((sender, _), _)| sender == user);
@@ -76,7 +84,9 @@ impl Model {
         attempt: Attempt,
         reply: Reply,
     ) -> Outcome {
+        self.governed.requests += 1;
         let dedup = DedupRecord {
+            number: self.governed.requests,
             created_ms: self.now_ms,
             attempt,
             request,

@@ -1,10 +1,11 @@
 //! Reference model: permissions added in state machine version 7.
 
 use roost_storage::command::{Ground, Rejection};
+use roost_storage::governance::Permission;
 use roost_storage::model::{Contact, ConversationId, ConversationKind, Role, UserId};
 
 use super::people::is_permitted;
-use super::{Conversation, Model};
+use super::{Conversation, Model, forbidden};
 
 impl Conversation {
     /// A member's role, where an expired mute counts as none.
@@ -30,6 +31,9 @@ impl Model {
     pub(super) fn role(&self, user: &UserId, id: &ConversationId) -> Result<Role, Rejection> {
         let known = &self.conversations[id];
         let stored = known.members.get(user).ok_or(Rejection::NotAMember)?.0;
+        if self.is_blocked_in(user, id) {
+            return Ok(Role::Muted);
+        }
         Ok(if self.has_v7_permissions { known.role_at(user, self.now_ms) } else { stored })
     }
 
@@ -44,6 +48,15 @@ impl Model {
         if is_hidden { Err(Rejection::NotFound("message".to_owned())) } else { Ok(()) }
     }
 
+    /// Refuses a member who may not write.
+    pub(super) fn check_writer(&self, user: &UserId, id: &ConversationId) -> Result<(), Rejection> {
+        self.check_muted(user, id)?;
+        let known = &self.conversations[id];
+        let is_allowed = self.check_controls(user, id, Permission::Write)?
+            || is_permitted(known, known.role_at(user, self.now_ms), |terms| terms.write);
+        if is_allowed { Ok(()) } else { Err(forbidden()) }
+    }
+
     pub(super) fn is_ground_met(&self, user: &UserId, ground: &Ground) -> bool {
         match ground {
             Ground::Contact(other) => self.relation(user, other).contact == Contact::Yes,
@@ -51,13 +64,12 @@ impl Model {
             Ground::Registered(device, at_ms) => self.users.get(user).is_some_and(|it| {
                 it.devices.contains_key(device) && it.registered_ms.get(device) == Some(at_ms)
             }),
-            Ground::IssuedAt(at_ms) => self.deletions.earlier_ms.get(user) < Some(at_ms),
-            Ground::Writer(id) => {
-                self.is_member(user, id) && {
-                    let known = &self.conversations[id];
-                    is_permitted(known, known.role_at(user, self.now_ms), |terms| terms.write)
-                }
+            Ground::Unchanged { settings, revocations } => {
+                let counted = self.access_state.revocations.get(user).unwrap_or(&0);
+                self.metadata.settings_version == Some(*settings) && counted == revocations
             }
+            Ground::IssuedAt(at_ms) => self.deletions.earlier_ms.get(user) < Some(at_ms),
+            Ground::Writer(id) => self.is_member(user, id) && self.check_writer(user, id).is_ok(),
         }
     }
 }

@@ -6,14 +6,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use roost_storage::command::{Actor, Amendment, Command, Outcome, Rejection, Reply, Target};
+use roost_storage::governance::Permission;
 use roost_storage::limits::MAX_BODY_BYTES;
-use roost_storage::messages::{MAX_OWN_UNREAD, PostRequest, REPLY_LOOKBACK, StreamingEnd};
+use roost_storage::messages::{
+    MAX_OWN_UNREAD, PostRequest, REPLY_LOOKBACK, StreamingEnd, VersionedEdit,
+};
 use roost_storage::model::{
     ConversationId, DeviceId, Extras, Message, Progress, Replies, Retention, Tone, UserId,
 };
 use roost_storage::version;
 
-use super::describe::check_data;
 use super::feed::Event;
 use super::releasing::with_retention;
 use super::retries::Request;
@@ -221,7 +223,8 @@ impl Model {
         own.is_some_and(|own| own.iter().rev().take(MAX_OWN_UNREAD).any(|it| *it == seq))
     }
 
-    pub(super) fn amend(&mut self, end: StreamingEnd) -> Outcome {
+    pub(super) fn amend(&mut self, versioned: VersionedEdit) -> Outcome {
+        let VersionedEdit { end, version, follows, restarts, .. } = versioned;
         let StreamingEnd { edit: amendment, so_far, replaces_shown, is_final, .. } = end;
         let Amendment {
             actor,
@@ -237,14 +240,20 @@ impl Model {
         if body.iter().chain(&so_far).any(|body| body.len() > MAX_BODY_BYTES) {
             return Err(too_large());
         }
-        data.as_ref().map_or(Ok(()), check_data)?;
+        data.as_ref().map_or(Ok(()), |data| self.check_message_data(data))?;
         if body.is_none() && data.is_none() && !interrupts {
             return Err(bad_request());
         }
+        let is_text = body.as_ref().is_some_and(|body| str::from_utf8(body).is_ok());
+        if restarts && (interrupts || is_final || !is_text) {
+            return Err(bad_request());
+        }
+        let keeps_text = body.is_none() && data.is_none();
         let user = if let Actor::User(user) = &actor { Some(user) } else { None };
         let requester = user.cloned().unwrap_or_else(UserId::feed);
         let request = Request::Amend(id.clone(), seq, body.clone(), data.clone(), interrupts);
         let request = asked.map_or(request, Request::Asked);
+        let request = if restarts { Request::Restart(Box::new(request)) } else { request };
         if let Some(outcome) = self.deduplicate(&requester, &client_id, &request, attempt) {
             return outcome;
         }
@@ -263,6 +272,18 @@ impl Model {
         }) {
             return Err(forbidden());
         }
+        if restarts {
+            user.map_or(Ok(()), |user| self.check_writer(user, &id))?;
+            let tone = message.more.as_ref().map(|more| more.extras.tone);
+            if matches!(tone, Some(Tone::System | Tone::Notice)) {
+                return Err(bad_request());
+            }
+        }
+        let followed = follows.and_then(|it| Some(self.remembered(&requester, &it)?.number));
+        if version.is_some() && ![version, followed].contains(&Some(self.version_of(&id, seq))) {
+            return Err(Rejection::Outdated);
+        }
+        let was_streaming = message.progress() == Progress::Streaming;
         let body = match message.progress() {
             _ if !interrupts => body,
             Progress::Streaming => body.or(so_far),
@@ -270,7 +291,7 @@ impl Model {
             _ => return Err(bad_request()),
         };
         let differs = body.as_ref().is_some_and(|body| !body.starts_with(&message.body));
-        let is_stopped = self.threads.stopped.contains(&(id.clone(), seq));
+        let is_stopped = !restarts && self.threads.stopped.contains(&(id.clone(), seq));
         if is_stopped && only_stops {
             let reply =
                 Reply::Revised { seq: user.map_or(0, |user| self.tail(user)), at_ms: self.now_ms };
@@ -280,20 +301,36 @@ impl Model {
             return Err(forbidden());
         }
         let replaces = self.threads.supports_stops && (replaces_shown || differs);
+        if !keeps_text && (replaces || restarts || !was_streaming) {
+            self.is_allowed(&actor, &id, Permission::Edit)?;
+        }
+        self.governed.record_change(&id, seq);
         let (at_ms, event, index) = (self.now_ms, self.next_event_position(), seq as usize - 1);
         let conversation = self.live(&id)?;
         conversation.changes.extend(event.map(|event| (index, event)));
         let message = &mut conversation.messages[index];
-        let ends_streaming = edit(message, body, interrupts || is_stopped, replaces, at_ms);
+        let earlier_ms = message.more.as_ref().and_then(|more| more.edited_at_ms);
+        let ends_streaming =
+            edit(message, body, interrupts || is_stopped, replaces, at_ms) && !restarts;
+        let restarted_ms = restarts.then(|| at_ms.max(earlier_ms.map_or(0, |ms| ms + 1)));
+        if restarts {
+            let more = message.more.get_or_insert_default();
+            (more.edited_at_ms, more.extras.progress) = (restarted_ms, Progress::Streaming);
+        }
         if let Some(data) = data {
             message.more.get_or_insert_default().extras.data = data;
         }
         if is_final && !matches!(message.progress(), Progress::Whole | Progress::Streaming) {
             self.threads.stopped.insert((id.clone(), seq));
         }
+        if restarts {
+            self.threads.stopped.remove(&(id.clone(), seq));
+            self.threads.stored.insert((id.clone(), index));
+        }
         self.notify_of_revision(&id, index, ends_streaming);
-        let reply = Reply::Revised { seq: user.map_or(0, |user| self.tail(user)), at_ms };
-        self.record_request(requester, client_id, request, attempt, reply)
+        let seq = user.map_or(0, |user| self.tail(user));
+        self.record_request(requester, client_id, request, attempt, Reply::Revised { seq, at_ms })?;
+        Ok(Reply::Revised { seq, at_ms: restarted_ms.unwrap_or(at_ms) })
     }
 
     /// Notifies members and the feed of a revision. `ends_streaming` marks the end of a streaming message.
@@ -346,8 +383,13 @@ impl Model {
     pub(crate) fn streaming(&self) -> Vec<(ConversationId, u64, u64)> {
         let streaming = |(id, index): &(ConversationId, usize)| {
             let message = &self.conversations[id].messages[*index];
-            (message.progress() == Progress::Streaming)
-                .then(|| (id.clone(), message.seq, message.at_ms))
+            (message.progress() == Progress::Streaming).then(|| {
+                (
+                    id.clone(),
+                    message.seq,
+                    message.more.as_ref().and_then(|it| it.edited_at_ms).unwrap_or(message.at_ms),
+                )
+            })
         };
         self.threads.stored.iter().filter_map(streaming).collect()
     }

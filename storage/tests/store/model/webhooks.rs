@@ -108,7 +108,9 @@ impl Model {
             }
             let Answer { target, client_id, body, content_type, ttl_ms } = answer;
             let message = Outgoing { target, body, content_type, ttl_ms, extras };
+            self.governed.by_backend = true;
             refused.extend(self.send(user.clone(), client_id, Attempt(0), message, None).err());
+            self.governed.by_backend = false;
             self.finish_command_events();
         }
         if self.access_state.is_supported && refused.len() < count {

@@ -12,7 +12,7 @@ use roost_storage::command::{
 use roost_storage::eviction::EvictStep;
 use roost_storage::feed::FeedKept;
 use roost_storage::limits::*;
-use roost_storage::model::{ConversationId, DeviceKind, Extras, Retention, Role, Trace, UserId};
+use roost_storage::model::{ConversationId, DeviceKind, Extras, Role, Trace, UserId};
 use roost_storage::store::NEWEST_VERSION;
 
 const CONTENT: [&str; 3] = ["body", "content_type", "ttl_ms"];
@@ -45,6 +45,7 @@ macro_rules! variant {
 
 mod application;
 mod files;
+mod governance;
 mod imports;
 mod deliveries;
 mod settings;
@@ -150,19 +151,6 @@ impl Seen {
         self.size(names[0], body.len(), MAX_BODY_BYTES);
         self.text(names[1], content_type, MAX_CONTENT_TYPE_BYTES);
         variant!(self, "has a lifetime", ttl_ms, None, Some(ttl_ms) => self.lifetime(names[2], ttl_ms));
-    }
-
-    fn retention(&mut self, retention: Retention) {
-        variant!(self, "retention", retention,
-            Retention::Forever,
-            Retention::Ttl { ttl_ms } => self.lifetime("retention.ttl", ttl_ms),
-            Retention::UntilDelivered { ttl_ms } => self.lifetime("retention.delivered", ttl_ms),
-        );
-    }
-
-    fn data(&mut self, data: &BTreeMap<CompactString, CompactString>) {
-        let bytes = data.iter().map(|(name, text)| name.len() + text.len()).sum();
-        self.size("data", bytes, MAX_DATA_BYTES);
     }
 
     fn post(&mut self, request: &Wanted) {
@@ -331,6 +319,12 @@ impl Seen {
             Command::ShortenCall { id, next, to } => self.shorten_call(id, *next, *to),
             Command::SignOut { user, device, at_ms } => self.sign_out(user, device, *at_ms),
             Command::ChangeAccess { user, change, by_admin } => self.access(user, change, by_admin),
+            Command::EraseReactions { messages, completes_index } => {
+                let max = roost_storage::reactions::MAX_ERASED_REACTIONS;
+                self.size("messages", messages.len(), max);
+                self.flag("completes_index", *completes_index);
+            }
+            Command::SetLimits { user: _, limits } => self.flag("has limits", limits.is_some()),
             Command::Suspend { user, on } => {
                 self.user("user", user);
                 self.flag("on", *on);
@@ -433,7 +427,7 @@ impl Seen {
                 variant!(self, "condition", condition,
                     Condition::Settings(version) => self.number("version", *version),
                     Condition::Grounds { user: _, grounds } => for ground in grounds {
-                        variant!(self, "ground", ground, Ground::Contact(_), Ground::Shared(..), Ground::Writer(_), Ground::IssuedAt(_), Ground::Registered(..));
+                        variant!(self, "ground", ground, Ground::Contact(_), Ground::Shared(..), Ground::Writer(_), Ground::IssuedAt(_), Ground::Registered(..), Ground::Unchanged { .. });
                     },
                     Condition::Feed(kept) => self.flag("has a feed", kept.is_some()),
                     Condition::Note { about, value } => {
@@ -492,6 +486,10 @@ impl Seen {
             }
             Command::File(command) => self.file_command(command),
             Command::DropFiles { files } => self.size("files", files.len(), FILES_PER_STEP),
+            Command::ByBackend(_)
+            | Command::CreateGoverned { .. }
+            | Command::Govern { .. }
+            | Command::EditVersion(_) => self.governed(command),
             Command::TrimStream { conversation } => self.conversation(conversation),
             Command::RestoreUser { user } | Command::Erase { user } => self.user("user", user),
         }

@@ -32,6 +32,11 @@ struct Server {
 impl Server {
     /// Starts it on loopback, with the bucket `chat`.
     fn start() -> Self {
+        Self::with_bucket(&[])
+    }
+
+    /// `flags` are curl's, for the request that creates the bucket.
+    fn with_bucket(flags: &[&str]) -> Self {
         let folder = TempDir::new().unwrap();
         // Signatures are checked; the test's own requests have none.
         let keys = [json!({ "accessKey": "roost", "secretKey": "secret" })];
@@ -56,7 +61,8 @@ impl Server {
                 .unwrap();
         let (port, proxy) = (ports[0], Proxy::start(ports[0]));
         let server = Self { _process: process, _folder: folder, port, proxy };
-        eventually("there is a bucket", || server.ask(&["-X", "PUT"], "").is_some());
+        let create = [&["-X", "PUT"], flags].concat();
+        eventually("there is a bucket", || server.ask(&create, "").is_some());
         // A new server holds up writes for 15 s while it creates volumes; only a small or a first one gets through.
         let body = "x".repeat(100_000);
         for name in ["/first", "/second"] {
@@ -185,4 +191,34 @@ fn a_schedule_sees_only_its_own_prefix_and_wrong_settings_are_named() {
         let why = failure(&list.unwrap());
         assert!(why.contains(expected), "{why}");
     }
+}
+
+#[test]
+#[ignore = "needs SeaweedFS's `weed`, from conda-forge"]
+fn a_schedule_in_a_bucket_with_object_lock_is_restored() {
+    let server = Server::with_bucket(&["-H", "x-amz-bucket-object-lock-enabled: true"]);
+    let lock = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
+                <Mode>COMPLIANCE</Mode><Days>1</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
+    server.ask(&["-X", "PUT", "-d", lock], "?object-lock").unwrap();
+    let folder = TempDir::new().unwrap();
+    let node = Node::start_with_command(server.roost(folder.path()), folder, &[]);
+    let here = node.folder.path();
+    server.stdout(here, &["backup", "s3://chat/p"]);
+    fill(&node, MESSAGES, "");
+    next_file(&node, "last: ", &["to=s3://chat/p", "keep=1", "log=1h"]);
+    fill(&node, 1, "");
+    next_file(&node, "last log: ", &["log=2h"]);
+    assert!(server.stdout(here, &["backup", "verify", "s3://chat/p"]).contains("1 log parts"));
+
+    let versions = server.ask(&[], "?versions&prefix=p/roost-").unwrap();
+    let stored: Vec<_> = versions.split("<Version>").skip(1).collect();
+    assert!(stored.len() >= 3, "{versions}");
+    for version in stored {
+        let [key, id] = ["<Key>", "<VersionId>"]
+            .map(|tag| version.split_once(tag).unwrap().1.split_once('<').unwrap().0);
+        assert_eq!(server.ask(&["-X", "DELETE"], &format!("/{key}?versionId={id}")), None, "{key}");
+    }
+    let new = TempDir::new().unwrap();
+    server.stdout(new.path(), &["restore", "s3://chat/p"]);
+    assert_eq!(read(&Node::start_in(new)).len(), MESSAGES + 1);
 }

@@ -36,6 +36,8 @@ fn this_package_selects_every_feature_of_the_workspace() {
 fn the_tests_of_every_member_depend_on_this_package() {
     let dependents = tree("--workspace --invert roost-workspace --depth 1");
     let members = tree("--workspace --depth 0");
-    let missing: Vec<_> = members.difference(&dependents).filter(|it| !it.is_empty()).collect();
+    // Its manifest says why that one does not.
+    let is_missing = |it: &&String| !it.is_empty() && !it.starts_with("roost-storage-base ");
+    let missing: Vec<_> = members.difference(&dependents).filter(is_missing).collect();
     assert!(missing.is_empty(), "add the dev-dependency roost-workspace to: {missing:#?}");
 }

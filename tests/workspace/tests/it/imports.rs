@@ -6,275 +6,9 @@
 
 use std::fs;
 
+use crate::layers::{FEATURES, OWNED, PACKAGES, Package};
 use crate::names::{names_crate, words};
 use crate::sources::{code_only, root, rust_files};
-
-/// A package of the workspace, and the packages of the workspace that it may name.
-struct Package {
-    /// Its name in manifests.
-    name: &'static str,
-    /// Its folder, with a `/` at the end; empty for the root.
-    folder: &'static str,
-    /// What it may import of the workspace.
-    may_import: &'static [&'static str],
-    /// What it must not depend on, whatever the reason.
-    must_not_use: &'static [&'static str],
-}
-
-/// The package whose dependencies only select features, and on which all tests depend.
-const FEATURES: &str = "roost-workspace";
-
-const PACKAGES: [Package; 24] = [
-    Package {
-        name: "roost-storage",
-        folder: "storage/",
-        // For its model test alone.
-        may_import: &["roost-generator"],
-        // Synchronous, without a clock and without chance: equal logs give equal states.
-        must_not_use: &["tokio", "rand", "async-trait", "futures-util", "chrono"],
-    },
-    Package {
-        name: "roost-raft",
-        folder: "raft/",
-        may_import: &["roost-storage", "roost-launcher"],
-        must_not_use: &[],
-    },
-    Package {
-        name: "roost-cluster",
-        folder: "cluster/",
-        may_import: &["roost-storage", "roost-raft", "roost-launcher"],
-        must_not_use: &[],
-    },
-    Package {
-        name: "roost-search",
-        folder: "search/",
-        // The generator is for its seeded test alone.
-        may_import: &["roost-storage", "roost-generator"],
-        must_not_use: &["tokio"],
-    },
-    Package {
-        name: "roost-protocol",
-        folder: "protocol/",
-        may_import: &[],
-        // Types and codecs, no I/O.
-        must_not_use: &["tokio", "quinn", "tokio-tungstenite"],
-    },
-    Package {
-        name: "roost-client",
-        folder: "client/",
-        may_import: &["roost-protocol", "roost-launcher"],
-        must_not_use: &[],
-    },
-    Package {
-        name: "roost-config",
-        folder: "src/config/",
-        may_import: &["roost-storage", "roost-cluster", "roost-protocol"],
-        must_not_use: &["axum"],
-    },
-    Package {
-        name: "roost-outbound",
-        folder: "src/outbound/",
-        may_import: &["roost-cluster", "roost-config"],
-        must_not_use: &["axum"],
-    },
-    Package {
-        name: "roost-backups",
-        folder: "src/backups/",
-        may_import: &[
-            "roost-storage",
-            "roost-cluster",
-            "roost-config",
-            "roost-outbound",
-            "roost-api",
-        ],
-        must_not_use: &["axum"],
-    },
-    Package {
-        name: "roost-api",
-        folder: "src/api/",
-        may_import: &["roost-protocol"],
-        must_not_use: &["axum", "tokio"],
-    },
-    Package {
-        name: "roost-service",
-        folder: "src/service/",
-        // It knows no interface.
-        may_import: &[
-            "roost-storage",
-            "roost-cluster",
-            "roost-protocol",
-            "roost-config",
-            "roost-backups",
-            "roost-api",
-            "roost-search",
-            "roost-outbound",
-            "roost-reference",
-        ],
-        must_not_use: &["axum", "hyper", "tokio-tungstenite"],
-    },
-    Package {
-        name: "roost-edge",
-        folder: "src/edge/",
-        may_import: &[
-            "roost-storage",
-            "roost-cluster",
-            "roost-protocol",
-            "roost-config",
-            "roost-backups",
-            "roost-api",
-            "roost-service",
-            "roost-reference",
-        ],
-        must_not_use: &[],
-    },
-    Package {
-        name: "roost-node",
-        folder: "src/node/",
-        may_import: &[
-            "roost-storage",
-            "roost-cluster",
-            "roost-config",
-            "roost-backups",
-            "roost-search",
-            "roost-service",
-            "roost-edge",
-        ],
-        must_not_use: &["axum"],
-    },
-    Package {
-        name: "roost-tools",
-        folder: "src/tools/",
-        // They know the server by its interfaces only.
-        may_import: &[
-            "roost-storage",
-            "roost-cluster",
-            "roost-protocol",
-            "roost-client",
-            "roost-config",
-            "roost-backups",
-            "roost-api",
-            "roost-jepsen",
-        ],
-        must_not_use: &["axum"],
-    },
-    Package {
-        name: "roost-launcher",
-        folder: "tests/launcher/",
-        may_import: &[],
-        must_not_use: &[],
-    },
-    Package {
-        name: "roost-reference",
-        folder: "tests/reference/",
-        may_import: &[],
-        must_not_use: &[],
-    },
-    Package { name: FEATURES, folder: "tests/workspace/", may_import: &[], must_not_use: &[] },
-    Package {
-        name: "roost-checker",
-        folder: "prove/checker/",
-        // It judges what clients saw, so it knows what clients know.
-        may_import: &["roost-protocol"],
-        must_not_use: &["tokio", "quinn"],
-    },
-    Package {
-        name: "roost-fuzz",
-        folder: "tests/fuzz/",
-        // Every decoder's owner.
-        may_import: &["roost-protocol", "roost-storage", "roost-raft", "roost-cluster"],
-        must_not_use: &["tokio"],
-    },
-    Package {
-        name: "roost-generator",
-        folder: "tests/generator/",
-        may_import: &["roost-storage"],
-        // The same seed gives the same commands in every build.
-        must_not_use: &["tokio", "rand"],
-    },
-    Package {
-        name: "roost-jepsen",
-        folder: "prove/jepsen/",
-        // It starts the server as a program, and knows it as clients do; and engines and stores alone.
-        may_import: &["roost-client", "roost-checker", "roost-storage"],
-        must_not_use: &[],
-    },
-    Package {
-        name: "roost-sim",
-        folder: "tests/sim/",
-        // Whole nodes, on a network, disks and clocks of its own.
-        may_import: &[
-            "roost",
-            "roost-storage",
-            "roost-cluster",
-            "roost-protocol",
-            "roost-checker",
-            "roost-generator",
-        ],
-        must_not_use: &["quinn"],
-    },
-    Package {
-        name: "roost-bench",
-        folder: "bench/",
-        may_import: &["roost", "roost-protocol", "roost-tools", "roost-launcher"],
-        must_not_use: &[],
-    },
-    Package {
-        name: "roost",
-        folder: "",
-        may_import: &[
-            "roost-storage",
-            "roost-raft",
-            "roost-cluster",
-            "roost-protocol",
-            "roost-client",
-            "roost-config",
-            "roost-backups",
-            "roost-api",
-            "roost-service",
-            "roost-edge",
-            "roost-node",
-            "roost-outbound",
-            "roost-search",
-            "roost-tools",
-            "roost-launcher",
-            "roost-reference",
-        ],
-        must_not_use: &[],
-    },
-];
-
-/// An outside engine, and where alone it may be named.
-struct Owned {
-    name: &'static str,
-    manifests: &'static [&'static str],
-    /// Prefixes of paths.
-    files: &'static [&'static str],
-}
-
-const OWNED: [Owned; 8] = [
-    Owned { name: "tantivy", manifests: &["roost-search"], files: &["search/src/"] },
-    Owned { name: "openraft", manifests: &["roost-raft"], files: &["raft/"] },
-    Owned { name: "openraft-rt-tokio", manifests: &["roost-raft"], files: &["raft/"] },
-    Owned { name: "sled", manifests: &["roost-storage"], files: &["storage/src/engine/sled.rs"] },
-    Owned { name: "fjall", manifests: &["roost-storage"], files: &["storage/src/engine/fjall"] },
-    Owned { name: "lsm-tree", manifests: &["roost-storage"], files: &["storage/src/engine/fjall"] },
-    Owned {
-        name: "quinn",
-        manifests: &["roost-client", "roost-edge", "roost"],
-        // The client, the QUIC listener, and the tests that speak to it raw.
-        files: &["client/", "src/edge/src/listeners/quic", "tests/"],
-    },
-    Owned {
-        name: "tokio-rustls",
-        manifests: &["roost-cluster", "roost-service", "roost-edge", "roost-client"],
-        files: &[
-            "cluster/src/transport",
-            "src/service/src/tls.rs",
-            "src/edge/src/listeners",
-            "client/src/wss.rs",
-        ],
-    },
-];
 
 /// What a package's manifest breaks.
 fn manifest_breaches(package: &Package, manifest: &str) -> Vec<String> {
@@ -337,9 +71,9 @@ fn source_breaches(path: &str, text: &str) -> Vec<String> {
         }
     }
     // What paces threads sees time, and so does what counts how long things take; both show it to nobody who applies.
-    let see_time = ["storage/src/background.rs", "storage/src/timings.rs"];
+    let see_time = ["storage/base/src/background.rs", "storage/base/src/timings.rs"];
     let may_see_time = path.ends_with("/tests.rs") || see_time.contains(&path);
-    let core = path.starts_with("storage/src/") && !may_see_time;
+    let core = path.starts_with("storage/") && path.contains("/src/") && !may_see_time;
     let outside_tests = code.split("#[cfg(test)]").next().unwrap_or_default();
     for clock in ["SystemTime", "Instant"] {
         if core && words(outside_tests).any(|(_, word)| word == clock) {
@@ -466,7 +200,7 @@ fn a_breach_in_a_source_is_noticed() {
     assert_eq!(breaches("client/src/lib.rs", "let id = ::roost_storage::model::UserId;"), 1);
     assert_eq!(breaches("cluster/src/lib.rs", "use openraft as raft;"), 1);
     assert_eq!(breaches("storage/src/store.rs", "use {bytes::Bytes, sled::Tree};"), 1);
-    assert_eq!(breaches("storage/src/engine/mod.rs", "fn f() { fjall::open() }"), 1);
+    assert_eq!(breaches("storage/base/src/engine/mod.rs", "fn f() { fjall::open() }"), 1);
     assert_eq!(breaches("src/node.rs", "extern crate quinn;"), 1);
     assert_eq!(breaches("storage/src/store.rs", "let now = SystemTime::now();"), 1);
 }
@@ -476,8 +210,11 @@ fn what_is_allowed_or_only_prose_is_no_breach() {
     let breaches = |path: &str, text: &str| source_breaches(path, text);
     let none: Vec<String> = Vec::new();
     assert_eq!(breaches("src/node.rs", "use roost_cluster::Cluster;"), none);
-    assert_eq!(breaches("storage/src/engine/sled.rs", "use sled::Tree;"), none);
-    assert_eq!(breaches("storage/src/engine/mod.rs", "mod sled; fn f() { sled::open() }"), none);
+    assert_eq!(breaches("storage/base/src/engine/sled.rs", "use sled::Tree;"), none);
+    assert_eq!(
+        breaches("storage/base/src/engine/mod.rs", "mod sled; fn f() { sled::open() }"),
+        none
+    );
     assert_eq!(breaches("storage/src/store.rs", "use crate::engine::sled::SledEngine;"), none);
     assert_eq!(breaches("storage/src/store.rs", "// like openraft::Raft\n/* quinn:: */"), none);
     assert_eq!(breaches("src/cli/mod.rs", "print(\"sled::open\", r#\"use fjall;\"#, '\"');"), none);

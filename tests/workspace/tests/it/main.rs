@@ -7,4 +7,5 @@ mod boundary;
 mod cycles;
 mod features;
 mod imports;
+mod layers;
 mod tidy;

@@ -11,7 +11,7 @@ public struct Outgoing: Identifiable, Equatable, Sendable {
     public let operation: Operation
     public let chat: Chat
     /// The request, in the protocol's field names.
-    public let fields: JSON
+    public internal(set) var fields: JSON
     /// The outbox's copies, which exist as long as this entry.
     public let localFiles: [LocalFile]
     /// Why the write failed. A failed entry stays until `retry` or `discard`.
@@ -20,6 +20,8 @@ public struct Outgoing: Identifiable, Equatable, Sendable {
     public var body: String? { fields.get("body") }
     /// The message that an edit, recall or reaction refers to.
     public var seq: Int? { fields.get("seq") }
+    /// Whether this edit failed because the message had changed. `retry` then overwrites the version that the device has now.
+    public var isConflict: Bool { operation == .edit && error?.code == .alreadyExists }
     public var date: Date { Date(ms: atMs) }
 
     let key: Int

@@ -53,6 +53,9 @@ extension Roost {
     /// The server's total of unread messages.
     public func unreadCount() async throws -> Int { try await call("unread").require("unread") }
 
+    /// The total in the conversations with a label. Nodes before 0.1.5 ignore it.
+    public func unreadCount(label: String) async throws -> Int { try await call("unread", ["label": label]).require("unread") }
+
     // MARK: Members
 
     /// Joins a conversation that is open to anyone.

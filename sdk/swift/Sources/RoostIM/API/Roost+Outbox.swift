@@ -11,9 +11,15 @@ extension Roost {
         try await engine.outbox.accept(.send, in: chat, draft.fields, files: draft.localFiles)
     }
 
-    /// Replaces a message's body, its data or both.
+    /// Replaces a message's body, its data or both. If the message has changed meanwhile, this throws `alreadyExists` and the edit stays
+    /// in `pendingChanges`; see `Outgoing.isConflict`.
     public func edit(_ seq: Int, in conversation: String, body: String? = nil, data: [String: String]? = nil) async throws {
-        try await change(.edit, in: conversation, ["seq": seq, "body": body, "data": data])
+        try await edit(seq, in: conversation, body: body, data: data, version: nil)
+    }
+
+    /// Edits a message unless it has changed since `version`, which the user saw when editing began. `nil` means the stored one.
+    public func edit(_ seq: Int, in conversation: String, body: String? = nil, data: [String: String]? = nil, version: Int?) async throws {
+        try await change(.edit, in: conversation, ["seq": seq, "body": body, "data": data, "version": version])
     }
 
     /// Deletes a message for everyone.

@@ -2,12 +2,13 @@ import Foundation
 
 /// A failure in the server or in the client.
 public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
-    /// One of the server's error codes, or of those in the README. It can be compared with a string literal.
+    /// One of the server's error codes, or of those in docs/mobile.md. It can be compared with a string literal.
     public struct Code: Hashable, Sendable, ExpressibleByStringLiteral {
         public let rawValue: String
 
         public init(stringLiteral value: String) { rawValue = value }
 
+        public static let alreadyExists: Code = "already_exists"
         public static let badFrame: Code = "bad_frame"
         public static let badRequest: Code = "bad_request"
         public static let blocked: Code = "blocked"
@@ -37,7 +38,8 @@ public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
     public let code: Code
     public let message: String
     let isRetryable: Bool
-    private(set) var retryAfterMs = 0
+    /// The delay that the node asked for, as in slow mode.
+    public private(set) var retryAfterMs = 0
 
     public var description: String { "\(code.rawValue): \(message)" }
     public var errorDescription: String? { description }

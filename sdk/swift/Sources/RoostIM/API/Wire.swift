@@ -29,13 +29,13 @@ public struct Conversation: JSONConvertible, Hashable {
     public var mentions: Int { json.get("mentions") ?? 0 }
     /// Its picture's address.
     public var picture: String? { json.get("picture") }
-    /// The application's own data. At most 2048 bytes, keys included.
+    /// The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more.
     public var data: [String: String] { json.get("data") ?? [:] }
     /// How often name, picture or data were changed.
     public var version: Int? { json.get("version") }
     /// Messages that are pinned for all, by their sequences.
     public var pins: [Int] { json.get("pins") ?? [] }
-    /// The permissions that were set.
+    /// The permissions that were set. In `write`, `add` and `change`, `backend` is shown as `admins`; see `may`.
     public var terms: Terms? { json.get("terms") }
     /// Until when the user may not write, in milliseconds since the Unix epoch.
     public var mutedUntilMs: Int? { json.get("muted_until_ms") }
@@ -58,6 +58,11 @@ public struct Conversation: JSONConvertible, Hashable {
     /// With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may hold the only copies
     /// up to it.
     public var deliveredTo: Int? { json.get("delivered_to") }
+    /// The backend's label for it in this user's list.
+    public var label: String? { json.get("label") }
+    /// What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`,
+    /// `add`, `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it.
+    public var may: [String]? { json.get("may") }
 
     init(unchecked json: JSON) { self.json = json }
 
@@ -188,7 +193,7 @@ public struct Profile: JSONConvertible, Hashable {
     public var name: String? { json.get("name") }
     /// The picture's address.
     public var picture: String? { json.get("picture") }
-    /// The application's own data. At most 2048 bytes, keys included.
+    /// The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more.
     public var data: [String: String] { json.get("data") ?? [:] }
 
     init(unchecked json: JSON) { self.json = json }
@@ -435,7 +440,7 @@ public struct Message: JSONConvertible, Hashable {
     public var replyTo: Int? { json.get("reply_to") }
     /// The users that it mentions.
     public var mentions: [String] { json.get("mentions") ?? [] }
-    /// The application's own data. At most 2048 bytes, keys included.
+    /// The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more.
     public var data: [String: String] { json.get("data") ?? [:] }
     /// Whether it neither counts as unread nor causes a notification.
     public var silent: Bool { json.get("silent") ?? false }
@@ -457,6 +462,8 @@ public struct Message: JSONConvertible, Hashable {
     public var interrupted: Bool { json.get("interrupted") ?? false }
     /// Whether it counts as unread and causes a notification, although it is a `system` message.
     public var notify: Bool { json.get("notify") ?? false }
+    /// A number that grows with each edit, by any amount; absent before the first.
+    public var version: Int { json.get("version") ?? 0 }
 
     init(unchecked json: JSON) { self.json = json }
 
@@ -470,20 +477,41 @@ public struct Message: JSONConvertible, Hashable {
     }
 }
 
-/// A conversation's permissions. An omitted one depends on its kind: in a channel only the owner and admins write, add and
-/// change, elsewhere all members do; and new members see the whole history.
+/// A conversation's permissions. An omitted one has its default.
 public struct Terms: JSONConvertible, Hashable {
     /// All fields, including those from later versions.
     public internal(set) var json: JSON
-    /// Who writes.
+    /// Who writes: by default admins in a channel, and elsewhere members.
     public var write: Who? { json.get("write") }
-    /// Who adds members.
+    /// Who adds members; the default is as for `write`.
     public var add: Who? { json.get("add") }
-    /// Who changes its name, picture, data and pinned messages.
+    /// Who changes its name, picture and data; the default is as for `write`.
     public var change: Who? { json.get("change") }
     /// What new members see: all messages, or those sent after they joined.
     public var history: Past? { json.get("history") }
     public var join: Joining? { json.get("join") }
+    /// Who leaves; members by default.
+    public var leave: Allowed? { json.get("leave") }
+    /// Who removes other members; admins by default.
+    public var remove: Allowed? { json.get("remove") }
+    /// Who recalls their own messages, or sends them with a lifetime; members by default.
+    public var recall: Allowed? { json.get("recall") }
+    /// Who edits their own messages; members by default.
+    public var edit: Allowed? { json.get("edit") }
+    /// Who reacts; members by default.
+    public var react: Allowed? { json.get("react") }
+    /// Who pins messages; by default as `change`.
+    public var pin: Allowed? { json.get("pin") }
+    /// Who sends files; members by default.
+    public var attach: Allowed? { json.get("attach") }
+    /// Who clears the history for themselves; members by default.
+    public var clear: Allowed? { json.get("clear") }
+    /// Who deletes the history for everybody, by setting the retention; admins by default.
+    public var delete: Allowed? { json.get("delete") }
+    /// Slow mode: the minimum time between two messages of a plain member, in milliseconds. 0 turns it off.
+    public var slowMs: Int? { json.get("slow_ms") }
+    /// Whether it has no owner, and only the backend sets its permissions and roles.
+    public var managed: Bool { json.get("managed") ?? false }
 
     init(unchecked json: JSON) { self.json = json }
 
@@ -642,6 +670,7 @@ public struct Attachment: JSONConvertible, Hashable {
     }
 }
 
+/// Who has a permission. `admins` includes the owner.
 public enum Who: String, WireEnum {
     case members = "members"
     case admins = "admins"
@@ -660,6 +689,14 @@ public enum Past: String, WireEnum {
 public enum Joining: String, WireEnum {
     case added = "added"
     case anyone = "anyone"
+    /// A value from a later version.
+    case unknown
+}
+
+public enum Allowed: String, WireEnum {
+    case members = "members"
+    case admins = "admins"
+    case backend = "backend"
     /// A value from a later version.
     case unknown
 }

@@ -73,6 +73,7 @@ struct ConversationRecord {
     let key: Int
     let id: String
     var summary: Conversation?
+    /// The user whose own direct conversation this is, where a send to that user goes. A pair's keyed conversations have none.
     var peer: String?
     var profiles: [String: Profile] = [:]
     var reads: [String: Int] = [:]
@@ -124,6 +125,7 @@ extension ConversationRecord {
             retainedUpTo: json.require("kept_to"),
             sortKey: json.require("rank"), pendingReadSeq: json.require("unsent_read"), refreshAt: json.require("review_at"),
             purgeAt: json.require("purge_at"), needsProfiles: json.flag("lacks_profiles"))
+        if summary?.terms?.managed == true { peer = nil }
     }
 }
 

@@ -7,7 +7,8 @@ extension Store {
             if conv.summary?.retention != summary.retention, conv.bytes > 0 { conv.purgeAt = 0 }
             let activityMs = conv.summary == nil ? summary.last?.atMs ?? now : summary.tail > conv.tail ? summary.last?.atMs ?? 0 : 0
             conv.sortKey = summary.json.get("active_at_ms") ?? min(max(conv.sortKey, activityMs), ceiling - 1)
-            (conv.summary, conv.peer, conv.applied, conv.isStale) = (summary, summary.peer, applied, false)
+            (conv.summary, conv.applied, conv.isStale) = (summary, applied, false)
+            conv.peer = summary.terms?.managed == true ? nil : summary.peer
             conv.refreshCount += 1
             conv.retainedUpTo = try max(min(conv.retainedUpTo, summary.tail), retainedUpTo(in: conv, by: summary))
             conv.refreshAt = refreshTime(of: summary, in: conv)

@@ -16,7 +16,8 @@ extension Limits {
 
     func checkEntry(_ operation: Outgoing.Operation, _ fields: JSON, files: [LocalFile]) throws {
         let mentions: [String] = fields.get("mentions") ?? []
-        let data: [String: String] = fields.get("data") ?? [:]
+        var data: [String: String] = fields.get("data") ?? [:]
+        if let sources = data["roost.sources"], sources.utf8.count <= 16_384 { data["roost.sources"] = nil }
         for id in mentions + [fields.get("to") ?? fields.get("conversation") ?? ""] { try checkID(id) }
         try checkSize("body", fields.bodyBytes.count, maxBodyBytes)
         try checkSize("content_type", fields.get("content_type", as: String.self)?.utf8.count, maxContentTypeBytes)

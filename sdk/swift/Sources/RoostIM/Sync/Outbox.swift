@@ -6,6 +6,8 @@ import Foundation
     static let maxEntries = 1_000
     static let maxFileBytes = 256 << 20
 
+    let conditions: EditConditions
+
     private let store: Store
     private let access: StoreAccess
     private let enqueueLock = KeyedMutex()
@@ -17,6 +19,7 @@ import Foundation
     init(store: Store, access: StoreAccess) {
         self.store = store
         self.access = access
+        conditions = EditConditions(store)
     }
 
     func accept(_ operation: Outgoing.Operation, in chat: Chat, _ request: JSON, files: [LocalFile] = []) async throws -> Receipt {
@@ -38,9 +41,10 @@ import Foundation
                 do {
                     try await copy(files.flatMap(\.withThumbnails))
                     let key = (store.entries.last?.key ?? 0) + 1
-                    let entry = Outgoing(
+                    var entry = Outgoing(
                         id: id, operation: operation, chat: chat, fields: fields, localFiles: copies, key: key, atMs: store.now,
                         fileBytes: size)
+                    if operation == .edit { try conditions.apply(to: &entry) }
                     try store.transaction { try store.save(entry) }
                     return receipt(for: entry)
                 } catch {
@@ -55,6 +59,7 @@ import Foundation
         guard var entry = store.entry(id) else { throw RoostError(.notFound, "the outbox has no such entry") }
         if let error = entry.error {
             if error.code == .restored { throw error }
+            if entry.isConflict { try conditions.renew(&entry) }
             (entry.error, entry.firstAttemptMs, entry.fileIDs) = (nil, nil, [])
             try store.transaction { try store.save(entry) }
         }
@@ -70,8 +75,9 @@ import Foundation
     func confirm(_ id: String, _ response: JSON) { outcomes.removeValue(forKey: id)?.promise.succeed(response) }
 
     /// Marks an entry as failed. A change whose caller is still waiting is removed instead, and the caller gets the error.
+    /// A conflict always stays, so that the user's text is not lost.
     func fail(_ id: String, _ error: RoostError) throws {
-        if isAwaitedChange(id) { return try remove(id, with: error) }
+        if isAwaitedChange(id), error.code != .alreadyExists { return try remove(id, with: error) }
         try store.transaction { try store.updateEntry(id) { $0.error = error } }
     }
 

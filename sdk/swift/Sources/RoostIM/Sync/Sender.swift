@@ -114,6 +114,7 @@
             guard isDone, isRetry else { return try outbox.fail(entry.id, error) }
         }
         if entry.operation == .send { return try confirm(entry, response.decoded()) }
+        if entry.operation == .edit { outbox.conditions.recordStored(entry) }
         // The response to a reaction or leave has no queue position, and there may be no item. Wait for the queue's tail instead.
         responses[entry.id] = (nil, response.get("seq") ?? .unbounded)
         guard !response.has("seq") else { return }

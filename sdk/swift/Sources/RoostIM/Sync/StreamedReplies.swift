@@ -1,8 +1,10 @@
 /// Assembles the partial text of the streamed replies on screen from pushed pieces, and fills gaps with `partial` requests.
 @RoostActor final class StreamedReplies {
+    /// One run of a streaming message. Regenerating it starts another, with a new `editedAtMs`.
     struct MessageKey: Hashable {
         let conversation: String
         let seq: Int
+        let editedAtMs: Int?
     }
 
     private struct Reply {
@@ -26,7 +28,9 @@
             Task {
                 let partial = try? await connection.request("partial", ["conversation": key.conversation, "seq": key.seq])
                 replies[key]?.isFetching = false
-                append(partial?.get("body") ?? "", offset: 0, at: key)
+                if let partial, partial.flag("streaming"), partial.get("edited_at_ms") == key.editedAtMs {
+                    append(partial.get("body") ?? "", offset: 0, at: key)
+                }
                 monitor.signal()
             }
         }
@@ -36,7 +40,7 @@
         guard let id: String = piece.get("conversation"), let seq: Int = piece.get("seq"), let offset: Int = piece.get("offset") else {
             return
         }
-        let key = MessageKey(conversation: id, seq: seq)
+        let key = MessageKey(conversation: id, seq: seq, editedAtMs: piece.get("edited_at_ms"))
         let isContiguous = append(piece.get("body") ?? "", offset: offset, at: key)
         replies[key]?.fetchAtMs = isContiguous ? monotonicMs() + 3_000 : .min
     }

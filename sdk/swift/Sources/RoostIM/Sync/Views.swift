@@ -18,7 +18,7 @@
     }
 
     var streaming: Set<StreamedReplies.MessageKey> {
-        Set(windows.flatMap { window in window.streaming.map { .init(conversation: window.conversation ?? "", seq: $0) } })
+        Set(windows.flatMap { window in window.streaming.map { key(of: $0.value, in: window) } })
     }
 
     /// By conversation, the lowest `seq` that eviction must spare for timelines at the newest message. Other timelines rely on memory.
@@ -61,8 +61,8 @@
         var timeline = Timeline()
         if let conv = window.conv {
             (timeline.conversation, timeline.reads, timeline.messages) = (conv.id, conv.reads, window.visible)
-            for seq in window.streaming {
-                guard let index = timeline.messages.index(ofSeq: seq), let text = replies.text(at: .init(conversation: conv.id, seq: seq))
+            for (seq, message) in window.streaming {
+                guard let index = timeline.messages.index(ofSeq: seq), let text = replies.text(at: key(of: message, in: window))
                 else { continue }
                 timeline.messages[index].json["body"] = text.json
             }
@@ -71,6 +71,10 @@
         (timeline.hasOlder, timeline.hasNewer, timeline.isLoading) = (window.hasOlder, window.hasNewer, window.missingPage != nil)
         if !window.hasNewer { timeline.pending = outbox.value.filter { belongs($0, to: window) } }
         window.timeline.set(timeline)
+    }
+
+    private func key(of message: Message, in window: Window) -> StreamedReplies.MessageKey {
+        .init(conversation: window.conversation ?? "", seq: message.seq, editedAtMs: message.editedAtMs)
     }
 
     private func belongs(_ entry: Outgoing, to window: Window) -> Bool {

@@ -12,8 +12,8 @@ let pageSize = 50
     let thread: Int?
     let timeline = Live(Timeline())
     private(set) var conversation: String?
-    /// The `seq` of each streamed reply.
-    private(set) var streaming: Set<Int> = []
+    /// The streaming messages, by `seq`.
+    private(set) var streaming: [Int: Message] = [:]
     /// The next page that must be fetched to fill the window, if any.
     private(set) var missingPage: Page?
 
@@ -129,7 +129,7 @@ let pageSize = 50
 
     private func reset() {
         targetLength = max(targetLength, messages.count)
-        (messages, streaming, floor, validFrom) = ([], [], end, end)
+        (messages, streaming, floor, validFrom) = ([], [:], end, end)
     }
 
     private func apply(_ change: MessageChange) {
@@ -152,14 +152,14 @@ let pageSize = 50
         guard seq >= floor, seq <= top, thread == nil || message.thread == thread else { return }
         messages.replaceSubrange(messages.position(of: seq)..<messages.position(of: seq + 1), with: [message])
         firstExpiry = min(firstExpiry, conv?.expiry(of: message) ?? 0)
-        if message.streaming { streaming.insert(seq) } else { streaming.remove(seq) }
+        streaming[seq] = message.streaming ? message : nil
     }
 
     @discardableResult private func remove(from first: Int, to last: Int) -> [Message] {
         let (start, end) = (messages.position(of: first), messages.position(of: last + 1))
         guard start < end else { return [] }
         defer { messages.removeSubrange(start..<end) }
-        streaming = streaming.filter { $0 < first || $0 > last }
+        streaming = streaming.filter { $0.key < first || $0.key > last }
         return Array(messages[start..<end])
     }
 

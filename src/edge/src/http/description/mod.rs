@@ -194,6 +194,9 @@ fn operation(route: &Route, found: &mut Found) -> Operation {
     if route.access.is_some() {
         shape.errors.extend([401, 403, 504]);
     }
+    if route.access == Some(Rights::User) {
+        shape.errors.extend([429]);
+    }
     for status in shape.errors {
         let (_, name, _) =
             ERRORS.iter().find(|error| error.0 == status).expect("a status of `ERRORS`");
@@ -231,6 +234,7 @@ fn path_parameters(path: &str) -> Vec<Parameter> {
             "followers" => ("The follower's OpenID", String::schema()),
             "names" => ("The `sub` of the tokens", id()),
             "token-keys" => ("The key's ID", String::schema()),
+            "presets" => ("The preset's name: `public`", String::schema()),
             _ => panic!("{path}: the members of `{collection}` are not described"),
         };
         let parameter = ParameterBuilder::new().name(name).parameter_in(ParameterIn::Path);

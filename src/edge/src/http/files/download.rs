@@ -23,9 +23,9 @@ use super::Transfer;
 use super::headers::{self, RequestedRange};
 use crate::Context;
 use crate::http::ApiError;
+use crate::http::Public;
 use crate::http::audit::Audit;
 use crate::http::bind::bind;
-use crate::http::guard::while_valid;
 use crate::http::input::{By, Params, Path};
 use crate::http::route::{Route, Shape, binary, get, post};
 
@@ -74,10 +74,10 @@ async fn download_signed(
     Path(id): Path<String>,
     Params(signed): Params<Signed>,
     request: Request,
-) -> Result<Response, ApiError> {
+) -> Result<Public, ApiError> {
     let head = request.into_parts().0;
     let (download, lease) = context.find_signed_download(&id, &signed.grant).await?;
-    Ok(while_valid(context, Arc::new(lease), respond(&head, download).await?))
+    Ok(Public::leased(context, lease, respond(&head, download).await?))
 }
 
 async fn respond(request: &Parts, mut download: Download) -> Result<Response, ApiError> {

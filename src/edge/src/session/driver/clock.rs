@@ -89,11 +89,11 @@ impl<L: Link> Driver<L> {
         if self.must_recheck_device
             && let Some(device_session) = &self.device_session
             // If the store is unavailable, the next poll retries.
-            && let Ok(removed) = device_session.has_ended(&self.context)
+            && let Ok(ended) = device_session.why_ended(&self.context)
         {
             self.must_recheck_device = false;
-            if removed {
-                return Event::End(CloseCode::Unauthorized);
+            if let Some(code) = ended {
+                return Event::End(code);
             }
         }
         Event::PollQueue

@@ -5,10 +5,15 @@
 //! - Its reply, once committed, waits for the next frame, and shares that write.
 //! - A push waits for the reply that a writing client is about to get, and shares that write.
 //!
-//! Acknowledgements and their replies are not held for a client that has more to handle, or that needs space in its
+//! An acknowledgement is then deferred for the rest of its time, or for all of it on a node that is not busy: it waits
+//! at the leader for the next log entry.
+//!
+//! Acknowledgements and their replies are not held or deferred for a client that has more to handle, or that needs space in its
 //! window.
 
-use roost_cluster::{Committed, SubmitError};
+use std::time::Duration;
+
+use roost_cluster::{Committed, MAX_DEFERRAL, SubmitError};
 use roost_protocol::current::{RequestKind, Response};
 use roost_service::requests::write::response;
 use roost_storage::command::Reply;
@@ -18,6 +23,8 @@ use crate::session::event::Action;
 
 /// Acknowledgements that are held at most. They count as requests in flight.
 const MAX_HELD_ACKS: usize = 64;
+/// What a held acknowledgement and its held reply leave of the protocol's 100 ms.
+const DEFERRAL_AFTER_HOLD: Duration = Duration::from_millis(10);
 
 /// The kind of delayed work, which determines the delay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,11 +37,24 @@ pub(crate) enum Held {
     Acks,
 }
 
+/// The progress of a deferred acknowledgement.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Deferral {
+    #[default]
+    None,
+    /// It is about to be submitted.
+    Wanted,
+    Waiting,
+    /// It is in flight, and waits no longer.
+    Hurried,
+}
+
 /// One connection's delayed work.
 #[derive(Debug, Default)]
 pub(super) struct Hold {
     /// Whether the waiting acknowledgements are held.
     acks: bool,
+    deferral: Deferral,
     /// The requests of committed acknowledgements, and their reply.
     replies: Option<Box<(Vec<u64>, Response)>>,
     /// Whether a push is held.
@@ -50,21 +70,33 @@ impl Open {
     pub(super) fn acknowledge(&mut self, id: u64, seq: u64, may_hold: bool) {
         // It joins an acknowledgement that is already due.
         let joins = self.hold.acks || self.acks.waiting() == 0;
+        let can_wait = seq <= self.known_tail && self.push.can_wait(seq);
+        // One that waits for another has used up its time.
+        if !may_hold && can_wait && self.acks.is_idle() {
+            self.hold.deferral = Deferral::Wanted;
+        }
         self.acks.push(id, seq);
-        self.hold.acks = may_hold
-            && joins
-            && seq <= self.known_tail
-            && self.push.can_wait(seq)
-            && self.acks.waiting() < MAX_HELD_ACKS;
+        self.hold.acks = may_hold && joins && can_wait && self.acks.waiting() < MAX_HELD_ACKS;
     }
 
     /// Submits the acknowledgements that wait, unless they are held or others are in flight.
     pub(super) fn submit_acks(&mut self, may_hold: bool, out: &mut Vec<Action>) {
-        self.hold.acks &= may_hold && self.push.is_mostly_free();
+        let was_held = self.hold.acks && self.push.is_mostly_free();
+        self.hold.acks = was_held && may_hold;
         if !self.hold.acks
             && let Some(run) = self.acks.next(self.known_tail)
         {
-            out.push(Action::Acknowledge { ids: run.ids, seq: run.seq });
+            let is_deferred = self.hold.deferral == Deferral::Wanted;
+            self.hold.deferral = if is_deferred { Deferral::Waiting } else { Deferral::None };
+            let after_hold = if was_held { DEFERRAL_AFTER_HOLD } else { Duration::ZERO };
+            let wait = if is_deferred { MAX_DEFERRAL } else { after_hold };
+            out.push(Action::Acknowledge { ids: run.ids, seq: run.seq, wait });
+        }
+        let can_wait = self.push.is_mostly_free()
+            && (self.acks.waiting() == 0 || self.push.can_wait(self.acks.newest()));
+        if self.hold.deferral == Deferral::Waiting && !can_wait {
+            self.hold.deferral = Deferral::Hurried;
+            out.push(Action::Hurry);
         }
     }
 
@@ -106,8 +138,11 @@ impl Session {
             open.push.acknowledge(seq, *cursor);
             open.known_tail = open.known_tail.max(*cursor);
         }
-        let holds =
-            self.busy && ids.len() < MAX_HELD_ACKS && open.push.can_wait(open.acks.newest());
+        let was_deferred = std::mem::take(&mut open.hold.deferral) != Deferral::None;
+        let holds = self.busy
+            && !was_deferred
+            && ids.len() < MAX_HELD_ACKS
+            && open.push.can_wait(open.acks.newest());
         match response(result) {
             Ok(answer) if holds => open.hold.replies = Some(Box::new((ids, answer))),
             answer => {

@@ -146,3 +146,27 @@ fn an_idle_node_holds_nothing() {
     assert_eq!(s.acked(&[3], 1), [acked(3, 1)]);
     assert_eq!(s.0.held(), None);
 }
+
+#[test]
+fn a_node_that_is_not_busy_defers_an_acknowledgement_only_while_its_client_can_wait() {
+    let submits_deferred = |s: &mut Script, id, seq| {
+        let mut actions = Vec::new();
+        s.0.step(&|| NOW_MS, Event::Frame(ack(id, seq).into()), &mut actions);
+        matches!(actions[..], [Action::Acknowledge { wait, .. }] if !wait.is_zero())
+    };
+    for (pushed, seq, is_deferred) in
+        [(2, 2, true), (2, 1, false), (2, 3, false), (200, 200, false)]
+    {
+        let mut s = busy(pushed);
+        s.0.set_busy(false);
+        assert_eq!(submits_deferred(&mut s, 2, seq), is_deferred, "{seq} of {pushed}");
+    }
+
+    let mut s = busy(1);
+    s.0.set_busy(false);
+    assert!(submits_deferred(&mut s, 2, 1));
+    s.step(Event::Grew(200));
+    assert!(s.page(2..=200, 200).contains(&"hurry".to_owned()), "its window is filling");
+    s.0.set_busy(true);
+    assert_eq!(s.acked(&[2], 1), [acked(2, 1)], "it has waited already");
+}

@@ -38,12 +38,12 @@ use roost_storage::feed::{Webhook, WebhookSettings};
 use roost_storage::model::WebhookId;
 use roost_storage::store::MetadataKey;
 use roost_storage::version;
-use tokio::time::sleep;
 
 use self::settings::Settings;
 use super::push::PushToken;
 use crate::Service;
 use crate::errors::bad_request;
+use crate::webhooks::delivery::IDLE_INTERVAL;
 
 /// The URL of a sender's webhook. Those of real webhooks begin with `http`.
 pub(crate) const URL: &str = "push:";
@@ -87,7 +87,9 @@ pub(crate) fn check_registration(service: &Service, request: &SetPush) -> Result
 }
 
 pub(crate) fn start(service: &Arc<Service>) {
-    service.spawn(Job::every("push_senders", POLL_INTERVAL).on_leader(), |it| run(it).boxed());
+    service.spawn(Job::every("push_senders", POLL_INTERVAL).on_leader().sleeps_when_idle(), |it| {
+        run(it).boxed()
+    });
 }
 
 /// Keeps a job for each active sender.
@@ -97,9 +99,11 @@ async fn run(service: &Arc<Service>) {
             let job = format!("push:{name}");
             if !service.jobs.has(&job) && active(service, &name).is_some() {
                 let context = (service.clone(), name);
-                service
-                    .jobs
-                    .spawn(Job::on_demand(job), context, |(it, name)| serve(it, name).boxed());
+                service.jobs.spawn(
+                    Job::on_demand(job).when_idle(IDLE_INTERVAL),
+                    context,
+                    |(it, name)| serve(it, name).boxed(),
+                );
             }
         }
     }
@@ -118,7 +122,7 @@ async fn serve(service: &Arc<Service>, name: &str) {
     while let Some((id, settings)) = active(service, name) {
         let changed = async {
             while active(service, name).is_some_and(|(_, now)| now == settings) {
-                sleep(POLL_INTERVAL).await;
+                service.jobs.sleep(POLL_INTERVAL, IDLE_INTERVAL).await;
             }
         };
         tokio::select! {

@@ -29,6 +29,7 @@ use crate::notifications::push::{self, Notice, Notices, PushToken, RECONNECT_GRA
 use crate::outbound::PUSH;
 use crate::settings::{self, active};
 use crate::webhooks::batch::Source;
+use crate::webhooks::delivery;
 
 /// Poll interval of an idle feed.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -88,6 +89,9 @@ pub(super) async fn run(service: Arc<Service>, name: String, id: WebhookId, sett
         let has_started = task.start_requests().await;
         jobs::end_step().await;
         task.collect(if has_started { Instant::now() } else { next_poll }).await;
+        if task.has_nothing_to_do() {
+            jobs::tick_or_sleep(Duration::ZERO).await;
+        }
     }
 }
 
@@ -190,6 +194,15 @@ impl Task<'_> {
     fn hook(&self) -> Result<Webhook, ErrorBody> {
         let found = super::all(self.service).remove(self.name);
         found.map(|(_, hook)| hook).ok_or_else(|| bad_request("the sender was removed"))
+    }
+
+    fn has_nothing_to_do(&self) -> bool {
+        let lag = |hook| delivery::lag(self.service.cluster.store(), self.id, &hook);
+        self.service.jobs.is_idle()
+            && self.queue.len() == 0
+            && self.requests.is_empty()
+            && self.badges.can_sleep(self.service, delivery::IDLE_INTERVAL)
+            && self.hook().is_ok_and(|it| lag(it) == Some(0))
     }
 
     fn reader(&self) -> Result<Reader, ErrorBody> {
@@ -446,22 +459,22 @@ impl Task<'_> {
         self.service.metrics.outbound.waiting(self.name).set(self.queue.len() as u64);
         let progress = Progress::of(self.read.small.clone(), self.read.large.clone(), &self.queue);
         let (position, hook) = (progress.position(), self.hook()?);
+        // No request is started meanwhile.
+        let (service, is_deferred) = (self.service, self.queue.ready() == 0);
+        let commit = async |command| {
+            let done = service.forward(command, service.deadline(), is_deferred).await;
+            done.map_err(|why| submit_error(&why))
+        };
         // The position first: without a progress record, the next leader repeats all since.
         if position > hook.next || hook.taken < hook.next {
             // A webhook's `next` is its call under way. Here all up to it is done, and `taken` follows a step later.
             let (id, next) = (self.id.clone(), position.max(hook.next));
-            let command = Command::Deliver { id, taken: hook.next, next, answers: Vec::new() };
-            let done = self.service.propose(command, self.service.deadline()).await;
-            done.map_err(|why| submit_error(&why))?;
+            commit(Command::Deliver { id, taken: hook.next, next, answers: Vec::new() }).await?;
         }
         let record = Some(progress).filter(|it| *it != Progress::after(position));
         if record != self.saved {
-            settings::keep(
-                self.service,
-                MetadataKey::WebhookBacklog(self.id.clone()),
-                record.as_ref(),
-            )
-            .await?;
+            let key = MetadataKey::WebhookBacklog(self.id.clone());
+            commit(settings::metadata_command(key, record.as_ref())?).await?;
             self.saved = record;
         }
         Ok(())

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use roost_cluster::{Committed, SubmitError};
 use roost_protocol::{ErrorBody, ErrorCode};
 use roost_storage::command::{Command, Condition, Ground, Rejection};
+use roost_storage::model::UserId;
 use roost_storage::version;
 use tokio::time::Instant;
 
@@ -14,13 +15,50 @@ use crate::Service;
 use crate::devices::turns::{Slot, Turn};
 use crate::errors::error;
 use crate::filter::{self, Rewrite};
-use crate::policies::rates::{self, Rates};
-use crate::requests::caller::Origin;
+use crate::policies::metering::Taken;
+use crate::requests::caller::{Checks, Origin};
 use crate::requests::table::Row;
 use crate::settings::active::{self, Active};
 
 /// A filter's answer, with the settings that named the filter.
 pub(super) type FilterResult = Option<(Arc<Active>, Result<Option<Rewrite>, ErrorBody>)>;
+
+/// The state that this node knew when it admitted a write without a read barrier.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Basis {
+    settings: u64,
+    /// Those of a device's user. Under older versions, every revocation changes `settings`.
+    revocations: Option<u64>,
+}
+
+impl Basis {
+    /// Call it right after the device's lease was checked.
+    pub(super) fn of(service: &Service, checks: Checks<'_>, settings: u64) -> Self {
+        let device = checks.device.filter(|_| service.version() >= version::OWN_REVOCATIONS);
+        Self { settings, revocations: device.map(|device| device.lease.revocations()) }
+    }
+
+    /// Both parts only grow, so one connection's writes have the same basis if they have the same sum.
+    pub(super) fn version(self) -> u64 {
+        self.settings + self.revocations.unwrap_or(0)
+    }
+
+    pub(super) fn condition(self, user: &UserId) -> Condition {
+        let Self { settings, revocations: Some(revocations) } = self else {
+            return Condition::Settings(self.settings);
+        };
+        let grounds = vec![Ground::Unchanged { settings, revocations }];
+        Condition::Grounds { user: user.clone(), grounds }
+    }
+}
+
+/// Why fresh settings must decide a write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Undecided {
+    NotSubmitted,
+    /// `apply` found its [`Basis`] stale.
+    Rejected,
+}
 
 /// The check of one write against the settings.
 pub(super) struct Check<'a> {
@@ -32,16 +70,15 @@ pub(super) struct Check<'a> {
 
 impl Check<'_> {
     /// Submits a write that the cached settings allow, conditional on their being current. `None` means that nothing was
-    /// done and fresh settings must decide: cached ones never reject a write.
+    /// done and fresh settings must decide: cached ones never reject a write. `Changed` means the same.
     pub(super) async fn try_optimistic(
         &self,
         turn: &mut Turn,
-        (cached, mut slot): (Arc<Active>, Slot),
+        (cached, basis, mut slot): (Arc<Active>, Basis, Slot),
         filter_result: &mut FilterResult,
     ) -> Option<Result<Committed, Failure>> {
         let Self { service, origin, row, deadline } = *self;
-        let version =
-            cached.version.filter(|it| service.cluster.store().settings_version() == Some(*it))?;
+        service.cluster.store().settings_version().filter(|it| *it == basis.settings)?;
         let preconditions = self.authorize(&cached).await.ok()?;
         if !preconditions.is_empty() && service.version() < version::SECOND_CONDITIONS {
             return None;
@@ -56,7 +93,7 @@ impl Check<'_> {
             _ => None,
         };
         let (command, current) =
-            (service.encode(origin, row, &cached, rewrite).ok()?, Condition::Settings(version));
+            (service.encode(origin, row, &cached, rewrite).ok()?, basis.condition(&origin.user));
         let command = match preconditions.is_empty() {
             true => command.only_if(current),
             false => command.only_if_both(
@@ -73,7 +110,6 @@ impl Check<'_> {
             Err(why) => Err(why),
         };
         Some(match result {
-            Err(SubmitError::Rejected(Rejection::Changed)) => return None,
             Err(SubmitError::Rejected(Rejection::ClientIdReused)) if rewrite.is_some() => {
                 self.resubmit_original().await
             }
@@ -89,21 +125,27 @@ impl Check<'_> {
         })
     }
 
-    /// Returns the write's command and preconditions. `rate_result` is the result of charging the rate limits in `charged_rates`.
+    /// Returns the write's command and preconditions.
     pub(super) async fn run_checks(
         &self,
         turn: &mut Turn,
-        charged_rates: Rates,
-        rate_result: Result<(), ErrorBody>,
+        taken: &mut Option<Box<Taken>>,
+        undecided: Undecided,
         filter_result: FilterResult,
     ) -> Result<(Command, Vec<Ground>), ErrorBody> {
         let Self { service, origin, row, .. } = *self;
-        let (checks, fresh) = (origin.caller.checks(), self.fresh_settings().await?);
+        let (checks, fresh) = (origin.caller.checks(), self.settings_after(undecided).await?);
         if let Some(device) = checks.device {
             device.check(service)?;
-            match rates::of(&fresh.policies) {
-                same if same == charged_rates => rate_result?,
-                other => service.charge_rate_limit(device, other, row, Instant::now())?,
+            let limits = service.limits_of(&device.user, &fresh);
+            if limits != taken.as_ref().map(|it| it.limits) {
+                taken.take().inspect(|outdated| service.refund(outdated));
+                let command = service.encode(origin, row, &fresh, None)?;
+                let write = (&command, service.cluster.fan_out(&command), row.allowance);
+                match service.meter_write(device, limits, write, Instant::now()) {
+                    Ok(now) => *taken = now,
+                    Err(why) => self.refuse_unless_stored(why).await?,
+                }
             }
         }
         let preconditions = match (self.authorize(&fresh).await, checks.device) {
@@ -122,11 +164,30 @@ impl Check<'_> {
         Ok((service.encode(origin, row, &fresh, rewrite.as_ref())?, preconditions))
     }
 
+    /// A retry of a stored request gets its original response at a daily limit, which could outlast the dedup window.
+    async fn refuse_unless_stored(&self, why: ErrorBody) -> Result<(), ErrorBody> {
+        let Self { service, origin, row, .. } = *self;
+        let is_brief = why.retry_after_ms.is_some_and(|ms| ms <= 60_000);
+        if let Some(device) = origin.caller.checks().device.filter(|_| !is_brief)
+            && service.is_retry(&origin.user, row).await?
+        {
+            // The rate per minute still bounds such log entries.
+            return service.meter(&device.user, &[row.allowance.times(1)]).await.map(drop);
+        }
+        service.hub.usage.limited(&origin.user);
+        Err(why)
+    }
+
     async fn fresh_settings(&self) -> Result<Arc<Active>, ErrorBody> {
+        self.settings_after(Undecided::NotSubmitted).await
+    }
+
+    async fn settings_after(&self, undecided: Undecided) -> Result<Arc<Active>, ErrorBody> {
         // While the write waits, its encoded size counts against the budget.
         let command =
             self.service.encode(self.origin, self.row, &self.service.settings.get(), None)?;
-        active::fresh_for(self.service, &command, self.deadline).await
+        active::fresh_for(self.service, (&command, undecided == Undecided::Rejected), self.deadline)
+            .await
     }
 
     /// Checks the write's policy. Returns the preconditions ("grounds") that must still hold at apply time.

@@ -46,6 +46,7 @@ pub(super) fn collect_text(value: &Value, lines: &mut Vec<String>) {
         "plain_text" | "raw_text" | "markdown" => {
             lines.extend(text(&value["text"]).map(|it| it.replace('<', "&lt;")));
         }
+        "table" if value["rows"].is_array() => lines.extend(elements(&value["rows"]).map(row)),
         _ => {
             // The value of a button or an option is the app's own data.
             let has_label = object.contains_key("text");
@@ -74,6 +75,19 @@ pub(super) fn collect_text(value: &Value, lines: &mut Vec<String>) {
     }
     if lines.len() == before {
         lines.extend(text(&value["fallback"]).map(str::to_owned));
+    }
+}
+
+/// A table's row. Empty cells keep their place.
+fn row(cells: &Value) -> String {
+    let cell = |it| {
+        let mut lines = Vec::new();
+        collect_text(it, &mut lines);
+        lines.join(" ")
+    };
+    match cells.as_array() {
+        Some(cells) => cells.iter().map(cell).collect::<Vec<_>>().join(" | "),
+        None => cell(cells),
     }
 }
 

@@ -21,6 +21,10 @@ const USER_SUBTYPES: [&str; 8] = [
     "slackbot_response",
 ];
 
+/// The fields by which an attachment previews a link.
+const LINK_FIELDS: [&str; 5] =
+    ["from_url", "original_url", "app_unfurl_url", "is_app_unfurl", "service_name"];
+
 /// A string that is not empty.
 pub(super) fn text(value: &Value) -> Option<&str> {
     value.as_str().filter(|text| !text.is_empty())
@@ -65,10 +69,14 @@ pub(super) fn message(
         }
         texts.insert(0, own.to_owned());
     }
-    // A bot's attachments and forwarded messages are content. Others only preview links.
-    let are_content = texts.is_empty() || is_app;
+    // A bot's attachments and forwarded messages are content. So is any other that previews no link, such as a pasted table.
+    // A preview stays only if the message would be empty without it.
+    let is_preview = |one: &Value| {
+        one["is_share"] != true && LINK_FIELDS.iter().any(|name| !one[name].is_null())
+    };
+    let are_content = is_app || texts.is_empty() && elements(&it["attachments"]).all(is_preview);
     for one in elements(&it["attachments"]) {
-        match are_content || one["is_share"] == true {
+        match are_content || !is_preview(one) {
             true => collect_text(one, &mut texts),
             false => findings.count("Slack previews of links, left out"),
         }
@@ -122,20 +130,23 @@ mod tests {
         let section = |own_text: &str| json!({ "type": "section", "text": { "text": own_text } });
         let rich = json!({ "type": "rich_text", "elements": [{ "text": "a & b" }] });
         let shared = json!({ "is_share": true, "fallback": "bob: hi" });
+        let preview = json!({ "title": "preview", "from_url": "https://example.org" });
         let ticket = json!({ "fallback": "New", "title": "T7", "fields": [{ "title": "Rank", "value": 1 }], "blocks": [section("late")] });
         let cell = json!({ "type": "rich_text_section", "elements": [{ "text": "<b> " }, { "type": "user", "user_id": "U1" }] });
         let table =
-            json!({ "type": "table", "rows": [[{ "type": "raw_text", "text": "a" }, cell]] });
+            json!({ "type": "table", "rows": [[{ "type": "raw_text", "text": "a" }, null, cell]] });
         let novel = json!({ "type": "novel", "block_id": "x", "sides": [{ "text": { "text": "Go" }, "value": "secret" }] });
         for (entry, expected) in [
             (json!({ "attachments": [ticket] }), "T7\nRank\n1\nlate"),
-            (json!({ "blocks": [table, novel] }), "a\n<b> @U1\nGo"),
+            (
+                json!({ "text": "see", "attachments": [{ "blocks": [table] }] }),
+                "see\na |  | <b> @U1",
+            ),
+            (json!({ "blocks": [table, novel] }), "a |  | <b> @U1\nGo"),
+            (json!({ "attachments": [preview, { "blocks": [table] }] }), "a |  | <b> @U1"),
             (json!({ "text": "a &amp; b", "blocks": [rich] }), "a & b"),
             (json!({ "text": "CI", "blocks": [section("CI"), section("failed")] }), "CI\nfailed"),
-            (
-                json!({ "text": "see", "attachments": [{ "title": "preview" }, shared] }),
-                "see\nbob: hi",
-            ),
+            (json!({ "text": "see", "attachments": [preview, shared] }), "see\nbob: hi"),
         ] {
             assert_eq!(
                 message(&entry, &HashMap::new(), &mut Findings::default())["body"],

@@ -60,6 +60,8 @@ impl Seen {
                 self.flag("has stopped messages", !details.stopped.is_empty());
                 "details"
             }
+            Import::Begin(Source::KeyedDirect(..)) => "pair",
+            Import::ContinueGoverned { .. } => "governed",
             Import::Discard(_) => "discard",
             Import::DiscardIf { .. } => "conditional",
             Import::Adopt(_) => "adopt",
@@ -69,7 +71,7 @@ impl Seen {
             _ => panic!("{import:?} is not listed"),
         };
         if self.current.is_some_and(|(_, is_accepted)| is_accepted) {
-            let all = "user contact block request remark direct keyed messages open members cancel details discard conditional adopt unchanged profile restrict";
+            let all = "user contact block request remark direct keyed messages open members cancel details discard conditional adopt unchanged profile restrict governed pair";
             self.value("accepted", variant, &Vec::from_iter(all.split(' ')));
         }
     }

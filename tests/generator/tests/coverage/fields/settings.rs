@@ -1,17 +1,34 @@
-//! Records the generator's value coverage for conversation descriptions, permissions (`Terms`), webhook settings and
-//! metadata keys (`About`).
+//! Records the generator's value coverage for conversation descriptions, permissions (`Terms`), retention, webhook
+//! settings and metadata keys (`About`).
 
+use std::collections::BTreeMap;
+
+use compact_str::CompactString;
 use roost_storage::command::Description;
 use roost_storage::feed::WebhookSettings;
 use roost_storage::limits::{
-    MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_URL_BYTES, MAX_WEBHOOK_KINDS, MAX_WEBHOOK_SECRETS,
+    MAX_DATA_BYTES, MAX_NAME_BYTES, MAX_PICTURE_BYTES, MAX_URL_BYTES, MAX_WEBHOOK_KINDS,
+    MAX_WEBHOOK_SECRETS,
 };
-use roost_storage::model::{Terms, Who};
+use roost_storage::model::{Retention, Terms, Who};
 use roost_storage::note::About;
 
 use super::Seen;
 
 impl Seen {
+    pub(super) fn retention(&mut self, retention: Retention) {
+        variant!(self, "retention", retention,
+            Retention::Forever,
+            Retention::Ttl { ttl_ms } => self.lifetime("retention.ttl", ttl_ms),
+            Retention::UntilDelivered { ttl_ms } => self.lifetime("retention.delivered", ttl_ms),
+        );
+    }
+
+    pub(super) fn data(&mut self, data: &BTreeMap<CompactString, CompactString>) {
+        let bytes = data.iter().map(|(name, text)| name.len() + text.len()).sum();
+        self.size("data", bytes, MAX_DATA_BYTES);
+    }
+
     pub(super) fn description(&mut self, Description { name, picture, data, terms }: &Description) {
         self.text("name", name.as_ref(), MAX_NAME_BYTES);
         self.text("picture", picture.as_ref(), MAX_PICTURE_BYTES);

@@ -10,6 +10,7 @@ import kotlin.io.encoding.Base64
 private const val MAX_MENTIONS = 50L
 private const val MAX_FILES = 10L
 private const val MAX_DATA_BYTES = 2_048L
+private const val MAX_SOURCES_BYTES = 16_384
 private const val MAX_REACTION_BYTES = 64L
 private const val MAX_FILE_NAME_BYTES = 255L
 private const val MAX_FILE_TYPE_BYTES = 128L
@@ -45,7 +46,8 @@ internal fun checkMessage(fields: JSONObject, limits: Limits, localFiles: Int) {
     if ((fields.long("ttl_ms") ?: 1) !in 1..MAX_TTL_MS) throw RoostException("bad_request", "ttl must be between 1 ms and 3,650 days")
     checkLimit("bytes of body", fields.text("body_base64")?.let { Base64.decode(it).size } ?: size(fields.text("body")), limits.maxBodyBytes)
     checkLimit("bytes of content type", size(fields.text("content_type")), limits.maxContentTypeBytes)
-    checkLimit("bytes of data", fields.optJSONObject("data")?.strings().orEmpty().entries.sumOf { size(it.key + it.value) }, MAX_DATA_BYTES)
+    val data = fields.optJSONObject("data")?.strings().orEmpty().filterNot { it.key == "roost.sources" && size(it.value) <= MAX_SOURCES_BYTES }
+    checkLimit("bytes of data", data.entries.sumOf { size(it.key + it.value) }, MAX_DATA_BYTES)
     checkLimit("bytes of reaction", size(fields.text("reaction")), MAX_REACTION_BYTES)
     checkLimit("mentions", mentions.size, MAX_MENTIONS)
     checkLimit("files", (fields.optJSONArray("files")?.length() ?: 0) + localFiles, MAX_FILES)

@@ -10,6 +10,11 @@ import org.json.JSONObject
  * profile changes.
  */
 internal class EphemeralState(private val engine: Engine) {
+    /** One run of a streaming message. Regenerating it starts another, with a new [editedAtMs]. */
+    private data class Run(val conversation: String, val seq: Long, val editedAtMs: Long?) {
+        constructor(conversation: String, message: Message) : this(conversation, message.seq, message.editedAtMs)
+    }
+
     private class Stream(var text: ByteArray) {
         val fetchCooldown = Cooldown()
         var isFetching = false
@@ -20,7 +25,7 @@ internal class EphemeralState(private val engine: Engine) {
     val watched = MutableStateFlow<Set<String>>(emptySet())
     private val typingUsers = HashMap<Pair<String, String>, Cooldown>()
     private val ownTyping = HashMap<String, Cooldown>()
-    private val streams = HashMap<Pair<String, Long>, Stream>()
+    private val streams = HashMap<Run, Stream>()
 
     /** Pushes received while a watch request is in flight. They are applied again afterwards, since the response may be older. */
     private var pushesDuringWatch: MutableList<JSONObject>? = null
@@ -50,7 +55,8 @@ internal class EphemeralState(private val engine: Engine) {
         }
         push.optJSONObject("signal")?.let { engine.dispatchEvent(Event.Signaled(Signal.fromJson(it))) }
         push.optJSONObject("piece")?.let { piece ->
-            streams[piece.getString("conversation") to piece.getLong("seq")]?.let { append(it, piece.getInt("offset"), piece) }
+            val run = Run(piece.getString("conversation"), piece.getLong("seq"), piece.long("edited_at_ms"))
+            streams[run]?.let { append(it, piece.getInt("offset"), piece) }
         }
     }
 
@@ -66,19 +72,23 @@ internal class EphemeralState(private val engine: Engine) {
 
     /** A streaming message with its text so far. */
     fun streamed(conversation: String, message: Message) =
-        message.copy(body = streams.getOrPut(conversation to message.seq) { Stream(message.bytes) }.text.decodeToString())
+        message.copy(body = streams.getOrPut(Run(conversation, message)) { Stream(message.bytes) }.text.decodeToString())
 
     fun tick() {
         if (typingUsers.values.removeAll { it.hasElapsed }) publishTyping()
         ownTyping.values.removeAll { it.hasElapsed }
         val views = engine.views.histories.map { it.timeline.value }
-        streams.keys.retainAll { (id, seq) -> views.any { view -> view.conversation == id && view.messages.any { it.seq == seq && it.streaming } } }
+        streams.keys.retainAll { run ->
+            views.any { view -> view.conversation == run.conversation && view.messages.any { it.streaming && Run(run.conversation, it) == run } }
+        }
         val session = engine.connections.session ?: return
-        for ((key, stream) in streams.filterValues { it.fetchCooldown.hasElapsed && !it.isFetching }) {
+        for ((run, stream) in streams.filterValues { it.fetchCooldown.hasElapsed && !it.isFetching }) {
             session.scope.launch {
                 stream.isFetching = true
                 try {
-                    append(stream, 0, session.connection.request("partial", json("conversation" to key.first, "seq" to key.second)))
+                    val partial = session.connection.request("partial", json("conversation" to run.conversation, "seq" to run.seq))
+                    val isSameRun = partial.flag("streaming") && partial.long("edited_at_ms") == run.editedAtMs
+                    if (isSameRun) append(stream, 0, partial) else stream.fetchCooldown.start(STREAM_QUIET_MS)
                 } catch (_: RoostException) {
                     stream.fetchCooldown.start(STREAM_QUIET_MS)
                 } finally {
@@ -99,7 +109,7 @@ internal class EphemeralState(private val engine: Engine) {
         stream.fetchCooldown.start(if (overlap < 0) 0 else STREAM_QUIET_MS)
         if (overlap !in bytes.indices) return
         stream.text += bytes.copyOfRange(overlap, bytes.size)
-        for (history in engine.views.histories) history.update(streams.keys.mapTo(HashSet()) { it.first })
+        for (history in engine.views.histories) history.update(streams.keys.mapTo(HashSet()) { it.conversation })
     }
 
     private fun publishTyping() {

@@ -36,12 +36,20 @@ public sealed class Retention {
 public typealias MessageRetention = Retention
 
 /** The permissions to set in a group or channel; see [Terms]. */
-public class NewTerms(
+public class NewTerms @JvmOverloads constructor(
     public val write: Who? = null,
     public val add: Who? = null,
     public val change: Who? = null,
     public val history: Past? = null,
     public val join: Joining? = null,
+    public val remove: Who? = null,
+    public val recall: Who? = null,
+    public val edit: Who? = null,
+    public val react: Who? = null,
+    public val pin: Who? = null,
+    public val attach: Who? = null,
+    public val delete: Who? = null,
+    public val slowMs: Long? = null,
 ) {
     internal fun toJson() = json(
         "write" to write?.wire,
@@ -49,6 +57,14 @@ public class NewTerms(
         "change" to change?.wire,
         "history" to history?.wire,
         "join" to join?.wire,
+        "remove" to remove?.wire,
+        "recall" to recall?.wire,
+        "edit" to edit?.wire,
+        "react" to react?.wire,
+        "pin" to pin?.wire,
+        "attach" to attach?.wire,
+        "delete" to delete?.wire,
+        "slow_ms" to slowMs,
     )
 }
 
@@ -125,7 +141,10 @@ public data class Outgoing internal constructor(
     val seq: Long?,
     /** The outbox's own copies, which exist as long as this entry. */
     val localFiles: List<LocalFile>,
-)
+) {
+    /** Whether this edit failed because the message had changed. [Roost.retry] then overwrites the version that the device has now. */
+    val isConflict: Boolean get() = isConflict(operation, error)
+}
 
 /** A message that the outbox has accepted. It is sent whether or not anybody awaits it. */
 public class Delivery internal constructor(public val clientId: String, private val result: suspend () -> Sent) {

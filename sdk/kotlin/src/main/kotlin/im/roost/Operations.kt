@@ -1,9 +1,12 @@
 // Typed wrappers around Roost.call for the operations of the client protocol.
 package im.roost
 
-/** Replaces a message's [body], its [data], or both. */
-public suspend fun Roost.edit(conversation: String, seq: Long, body: String? = null, data: Map<String, String>? = null) {
-    callIn(conversation, "edit", "seq" to seq, "body" to body, "data" to data)
+/**
+ * Replaces a message's [body], its [data], or both. If the message has changed since [version], by default the stored one, this fails with
+ * `already_exists` and the edit stays in [Roost.pendingChanges]; see [Outgoing.isConflict].
+ */
+public suspend fun Roost.edit(conversation: String, seq: Long, body: String? = null, data: Map<String, String>? = null, version: Long? = null) {
+    callIn(conversation, "edit", "seq" to seq, "body" to body, "data" to data, "version" to version)
 }
 
 /** Withdraws a message for everybody. */
@@ -175,11 +178,11 @@ public suspend fun Roost.signal(conversation: String, type: String, data: Map<St
 public suspend fun Roost.bannedUsers(conversation: String): List<String> = callIn(conversation, "conversation").texts("banned")
 
 /** A page of the server's list, which includes hidden conversations. Pass its `next` as [after]. */
-public suspend fun Roost.fetchConversations(after: String? = null): ConversationsPage =
-    ConversationsPage.fromJson(call("conversations", mapOf("order" to "activity", "after" to after)))
+public suspend fun Roost.fetchConversations(after: String? = null, label: String? = null): ConversationsPage =
+    ConversationsPage.fromJson(call("conversations", mapOf("order" to "activity", "after" to after, "label" to label)))
 
-/** The server's count of unread messages in all conversations. */
-public suspend fun Roost.unreadCount(): Long = call("unread").getLong("unread")
+/** The server's count of unread messages in all conversations, or in those with [label]. Nodes before 0.1.5 ignore [label]. */
+public suspend fun Roost.unreadCount(label: String? = null): Long = call("unread", mapOf("label" to label)).getLong("unread")
 
 /** Adds text to a streaming message at [offset], in bytes of UTF-8. Returns the offset to continue from. */
 public suspend fun Roost.append(conversation: String, seq: Long, offset: Long, body: String): Long =

@@ -24,6 +24,7 @@ internal class Outbox(private val engine: Engine) {
 
     /** Keeps entries in the order of the calls, while files are copied. */
     private val enqueueLock = Mutex()
+    val conditions = EditConditions(cache)
     val progress = MutableStateFlow<Map<String, Double>>(emptyMap())
 
     suspend fun send(fields: JSONObject, files: List<LocalFile>) = accept(json("fields" to fields), files, ::delivery)
@@ -39,7 +40,8 @@ internal class Outbox(private val engine: Engine) {
         try {
             return result.await()
         } catch (error: RoostException) {
-            orNull { engine.access.withStore { discard(id) } }
+            // A conflict stays, so that the user's text is not lost.
+            if (!isConflict(operation, error)) orNull { engine.access.withStore { discard(id) } }
             throw error
         }
     }
@@ -52,6 +54,7 @@ internal class Outbox(private val engine: Engine) {
         val error = entry.error ?: return delivery(entry)
         if (error.code == "restored") throw error
         cache.write {
+            if (isConflict(entry.operation, error)) conditions.renew(entry)
             entry.error = null
             entry.firstAttemptMs = null
             cache.save(entry)
@@ -146,7 +149,10 @@ internal class Outbox(private val engine: Engine) {
         val isNext = files.isEmpty() && !record.has("operation") && engine.connections.session != null && entries.all { it.sent != null }
         val details = mapOf("local_files" to stagedFiles, "at_ms" to cache.now, "tried_ms" to cache.now.takeIf { isNext })
         try {
-            return cache.write { cache.enqueue(json(record.fields() + details)) }
+            return cache.write {
+                if (record.text("operation") == "edit") conditions.apply(record.getJSONObject("fields"), entries)
+                cache.enqueue(json(record.fields() + details))
+            }
         } catch (error: RoostException) {
             cache.stagedFiles.remove(stagedFiles)
             throw error

@@ -21,7 +21,9 @@ internal class ConversationRecord(val key: Long, json: JSONObject) {
     val id: String = json.getString("id")
     private var source: JSONObject? = json.optJSONObject("summary")
     private var parsed: Conversation? = source?.let(Conversation::fromJson)
-    var peer = json.text("peer")
+
+    /** The user whose own direct conversation this is, where a send to that user goes. A pair's keyed conversations have none. */
+    var peer = json.text("peer").takeUnless { parsed?.terms?.managed == true }
     var isStale = json.optBoolean("stale", true)
     var applied = json.long("applied") ?: 0
     var validFrom = json.long("from") ?: INFINITY
@@ -53,7 +55,7 @@ internal class ConversationRecord(val key: Long, json: JSONObject) {
     val hasReceipts get() = (source?.long("member_count") ?: 0) <= MAX_RECEIPT_MEMBERS
 
     /** The users whose names the list shows. */
-    val displayedUsers get() = listOfNotNull(peer, last?.text("sender"))
+    val displayedUsers get() = listOfNotNull(peer ?: source?.text("with"), last?.text("sender"))
 
     /** Whether an acknowledgement would let the server delete `until_delivered` messages that this device has not fetched. */
     val needsBackfill get() = retainedUpTo == INFINITY && validFrom > 1

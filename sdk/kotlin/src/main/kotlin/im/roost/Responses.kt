@@ -44,7 +44,7 @@ internal fun Cache.mergeSummary(summary: Summary, nodeTime: Long): ConversationR
     conv.isStale = false
     conv.refresh.start()
     conv.applied = summary.applied
-    conv.peer = new.peer
+    conv.peer = new.peer.takeUnless { new.terms?.managed == true }
     delete(conv, 1..new.clearedTo)
     delete(conv, new.tail + 1..INFINITY)
     conv.retainedUpTo = minOf(conv.retainedUpTo, new.tail)

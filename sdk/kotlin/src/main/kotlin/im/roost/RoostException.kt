@@ -6,14 +6,15 @@ import java.io.IOException
 /**
  * An error from the server or the client.
  *
- * @property code one of the server's error codes, or of those in this SDK's README.
+ * @property code one of the server's error codes, or of those in docs/mobile.md.
  * @property isRetryable whether the same request may succeed later.
+ * @property retryAfterMs the delay that the node asked for, as in slow mode.
  */
 public class RoostException internal constructor(
     public val code: String,
     private val detail: String,
     public val isRetryable: Boolean = false,
-    internal val retryAfterMs: Long = 0,
+    public val retryAfterMs: Long = 0,
     cause: Throwable? = null,
 ) : RuntimeException("$code: $detail", cause) {
     internal constructor(error: JSONObject) :

@@ -33,6 +33,7 @@ internal class Transmission(private val engine: Engine, private val session: Ses
             entry.sent = sent
             return engine.outbox.confirm(entry.clientId, ok)
         }
+        if (entry.operation == "edit") engine.outbox.conditions.recordStored(entry.fields)
         // Keep the entry until its queue item is applied, so that views keep showing its effect. Remove it if the connection ends first, or it would
         // be sent again.
         try {

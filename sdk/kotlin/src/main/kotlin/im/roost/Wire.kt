@@ -31,13 +31,13 @@ public data class Conversation internal constructor(
     val mentions: Long,
     /** Its picture's address. */
     val picture: String?,
-    /** The application's own data. At most 2048 bytes, keys included. */
+    /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
     val data: Map<String, String>,
     /** How often name, picture or data were changed. */
     val version: Long?,
     /** Messages that are pinned for all, by their sequences. */
     val pins: List<Long>,
-    /** The permissions that were set. */
+    /** The permissions that were set. In `write`, `add` and `change`, `backend` is shown as `admins`; see `may`. */
     val terms: Terms?,
     /** Until when the user may not write, in milliseconds since the Unix epoch. */
     val mutedUntilMs: Long?,
@@ -59,6 +59,10 @@ public data class Conversation internal constructor(
     val staleAtMs: Long?,
     /** With `times`: the newest message that an earlier `until_delivered` retention removed. Devices may hold the only copies up to it. */
     val deliveredTo: Long?,
+    /** The backend's label for it in this user's list. */
+    val label: String?,
+    /** What the user may do: `write`, `attach`, `edit`, `recall`, `recall_others`, `react`, `pin`, `clear`, `delete`, `change`, `add`, `remove`, `leave`, `mute`, `set_role` and `set_terms`. Nodes before 0.1.5 omit it. */
+    val may: List<String>?,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -91,6 +95,8 @@ public data class Conversation internal constructor(
             json.value("active_at_ms")?.let { (it as Number).toLong() },
             json.value("stale_at_ms")?.let { (it as Number).toLong() },
             json.value("delivered_to")?.let { (it as Number).toLong() },
+            json.value("label")?.let { it as String },
+            json.value("may")?.let { (it as JSONArray).elements().map { it as String } },
         )
     }
 }
@@ -186,7 +192,7 @@ public data class Profile internal constructor(
     val name: String?,
     /** The picture's address. */
     val picture: String?,
-    /** The application's own data. At most 2048 bytes, keys included. */
+    /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
     val data: Map<String, String>,
 ) {
     public companion object {
@@ -488,7 +494,7 @@ public data class ConversationInfo internal constructor(
     val memberCount: Long,
     /** The address of its picture. */
     val picture: String?,
-    /** The application's own data. At most 2048 bytes, keys included. */
+    /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
     val data: Map<String, String>,
     /** How often its name, picture, data or permissions were changed. */
     val version: Long,
@@ -500,6 +506,10 @@ public data class ConversationInfo internal constructor(
     val key: String?,
     /** The banned users. */
     val banned: List<String>,
+    /** Its label in its members' lists. */
+    val label: String?,
+    /** The labels of single `members`, which they see in place of `label`. */
+    val labels: Map<String, String>,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -521,6 +531,8 @@ public data class ConversationInfo internal constructor(
             Terms.fromJson(json.get("terms") as JSONObject),
             json.value("key")?.let { it as String },
             (json.get("banned") as JSONArray).elements().map { it as String },
+            json.value("label")?.let { it as String },
+            json.value("labels")?.let { (it as JSONObject).strings() } ?: emptyMap(),
         )
     }
 }
@@ -590,7 +602,7 @@ public data class Message internal constructor(
     val replyTo: Long?,
     /** The users that it mentions. */
     val mentions: List<String>,
-    /** The application's own data. At most 2048 bytes, keys included. */
+    /** The application's own data. At most 2048 bytes, keys included. A message's `roost.sources` may have 16384 more. */
     val data: Map<String, String>,
     /** Whether it neither counts as unread nor causes a notification. */
     val silent: Boolean,
@@ -612,6 +624,8 @@ public data class Message internal constructor(
     val interrupted: Boolean,
     /** Whether it counts as unread and causes a notification, although it is a `system` message. */
     val notify: Boolean,
+    /** A number that grows with each edit, by any amount; absent before the first. */
+    val version: Long,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -639,22 +653,45 @@ public data class Message internal constructor(
             json.value("streaming")?.let { it as Boolean } ?: false,
             json.value("interrupted")?.let { it as Boolean } ?: false,
             json.value("notify")?.let { it as Boolean } ?: false,
+            json.value("version")?.let { (it as Number).toLong() } ?: 0,
         )
     }
 }
 
-/** A conversation's permissions. An omitted one depends on its kind: in a channel only the owner and admins write, add and change, elsewhere all members do; and new members see the whole history. */
+/** A conversation's permissions. An omitted one has its default. */
 @ConsistentCopyVisibility
 public data class Terms internal constructor(
-    /** Who writes. */
+    /** Who writes: by default admins in a channel, and elsewhere members. */
     val write: Who?,
-    /** Who adds members. */
+    /** Who adds members; the default is as for `write`. */
     val add: Who?,
-    /** Who changes its name, picture, data and pinned messages. */
+    /** Who changes its name, picture and data; the default is as for `write`. */
     val change: Who?,
     /** What new members see: all messages, or those sent after they joined. */
     val history: Past?,
     val join: Joining?,
+    /** Who leaves; members by default. */
+    val leave: Allowed?,
+    /** Who removes other members; admins by default. */
+    val remove: Allowed?,
+    /** Who recalls their own messages, or sends them with a lifetime; members by default. */
+    val recall: Allowed?,
+    /** Who edits their own messages; members by default. */
+    val edit: Allowed?,
+    /** Who reacts; members by default. */
+    val react: Allowed?,
+    /** Who pins messages; by default as `change`. */
+    val pin: Allowed?,
+    /** Who sends files; members by default. */
+    val attach: Allowed?,
+    /** Who clears the history for themselves; members by default. */
+    val clear: Allowed?,
+    /** Who deletes the history for everybody, by setting the retention; admins by default. */
+    val delete: Allowed?,
+    /** Slow mode: the minimum time between two messages of a plain member, in milliseconds. 0 turns it off. */
+    val slowMs: Long?,
+    /** Whether it has no owner, and only the backend sets its permissions and roles. */
+    val managed: Boolean,
 ) {
     public companion object {
         /** Ignores unknown fields. */
@@ -665,6 +702,17 @@ public data class Terms internal constructor(
             json.value("change")?.let { Who.fromJson(it) },
             json.value("history")?.let { Past.fromJson(it) },
             json.value("join")?.let { Joining.fromJson(it) },
+            json.value("leave")?.let { Allowed.fromJson(it) },
+            json.value("remove")?.let { Allowed.fromJson(it) },
+            json.value("recall")?.let { Allowed.fromJson(it) },
+            json.value("edit")?.let { Allowed.fromJson(it) },
+            json.value("react")?.let { Allowed.fromJson(it) },
+            json.value("pin")?.let { Allowed.fromJson(it) },
+            json.value("attach")?.let { Allowed.fromJson(it) },
+            json.value("clear")?.let { Allowed.fromJson(it) },
+            json.value("delete")?.let { Allowed.fromJson(it) },
+            json.value("slow_ms")?.let { (it as Number).toLong() },
+            json.value("managed")?.let { it as Boolean } ?: false,
         )
     }
 }
@@ -823,6 +871,7 @@ public data class Attachment internal constructor(
     }
 }
 
+/** Who has a permission. `admins` includes the owner. */
 public enum class Who(internal val wire: String) {
     MEMBERS("members"),
     ADMINS("admins"),
@@ -851,6 +900,19 @@ public enum class Past(internal val wire: String) {
 public enum class Joining(internal val wire: String) {
     ADDED("added"),
     ANYONE("anyone"),
+
+    /** A value from a later version. */
+    UNKNOWN("unknown");
+
+    internal companion object {
+        fun fromJson(json: Any) = entries.find { it.wire == json } ?: UNKNOWN
+    }
+}
+
+public enum class Allowed(internal val wire: String) {
+    MEMBERS("members"),
+    ADMINS("admins"),
+    BACKEND("backend"),
 
     /** A value from a later version. */
     UNKNOWN("unknown");

@@ -1,0 +1,90 @@
+//! Makes the store's reads from the disk on many threads, so that they overlap.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use futures_util::TryStreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use roost_storage::log::Log;
+use roost_storage::store::{ColdRead, Store, Upcoming};
+use tokio::time::timeout;
+
+use crate::host;
+use crate::log_store::{encode_entry, entry_payload};
+use crate::types::Entry;
+
+/// Concurrent reads. A disk with a deep queue serves them in about the time of one.
+const THREADS: usize = 64;
+/// How often the progress is checked, and the factor by which the threads then grow if it is slow.
+const CHECK_INTERVAL: Duration = Duration::from_millis(1);
+const GROWTH: usize = 8;
+/// A thread that makes this many reads in an interval is not waiting for the disk.
+const CACHED_READS: usize = 40;
+/// How often one record may name the next. A large group needs three rounds: its size, its members, and their queues.
+const MAX_ROUNDS: usize = 6;
+/// Bytes of entries that are read ahead of the one that waits.
+const LOOKAHEAD_BYTES: usize = 256 * 1024;
+
+/// Makes these reads, whose results the store keeps in memory. It begins on one thread, and adds more while the reads
+/// are slow: if the page cache has them, threads cost more CPU time and memory than they save.
+///
+/// # Errors
+/// The runtime shut down.
+pub async fn read_all(store: &Arc<Store>, reads: Vec<ColdRead>) -> io::Result<()> {
+    let (count, shared) = (reads.len(), Arc::new((reads, AtomicUsize::new(0))));
+    let start_thread = || {
+        let (store, shared) = (Arc::clone(store), Arc::clone(&shared));
+        host::run_blocking(move || {
+            let (reads, next) = &*shared;
+            while let Some(read) = reads.get(next.fetch_add(1, Ordering::Relaxed)) {
+                store.prefetch(read);
+            }
+        })
+    };
+    let mut threads = FuturesUnordered::from_iter((count > 0).then(start_thread));
+    let mut begun = 0;
+    while begun < count && threads.len() < THREADS {
+        if let Ok(done) = timeout(CHECK_INTERVAL, threads.try_next()).await {
+            done?;
+            break;
+        }
+        let before = std::mem::replace(&mut begun, shared.1.load(Ordering::Relaxed));
+        if begun > 0 && begun - before < threads.len() * CACHED_READS {
+            let more = (threads.len() * (GROWTH - 1)).min(count.saturating_sub(begun));
+            threads.extend((0..more).take(THREADS - threads.len()).map(|_| start_thread()));
+        }
+    }
+    threads.try_collect().await
+}
+
+/// Reads what an entry needs, and with it what those behind it in the log need, whether or not they are committed.
+pub(crate) async fn for_entry(
+    store: &Arc<Store>,
+    log: Option<Arc<Log>>,
+    entry: &Entry,
+) -> io::Result<()> {
+    let (first, next) = (encode_entry(entry), entry.log_id.index() + 1);
+    let list = {
+        let store = Arc::clone(store);
+        move |upcoming: Upcoming| (store.reads_for(&upcoming), upcoming)
+    };
+    let first_round = list.clone();
+    let (mut reads, mut upcoming) = host::run_blocking(move || {
+        // An error here is a truncation, or is found again when the entry is applied.
+        let later = log.and_then(|log| log.read(next, u64::MAX, LOOKAHEAD_BYTES).ok());
+        let entries = std::iter::once(&first).chain(later.iter().flatten());
+        first_round(Upcoming::of(entries.filter_map(entry_payload)))
+    })
+    .await?;
+    for _ in 0..MAX_ROUNDS {
+        if reads.is_empty() {
+            break;
+        }
+        read_all(store, reads).await?;
+        let list = list.clone();
+        (reads, upcoming) = host::run_blocking(move || list(upcoming)).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,58 @@
+// The conditions of the outbox's edits, which keep an old edit from replacing a newer one. See docs/clients.md.
+
+import { storedMessage } from './excerpt.js'
+
+/**
+ * @typedef {import('./types.js').Message} Message
+ * @typedef {import('./types.js').Outgoing} Outgoing
+ */
+
+/** The newest accepted edit is remembered for this many messages. */
+const MAX_ACCEPTED = 1_000
+
+/** Whether an edit was refused because its message had changed. @param {Outgoing} entry */
+export const isConflict = ({ operation, error }) => operation === 'edit' && error === 'already_exists'
+
+/** The version that an edit can depend on, if any. Nodes before 0.1.5 report none. @param {Partial<Message>} message */
+const versionOf = ({ streaming, version, edited_at_ms }) =>
+  streaming ? undefined : (version ?? (edited_at_ms ? undefined : 0))
+
+/** @param {string} conversation @param {number | undefined} seq */
+const key = (conversation, seq) => `${conversation} ${seq}`
+
+export class Edits {
+  /** The `client_id` of this device's newest accepted edit of each message. @type {Map<string, string | undefined>} */
+  #accepted = new Map()
+  #device
+
+  /** @param {import('./device.js').Device} device */
+  constructor(device) {
+    this.#device = device
+  }
+
+  /** @param {Outgoing[]} entries that have changed, in any tab */
+  changed(entries) {
+    for (const { operation, conversation, fields, seq, client_id } of entries) {
+      if (operation !== 'edit' || !seq) continue
+      this.#accepted.delete(key(conversation, fields?.seq))
+      this.#accepted.set(key(conversation, fields?.seq), client_id)
+      if (this.#accepted.size > MAX_ACCEPTED) this.#accepted.delete([...this.#accepted.keys()][0])
+    }
+  }
+
+  /**
+   * @param {import('./roost.js').Place & Partial<Message>} seen what the caller passed: a whole message, a `version`, or neither
+   * @returns {Promise<{ version?: number, follows?: string }>}
+   */
+  async condition(seen) {
+    const { conversation, seq } = seen
+    const cached = await storedMessage(this.#device, conversation, seq)
+    if (seen.streaming || (cached && versionOf(cached) === undefined)) return {}
+    const version = ('sender' in seen ? versionOf(seen) : seen.version) ?? (cached && versionOf(cached))
+    if (version === undefined) return {}
+    const waiting = this.#device.state
+      .amendments(conversation)
+      .filter(({ operation, fields }) => operation === 'edit' && fields?.seq === seq)
+    return { version, follows: waiting.pop()?.client_id ?? this.#accepted.get(key(conversation, seq)) }
+  }
+}

@@ -1,0 +1,123 @@
+//! A node's verdict while Raft does not run, and the one that it leaves behind when it exits on a fault.
+
+use std::convert::Infallible;
+use std::path::Path;
+
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, join_all};
+use roost_api::verdict::{Verdict, Weight};
+use roost_cluster::{DIFFERENT_FOLLOWER, DIFFERENT_HISTORY};
+use roost_config::keys::{NodeKeys, replace};
+use roost_config::{LAST_VERDICT_FILE, NodeConfig};
+use roost_edge::{Certificate, EdgeOptions, stand_in};
+use roost_service::verdict::{command, is_listening};
+use roost_storage::Fault;
+
+use super::{bootstrap, repair, survivor};
+
+/// What a node does while Raft does not run.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub enum Phase {
+    /// It opens its store, or repairs it.
+    Starting,
+    /// It waits for disk space.
+    DiskFull,
+    /// It waits for `roost recover`.
+    Recovering,
+}
+
+impl Phase {
+    /// Answers on the client port until the future is dropped.
+    pub fn answer<'a>(self, config: &'a NodeConfig, keys: &NodeKeys) -> BoxFuture<'a, Infallible> {
+        let certificate = Certificate::from(keys);
+        Box::pin(async move {
+            let judge = |is_local| self.verdict(config, is_local).boxed();
+            stand_in(&EdgeOptions::from(config), certificate, &judge).await
+        })
+    }
+
+    async fn verdict(self, config: &NodeConfig, is_local: bool) -> Verdict {
+        let (node, data) = (config.node_id, is_local.then_some(config.data.as_path()));
+        let (code, does, advice) = match self {
+            Self::DiskFull => (
+                "disk_full",
+                "waits for disk space",
+                "Free up disk space there. It continues by itself",
+            ),
+            Self::Recovering => ("recovering", "waits for `roost recover`", "Finish that command"),
+            Self::Starting if repair::is_due(&config.data) => {
+                ("repairing", "is fetching a peer's state", "Wait, and stop no node")
+            }
+            Self::Starting => ("starting", "is opening its store", "Wait"),
+        };
+        let mut verdict = if code == "repairing" && running_peer(config).await.is_none() {
+            let reason = format!("node {node} needs a peer's state, and no peer responds");
+            let advice = "Start the other nodes. Only if they are lost, continue with this node and the backups";
+            Verdict::new(Weight::Phase, "no_quorum", reason)
+                .advise(advice, command("recover", data))
+        } else {
+            let verdict = Verdict::new(Weight::Phase, code, format!("node {node} {does}"));
+            verdict.advise(advice, command("status", data))
+        };
+        verdict.node = Some(node);
+        verdict
+    }
+}
+
+async fn running_peer(config: &NodeConfig) -> Option<u64> {
+    let mut peers = repair::repair_sources(config, repair::known_peers(&config.data));
+    peers.extend(bootstrap::recorded(config));
+    peers.remove(&config.node_id);
+    let found = join_all(peers.values().map(|address| is_listening(address))).await;
+    peers.keys().zip(found).find_map(|(id, is_running)| is_running.then_some(*id))
+}
+
+/// Records why the node exits, for `roost status`.
+#[doc(hidden)]
+pub async fn record_exit(config: &NodeConfig, failure: &anyhow::Error) {
+    let (node, data, why) = (config.node_id, Some(config.data.as_path()), format!("{failure:#}"));
+    let verdict =
+        Verdict::new(Weight::Outside, "stopped", format!("node {node} has stopped: {why}"));
+    let is_unusable = repair::is_damage(failure)
+        || why.contains(&Fault::corrupt("").to_string())
+        || repair::is_due(&config.data)
+        || survivor::is_recovery_unfinished(&config.data);
+    let is_different = why.contains(DIFFERENT_HISTORY);
+    let peer = if is_unusable && !is_different { running_peer(config).await } else { None };
+    let mut verdict = if is_different {
+        let advice = format!(
+            "Its history differs from the others', and their leader stops too. To give up this node's messages, keep it \
+             stopped, start the others, and use `roost node replace {node}` there. To continue with its history instead"
+        );
+        verdict.advise(advice, command("recover", data))
+    } else if why.contains(DIFFERENT_FOLLOWER) {
+        let advice = "To continue with that node's history, use `roost recover` there. To give up its messages, keep it \
+                      stopped, replace it later, and start this node as its service does";
+        verdict.advise(advice, command("serve", data))
+    } else if let Some(peer) = peer {
+        let advice = format!(
+            "Node {peer} was running, and is the better one to continue with. Use `roost recover` here only if it is lost. On its machine, run"
+        );
+        verdict.advise(advice, "roost status")
+    } else if is_unusable {
+        let advice = format!(
+            "If most other nodes run, use `roost node replace {node}` there. Otherwise continue with this node and the backups"
+        );
+        verdict.advise(advice, command("recover", data))
+    } else {
+        verdict.advise("Fix that, and start it as its service does", command("serve", data))
+    };
+    verdict.node = peer.or(Some(node));
+    if let Ok(json) = serde_json::to_vec(&verdict) {
+        // The failure itself is reported in any case.
+        let _ = replace(&config.data.join(LAST_VERDICT_FILE), &json);
+    }
+}
+
+/// Removes the record of an earlier exit.
+pub(crate) fn forget_exit(data: &Path) {
+    // A stale one is shown only while no node answers.
+    let _ = std::fs::remove_file(data.join(LAST_VERDICT_FILE));
+}

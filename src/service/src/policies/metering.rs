@@ -1,0 +1,243 @@
+//! Counts users' requests against their [rates](super::rates): which limits a user has, and what each request takes.
+
+use std::time::Duration;
+
+use roost_api::usage::UserLimits;
+use roost_cluster::{Committed, SubmitError};
+use roost_config::auth::Rights;
+use roost_protocol::ErrorBody;
+use roost_storage::Fault;
+use roost_storage::command::{Command, Reply, Target};
+use roost_storage::conversations::ConversationKind;
+use roost_storage::messages::PostRequest;
+use roost_storage::model::{Contact, UserId};
+use roost_storage::store::View;
+use tokio::time::Instant;
+
+use super::Policies;
+use super::rates::{Allowance, Allowances, Demand};
+use crate::devices::session::DeviceSession;
+use crate::requests::submit::Failure;
+use crate::settings::{active, decode};
+use crate::{Lease, Service};
+
+/// What a write stores besides its own bytes: its record, and the one that recognizes its retries.
+const WRITE_BYTES: u64 = 256;
+/// A reference in a member's queue.
+const REFERENCE_BYTES: u64 = 8;
+/// A new member's records.
+const MEMBER_BYTES: u64 = 128;
+/// A request counts once more for each time that it and its response have this many bytes.
+pub const BYTES_PER_REQUEST: usize = 16 * 1024;
+/// A new connection counts as this many requests, which is at most the smallest burst.
+pub(crate) const REQUESTS_PER_CONNECTION: u64 = 5;
+
+/// The limits that these policies set.
+pub(crate) fn limits_in(policies: &Policies) -> UserLimits {
+    let mut limits = UserLimits::default();
+    limits.user_rate = policies.user_rate.map(u64::from);
+    limits.connection_rate = policies.connection_rate.map(u64::from);
+    limits.user_request_rate = policies.user_request_rate;
+    limits.user_upload_rate = policies.user_upload_rate;
+    limits.user_bytes_per_day = policies.user_bytes_per_day;
+    limits.user_file_bytes_per_day = policies.user_file_bytes_per_day;
+    limits.user_conversations_per_day = policies.user_conversations_per_day;
+    limits.user_recipients_per_day = policies.user_recipients_per_day;
+    limits.user_contact_requests_per_day = policies.user_contact_requests_per_day;
+    limits.user_devices_per_day = policies.user_devices_per_day;
+    limits
+}
+
+/// Each limit.
+pub(super) fn values(limits: &mut UserLimits) -> [&mut Option<u64>; 10] {
+    [
+        &mut limits.user_rate,
+        &mut limits.connection_rate,
+        &mut limits.user_request_rate,
+        &mut limits.user_upload_rate,
+        &mut limits.user_bytes_per_day,
+        &mut limits.user_file_bytes_per_day,
+        &mut limits.user_conversations_per_day,
+        &mut limits.user_recipients_per_day,
+        &mut limits.user_contact_requests_per_day,
+        &mut limits.user_devices_per_day,
+    ]
+}
+
+/// What a write has taken from its user's allowances.
+#[derive(Debug)]
+pub(crate) struct Taken {
+    user: UserId,
+    pub(crate) limits: UserLimits,
+    demands: Vec<Demand>,
+}
+
+/// The result of counting a write; `None` if its user has no limits.
+pub(crate) type Metered = Result<Option<Box<Taken>>, ErrorBody>;
+
+impl Service {
+    /// A user's limits under these policies; `None` if there are none.
+    pub(crate) fn limits_of(&self, user: &UserId, settings: &active::Active) -> Option<UserLimits> {
+        let mut limits = settings.limits?;
+        // While the store is being replaced, the policies hold for everybody.
+        let own = self.reads.read_inline(|view| view.user_limits(user)).ok().flatten();
+        if let Some(mut own) = decode::<UserLimits>(own.as_ref()) {
+            for (limit, own) in values(&mut limits).into_iter().zip(values(&mut own)) {
+                *limit = limit.and(own.or(*limit));
+            }
+        }
+        Some(limits)
+    }
+
+    /// Counts a device's write, which has this many queue references.
+    pub(crate) fn meter_write(
+        &self,
+        device: &DeviceSession,
+        limits: Option<UserLimits>,
+        (command, references, kind): (&Command, usize, Allowance),
+        now: Instant,
+    ) -> Metered {
+        let Some(limits) = limits else { return Ok(None) };
+        let (user, mut demands) = (device.user.clone(), Vec::with_capacity(5));
+        demands.extend([kind.times(1), kind.of_connection().times(1)]);
+        if kind != Allowance::ReadMarks {
+            let (begun, recipients, requests) =
+                self.reads.read_inline(|view| reach(view, &limits, &user, command))?;
+            let bytes = WRITE_BYTES
+                + command.encoded_len() as u64
+                + REFERENCE_BYTES * references as u64
+                + MEMBER_BYTES * recipients;
+            demands.extend([
+                Demand { may_overdraw: protects(command), ..Allowance::Bytes.times(bytes) },
+                Allowance::Conversations.times(begun),
+                Allowance::Recipients.times(recipients),
+                Allowance::ContactRequests.times(requests),
+            ]);
+            demands.retain(|demand| demand.amount > 0);
+        }
+        self.rate_limiters.take((&user, &mut device.pace.lock()), &limits, &demands, now)?;
+        Ok(Some(Box::new(Taken { user, limits, demands })))
+    }
+
+    /// Returns what a write has taken but not used. One with an unknown outcome keeps all.
+    pub(crate) fn settle(&self, mut taken: Taken, result: &Result<Committed, Failure>) {
+        match result {
+            Err(Failure::Submit(SubmitError::DeadlineExceeded)) => return,
+            Err(_) => {}
+            Ok(done) => match done.reply {
+                Reply::Sent { duplicate: true, .. } | Reply::Created { duplicate: true, .. } => {}
+                // An earlier message in flight has begun the conversation.
+                Reply::Sent { seq: 2.., .. } => {
+                    taken.demands.retain(|it| it.allowance != Allowance::Bytes);
+                }
+                _ => return,
+            },
+        }
+        self.refund(&taken);
+    }
+
+    pub(crate) fn refund(&self, taken: &Taken) {
+        self.rate_limiters.refund(&taken.user, &taken.limits, &taken.demands);
+    }
+
+    /// Counts a request that is no write of a device. Stale settings do not refuse it, if this node reaches a leader.
+    pub(crate) async fn meter(&self, user: &UserId, demands: &[Demand]) -> Metered {
+        let take = |settings: &active::Active| {
+            let Some(limits) = self.limits_of(user, settings) else { return Ok(None) };
+            let connection = &mut Allowances::default();
+            self.rate_limiters.take((user, connection), &limits, demands, Instant::now())?;
+            Ok(Some(Box::new(Taken { user: user.clone(), limits, demands: demands.to_vec() })))
+        };
+        let refusal = match take(&self.settings.get()) {
+            Err(refusal) => refusal,
+            taken => return taken,
+        };
+        let fresh = active::fresh(self, Instant::now() + self.options.barrier_timeout).await;
+        fresh.map_or(Err(refusal), |it| take(&it)).inspect_err(|_| self.hub.usage.limited(user))
+    }
+
+    /// Counts a request against a rate that no policy sets.
+    pub(crate) fn meter_fixed(&self, user: &UserId, allowance: Allowance) -> Result<(), ErrorBody> {
+        let (limits, demands) = (UserLimits::default(), [allowance.times(1)]);
+        let owners = (user, &mut Allowances::default());
+        let taken = self.rate_limiters.take(owners, &limits, &demands, Instant::now());
+        taken.inspect_err(|_| self.hub.usage.limited(user))
+    }
+
+    /// Counts an HTTP request, if a user's own token has made it.
+    ///
+    /// # Errors
+    /// `rate_limited`.
+    pub async fn meter_request(&self, by: &Lease) -> Result<(), ErrorBody> {
+        if by.rights == Rights::User {
+            Box::pin(self.meter(&by.user, &[Allowance::Requests.times(1)])).await?;
+        }
+        Ok(())
+    }
+
+    /// Counts a connection's requests. Returns how long it is to read no more.
+    pub fn pace(&self, user: &UserId, requests: usize, now: Instant) -> Option<Duration> {
+        let settings = self.settings.get();
+        settings.policies.user_request_rate?;
+        let demand = Allowance::Requests.times(requests as u64);
+        let pause = self.rate_limiters.count(user, &self.limits_of(user, &settings)?, demand, now);
+        pause.inspect(|_| self.hub.usage.limited(user))
+    }
+}
+
+/// Whether a write withdraws something or protects its user, which stays possible at the limit of bytes.
+fn protects(command: &Command) -> bool {
+    match command {
+        Command::Leave { .. }
+        | Command::RemoveMembers { .. }
+        | Command::Restrain { .. }
+        | Command::DeleteConversation { .. }
+        | Command::RemoveDevice { .. }
+        | Command::Report { .. }
+        | Command::ReportMessage(_) => true,
+        Command::Revise { .. } => !command.adds(),
+        Command::Relate { wanted, .. } => {
+            wanted.blocks == Some(true) && wanted.text.is_none() && wanted.remark.is_none()
+        }
+        _ => false,
+    }
+}
+
+/// The conversations that a write begins, the others whom it brings into one, and its contact requests.
+fn reach(
+    view: &View<'_>,
+    limits: &UserLimits,
+    user: &UserId,
+    command: &Command,
+) -> Result<(u64, u64, u64), Fault> {
+    let others = |members: &[UserId]| members.iter().filter(|it| *it != user).count() as u64;
+    let direct = |other: &UserId| {
+        let is_counted =
+            limits.user_conversations_per_day.or(limits.user_recipients_per_day).is_some();
+        let is_new = u64::from(is_counted && view.direct(user, other)?.is_none());
+        Ok((is_new, is_new, 0))
+    };
+    match command {
+        Command::Send { target: Target::User(other), .. }
+        | Command::Post {
+            wanted: PostRequest::Message { target: Target::User(other), .. }, ..
+        }
+        | Command::PostKeepingUnread {
+            wanted: PostRequest::Message { target: Target::User(other), .. },
+            ..
+        } => direct(other),
+        Command::CreateConversation { kind: ConversationKind::Direct, members, .. } => {
+            direct(members.iter().find(|it| *it != user).unwrap_or(user))
+        }
+        Command::CreateConversation { members, .. } => Ok((1, others(members), 0)),
+        Command::Create(creation) | Command::CreateGoverned { creation, .. } => {
+            Ok((1, others(&creation.members), 0))
+        }
+        Command::AddMembers { members, .. } => Ok((0, others(members), 0)),
+        Command::Relate { other, wanted, .. } if wanted.contact == Some(true) => {
+            let contact = view.relation(user, other)?.contact;
+            Ok((0, 0, matches!(contact, Contact::No | Contact::Asked).into()))
+        }
+        _ => Ok((0, 0, 0)),
+    }
+}

@@ -1,0 +1,122 @@
+//! Lets a node read from the disk what an entry needs, concurrently and before the entry is applied.
+//!
+//! A [dry run](crate::cold::dry_run) of the entry's [lookups](super::needs) lists the reads that memory cannot answer. The
+//! caller makes them on many threads, and repeats both steps, since one record names the next. All of this only fills a cache:
+//! `apply` reads whatever is still missing, and has the same result.
+
+use std::sync::atomic::Ordering;
+
+use super::tx::Tx;
+use super::{Applied, Payload, Store, View, needs};
+use crate::cold::{Read, dry_run};
+use crate::command::{Batch, Command};
+use crate::model::LogPosition;
+use crate::{Fault, codec};
+
+/// Later entries are left out once a dry run lacks about this many records, so that the cache keeps them until they are used.
+const MAX_READS: usize = 20_000;
+
+/// A read from the disk that [`Store::prefetch`] makes.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ColdRead(Read);
+
+/// Entries that are about to be applied, in order.
+#[derive(Debug)]
+pub struct Upcoming(Vec<Batch>);
+
+impl Upcoming {
+    /// Skips entries that do not decode, which `apply` reports.
+    pub fn of<'a>(payloads: impl IntoIterator<Item = Payload<'a>>) -> Self {
+        let batches = payloads.into_iter().filter_map(|payload| match payload {
+            Payload::Batch(bytes) => codec::decode_batch(bytes).ok(),
+            Payload::Blank | Payload::Membership(_) => None,
+        });
+        Self(batches.collect())
+    }
+}
+
+/// Reads from the engine since the store was opened.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ColdReadCounts {
+    /// Those made for entries before they were applied.
+    pub prefetched: u64,
+    /// Those that `apply` had to make itself, one after another.
+    pub missed: u64,
+}
+
+impl Store {
+    /// Like [`Self::apply`], but does nothing and returns `None` if the entry needs a read that can be prefetched.
+    ///
+    /// # Errors
+    /// Those of [`Self::apply`].
+    pub fn apply_from_memory(
+        &self,
+        position: LogPosition,
+        payload: Payload<'_>,
+    ) -> Result<Option<Applied>, Fault> {
+        self.apply_if(position, payload, |tx, batch| lacking(tx, batch).is_empty())
+    }
+
+    /// The next reads that these entries need. Waits for an entry that is being applied.
+    pub fn reads_for(&self, entries: &Upcoming) -> Vec<ColdRead> {
+        let mut ledger = self.applier.lock();
+        let mut tx = self.begin(&mut ledger);
+        let mut reads = Vec::new();
+        for batch in &entries.0 {
+            if reads.len() < MAX_READS {
+                reads.append(&mut lacking(&mut tx, batch));
+            }
+        }
+        distinct(reads)
+    }
+
+    /// The reads that [`View::fan_out`] needs for these commands.
+    pub fn reads_for_fan_out(&self, commands: &[Command]) -> Vec<ColdRead> {
+        let reads = self.try_view(|view| {
+            Ok(dry_run(|| commands.iter().for_each(|command| drop(view.fan_out(command)))))
+        });
+        distinct(reads.and_then(Result::ok).unwrap_or_default())
+    }
+
+    /// A small query's result, if it needs neither the engine nor to wait, and succeeds. `ask` may also decline.
+    #[doc(hidden)]
+    pub fn view_if_cached<T>(
+        &self,
+        ask: impl FnOnce(&View<'_>) -> Result<Option<T>, Fault>,
+    ) -> Option<T> {
+        let found = self.try_view(|view| {
+            let mut found = None;
+            let lacking = dry_run(|| found = ask(view).ok().flatten());
+            Ok(found.filter(|_| lacking.is_empty()))
+        });
+        found?.ok()?
+    }
+
+    /// Makes a read and keeps its result in memory. A fault stops the store, as in any query.
+    pub fn prefetch(&self, read: &ColdRead) {
+        self.prefetched.fetch_add(1, Ordering::Relaxed);
+        let _ = self.try_view(|view| view.cold.prefetch(&read.0));
+    }
+
+    /// How many reads from the engine entries have needed.
+    pub fn cold_reads(&self) -> ColdReadCounts {
+        ColdReadCounts {
+            prefetched: self.prefetched.load(Ordering::Relaxed),
+            missed: self.missed.load(Ordering::Relaxed),
+        }
+    }
+}
+
+fn lacking(tx: &mut Tx<'_>, batch: &Batch) -> Vec<Read> {
+    let counted = tx.ledger.read.get();
+    let reads = dry_run(|| needs::look_up(tx, batch));
+    tx.ledger.read.set(counted);
+    reads
+}
+
+fn distinct(mut reads: Vec<Read>) -> Vec<ColdRead> {
+    reads.sort_unstable();
+    reads.dedup();
+    reads.into_iter().map(ColdRead).collect()
+}

@@ -1,0 +1,54 @@
+//! Reading ahead of `apply`. The model test checks that it finds what sends, acknowledgements and read marks need.
+
+use std::sync::Arc;
+
+use roost_storage::command::{Actor, Batch};
+use roost_storage::engine::memory::MemoryEngine;
+use roost_storage::limits::{MAX_MEMBERS_PER_COMMAND, STREAM_MEMBERS};
+use roost_storage::store::{Payload, Upcoming};
+use roost_storage::{codec, version};
+
+use crate::support::*;
+
+#[test]
+fn a_message_to_the_largest_dormant_group_needs_a_few_rounds_of_reads_and_then_none() {
+    wake_group_of(STREAM_MEMBERS);
+}
+
+#[test]
+fn a_message_to_a_group_that_is_being_converted_to_a_stream_needs_no_more_rounds() {
+    wake_group_of(STREAM_MEMBERS + 1);
+}
+
+fn wake_group_of(members: usize) {
+    let mut node = Node::new();
+    node.run(activate_version(version::NEWEST)).unwrap();
+    let names: Vec<String> = (1..members).map(|n| format!("member-{n}")).collect();
+    let id = node.group("alice", &[]);
+    for names in names.chunks(MAX_MEMBERS_PER_COMMAND) {
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        node.run(add(Actor::Admin, &id, &names)).unwrap();
+    }
+    node.store.checkpoint().unwrap();
+    let restored = node.clone_by_snapshot(Arc::new(MemoryEngine::new()));
+    node.reopen();
+    let mut unprepared = node.clone_by_snapshot(Arc::new(MemoryEngine::new()));
+    let commands = vec![send("alice", &id, "1", "hi"), read("member-1", &id, 1)];
+    unprepared.apply_at(1, commands.clone());
+    assert!(unprepared.store.cold_reads().missed > names.len() as u64);
+
+    let bytes = codec::encode_batch(&Batch { at_ms: 1, commands }).unwrap();
+    for node in [node, restored] {
+        let (store, payload) = (&node.store, Payload::Batch(&bytes));
+        let mut rounds = Vec::new();
+        while store.apply_from_memory(node.next(), payload).unwrap().is_none() {
+            let reads = store.reads_for(&Upcoming::of([payload]));
+            reads.iter().for_each(|read| store.prefetch(read));
+            rounds.push(reads.len());
+            assert!(rounds.len() <= 3, "{rounds:?}");
+        }
+        assert!(rounds.iter().any(|reads| *reads >= names.len() - 1), "{rounds:?}");
+        assert_eq!(store.cold_reads().missed, 0);
+        assert_eq!(store.digest(), unprepared.store.digest());
+    }
+}
