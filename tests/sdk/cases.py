@@ -22,6 +22,7 @@ from stored import on_cluster
 import cases_cache
 import cases_examples
 import cases_governed
+import cases_handler
 import cases_phone
 import cases_store
 import cases_sync
@@ -32,7 +33,7 @@ from run import HERE
 
 def cases_of(adapter: str) -> dict[str, Callable[[Rig], Awaitable[None]]]:
     """Those in `cases_ADAPTER.py` replace the shared ones of the same name."""
-    modules = [cases_store, cases_sync, cases_cache, cases_phone, cases_governed]
+    modules = [cases_store, cases_sync, cases_cache, cases_phone, cases_governed, cases_handler]
     if adapter != "swift":
         modules.append(cases_examples)
     if (HERE / f"cases_{adapter}.py").exists():

@@ -24,7 +24,7 @@ def create_file(rig: Rig, size: int, name: str = "照片.jpg") -> str:
 
 def staged_files(rig: Rig) -> list[Path]:
     """The copies of attachments that the outbox keeps until they are sent."""
-    return list(rig.store.parent.glob(f"{rig.store.name}*/*"))
+    return list(rig.store.parent.glob(f"{rig.store.name}.files/*"))
 
 
 async def case_local_file_limits(rig: Rig) -> None:

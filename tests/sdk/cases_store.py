@@ -86,21 +86,19 @@ async def case_corrupt_store(rig: Rig) -> None:
 
 
 async def case_full_store(rig: Rig) -> None:
-    """A send fails, nothing is acknowledged, and the client recovers by itself."""
-    await rig.begin()
+    """On a full disk more than a window arrives, nothing is acknowledged, and a logout works."""
+    rig.use_tcp_proxy()
+    conversation = await rig.begin()
     tail = rig.backend.queue(rig.user).tail
     limits = resource.prlimit(rig.pid, resource.RLIMIT_FSIZE)
     resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, (1, limits[1]))
-    with expect_error("storage"):
-        await rig.call("accept", to=rig.peer, body="refused")
-    await rig.receive("second")
-    await rig.expect_view(lambda view: str(view.get("error")).split(":")[0], "storage")
-    await asyncio.sleep(2)
+    for total in (700, 1_400):
+        await rig.fill([conversation], 700, 1)
+        await rig.expect_view(lambda view: view["conversations"][0]["unread"], total)
     assert rig.backend.devices(rig.user)[0].cursor <= tail
-    resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, limits)
-    await rig.call("sync")
-    await rig.reopen(offline=True)
-    await rig.expect_view(lambda view: (bodies(view), errors(view)), (["first", "second"], []))
+    assert (await rig.call("logout"))["done"]
+    assert not rig.backend.devices(rig.user)
+    assert not rig.store.exists()
 
 
 async def case_store_reuses_space(rig: Rig) -> None:

@@ -37,6 +37,7 @@ class Device:
         # The events that the adapter reported, in order.
         self.seen: list[Json] = []
         self.crashed = False
+        self.pid = 0
         self._command = command
         self.name = name
         self.token = token
@@ -53,7 +54,8 @@ class Device:
             *self._command, stdin=-1, stdout=-1, limit=LINE_BYTES, start_new_session=True
         )
         self._reading = asyncio.create_task(self._read(self._process))
-        return self._process.pid
+        self.pid = self._process.pid
+        return self.pid
 
     async def start(self, *, wait: bool = True, **options: Any) -> None:
         """Starts the program, and by default waits until it is connected."""

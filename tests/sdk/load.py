@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 import json
 import uuid
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import AsyncIterator, Iterable
+from contextlib import asynccontextmanager, suppress
 
 from device import Json
-from websockets import ConnectionClosed, InvalidStatus
+from websockets import ConnectionClosed, InvalidStatus, WebSocketException
 from websockets.asyncio.client import connect
 
 BATCH = 250
@@ -51,6 +51,26 @@ async def attempt(
                     del unsent[response["id"]]
                 else:
                     assert response["error"]["retry"], response
+
+
+@asynccontextmanager
+async def other_traffic(node: str, token: str) -> AsyncIterator[None]:
+    """Meanwhile, a stranger writes to another about 20 times a second, whenever the node is up."""
+
+    async def talk() -> None:
+        while True:
+            with suppress(OSError, WebSocketException):
+                send = {"to": "stranger-2", "body": "unrelated", "client_id": uuid.uuid4().hex}
+                await attempt(node, token, "send", {0: send}, [{}])
+            await asyncio.sleep(0.05)
+
+    task = asyncio.create_task(talk())
+    try:
+        yield
+    finally:
+        task.cancel()
+        with suppress(asyncio.CancelledError):
+            await task
 
 
 def messages(conversations: list[str], per_conversation: int, size: int = 100) -> list[Json]:

@@ -46,7 +46,7 @@ class PhoneScriptRunner(ScriptRunner):
         writer.write(b"HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n")
         writer.close()
 
-    async def _call(self, name: str, operation: str, **fields: Any) -> Json:
+    async def _call(self, name: str, operation: str, /, **fields: Any) -> Json:
         return await asyncio.wait_for(self.devices[name].call(operation, **fields), TIMEOUT_S)
 
     async def do_connect(self, name: str, background: bool = False, nodes: int = 3) -> None:

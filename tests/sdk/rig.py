@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-import shlex
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager, suppress
@@ -16,7 +15,6 @@ from cluster import HOST, Cluster, eventually, free_port
 from device import Json, Refused
 from launcher import Relay
 from load import messages, request_many
-from run import command_of
 from stored import Client, adapter_process
 from websockets import ConnectionClosed, Subprotocol
 from websockets.asyncio.client import connect
@@ -27,8 +25,7 @@ class Rig(Client):
     """A client with its proxy and a peer user. The test case opens it."""
 
     def __init__(self, cluster: Cluster, adapter: str, store: Path, port: int) -> None:
-        # So that a limit on the size of files acts like a full disk.
-        host = adapter_process(shlex.join(["env", "--ignore-signal=XFSZ", *command_of(adapter)]))
+        host = adapter_process(adapter)
         super().__init__(host, cluster.backend, [f"{HOST}:{port}"], store)
         self.cluster, self.adapter, self.peer = cluster, adapter, f"{self.user}-peer"
         self.pid = 0

@@ -29,7 +29,7 @@ from cluster import Cluster  # noqa: E402
 from device import Json  # noqa: E402
 from invent import invent  # noqa: E402
 from play import ScriptRunner  # noqa: E402
-from play_phone import PhoneScriptRunner  # noqa: E402
+from play_rules import RuleScriptRunner  # noqa: E402
 
 SDK = HERE.resolve().parent.parent / "sdk"
 KOTLIN_RUN = os.environ.get("ROOST_KOTLIN_RUN") or str(SDK / "kotlin/build/run")
@@ -94,7 +94,7 @@ def run_and_report(
     command = command_of(adapter)
     started = time.monotonic()
     cluster.wait_ready()
-    play = (PhoneScriptRunner if name.startswith("rule") else ScriptRunner)(
+    play = (RuleScriptRunner if name.startswith("rule") else ScriptRunner)(
         cluster, command, str(number)
     )
     try:

@@ -48,7 +48,8 @@ def on_cluster(main: Callable[[Cluster, Path], Awaitable[None]]) -> None:
 
 def adapter_process(adapter: str) -> Device:
     """An adapter's process for clients that bring their own nodes and tokens."""
-    return Device(command_of(adapter), adapter, "", str, Relay())
+    # So that a limit on the size of files acts like a full disk.
+    return Device(["env", "--ignore-signal=XFSZ", *command_of(adapter)], adapter, "", str, Relay())
 
 
 @asynccontextmanager
@@ -85,6 +86,13 @@ class Client:
         fields = {"nodes": nodes, "user": self.user, "token": self.token, "store": str(self.store)}
         await self.call("open", **fields | self.options | options)
 
+    async def handle_push(self, **options: Any) -> list[str]:
+        """Runs the SDK's `receive`, and returns the new messages' bodies."""
+        fields: Json = {"nodes": self.nodes, "user": self.user, "token": self.token}
+        fields |= {"store": str(self.store), "timeout_ms": int(1_000 * DEADLINE_S)}
+        received = await self.call("receive", **fields | options)
+        return [message.get("body") for message in received["messages"]]
+
     async def reopen(self, **options: Any) -> None:
         """Restarts the client."""
         await self.call("close")
@@ -100,6 +108,14 @@ class Client:
         async def check() -> None:
             view = await self.call("view")
             assert select(view) == expected, f"not {expected!r:.300} in {view!r:.2000}"
+
+        await eventually(check)
+
+    async def expect_status(self, expected: str) -> None:
+        """Waits for a status, without opening timelines."""
+
+        async def check() -> None:
+            assert (await self.call("view", timelines=False))["status"] == expected
 
         await eventually(check)
 

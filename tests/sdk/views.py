@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""After random steps, with a killed node and a restore, a device shows what the server answers.
+"""After random steps, with faults of the device and the cluster, it shows what the server answers.
 
     ROOST_BINARY=target/release/roost tests/sdk/views.py kotlin dart --runs 500
 
@@ -11,6 +11,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import random
+import resource
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack, suppress
@@ -22,9 +23,9 @@ from typing import Any
 from stored import SEED, Client, assert_same, bodies, normalize_message, running_adapter
 
 # isort: split
-from device import Json
+from device import AdapterExited, Device, Json, Refused as DeviceRefused
 from launcher import Node, default_binary, eventually, until
-from load import messages, request_many
+from load import messages, other_traffic, request_many
 
 from roost_im import Backend, Refused
 
@@ -47,6 +48,12 @@ class Run:
         self.timelines: dict[str, Json] = {}
         self.pending_changes: list[asyncio.Future[Any]] = []
         self.bodies_with_file: set[str] = set()
+        #: While set, the device may lose what it has not confirmed.
+        self.is_failing = False
+        self.witness, self.witness_chat = f"{self.user}-witness", ""
+        #: The texts for the witness that the device accepted, and the drafts that it may have.
+        self.accepted: list[str] = []
+        self.drafts: set[str | None] = {None}
         client.options = self.rng.choice([{}, {"cache_bytes": 1}, {"cache_bytes": 2_000}])
 
     async def act(self, user: str, operation: str, /, **fields: Any) -> Json:
@@ -62,6 +69,8 @@ class Run:
         await self.create_group()
         for _ in range(self.rng.choice([0, 3, 3, 10, 70])):
             await self.send()
+        hello = await self.act(self.witness, "send", to=self.user, body="hello")
+        self.witness_chat = hello["conversation"]
         await self.restart(online=True)
 
     async def steps(self, count: int) -> None:
@@ -74,11 +83,78 @@ class Run:
             self.device_action,
             self.restart,
         ]
-        steps += [self.change_on_device, self.scroll]
-        for step in self.rng.choices(steps, [1, 12, 10, 6, 7, 2, 2, 3], k=count):
+        steps += [
+            self.change_on_device,
+            self.scroll,
+            self.handle_push,
+            self.draft,
+            self.tell_witness,
+        ]
+        for step in self.rng.choices(steps, [1, 12, 10, 6, 7, 2, 2, 3, 2, 1, 2], k=count):
             await step()
-        if self.rng.random() < 0.5:
+        if self.rng.random() < 0.5 and not self.is_failing:
             await self.compare()
+
+    async def steps_until_killed(self) -> None:
+        """Random steps, until the device's process is gone."""
+        with suppress(AdapterExited):
+            while True:
+                await self.steps(1)
+        self.is_open = False
+
+    async def recover(self) -> None:
+        """After the faults, the witness has every text that was accepted, in order."""
+        if not self.is_open:
+            await self.restart()
+        await self.compare()
+        await self.client.expect_view(lambda view: view["durable"], expected=True)
+        self.is_failing = False
+        texts = [message["body"] for message in await self.client.history(self.witness_chat)]
+        assert [text for text in texts if text in self.accepted] == self.accepted, texts
+
+    async def tell_witness(self) -> None:
+        """A send that nothing can refuse or delete."""
+        body = f"witness {len(self.log)}"
+        self.log.append(f"device: accept {body}")
+
+        async def accept() -> None:
+            await self.client.call("accept", to=self.witness, body=body)
+            self.accepted.append(body)
+            self.accepted.sort(key=lambda text: int(text.split()[1]))
+
+        await self.begin_on_device(accept())
+
+    async def begin_on_device(self, call: Awaitable[object]) -> None:
+        """While the store fails, an answer may need the network, so this does not wait for it."""
+        if self.is_failing:
+            self.pending_changes.append(asyncio.gather(call, return_exceptions=True))
+            await asyncio.sleep(0)
+            await self.client.call("view", timelines=False)
+        else:
+            await call
+
+    async def draft(self) -> None:
+        """The device stores a draft."""
+        body = f"draft {len(self.log)}"
+        self.log.append(f"device: {body}")
+        self.drafts = {body, *self.drafts} if self.is_failing else {body}
+        await self.client.call("draft", conversation=self.witness_chat, body=body, reply_to=1)
+
+    async def handle_push(self) -> None:
+        """A notification handler runs, while the application is closed or in the background."""
+        closes = self.rng.random() < 0.5 or self.is_failing
+        self.log.append(f"device: receive, closed: {closes}")
+        await self.client.call("close" if closes else "background")
+        self.is_open = not closes
+        await self.send()
+        try:
+            await self.client.handle_push()
+        except DeviceRefused as error:
+            # The application's own work may have taken the store back.
+            if closes or "store_locked" not in str(error):
+                raise
+        if closes:
+            await self.restart()
 
     async def create_group(self) -> None:
         """A new group."""
@@ -173,12 +249,12 @@ class Run:
         steps += [("read", ref) for _, ref in self.messages[-2:]]
         operation, fields = self.rng.choice(steps)
         if operation == "accept" and self.rng.random() < 0.3:
-            path = self.client.store.with_suffix(".photo")
+            path = self.client.store.with_suffix(f".{len(self.log)}.photo")
             path.write_text(fields["body"])
             self.bodies_with_file.add(fields["body"])
             fields = fields | {"paths": [str(path)]}
         self.log.append(f"device: {operation} {fields}")
-        await self.client.call(operation, **fields)
+        await self.begin_on_device(self.client.call(operation, **fields))
 
     async def change_on_device(self) -> None:
         """The device changes a message. The change may be refused, or outlive the client."""
@@ -259,10 +335,15 @@ class Run:
 
         await eventually(self.compare_timelines)
         await eventually(check)
+        view = await self.client.call("view", timelines=False)
+        [draft] = (
+            row.get("draft") for row in view["conversations"] if row["id"] == self.witness_chat
+        )
+        assert (draft or {}).get("body") in self.drafts, f"{draft} instead of {self.drafts}"
 
     async def during_outage(self) -> None:
         """A plain send must outlast the restore."""
-        await self.client.call("accept", to=f"{self.user}-witness", body="during the outage")
+        await self.client.call("accept", to=self.witness, body="during the outage")
         await self.device_action()
 
     async def end(self) -> None:
@@ -282,6 +363,13 @@ class Run:
         texts = bodies(view)
         assert "during the outage" in texts, "a send was lost"
         assert len(set(texts)) == len(texts), f"a send was duplicated: {texts}"
+
+
+def limit_files(hosts: list[Device], size: int | None) -> None:
+    """Fails all writes beyond this size of a file, as a full disk does, or lifts the limit."""
+    for host in hosts:
+        hard = resource.prlimit(host.pid, resource.RLIMIT_FSIZE)[1]
+        resource.prlimit(host.pid, resource.RLIMIT_FSIZE, (size or hard, hard))
 
 
 def form_cluster(nodes: list[Node]) -> None:
@@ -316,6 +404,8 @@ async def run_seeds(adapters: list[str], seeds: range, folder: Path) -> int:
     ]
     addresses = [node.address for node in nodes]
     runs: dict[str, Run] = {}
+    hosts: list[Device] = []
+    rng = random.Random(seeds[0])  # noqa: S311 - not used for security
 
     async def run_phase(phase: Callable[[Run], Awaitable[None]]) -> None:
         results = await asyncio.gather(*map(phase, runs.values()), return_exceptions=True)
@@ -328,20 +418,42 @@ async def run_seeds(adapters: list[str], seeds: range, folder: Path) -> int:
                     flush=True,
                 )
 
+    async def fail_devices(file_size: int | None, *, kills: bool) -> None:
+        for run in runs.values():
+            run.is_failing = True
+        limit_files(hosts, file_size)
+        await run_phase(lambda run: run.steps(8))
+        if kills:
+            steps = asyncio.create_task(run_phase(Run.steps_until_killed))
+            await asyncio.sleep(rng.uniform(0.1, 1))
+            for host in hosts:
+                await host.crash()
+            await steps
+            for host in hosts:
+                await host.launch()
+        limit_files(hosts, None)
+        await run_phase(Run.recover)
+
     async with AsyncExitStack() as stack:
         for node in nodes + restored:
             stack.callback(node.kill)
         form_cluster(nodes)
         backend = stack.enter_context(Backend(addresses, token=nodes[0].token("shop", "--backend")))
+        stranger = backend.create_token("stranger", ttl_s=86_400).token
+        await stack.enter_async_context(other_traffic(addresses[0], stranger))
         for number, adapter in enumerate(adapters):
             host = await stack.enter_async_context(running_adapter(adapter))
+            hosts.append(host)
             for seed in seeds:
                 client = Client(host, backend, addresses, folder / f"u{number}-{seed}.store")
                 runs[f"{adapter} --runs 1 --seed {seed}"] = Run(client, seed)
         await run_phase(Run.begin)
         await run_phase(lambda run: run.steps(20))
+        await fail_devices(1, kills=False)
+        await fail_devices(rng.choice([1, 30_000]), kills=True)
         await run_phase(Run.fall_behind)
-        await run_phase(lambda run: run.steps(20))
+        await run_phase(lambda run: run.steps(10))
+        await fail_devices(None, kills=True)
         nodes[0].run("backup", folder / "backup")
         nodes[seeds[0] % 3].kill()
         await run_phase(lambda run: run.steps(15))

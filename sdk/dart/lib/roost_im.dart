@@ -1,6 +1,7 @@
 /// A client for Roost, the instant-messaging server. Start with `Roost.open`.
 library;
 
+export 'src/conversation_list.dart' show ConversationList;
 export 'src/exception.dart' show RoostException;
 export 'src/file_store.dart' show FileStore;
 export 'src/history.dart' show History, NewerHistory;

@@ -36,21 +36,40 @@ Future<Roost> open(Json fields) async {
     store: fields['store'] == null ? MemoryStore() : FileStore(fields.string('store')),
     inBackground: fields.flag('background'),
     cacheBytes: fields.integer('cache_bytes', 8 << 20),
-    token: () {
-      if (fields['token'] case final String token) return token;
-      emit({'token': true});
-      return (tokens..add(Completer())).last.future;
-    },
+    mediaBytes: fields.integer('media_bytes', 64 << 20),
+    token: () => tokenFor(fields),
   );
   clients[fields['client']] = Client(roost);
   if (fields.flag('listen')) forwardEvents(roost);
   return roost;
 }
 
+FutureOr<String> tokenFor(Json fields) {
+  if (fields['token'] case final String token) return token;
+  emit({'token': true});
+  return (tokens..add(Completer())).last.future;
+}
+
+Future<Json> receive(Json fields) async {
+  final received = await Roost.receive(
+    nodes: fields.list('nodes'),
+    user: fields.string('user'),
+    store: FileStore(fields.string('store')),
+    token: () => tokenFor(fields),
+    timeout: Duration(milliseconds: fields.integer('timeout_ms', 4000)),
+  );
+  return {
+    'messages': [
+      for (final one in received) {'conversation': one.conversation, ...messageJson(one.message)},
+    ],
+  };
+}
+
 void forwardEvents(Roost roost) {
   void emitEvent(String kind, String id, Json fields) => emit({
     'seen': {'kind': kind, 'conversation': id, ...fields},
   });
+  roost.status.where((status) => status.phase == Phase.online).take(1).listen((_) => emit({'online': true}));
   roost.events.listen(
     (event) => switch (event) {
       MessageReceived() => emitEvent('message', event.conversation, messageJson(event.message)),
@@ -60,12 +79,16 @@ void forwardEvents(Roost roost) {
       _ => null,
     },
   );
-  roost.status.where((status) => status.phase == Phase.online).take(1).listen((_) => emit({'online': true}));
 }
 
 Future<void> respond(Object? id, String operation, Json fields) async {
   try {
-    final result = await (operation == 'open' ? open(fields) : clients[fields['client']]!.perform(operation, fields));
+    final result = await switch (operation) {
+      'open' => open(fields),
+      'receive' => receive(fields),
+      'finish_logouts' => Roost.finishLogouts(Directory(fields.string('folder'))).then((done) => {'done': done}),
+      _ => clients[fields['client']]!.perform(operation, fields),
+    };
     emit({'id': id, 'ok': result is Json ? result : Json()});
   } catch (error) {
     if (error is! RoostException && error is! ArgumentError) rethrow;
@@ -77,6 +100,8 @@ final class Client {
   Client(this.roost);
 
   final Roost roost;
+  StreamSubscription<RoostEvent>? slowListener;
+  final lists = <String, (ConversationList, int)>{};
   final histories = <String, History>{};
 
   Future<Object?> perform(String operation, Json fields) {
@@ -117,6 +142,11 @@ final class Client {
       'download' => roost.download(fields.string('file'), File(fields.string('path')), conversation: id, seq: seq),
       'view' => view(fields.integer('older', 0), timelines: fields['timelines'] != false),
       'timeline' => timeline(fields),
+      'list' => Future.sync(() => list(fields.string('name'), fields.integer('length'))),
+      'draft' => roost.setDraft(id, fields['body'] == null ? null : Draft.fromJson(fields)),
+      'media' => roost.media(id, seq, index: fields.integer('index', 0)).then(fileJson),
+      'log' => Future.value({'text': roost.debugLog()}),
+      'take_events' => takeEvents(fields.integer('count')),
       'file_url' => roost.fileUrl(fields.string('file'), conversation: id, seq: seq).then((url) => {'url': '$url'}),
       'sync' => roost.sync(timeout: Duration(milliseconds: fields.integer('timeout_ms', 25000))),
       'background' => Future<void>.sync(roost.background),
@@ -172,16 +202,48 @@ final class Client {
     return timelineJson(history.timeline.value);
   }
 
+  /// A listener that reads only when it is asked to.
+  Future<Json> takeEvents(int count) async {
+    final (listener, seqs, done) = (slowListener ??= (roost.events.listen(null)..pause()), <int>[], Completer<void>());
+    listener.onData((event) {
+      if (event is MessageReceived) seqs.add(event.message.seq);
+      if (seqs.length < count) return;
+      listener.pause();
+      done.complete();
+    });
+    if (count > 0) {
+      listener.resume();
+      await done.future;
+    }
+    return {'seqs': seqs};
+  }
+
+  Json list(String name, int length) {
+    final (list, shown) = lists[name] ?? (roost.list(length: length), length);
+    if (length > shown) list.more(length - shown);
+    lists[name] = (list, length);
+    final ListWindow(:rows, :hasMore) = list.window.value;
+    return {
+      'conversations': [
+        for (final row in rows) {...conversationJson(row.conversation, null), ...rowJson(row)},
+      ],
+      'has_more': hasMore,
+    };
+  }
+
   Future<Json> view(int older, {required bool timelines}) async {
     for (final one in timelines ? roost.conversations.value : <Conversation>[]) {
       final peer = one.terms?.managed == true ? null : one.peer;
       final history = histories[one.id] ??= roost.history(to: peer, conversation: peer == null ? one.id : null);
       if (older > 0) await history.older(older);
     }
-    Json lists(Map<String, Set<String>> sets) => sets.map((key, values) => MapEntry(key, values.toList()));
+    final list = roost.status.value.phase == Phase.closed ? null : (roost.list(length: 1 << 30)..close());
+    final rows = {for (final row in list?.window.value.rows ?? <ListRow>[]) row.conversation.id: rowJson(row)};
+    Json asLists(Map<String, Set<String>> sets) => sets.map((key, values) => MapEntry(key, values.toList()));
     return {
       'conversations': [
-        for (final one in roost.conversations.value) conversationJson(one, histories[one.id]?.timeline.value),
+        for (final one in roost.conversations.value)
+          {...conversationJson(one, histories[one.id]?.timeline.value), ...?rows[one.id]},
       ],
       'outbox': [
         for (final one in [...roost.outbox.value, ...roost.pendingChanges.value])
@@ -192,14 +254,16 @@ final class Client {
             'body': one.body,
             'error': one.error?.code,
             'conflict': one.isConflict,
+            'durable': one.isDurable,
           },
       ],
       'status': roost.status.value.phase.name,
       'error': roost.status.value.error?.toString(),
+      'durable': roost.status.value.isDurable,
       'catching_up': roost.isCatchingUp.value,
       'loss': roost.storeLoss?.message,
-      'typing': lists(roost.typing.value),
-      'presence': lists(roost.presence.value),
+      'typing': asLists(roost.typing.value),
+      'presence': asLists(roost.presence.value),
       'names': roost.profiles.value.map((user, profile) => MapEntry(user, profile.name)),
     };
   }
@@ -225,6 +289,17 @@ Json conversationJson(Conversation one, Timeline? timeline) => {
   'last': one.last == null ? null : messageJson(one.last!),
   ...timelineJson(timeline),
 };
+
+Json rowJson(ListRow row) => {
+  'draft': row.draft?.toJson(),
+  'unsent': [for (final one in row.pending) one.body],
+  'senders': row.senders.map((user, profile) => MapEntry(user, profile.name)),
+};
+
+Future<Json> fileJson(File file) async {
+  final digest = await Process.run('sha256sum', [file.path]);
+  return {'path': file.path, 'sha256': '${digest.stdout}'.split(' ').first};
+}
 
 Json timelineJson(Timeline? timeline) => {
   'has_older': timeline?.hasOlder,

@@ -2,6 +2,7 @@ import 'dart:async';
 import 'dart:convert';
 import 'dart:io';
 
+import 'debug_log.dart';
 import 'exception.dart';
 import 'json.dart';
 import 'records.dart';
@@ -24,7 +25,7 @@ final class TimeoutExtension {
 
 /// One WebSocket: matches responses to requests, and notices a silent node. Any failure ends [scope].
 final class Connection {
-  Connection(this._socket, this.scope, this._timeoutExtension, {required this.onPush, required this.onTime}) {
+  Connection(this._socket, this.scope, this._timeoutExtension, {required this.onPush, required this.onTime, this.log}) {
     _socket.listen(_receive, onError: scope.end, onDone: () => scope.end('the node closed the connection'));
     scope.onEnd((cause) {
       _probe?.cancel();
@@ -38,6 +39,7 @@ final class Connection {
   final CancelScope scope;
   final void Function(Json) onPush;
   final void Function(int) onTime;
+  final DebugLog? log;
   final WebSocket _socket;
   final TimeoutExtension _timeoutExtension;
   final _pending = <int, _Pending>{};
@@ -122,6 +124,7 @@ final class Connection {
   void _handleResponse(_Pending request, Json frame) {
     if (frame['error'] case final Json json) {
       final error = RoostException.fromJson(json);
+      log?.add('${request.operation}: ${error.code}');
       final isUnavailable = error.code == 'not_available' || error.code == 'deadline_exceeded';
       if (error.code == 'unauthorized' || request.operation == 'ping' || (isUnavailable && ++_unavailableCount >= 3)) {
         throw error;
@@ -130,6 +133,7 @@ final class Connection {
     }
     final ok = frame['ok'] as Json? ?? {};
     if (request.operation != 'ping') _unavailableCount = 0;
+    if (request.operation != 'ping' && request.operation != 'ack') log?.add('${request.operation}: ok');
     if (ok['server_time_ms'] case final int time) onTime(time);
     request.response.complete(ok);
   }

@@ -84,6 +84,11 @@ final class ConnectionManager {
   /// displace ours.
   void expectLateConnect() => _abandonedConnects = max(1, _abandonedConnects);
 
+  /// Tells the status's listeners when the store fails or recovers.
+  void reportDurability() {
+    if (status.value.isDurable != _engine.cache.isDurable) _report(status.value);
+  }
+
   void reportFailure(RoostException error) => _report(Status(Phase.connecting, error: error));
 
   Future<void> _suspend(CancelScope scope) async {
@@ -109,6 +114,7 @@ final class ConnectionManager {
   Future<void> _connect(Uri node, CancelScope scope) async {
     final Engine(:cache, :http) = _engine;
     final (meta, inbox, timeoutMs) = (cache.meta, <Json>[], 3000 << min(_round, 3));
+    if (cache.isMemoryFull) throw memoryFullError;
     // Send any pending logout of this device first. Sent later, it would end the new login.
     if (!_engine.isLoggingOut) {
       await _engine.logouts.send(scope, http.preferred, _engine.isOwnLogout, isLastAttempt: true);
@@ -118,6 +124,7 @@ final class ConnectionManager {
       await scope.wait(http.upgrade(node, scope), timeoutMs: timeoutMs),
       scope,
       _timeoutExtension,
+      log: cache.log,
       onTime: (time) => meta.clockOffset = time - DateTime.now().millisecondsSinceEpoch,
       onPush: (push) {
         if (push['items'] == null) return _engine.ephemeral.handlePush(push);
@@ -125,7 +132,8 @@ final class ConnectionManager {
         _engine.signal();
       },
     );
-    final connected = await _handshake(connection, token, timeoutMs);
+    final isInBackground = _engine.isInBackground;
+    final connected = await _handshake(connection, token, timeoutMs, isInBackground: isInBackground);
     if (connected['user'] != meta.user) {
       throw RoostException('unauthorized', 'the token belongs to ${connected['user']}, not ${meta.user}');
     }
@@ -140,30 +148,37 @@ final class ConnectionManager {
     if (cache.hasNewOwner(connected) || (after != null && !isResumed && !canSkip)) {
       return Fetcher(cache, connection).fullResync(connected, restores);
     }
-    if (after == null || !isResumed || meta.limits['window'] == 0 || connected.integer('tail') - after > _maxBacklog) {
-      return cache.write(() => cache.skipAhead(connected));
-    }
+    final skips =
+        after == null || !isResumed || meta.limits['window'] == 0 || connected.integer('tail') - after > _maxBacklog;
     await cache.write(() {
+      if (!connected.flag('cache_valid')) cache.doubtNewerRows();
       for (final conv in cache.conversations.values) {
-        if (conv.applied > meta.applied) cache.markStale(conv.id);
         conv.hasFreshReceipts = false;
       }
-      meta.advance(after, connected);
+      skips ? cache.skipAhead(connected) : meta.advance(after, connected);
     });
+    if (skips) return;
     scope.check();
+    scope.supervise(_reportBackground(connection, isInBackground)).ignore();
     await _serve(node, Session(_engine, connection, inbox, connected, after));
   }
 
-  Future<Json> _handshake(Connection connection, String token, int timeoutMs) async {
+  /// Tells the node whenever the application enters or leaves the background.
+  Future<void> _reportBackground(Connection connection, bool reported) async {
+    while (true) {
+      await _engine.until(() => _engine.isInBackground != reported, connection.scope);
+      await connection.request('ping', {'background': reported = _engine.isInBackground});
+    }
+  }
+
+  Future<Json> _handshake(Connection connection, String token, int timeoutMs, {required bool isInBackground}) async {
     final meta = _engine.cache.meta;
     final response = connection.request('connect', {
-      'token': token,
-      'device': {'id': meta.device, 'kind': 'app'},
-      'after': ?meta.after,
-      'mark': ?meta.mark,
-      'applied': meta.applied,
+      ...meta.connectFields(token),
       'window': meta.after == null ? 0 : itemWindow,
       'max_backlog': _maxBacklog,
+      'changes': meta.after != null,
+      'background': isInBackground,
       'logout_key': true,
     });
     try {
@@ -177,8 +192,10 @@ final class ConnectionManager {
   Future<void> _serve(Uri node, Session started) async {
     final (connection, stable) = (started.connection, Cooldown()..start(5000));
     session = started;
+    _engine.cache.isOnline = true;
     connection.scope.onEnd((_) {
       session = null;
+      _engine.cache.isOnline = false;
       isCatchingUp.value = true;
     });
     _report(Status(Phase.online, node: node));
@@ -193,7 +210,9 @@ final class ConnectionManager {
   }
 
   void _report(Status next) {
-    status.value = next;
+    final (Status(:phase, :node, :error), cache) = (next, _engine.cache);
+    status.value = Status(phase, node: node, error: error, isDurable: cache.isDurable);
+    cache.log.add([phase.name, ?node?.host, ?node?.port, ?error?.code, if (!cache.isDurable) 'not durable'].join(' '));
     _engine.signal();
   }
 }

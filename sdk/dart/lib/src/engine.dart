@@ -5,6 +5,7 @@ import 'cache.dart';
 import 'checks.dart';
 import 'connection_manager.dart';
 import 'ephemeral_state.dart';
+import 'event_queue.dart';
 import 'exception.dart';
 import 'files.dart';
 import 'http.dart';
@@ -22,6 +23,9 @@ import 'wire.dart';
 
 const _outboxOperations = {'edit', 'recall', 'react', 'leave'};
 
+/// How long background work may make no progress. One chunk of an upload can take longer than a request.
+const _stallMs = 25000, _uploadStallMs = 60000;
+
 /// The implementation behind `Roost`. It owns the cache, connection, outbox and views, and runs their tasks.
 final class Engine {
   Engine(this.http, this.cache, this.logouts, StoreLock? lock, {required this.isInBackground}) {
@@ -30,9 +34,12 @@ final class Engine {
     cache.onChange = (changed) {
       views.publish(changed);
       outbox.reportFailures();
+      connections.reportDurability();
       signal();
     };
     views.publish(null);
+    connections.reportDurability();
+    noteProgress();
     _running = Future.wait(
       [access.run(), connections.run(), _tick(), succeeds(sendLogouts(scope))].map(scope.supervise),
     );
@@ -44,7 +51,7 @@ final class Engine {
   late final StoreAccess access;
   late final fileUrls = FileUrls(http);
   final scope = CancelScope();
-  final events = StreamController<RoostEvent>.broadcast();
+  late final events = EventQueue(signal);
 
   /// Events that wait for their commit. Without `shouldEmit`, the replay of skipped items emits the event later
   /// instead.
@@ -60,7 +67,8 @@ final class Engine {
   final _lanes = <Object, Future<void>>{};
   late final Future<void> _running;
   var _nextChange = Completer<void>();
-  var _activeCalls = 0;
+  var _activeCalls = 0, _activeSyncs = 0;
+  final _stall = Cooldown();
   Future<void>? _closing;
 
   Limits get limits => Limits.fromJson(cache.meta.limits);
@@ -72,9 +80,15 @@ final class Engine {
 
   bool get hasWork =>
       !isInBackground ||
-      _activeCalls > 0 ||
-      cache.outbox.values.any((entry) => entry.error == null) ||
-      cache.conversations.values.any((conv) => conv.pendingReadSeq > 0);
+      _activeSyncs > 0 ||
+      (!_stall.hasElapsed &&
+          (_activeCalls > 0 ||
+              cache.outbox.values.any((entry) => entry.error == null) ||
+              cache.due.any((conv) => conv.pendingReadSeq > 0)));
+
+  /// Gives work in the background more time.
+  void noteProgress() =>
+      _stall.start(cache.outbox.values.any((entry) => entry.transfer != null) ? _uploadStallMs : _stallMs);
 
   /// Wakes the tasks that wait in [until], so that they check their conditions again.
   void signal() {
@@ -105,6 +119,7 @@ final class Engine {
     final before = [...views.outbox.value, ...views.pendingChanges.value];
     views.publish(null);
     outbox.reconcile(before);
+    connections.reportDurability();
   }
 
   Future<Json> call(String operation, Json fields) {
@@ -129,13 +144,13 @@ final class Engine {
     final job = CancelScope(scope);
     final timer = Timer(timeout, () => job.end(const RoostException('timeout', 'sync did not finish in time')));
     if (isInBackground && _activeCalls == 0 && connections.session == null) connections.wake();
-    _activeCalls++;
+    _activeSyncs++;
     try {
       final queuedIds = await job.wait(access.withStore(outbox.queuedIds));
       until(() => !access.isHeld && cache.corruption == null, job).then((_) => job.end(lockedError)).ignore();
       await job.wait(_runOnline(job, (session) => _catchUp(session, queuedIds, job)));
     } finally {
-      _activeCalls--;
+      _activeSyncs--;
       timer.cancel();
       job.end(closedError);
       signal();
@@ -147,16 +162,23 @@ final class Engine {
   Future<void> sendLogouts(CancelScope within) =>
       logouts.send(within, http.preferred, (logout) => !isOwnLogout(logout));
 
-  Future<bool> logout() => access.withStore(() async {
-    if (_closing != null || isLoggingOut) throw closedError;
+  /// The logout is recorded before the first wait, unless another client may have the store.
+  Future<bool> logout() {
     final name = PendingLogouts.newName();
-    Future<void> save() async {
-      if (cache.meta.logoutKey != null) await logouts.save(name, cache.meta, http.nodes);
-    }
+    if (access.isHeld && _closing == null && !isLoggingOut) _recordLogout(name).ignore();
+    return access.withStore(() => _logout(name));
+  }
 
+  Future<void> _recordLogout(String name) async {
+    if (_closing == null) cache.recordLogout();
+    if (cache.meta.logoutKey != null) await logouts.save(name, cache.meta, http.nodes);
+  }
+
+  Future<bool> _logout(String name) async {
+    if (_closing != null || isLoggingOut) throw closedError;
     final stopwatch = Stopwatch()..start();
     isLoggingOut = true;
-    await save();
+    await _recordLogout(name);
     // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
     connections.reclaim();
     final limitMs = cache.meta.logoutKey == null ? logoutMs : logoutMs ~/ 2;
@@ -164,7 +186,7 @@ final class Engine {
     await (_closing ??= _shutDown(erase: true));
     if (cache.meta.logoutKey == null) return isUnregistered;
     // Save again: the logout key may have just arrived, or erasing the store may have freed space on a full disk.
-    await save();
+    await _recordLogout(name);
     final job = CancelScope();
     final sent = job.wait(
       job.retry(() => logouts.send(job, http.preferred, isOwnLogout)),
@@ -172,7 +194,7 @@ final class Engine {
     );
     return await sent.onError<RoostException>((_, _) => false).whenComplete(() => job.end(closedError)) ||
         isUnregistered;
-  });
+  }
 
   /// Waits first, so that writes in progress still reach the store.
   Future<void> close() async {
@@ -194,10 +216,10 @@ final class Engine {
 
     await waitFor(() => !cache.outbox.values.any((entry) => entry.error == null && queuedIds.contains(entry.clientId)));
     final tail = await session.connection.tail();
-    await waitFor(() => session.committed >= tail && !cache.meta.hasSkipped && cache.meta.replayAfter == null);
+    await waitFor(() => session.committed >= tail && !cache.isSkipping && cache.meta.replayAfter == null);
     await waitFor(() => !cache.meta.isListStale);
     // Wait until each conversation has been current once. On a busy account, they may never all be current together.
-    final waiting = cache.conversations.values.toSet();
+    final waiting = {...cache.due, for (final history in views.histories) ?history.window.conv};
     await waitFor(
       () => (waiting..retainWhere((conv) => cache.conversations[conv.id] == conv && _isBehind(conv))).isEmpty,
     );
@@ -209,7 +231,7 @@ final class Engine {
       conv.isStale ||
       conv.pendingReadSeq > 0 ||
       conv.needsBackfill ||
-      !conv.displayedUsers.every(cache.profiles.containsKey) ||
+      !conv.namedUsers.every(cache.profiles.containsKey) ||
       conv.windows.any((window) => window.missingPage != null);
 
   void _clearViews() {
@@ -229,7 +251,7 @@ final class Engine {
     connections.isCatchingUp.close();
     views.close();
     ephemeral.close();
-    events.close().ignore();
+    events.close();
     connections.status
       ..value = const Status(Phase.closed)
       ..close();
@@ -243,6 +265,8 @@ final class Engine {
       ephemeral.tick();
       signal();
       await scope.sleep(1000);
+      // Work in the background may have stalled.
+      if (!needsConnection) signal();
     }
   }
 
@@ -260,6 +284,7 @@ final class Engine {
       });
     } finally {
       _activeCalls--;
+      noteProgress();
       signal();
     }
   }

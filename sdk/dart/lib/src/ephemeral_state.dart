@@ -159,10 +159,8 @@ final class EphemeralState {
       for (final user in users) user: online.list<Json>(user).map((entry) => entry.string('device')).toSet(),
     };
     final cache = _engine.cache;
-    final needed = {...users, ...cache.conversations.values.expand((conv) => conv.displayedUsers)};
     cache
-      ..profiles.removeWhere((user, _) => !needed.contains(user))
-      ..haveProfilesChanged = true
+      ..watchedUsers = users
       ..mergeProfiles(users, fetchedProfiles);
     pushes.forEach(handlePush);
     await cache.write(() {});

@@ -27,6 +27,7 @@ final class RoostException implements Exception {
 
 const closedError = RoostException('closed', 'the client is closed');
 const lockedError = RoostException('store_locked', 'the store is open in another client');
+const memoryFullError = RoostException('storage', 'the store fails, and too many messages are only in memory');
 const restoredError = RoostException(
   'restored',
   'the cluster was restored from a backup, which may lack what this refers to',

@@ -4,6 +4,7 @@ import 'cache.dart';
 import 'connection.dart';
 import 'exception.dart';
 import 'json.dart';
+import 'model.dart';
 import 'records.dart';
 import 'responses.dart';
 import 'timing.dart';
@@ -52,6 +53,9 @@ final class Fetcher {
 
   /// The users whose profiles were read on this connection.
   final _fetchedProfiles = <String>{};
+
+  /// The marks of the responses that the next transaction merges.
+  final _marks = <Json>[];
   _ListScan? _scan;
 
   /// After skipping a backlog: the queue's tail at the time when the whole conversation list had been fetched.
@@ -61,6 +65,7 @@ final class Fetcher {
 
   /// Resyncs fully when the queue cannot be resumed. See "Starting over" in docs/clients.md.
   Future<void> fullResync(Json connected, List<Restore> restores) async {
+    _cache.log.add('starting over, restored: ${connected.flag('restored')}');
     final list = await _fetchFullList();
     final listed = {for (final summary in list) summary.value.id: summary.value};
     final isRestored = connected.flag('restored');
@@ -87,6 +92,8 @@ final class Fetcher {
         hasNewOwner ||
         (!isRestored && cursor == 0 && _conversations.every((conv) => conv.peer == null || removed.contains(conv)));
     await _cache.write(() {
+      _cache.meta.cover({});
+      _takeMarks();
       for (final entry in _cache.outbox.values.toList()) {
         if (mayBeAnotherUser) _cache.save(entry..error ??= unknownDeviceError);
       }
@@ -101,6 +108,7 @@ final class Fetcher {
           infinity,
         );
         if (isRestored || mayBeAnotherUser) conv.pendingReadSeq = 0;
+        if (conv.draft case final draft? when isRestored) conv.draft = Draft(draft.body);
       }
       _cache.mergeList(list, connected.integer('server_time_ms'));
       _cache.meta
@@ -130,14 +138,12 @@ final class Fetcher {
     // would make these the only copies.
     final withDeletions = pages.values.nonNulls.where((page) => _cache.missingFrom(page).isNotEmpty);
     _cache.retainDelivered(await _fetchSummaries(withDeletions.map((page) => page.request.conv)));
-    await _cache.write(() => pages.forEach((id, page) => page == null ? _cache.drop(id) : _cache.mergePage(page)));
+    await _merge(() => pages.forEach((id, page) => page == null ? _cache.drop(id) : _cache.mergePage(page)));
   }
 
   /// Fetches the members' read positions for the open conversations.
-  Future<void> fetchReceipts() async {
-    final conversations = _conversations.where(
-      (conv) => conv.windows.isNotEmpty && !conv.hasFreshReceipts && conv.tail != null && conv.hasReceipts,
-    );
+  Future<void> fetchReceipts(Set<ConversationRecord> open) async {
+    final conversations = open.where((conv) => !conv.hasFreshReceipts && conv.tail != null && conv.hasReceipts);
     final pages = await _mapConcurrently(
       conversations.take(batchSize),
       (conv) => _connection.requestForConversation(conv.id, 'members'),
@@ -153,18 +159,15 @@ final class Fetcher {
     });
   }
 
-  /// Fetches a batch of missing profiles, and refreshes those of the conversations [onScreen].
-  Future<void> refreshProfiles(Iterable<ConversationRecord> onScreen) async {
-    final unknown = _conversations
-        .expand((conv) => conv.displayedUsers)
-        .where((user) => !_cache.profiles.containsKey(user))
-        .take(200);
-    await _fetchProfiles([...onScreen.expand((conv) => conv.displayedUsers), ...unknown]);
+  /// Fetches a batch of missing profiles, and refreshes those of the users [onScreen].
+  Future<void> refreshProfiles(Iterable<String> onScreen) async {
+    final unknown = _cache.due.expand((conv) => conv.namedUsers).where((user) => !_cache.profiles.containsKey(user));
+    await _fetchProfiles([...onScreen, ...unknown.take(200)]);
     if (_cache.haveProfilesChanged) await _cache.write(() {});
   }
 
-  Future<void> sendReadPositions() => _mapConcurrently<void>(
-    _conversations.where((conv) => conv.pendingReadSeq > 0 && _writeBackoff.hasElapsed),
+  Future<void> sendReadPositions(void Function() onProgress) => _mapConcurrently<void>(
+    _cache.due.where((conv) => conv.pendingReadSeq > 0 && _writeBackoff.hasElapsed),
     (conv) async {
       final seq = conv.pendingReadSeq;
       try {
@@ -174,6 +177,7 @@ final class Fetcher {
         // A cluster that refuses writes may still answer reads.
         if (error.isRetryable) return _writeBackoff.start(max(1000, error.retryAfterMs));
       }
+      onProgress();
       await _cache.write(() {
         if (_cache.markStale(conv.id).pendingReadSeq == seq) conv.pendingReadSeq = 0;
       });
@@ -183,7 +187,7 @@ final class Fetcher {
   /// Refreshes stale conversations, individually or with one page of the list, and purges expired messages.
   Future<void> refreshConversations() async {
     final now = _cache.now;
-    var due = _conversations.where((conv) => (conv.isStale || conv.refreshAt <= now) && conv.refresh.hasElapsed);
+    var due = _cache.due.where((conv) => (conv.isStale || conv.refreshAt <= now) && conv.refresh.hasElapsed);
     final needsList = _cache.meta.isListStale || (_cache.meta.hasSkipped && listedAt == null) || due.length > batchSize;
     if (!needsList) _scan = null;
     if (needsList && _listCooldown.hasElapsed) _scan ??= _ListScan(_cache.meta.listChanges);
@@ -198,7 +202,7 @@ final class Fetcher {
     final (meta, nodeTime) = (_cache.meta, await _nodeTime());
     final (list, next) = await _fetchListPage(scan.next);
     await _fetchProfiles(_displayedUsers(list));
-    await _cache.write(() => _cache.mergeList(list, nodeTime));
+    await _merge(() => _cache.mergeList(list, nodeTime));
     scan.seen.addAll(list.map((summary) => summary.value.id));
     if (next != null) {
       scan.next = next;
@@ -216,7 +220,7 @@ final class Fetcher {
     final nodeTime = await _nodeTime();
     final summaries = await _fetchSummaries(conversations);
     await _fetchProfiles(_displayedUsers(summaries));
-    await _cache.write(() {
+    await _merge(() {
       final requested = {for (final conv in conversations) conv.id};
       requested.difference({for (final summary in summaries) summary.value.id}).forEach(_cache.drop);
       for (final summary in summaries) {
@@ -234,15 +238,16 @@ final class Fetcher {
       if (!isOlder) 'after': seq - 1 else if (seq < infinity) 'before': seq,
       'thread': ?thread,
       'limit': pageSize,
+      'mark': true,
     };
-    final page = await _connection.requestForConversation(conv.id, 'history', fields);
+    final page = _noteMark(await _connection.requestForConversation(conv.id, 'history', fields));
     // A missing thread does not mean that the conversation is gone, so treat it as an empty page.
     return page == null && thread == null ? null : Page(request, page ?? {});
   }
 
   Future<(List<Summary>, Object?)> _fetchListPage(Object? after) async {
     final fields = {'order': 'activity', 'times': true, 'after': ?after, 'limit': after == null ? pageSize : 200};
-    final page = await _connection.request('conversations', fields);
+    final page = _noteMark(await _connection.request('conversations', {...fields, 'mark': true}));
     final list = [for (final json in page.list<Json>('conversations')) Summary(json, page.integer('applied'))];
     return (list, page.flag('more') ? page['next'] : null);
   }
@@ -262,7 +267,22 @@ final class Fetcher {
   Future<int> _nodeTime() async => (await _connection.request('ping')).integer('server_time_ms');
 
   Iterable<ConversationRecord> _purgeable(int time) =>
-      _conversations.where((conv) => !conv.isStale && conv.purgeAt <= time);
+      _cache.due.where((conv) => !conv.isStale && conv.purgeAt <= time);
+
+  /// Commits responses together with their marks.
+  Future<void> _merge(void Function() change) => _cache.write(() {
+    _takeMarks();
+    change();
+  });
+
+  void _takeMarks() => _marks
+    ..forEach(_cache.meta.cover)
+    ..clear();
+
+  T _noteMark<T extends Json?>(T response) {
+    if (response != null) _marks.add({'mark': response['mark'], 'applied': response['applied']});
+    return response;
+  }
 
   /// Fetches the whole list, and then each stored conversation that it lacked: one that moves to the front between two
   /// page requests is on neither page.
@@ -281,7 +301,8 @@ final class Fetcher {
   Future<List<Summary>> _fetchSummaries(Iterable<ConversationRecord> conversations) async {
     final responses = await _mapConcurrently(
       conversations,
-      (conv) => _connection.requestForConversation(conv.id, 'conversation', {'times': true}),
+      (conv) =>
+          _connection.requestForConversation(conv.id, 'conversation', {'times': true, 'mark': true}).then(_noteMark),
     );
     return [for (final ok in responses.values.nonNulls) Summary(ok.object('conversation'), ok.integer('applied'))];
   }

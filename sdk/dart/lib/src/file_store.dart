@@ -2,10 +2,15 @@ import 'dart:io';
 import 'dart:isolate';
 import 'dart:typed_data';
 
+import 'exception.dart';
 import 'log_format.dart';
+import 'staged_files.dart';
 import 'store.dart';
 import 'store_lock.dart';
 import 'tree.dart';
+
+/// An empty file with this suffix marks a store whose logout has begun.
+const _logoutSuffix = '.roost-logout';
 
 /// One user's store: a copy-on-write B-tree in an append-only file with checksums. Records are read on demand.
 final class FileStore implements Store {
@@ -27,6 +32,7 @@ final class FileStore implements Store {
     await File(path).parent.create(recursive: true);
     await _lock.acquire(requestHandover: true);
     await _closeWriter();
+    if (await File('$path$_logoutSuffix').exists()) await _erase();
     await _remove('$path.new');
     if (!await File(path).exists()) return _reset(null, Node([]), 0);
     final reader = await File(path).open();
@@ -73,11 +79,17 @@ final class FileStore implements Store {
     try {
       await _writing;
       await _closeWriter();
-      if (erase) await Future.forEach([path, '$path.new', '$path.corrupt'], _remove);
+      if (erase) await _erase();
     } finally {
       _reset(null, Node([]), 0);
       _lock.release();
     }
+  }
+
+  Future<void> _erase() async {
+    await Future.forEach([path, '$path.new', '$path.corrupt'], _remove);
+    await Future.forEach([stagedSuffix, mediaSuffix], (suffix) => SideFolder(path, suffix).erase());
+    await _remove('$path$_logoutSuffix');
   }
 
   List<Slot> _read(Extent extent) => readNode(_reader!, extent);
@@ -100,7 +112,14 @@ final class FileStore implements Store {
         _compactAt = _length + _length ~/ 4;
       }
     }
-    await _append(root);
+    try {
+      await _append(root);
+    } on FileSystemException {
+      if (root == _committed) return;
+      // Only a new file reclaims the space of evicted messages.
+      await _closeWriter();
+      await _rewrite(root);
+    }
   }
 
   Future<void> _append(Node root) async {
@@ -182,3 +201,23 @@ final class FileStore implements Store {
 
 /// The lock of a [FileStore]. After releasing it, the store stays readable as a snapshot; reopen it before writing.
 StoreLock? lockOf(Store store) => store is FileStore ? store._lock : null;
+
+/// Marks a [FileStore] as logged out, so that it is erased even if this process ends first.
+void markLoggedOut(Store store) {
+  try {
+    if (store is FileStore) File('${store.path}$_logoutSuffix').createSync();
+  } on FileSystemException {
+    // The logout continues, and erases the store itself.
+  }
+}
+
+/// Erases the marked stores in [folder] that no client holds, best effort.
+Future<void> eraseLoggedOut(Directory folder) async {
+  final marks = folder.list().handleError((Object _) {}).where((file) => file.path.endsWith(_logoutSuffix));
+  for (final mark in await marks.toList()) {
+    final store = FileStore(mark.path.substring(0, mark.path.length - _logoutSuffix.length));
+    // Opening looks for the mark again, under the lock.
+    await succeeds(store._lock.acquire(requestHandover: false).then((_) => store.open()));
+    await succeeds(store.close(erase: false));
+  }
+}

@@ -98,6 +98,17 @@ final class Upload {
       RoostException('other', 'the response has no valid $header; a proxy may have removed it');
 }
 
+/// The route that downloads a file, with the context that grants access to it.
+Uri filePath(String id, {String? conversation, int? seq, String? profile, required bool thumbnail}) => Uri(
+  pathSegments: ['v1', 'files', id.replaceFirst('roost-file:', '')],
+  queryParameters: {
+    'conversation': ?conversation,
+    'seq': ?seq?.toString(),
+    'profile': ?profile,
+    'thumbnail': '$thumbnail',
+  },
+);
+
 /// The running downloads, by their partial file.
 final _downloads = <String, Future<void>>{};
 

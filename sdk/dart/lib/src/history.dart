@@ -60,7 +60,11 @@ final class OpenHistory implements History {
     if (!views.histories.contains(this)) return;
     // Fall back to the current conversation: when the peer is deleted, the conversation continues under a placeholder
     // user ID.
-    final conv = cache.find(_to, _conversation) ?? cache.conversations[window.conv?.id];
+    final candidates = changed?.map((id) => cache.conversations[id]).nonNulls;
+    final found = _to == null || candidates == null
+        ? cache.find(_to, _conversation)
+        : candidates.where((conv) => conv.peer == _to).firstOrNull;
+    final conv = found ?? cache.conversations[window.conv?.id];
     final isChanged = changed == null || conv != window.conv || changed.contains(conv?.id);
     if (conv != window.conv) window.attach(conv == null ? null : (cache.markDirty(conv.id)..openedAt = cache.now));
     var messages = timeline.value.messages;

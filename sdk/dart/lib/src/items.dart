@@ -49,18 +49,23 @@ extension Items on Cache {
     if (items.isEmpty || items.last.integer('seq') >= meta.after!) meta.replayAfter = null;
   }
 
-  /// Jumps to the queue's tail instead of applying a long backlog, and marks all cached conversations as outdated.
+  /// Jumps to the queue's tail instead of applying a long backlog, and marks the conversations as outdated that
+  /// it changed, or all if the node does not name them.
   void skipAhead(Json connected) {
     final cursor = connected.integer('cursor');
     meta
       ..replayAfter ??= meta.after ?? (cursor > 0 ? cursor : null)
-      ..advance(connected.integer('tail'), connected)
-      ..hasSkipped = true
-      ..isListStale = true;
-    for (final id in conversations.keys) {
+      ..advance(connected.integer('tail'), connected);
+    final changes = connected['changes'] as Json?;
+    this.log.add('skipping ahead, ${changes == null ? 'without' : 'with'} changes');
+    if (changes == null) meta.hasSkipped = meta.isListStale = true;
+    for (final id in changes?.list<String>('messages') ?? conversations.keys) {
       markStale(id)
         ..hasGap = true
         ..invalidate();
+    }
+    for (final id in changes?.list<String>('details') ?? <String>[]) {
+      markStale(id).invalidate();
     }
   }
 
@@ -112,7 +117,7 @@ extension Items on Cache {
     final Message(:seq, :thread) = received;
     final isOwn = received.sender == user;
     conv.validFrom = min(conv.validFrom, seq);
-    if (isOwn) conv.peer = dequeue(received.clientId)?.to ?? conv.peer;
+    if (isOwn) conv.peer = dequeue(received.clientId, seq > conv.clearedTo ? (conv, received) : null)?.to ?? conv.peer;
     if (!isOwn && thread == null && !received.system) conv.advanceReadPosition(received.sender, seq);
     final root = thread == null ? null : message(conv, thread);
     if (root != null && seq > root.integer('last_reply', 0)) {

@@ -30,7 +30,7 @@ enum Phase {
 
 /// The state of the connection.
 final class Status {
-  const Status(this.phase, {this.node, this.error});
+  const Status(this.phase, {this.node, this.error, this.isDurable = true});
 
   final Phase phase;
 
@@ -40,8 +40,11 @@ final class Status {
   /// The previous attempt's error, while connecting.
   final RoostException? error;
 
+  /// False while the store fails, as on a full disk. The client then works in memory, and loses that when it ends.
+  final bool isDurable;
+
   @override
-  String toString() => [phase.name, ?node, ?error].join(' ');
+  String toString() => [phase.name, ?node, ?error, if (!isDurable) 'not durable'].join(' ');
 }
 
 /// An event from the server. Later versions may add kinds.
@@ -126,7 +129,14 @@ typedef ForwardedFile = ({String id, String conversation, int seq});
 
 /// A message or change in the outbox. With an [error], it waits for `retry` or `discard`.
 final class Outgoing {
-  const Outgoing(this._fields, this.atMs, this.error, {this.operation = 'send', this.localFiles = const []});
+  const Outgoing(
+    this._fields,
+    this.atMs,
+    this.error, {
+    this.operation = 'send',
+    this.localFiles = const [],
+    this.isDurable = true,
+  });
 
   final Json _fields;
   final int atMs;
@@ -137,6 +147,9 @@ final class Outgoing {
 
   /// The outbox's own copies, which exist as long as this entry.
   final List<LocalFile> localFiles;
+
+  /// False while it is only in memory.
+  final bool isDurable;
 
   /// Whether this edit failed because the message had changed. `retry` then overwrites the version that the device has
   /// now.
@@ -189,6 +202,44 @@ final class Timeline {
 
   /// The other members' read positions, in conversations of up to 20 members.
   final Map<String, int> reads;
+}
+
+/// What the user is writing in a conversation. After a restore of the cluster, it refers to no message.
+final class Draft {
+  const Draft(this.body, {this.replyTo, this.edit});
+
+  /// Reads the stored form.
+  Draft.fromJson(Json json) : this(json.string('body'), replyTo: json['reply_to'] as int?, edit: json['edit'] as int?);
+
+  final String body;
+
+  /// The `seq` of the message that it replies to, or edits.
+  final int? replyTo, edit;
+
+  /// Converts to the stored form.
+  Json toJson() => {'body': body, 'reply_to': ?replyTo, 'edit': ?edit};
+}
+
+/// A row of the conversation list. It stays the same object until it changes.
+final class ListRow {
+  const ListRow(this.conversation, this.draft, this.pending, this.senders);
+
+  final Conversation conversation;
+  final Draft? draft;
+
+  /// Its waiting and failed messages, oldest first.
+  final List<Outgoing> pending;
+
+  /// The profiles of its stored messages' senders.
+  final Map<String, Profile> senders;
+}
+
+/// The first [rows] of the conversation list.
+final class ListWindow {
+  const ListWindow(this.rows, {required this.hasMore});
+
+  final List<ListRow> rows;
+  final bool hasMore;
 }
 
 /// A corrupt store was moved to [path]. [message] says what may be lost.

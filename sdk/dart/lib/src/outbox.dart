@@ -11,6 +11,7 @@ import 'model.dart';
 import 'records.dart';
 import 'session.dart';
 import 'staged_files.dart';
+import 'timing.dart';
 import 'transmission.dart';
 import 'value_stream.dart';
 import 'wire.dart';
@@ -42,6 +43,14 @@ final class Outbox {
 
   Future<Delivery> send(Json fields, List<LocalFile> files) async {
     final (entry, result) = await _enqueue({'fields': fields}, files, null);
+    // While the store fails, only a node's response or a later commit accepts the message.
+    if (!_cache.isCommitted(entry)) {
+      final waiting = CancelScope(_engine.scope);
+      await Future.any([
+        result,
+        _engine.until(() => _cache.isCommitted(entry) && _cache.outbox.containsKey(entry.clientId), waiting),
+      ]).whenComplete(() => waiting.end(closedError));
+    }
     return Delivery(entry.clientId, result.then(Sent.fromJson)..ignore());
   }
 
@@ -154,7 +163,7 @@ final class Outbox {
       while (true) {
         final lanes = inFlight.keys.map(_lane).toSet();
         final next = _entries.where((entry) => entry.error == null && entry.sent == null && lanes.add(_lane(entry)));
-        for (final entry in next.where((entry) => entry.isAccepted).toList()) {
+        for (final entry in next.where((entry) => entry.isReady).toList()) {
           if (inFlight.length >= batchSize) break;
           if (entry.needsUpload && inFlight.keys.where((other) => other.needsUpload).length >= _maxUploads) continue;
           inFlight[entry] = connection.scope.supervise(Transmission(_engine, session, entry).run()).whenComplete(() {
@@ -188,9 +197,9 @@ final class Outbox {
                 );
           if (failed != null) await discard(failed.clientId);
           if (files.isNotEmpty) {
-            json['local_files'] = await _cache.stagedFiles.add(
-              files,
-              sizeOf(_entries.expand((entry) => entry.localFiles)),
+            json['local_files'] = await _copy(files).onError<RoostException>(
+              (_, _) => _cache.media.sweep({}).then((_) => _copy(files)),
+              test: (error) => error.code == 'storage' && files.every((local) => local.file.existsSync()),
             );
           }
         } finally {
@@ -198,6 +207,9 @@ final class Outbox {
         }
         return _commit(_cache.newEntry(json)..earlier = earlier);
       });
+
+  Future<List<Json>> _copy(List<LocalFile> files) =>
+      _cache.stagedFiles.add(files, sizeOf(_entries.expand((entry) => entry.localFiles)));
 
   Future<(OutboxEntry, Future<Json>)> _commit(OutboxEntry entry) async {
     // If the message will be transmitted at once, record its first attempt now to save a second commit.
@@ -212,10 +224,13 @@ final class Outbox {
     } on RoostException {
       _results.remove(entry.clientId);
       await _cache.stagedFiles.remove(entry.localFiles);
-      await succeeds(_cache.write(() => _cache.dequeue(entry.clientId)));
+      // The store is corrupt or closed, so only memory may have the entry.
+      _cache.outbox.remove(entry.clientId);
       rethrow;
     }
-    return (entry..isAccepted = true, result);
+    entry.isReady = true;
+    _engine.signal();
+    return (entry, result);
   }
 
   Future<Json> _result(OutboxEntry entry) => (_results[entry.clientId] ??= Completer()).future..ignore();

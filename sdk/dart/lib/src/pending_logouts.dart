@@ -25,6 +25,7 @@ final class PendingLogouts {
 
   static String newName() => '${DateTime.now().millisecondsSinceEpoch}-${randomId()}.json';
 
+  /// Writes the file before its first wait, since the application may end at any moment.
   Future<void> save(String name, Meta meta, List<Uri> nodes) async {
     final logout = _unsaved[name] = {
       'version': 1,
@@ -36,12 +37,13 @@ final class PendingLogouts {
     if (_unsaved.length > _maxPending) _unsaved.remove(_unsaved.keys.first);
     if (_folder == null) return;
     try {
-      await _folder.create(recursive: true);
-      if (await _read(name) == null) await _file(name).writeAsString(jsonEncode(logout), flush: true);
+      final (file, bytes) = (_file(name)..createSync(recursive: true), utf8.encode(jsonEncode(logout)));
+      if (file.lengthSync() != bytes.length) file.writeAsBytesSync(bytes, flush: true);
       _unsaved.remove(name);
       await Future.forEach((await _names()).where((other) => other != name).skip(_maxPending - 1), _remove);
     } on FileSystemException {
       // The logout stays in memory, so this process can still send it.
+      await succeeds(_file(name).delete());
     }
   }
 

@@ -4,14 +4,17 @@ import 'dart:math';
 
 import 'exception.dart';
 import 'json.dart';
+import 'model.dart';
 import 'timing.dart';
 import 'window.dart';
 import 'wire.dart';
 
 const infinity = (1 << 53) - 1;
+const metaSpace = 0, outboxSpace = 1, conversationSpace = 2, inboxSpace = infinity;
 const pageSize = 50;
 const maxReceiptMembers = 20;
 const sortKeysPerMs = 1024;
+const _maxSenders = 64;
 const _undeliveredMs = 30 * Duration.millisecondsPerDay;
 
 bool isManaged(Object? summary) => switch (summary) {
@@ -39,6 +42,12 @@ final class ConversationRecord {
       isStale = json['stale'] != false,
       hasGap = json.flag('gap'),
       reads = Map.from(json['reads'] as Json? ?? {}),
+      senders = Map.from(json['senders'] as Json? ?? {}),
+      draft = json['draft'] == null ? null : Draft.fromJson(json.object('draft')),
+      media = {
+        for (final MapEntry(:key, :value) in (json['media'] as Json? ?? {}).entries)
+          key: Set.from(value as List<Object?>),
+      },
       bytes = json.integer('bytes', 0),
       openedAt = json.integer('opened_at', 0),
       floor = json.integer('floor', 0),
@@ -55,6 +64,13 @@ final class ConversationRecord {
   final refresh = Cooldown();
   final windows = <Window>[];
   Map<String, int> reads;
+  Draft? draft;
+
+  /// The most recent senders of the stored messages, each with its newest `seq`.
+  final Map<String, int> senders;
+
+  /// The names in the media cache, each with the messages that it was cached for.
+  final Map<String, Set<int>> media;
   Json? _source;
   Conversation? _parsed;
 
@@ -66,6 +82,9 @@ final class ConversationRecord {
 
   /// The size of the messages that the last eviction could not delete.
   var unevictableBytes = 0;
+
+  /// How much of [bytes] the cache's total includes.
+  var countedBytes = 0;
 
   /// Whether the members' read positions in [reads] were fetched on this connection.
   var hasFreshReceipts = false;
@@ -86,6 +105,9 @@ final class ConversationRecord {
   /// The users whose names the list shows.
   List<String> get displayedUsers => [?peer ?? _source?['with'] as String?, ?last?.string('sender')];
 
+  /// The users whose profiles are stored with this record.
+  Iterable<String> get namedUsers => displayedUsers.followedBy(senders.keys);
+
   /// Whether an acknowledgement would let the server delete `until_delivered` messages that this device has not
   /// fetched.
   bool get needsBackfill => retainedUpTo == infinity && validFrom > 1;
@@ -101,6 +123,13 @@ final class ConversationRecord {
     for (final window in windows) {
       window.invalidate(seq);
     }
+  }
+
+  void keepMedia(String name, int seq) => (media[name] ??= {}).add(seq);
+
+  void addSender(String user, int seq) {
+    senders[user] = max(seq, senders[user] ?? 0);
+    if (senders.length > _maxSenders) senders.remove(senders.entries.reduce((a, b) => a.value < b.value ? a : b).key);
   }
 
   void advanceReadPosition(String user, int seq) {
@@ -138,6 +167,9 @@ final class ConversationRecord {
     'stale': isStale,
     'gap': hasGap,
     'reads': reads,
+    if (senders.isNotEmpty) 'senders': senders,
+    'draft': ?draft?.toJson(),
+    if (media.isNotEmpty) 'media': media.map((name, seqs) => MapEntry(name, seqs.toList())),
     'bytes': bytes,
     'opened_at': openedAt,
     'floor': floor,
@@ -163,7 +195,7 @@ final class OutboxEntry {
       firstAttemptMs = json['tried_ms'] as int?,
       error = json['error'] == null ? null : RoostException.fromJson(json.object('error'));
 
-  final int key;
+  int key;
   final Json fields;
   final String operation, clientId;
   final List<Json> localFiles;
@@ -174,14 +206,20 @@ final class OutboxEntry {
   int? firstAttemptMs;
   RoostException? error;
 
-  /// False until its first commit has succeeded.
-  var isAccepted = true;
+  /// Whether it may be transmitted: false until its first commit has succeeded or failed.
+  var isReady = true;
+
+  /// The number of the transaction that first saved it; 0 if it was loaded from the store.
+  var transaction = 0;
 
   /// The response to this send on the current connection. It is not persisted.
   Sent? sent;
 
   /// Ending this cancels the entry's uploads.
   CancelScope? transfer;
+
+  /// The uploads that are running, or whose result no connection has taken yet.
+  Future<List<String>>? upload;
 
   /// The earlier calls in the same conversation, which must finish first.
   Future<void>? earlier;
@@ -220,16 +258,30 @@ final class Meta {
       writerId = json['turn'] as String?,
       after = json['after'] as int?,
       mark = json['mark'] as String?,
+      cacheMark = json['cache_mark'] as String?,
+      cacheApplied = json.integer('cache_applied', 0),
       applied = json.integer('applied', 0);
+
+  /// Reads a store's header, and refuses a newer store or another user's.
+  factory Meta.checked(Json json, String user) {
+    final stored = json.integer('version');
+    if (stored > version) {
+      throw RoostException('store_too_new', 'the store has version $stored, and this SDK reads $version');
+    }
+    if (json['user'] != user) {
+      throw RoostException('store_wrong_user', 'the store belongs to ${json['user']}, not $user');
+    }
+    return Meta(json);
+  }
 
   static const version = 2;
 
   final String user, device;
   Json limits;
-  int clockOffset, applied;
+  int clockOffset, applied, cacheApplied;
   bool isListStale, hasSkipped;
   int? after, replayAfter, ownerSince;
-  String? mark, logoutKey, writerId;
+  String? mark, cacheMark, logoutKey, writerId;
 
   /// Counts invalidations of the conversation list, to detect one that happens while the list is being fetched.
   var listChanges = 0;
@@ -243,6 +295,24 @@ final class Meta {
     if (source['logout_key'] == null) return;
     ownerSince = max(ownerSince ?? 0, source.integer('previous_owner_deleted_at_ms', 0));
   }
+
+  /// Takes the mark of a [response] whose rows or messages enter the cache, so that a restore that loses them is noticed.
+  void cover(Json response) {
+    final (mark, applied) = (response['mark'] as String?, response.integer('applied', 0));
+    if (mark != null && applied < cacheApplied) return;
+    cacheMark = mark;
+    cacheApplied = mark == null ? 0 : applied;
+  }
+
+  /// The fields of `connect` that identify the device and what it has.
+  Json connectFields(String token) => {
+    'token': token,
+    'device': {'id': device, 'kind': 'app'},
+    'after': ?after,
+    'mark': ?mark,
+    'cache_mark': ?cacheMark,
+    'applied': applied,
+  };
 
   Json toJson() => {
     'version': version,
@@ -258,6 +328,7 @@ final class Meta {
     'turn': ?writerId,
     'after': ?after,
     'mark': ?mark,
+    if (cacheMark != null) ...{'cache_mark': cacheMark, 'cache_applied': cacheApplied},
     'applied': applied,
   };
 }

@@ -88,6 +88,7 @@ extension Responses on Cache {
     for (final summary in summaries) {
       final conv = conversations[summary.value.id];
       if (conv == null) continue;
+      markDirty(conv.id);
       summary.value.retention == Retention.untilDelivered
           ? conv.retainAll()
           : retainUpTo(conv, summary.json.integer('delivered_to', 0));

@@ -2,15 +2,19 @@ import 'dart:async';
 import 'dart:convert';
 import 'dart:io';
 
+import 'attachments.dart';
 import 'cache.dart';
 import 'checks.dart';
+import 'conversation_list.dart';
 import 'engine.dart';
 import 'exception.dart';
 import 'file_store.dart';
 import 'files.dart';
 import 'history.dart';
 import 'http.dart';
+import 'inbox.dart';
 import 'json.dart';
+import 'media_cache.dart';
 import 'model.dart';
 import 'pending_logouts.dart';
 import 'records.dart';
@@ -35,8 +39,8 @@ final class Roost {
   /// your backend, initially and whenever a node rejects the last one. [device] is the ID for a new store, and random
   /// by default. [inBackground] starts as after [background]. [httpClient] is for your own certificates or proxy.
   ///
-  /// [cacheBytes] limits the stored messages that the server also has. With your own [Store], pass a [storePath] for this
-  /// user: local files and unfinished logouts are kept beside it.
+  /// [cacheBytes] limits the stored messages that the server also has, and [mediaBytes] the files of [media]. With your
+  /// own [Store], pass a [storePath] for this user: files and unfinished logouts are kept beside it.
   static Future<Roost> open({
     required List<String> nodes,
     required String user,
@@ -46,18 +50,22 @@ final class Roost {
     bool inBackground = false,
     HttpClient? httpClient,
     int cacheBytes = 8 << 20,
+    int mediaBytes = 64 << 20,
     String? storePath,
   }) async {
     if (![user, ?device].every(isId)) throw ArgumentError('user and device must have 1 to 64 bytes');
     RangeError.checkNotNegative(cacheBytes, 'cacheBytes');
+    RangeError.checkNotNegative(mediaBytes, 'mediaBytes');
     final path = store is FileStore ? store.path : storePath;
     final stagedFiles = StagedFiles(path, isTemporary: store is MemoryStore);
+    final media = MediaCache(path, mediaBytes, isTemporary: store is MemoryStore);
     final (http, cache) = (
       Http(nodes, httpClient, token),
-      Cache(store, user, device ?? randomId(), stagedFiles, cacheBytes),
+      Cache(store, user, device ?? randomId(), stagedFiles, media, cacheBytes),
     );
     final logouts = PendingLogouts(path == null ? null : File(path).parent, httpClient);
     try {
+      if (path != null) await eraseLoggedOut(File(path).parent);
       await cache.open();
       return Roost._(Engine(http, cache, logouts, lockOf(store), isInBackground: inBackground));
     } catch (_) {
@@ -68,8 +76,25 @@ final class Roost {
 
   /// Sends the pending offline logouts of the stores in [folder], and returns whether none is left. Every open client
   /// does this automatically, so call it only while nobody is signed in.
-  static Future<bool> finishLogouts(Directory folder, {HttpClient? httpClient}) =>
-      PendingLogouts(folder, httpClient).send(CancelScope(), [], (_) => true).onError<RoostException>((_, _) => false);
+  static Future<bool> finishLogouts(Directory folder, {HttpClient? httpClient}) async {
+    await eraseLoggedOut(folder);
+    final logouts = PendingLogouts(folder, httpClient);
+    return logouts.send(CancelScope(), [], (_) => true).onError<RoostException>((_, _) => false);
+  }
+
+  /// For a notification handler: stores what has arrived, and returns the new messages from other users. It loads no
+  /// list, uploads nothing and suppresses no notification. See [open] for the arguments.
+  ///
+  /// It fails with `signed_out` without a store, with `store_locked` while the application is in the foreground, and
+  /// with `timeout`. It returns nothing if the device is far behind.
+  static Future<List<MessageReceived>> receive({
+    required List<String> nodes,
+    required String user,
+    required Store store,
+    required FutureOr<String> Function() token,
+    Duration timeout = const Duration(seconds: 4),
+    HttpClient? httpClient,
+  }) => Receiver(Http(nodes, httpClient, token), store, user, timeout).run();
 
   /// The user's ID.
   String get user => _engine.cache.user;
@@ -87,7 +112,33 @@ final class Roost {
   ValueStream<bool> get isCatchingUp => _engine.connections.isCatchingUp;
 
   /// Pinned conversations first, and then the most recently active. Hidden ones are omitted.
-  ValueStream<List<Conversation>> get conversations => _engine.views.conversations;
+  ValueStream<List<Conversation>> get conversations => _engine.views.list.all;
+
+  /// The first [length] rows of [conversations], each with its draft and unsent messages.
+  ConversationList list({int length = pageSize}) {
+    _engine.scope.check();
+    return _engine.views.list.open(RangeError.checkValueInInterval(length, 1, infinity, 'length'));
+  }
+
+  /// The stored draft of a conversation.
+  Draft? draft(String conversation) => _engine.cache.conversations[conversation]?.draft;
+
+  /// Stores a conversation's draft on this device, or removes it.
+  Future<void> setDraft(String conversation, Draft? draft) => _engine.access.withStore(() {
+    final cache = _engine.cache;
+    checkMessage({'conversation': conversation, 'body': draft?.body}, _engine.limits, 0);
+    return cache.write(() => cache.markDirty(conversation).draft = draft);
+  });
+
+  /// A stored message's file at [index], or its [thumbnail], from the media cache. If it is not there, this downloads
+  /// it, until [cancel] completes. Open the file at once, and do not change it: the cache may delete it later.
+  Future<File> media(String conversation, int seq, {int index = 0, bool thumbnail = false, Future<void>? cancel}) {
+    RangeError.checkNotNegative(index, 'index');
+    return _transfer(cancel, (scope) => _engine.media(scope, conversation, seq, index, thumbnail: thumbnail));
+  }
+
+  /// The recent events as text, for a bug report. It has no content, names or tokens.
+  String debugLog() => '${_engine.cache.log}';
 
   /// The waiting and failed messages of all conversations.
   ValueStream<List<Outgoing>> get outbox => _engine.views.outbox;
@@ -108,7 +159,7 @@ final class Roost {
   /// The connected devices of each user in [watch], as last known.
   ValueStream<Map<String, Set<String>>> get presence => _engine.ephemeral.presence;
 
-  /// The profiles of the list's peers and last senders, even offline, and of the users in [watch].
+  /// The profiles of the list's peers and of stored messages' senders, even offline, and of the users in [watch].
   ValueStream<Map<String, Profile>> get profiles => _engine.views.profiles;
 
   /// Opens a [conversation], or the direct one with the user [to], from the store.
@@ -131,7 +182,7 @@ final class Roost {
   }
 
   /// Sends a message to a [conversation] or the user [to]. It completes once the message is in the outbox, even
-  /// offline.
+  /// offline. While the store fails, it completes once a node has the message, or the store works again.
   ///
   /// [bytes] is a binary body, instead of [body]. [files] come from [upload]. With [keepUnread], a reply in a [thread]
   /// leaves earlier messages unread. [localFiles] are copied into the outbox, which uploads them. A [streaming] message
@@ -195,9 +246,9 @@ final class Roost {
   /// Tells the other members that the user is typing. Call it at each keystroke.
   void sendTyping(String conversation) => _engine.ephemeral.sendTyping(conversation);
 
-  /// Keeps [presence] and [profiles] current for up to 1,000 users, instead of the previous ones.
+  /// Keeps [presence] and [profiles] current for up to 5,000 users, instead of the previous ones.
   void watch(Set<String> users) {
-    if (users.length > 1000 || !users.every(isId)) throw ArgumentError('watch takes up to 1,000 IDs of 1 to 64 bytes');
+    if (users.length > 5000 || !users.every(isId)) throw ArgumentError('watch takes up to 5,000 IDs of 1 to 64 bytes');
     _engine.ephemeral.watched = users.toList();
     _engine.signal();
   }
@@ -243,15 +294,7 @@ final class Roost {
     void Function(int received)? onProgress,
     Future<void>? cancel,
   }) {
-    final path = Uri(
-      pathSegments: ['v1', 'files', id.replaceFirst('roost-file:', '')],
-      queryParameters: {
-        'conversation': ?conversation,
-        'seq': ?seq?.toString(),
-        'profile': ?profile,
-        'thumbnail': '$thumbnail',
-      },
-    );
+    final path = filePath(id, conversation: conversation, seq: seq, profile: profile, thumbnail: thumbnail);
     return _transfer(cancel, (scope) => downloadFile(_engine.http, scope, path, target, onProgress));
   }
 
@@ -286,11 +329,13 @@ final class Roost {
   /// progress.
   Future<void> sync({Duration timeout = const Duration(seconds: 25)}) => _engine.sync(timeout);
 
-  /// Enters background mode, in which new messages cause push notifications. Once nothing is left to send, the client
-  /// disconnects and releases the store.
+  /// Enters background mode, in which new messages cause push notifications. Once nothing is left to send, or after 25 s
+  /// without progress, the client disconnects and releases the store.
   void background() {
-    _engine.isInBackground = true;
-    _engine.signal();
+    _engine
+      ..isInBackground = true
+      ..noteProgress()
+      ..signal();
   }
 
   /// Connects at once, and stays connected.
@@ -300,7 +345,9 @@ final class Roost {
   }
 
   /// Call it when the network changes: dead connections and transfers are replaced at once. It also works in the background.
-  void reconnect() => _engine.connections.wake();
+  void reconnect() => _engine
+    ..noteProgress()
+    ..connections.wake();
 
   /// Closes the client and its streams. The next client that opens this store sends what is left in the outbox.
   Future<void> close() => _engine.close();

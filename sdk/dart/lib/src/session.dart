@@ -35,24 +35,26 @@ final class Session {
   /// the push notification.
   var _displayedSeq = 0;
 
-  /// The newest item that is durable.
+  /// The newest item whose commit has succeeded, or has failed while the cache is not durable.
   int committed;
 
   Iterable<ConversationRecord> get _conversations => _engine.cache.conversations.values;
 
   Meta get _meta => _engine.cache.meta;
-  Iterable<ConversationRecord> get _toBackfill => _conversations.where((conv) => conv.needsBackfill);
-  bool get _canAcknowledge => _displayedSeq > _acknowledged && !_meta.hasSkipped && _toBackfill.isEmpty;
+  Iterable<ConversationRecord> get _toBackfill => _engine.cache.due.where((conv) => conv.needsBackfill);
+  bool get _canAcknowledge =>
+      _displayedSeq > _acknowledged && _engine.cache.isDurable && !_engine.cache.isSkipping && _toBackfill.isEmpty;
   bool get _isWindowFull => committed >= max(_start, _acknowledged) + itemWindow;
 
-  /// Runs the loop. Returns when unacknowledged items fill the flow-control window in the background, which stops all
-  /// pushes on this connection.
+  /// Runs the loop. Returns when unacknowledged items fill the flow-control window and cannot be acknowledged
+  /// soon, which stops all pushes on this connection.
   Future<void> run() async {
     while (true) {
       final changed = _engine.nextChange;
       await _applyItems();
       if (_ackCooldown.hasElapsed || _displayedSeq - _acknowledged >= _ackItems) _acknowledge().ignore();
-      if (_engine.isInBackground && _isWindowFull) return;
+      if (_isWindowFull && (_engine.isInBackground || !_engine.cache.isDurable || _engine.events.isBehind)) return;
+      if (_engine.cache.isMemoryFull) throw memoryFullError;
       try {
         if (_fetchBackoff.hasElapsed) await _fetchMissing();
       } on RoostException catch (error) {
@@ -76,6 +78,7 @@ final class Session {
     final cache = _engine.cache;
     if (_inbox.isNotEmpty) {
       await cache.write(() {
+        if (_engine.events.isBehind) _meta.replayAfter ??= _meta.after;
         for (final push in _inbox) {
           cache.applyPush(push, (event) => _engine.pendingEvents.add((event, shouldEmit: _meta.replayAfter == null)));
         }
@@ -111,23 +114,28 @@ final class Session {
     final Engine(:cache, :views, :connections) = _engine;
     await _fetcher.fetchPages(views.histories.map((history) => history.window.missingPage).nonNulls);
     if (connection.isCaughtUp) {
-      await _fetcher.sendReadPositions();
+      await _fetcher.sendReadPositions(_engine.noteProgress);
       await _fetcher.refreshConversations();
       await cache.evict();
-      await _fetcher.fetchReceipts();
+      final open = {for (final history in views.histories) ?history.window.conv};
+      await _fetcher.fetchReceipts(open);
       await _fetcher.refreshProfiles([
-        for (final summary in views.conversations.value.take(pageSize)) ?cache.conversations[summary.id],
-        for (final history in views.histories) ?history.window.conv,
+        if (!_engine.isInBackground) ...[
+          for (final summary in views.list.all.value.take(pageSize))
+            ...?cache.conversations[summary.id]?.displayedUsers,
+          ...open.expand((conv) => conv.namedUsers),
+        ],
       ]);
       if (connections.isCatchingUp.value && !_meta.isListStale && connections.session == this) {
         connections.isCatchingUp.value = false;
       }
     }
     if (_meta.hasSkipped) return _finishSkipping();
+    if (cache.isSkipping) return;
     await _fetcher.fetchPages(
       _toBackfill.map((conv) => (conv: conv, thread: null, seq: conv.validFrom, isOlder: true)),
     );
-    if (_meta.replayAfter case final after?) await _replay(after);
+    if (_meta.replayAfter case final after? when !_engine.events.isBehind) await _replay(after);
   }
 
   /// Allows acknowledgements again after skipping a backlog, once every conversation's retention is known. A

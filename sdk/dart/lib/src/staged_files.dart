@@ -6,6 +6,7 @@ import 'json.dart';
 import 'model.dart';
 
 const _maxFileBytes = 100 << 20, _maxTotalBytes = 256 << 20;
+const stagedSuffix = '.files', mediaSuffix = '.media';
 
 /// The records of local files, and those of their thumbnails.
 Iterable<Json> withThumbnails(Iterable<Json> files) => files.expand(
@@ -17,16 +18,47 @@ Iterable<Json> withThumbnails(Iterable<Json> files) => files.expand(
 
 int sizeOf(Iterable<Json> files) => withThumbnails(files).fold(0, (sum, file) => sum + file.integer('size'));
 
-/// Private copies of the files attached to unsent messages, so that uploads do not depend on the originals. Each copy
-/// is named after its upload's `client_id`.
-final class StagedFiles {
-  StagedFiles(String? storePath, {required this.isTemporary})
-    : _folder = storePath == null ? null : Directory('$storePath.files');
+/// The extension of a file's name, with its dot, if it is safe in a path. The players of iOS need it.
+String extensionOf(String name) => RegExp(r'\.[A-Za-z0-9]{1,16}$').stringMatch(name) ?? '';
+
+/// A folder beside the store, or a temporary one for a store in memory.
+final class SideFolder {
+  SideFolder(String? storePath, String suffix, {this.isTemporary = false})
+    : _folder = storePath == null ? null : Directory('$storePath$suffix');
 
   final bool isTemporary;
   Directory? _folder;
 
-  File fileOf(Json record) => File('${_folder?.path}/${record['client_id']}');
+  File file(String name) => File('${_folder?.path}/$name');
+
+  Future<void> create() async {
+    if (isTemporary) _folder ??= Directory.systemTemp.createTempSync('roost');
+    await (_folder ?? (throw ArgumentError('files need storePath with this store'))).create(recursive: true);
+  }
+
+  Future<List<String>> names() async => [
+    ...?await _folder?.list().handleError((Object _) {}).map((file) => file.path.split('/').last).toList(),
+  ];
+
+  /// Deletes a file, best effort.
+  Future<void> remove(String name) async {
+    if (_folder != null) await succeeds(file(name).delete());
+  }
+
+  Future<void> erase() async {
+    if (await _folder?.exists() ?? false) await _folder?.delete(recursive: true);
+  }
+}
+
+/// Private copies of the files attached to unsent messages, so that uploads do not depend on the originals. Each copy
+/// is named after its upload's `client_id`, and keeps its extension.
+final class StagedFiles {
+  StagedFiles(String? storePath, {required bool isTemporary})
+    : folder = SideFolder(storePath, stagedSuffix, isTemporary: isTemporary);
+
+  final SideFolder folder;
+
+  File fileOf(Json record) => folder.file(_nameOf(record));
 
   LocalFile describe(Json record) => LocalFile(
     fileOf(record),
@@ -45,8 +77,7 @@ final class StagedFiles {
     if (used + sizeOf(records) > _maxTotalBytes) {
       throw const RoostException('outbox_full', 'the files in the outbox would exceed 256 MiB');
     }
-    if (isTemporary) _folder ??= await Directory.systemTemp.createTemp('roost');
-    await (_folder ?? (throw ArgumentError('local files need storePath with this store'))).create(recursive: true);
+    await folder.create();
     try {
       await Future.forEach(sources.entries, (entry) => _copy(entry.value, entry.key));
       return records;
@@ -58,23 +89,20 @@ final class StagedFiles {
 
   /// Deletes copies, best effort. [sweep] removes any that remain.
   Future<void> remove(Iterable<Json> records) =>
-      Future.forEach(withThumbnails(records), (record) => succeeds(fileOf(record).delete()));
+      Future.forEach(withThumbnails(records), (record) => folder.remove(_nameOf(record)));
 
   /// Deletes every copy that is not in [records].
   Future<void> sweep(Iterable<Json> records) async {
-    final referenced = withThumbnails(records).map((record) => record['client_id']).toSet();
-    for (final file in await _folder?.list().handleError((Object _) {}).toList() ?? <File>[]) {
-      if (!referenced.contains(file.path.split('/').last)) await succeeds(file.delete());
-    }
+    final referenced = withThumbnails(records).map(_nameOf).toSet();
+    await Future.forEach((await folder.names()).where((name) => !referenced.contains(name)), folder.remove);
   }
 
-  Future<void> erase() async {
-    if (await _folder?.exists() ?? false) await _folder?.delete(recursive: true);
-  }
+  String _nameOf(Json record) => '${record['client_id']}${record['extension'] ?? ''}';
 
   Future<Json> _record(LocalFile file, Map<Json, File> sources) async {
     final Json record = {
       'client_id': randomId(),
+      'extension': [file.file.path, file.name].map(extensionOf).where((found) => found.isNotEmpty).firstOrNull,
       'size': await file.file.length(),
       'name': file.name,
       'content_type': file.contentType,

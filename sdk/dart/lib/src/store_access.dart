@@ -6,7 +6,7 @@ import 'store_lock.dart';
 
 /// Lets several clients, such as the app and its push handler, take turns holding one store. A background client
 /// releases the lock when it is idle or another client asks, and reacquires it when it has work. This class also
-/// replaces a corrupt store. See "In the background" in docs/clients.md.
+/// replaces a corrupt store, and retries a failing one. See "In the background" in docs/clients.md.
 final class StoreAccess {
   StoreAccess(this._engine, this._lock);
 
@@ -14,6 +14,9 @@ final class StoreAccess {
   final StoreLock? _lock;
   var _acquired = Completer<void>()..complete();
   var _activeCalls = 0;
+
+  /// Whether a store that could not be opened at the start is open now.
+  var _canAdopt = false;
 
   bool get isHeld => _acquired.isCompleted;
   bool get isInUse => _activeCalls > 0;
@@ -23,6 +26,7 @@ final class StoreAccess {
   Future<T> withStore<T>(FutureOr<T> Function() action) async {
     _engine.scope.check();
     _activeCalls++;
+    _engine.noteProgress();
     _engine.signal();
     try {
       await _acquired.future;
@@ -39,12 +43,15 @@ final class StoreAccess {
       while (true) {
         if (_lock?.wasContended ?? false) connections.expectLateConnect();
         while (!_mustRelease()) {
-          await _engine.scope.sleepUntil(250, _engine.nextChange, timed: _engine.isInBackground && _lock != null);
+          final isPolling = !cache.isDurable || (_engine.isInBackground && _lock != null);
+          await _engine.scope.sleepUntil(250, _engine.nextChange, timed: isPolling);
+          if (!cache.isRetryDue || _canAdopt) continue;
+          cache.isOpen ? await succeeds(cache.write(() {})) : _canAdopt = await cache.probeStore();
         }
         _acquired = Completer()..future.ignore();
         _engine.signal();
         await _engine.until(() => connections.isIdle);
-        if (cache.corruption == null) await cache.release();
+        if (cache.corruption == null && !_canAdopt) await cache.release();
         while (!await _resume()) {
           await _engine.scope.sleep(500);
         }
@@ -57,12 +64,15 @@ final class StoreAccess {
   }
 
   bool _mustRelease() {
-    if (_engine.cache.corruption != null) return !isInUse;
+    final cache = _engine.cache;
+    if (cache.corruption != null || _canAdopt) return !isInUse;
+    if (_lock == null || !cache.isOpen) return false;
     try {
-      _lock?.isInForeground = !_engine.isInBackground;
-      return _lock != null &&
-          !_isUrgent &&
-          ((!_engine.hasWork && _engine.connections.isIdle) || _lock.isHandoverRequested);
+      _lock.isInForeground = !_engine.isInBackground;
+      if (_isUrgent) return false;
+      // Releasing the store drops what is only in memory.
+      if (!cache.isDurable) return cache.outbox.values.every(cache.isCommitted) && _lock.isHandoverRequested;
+      return (!_engine.hasWork && _engine.connections.isIdle) || _lock.isHandoverRequested;
     } on Exception {
       // The process may have no free file descriptor. The next check tries again.
       return false;
@@ -72,7 +82,10 @@ final class StoreAccess {
   Future<bool> _resume() async {
     final cache = _engine.cache;
     try {
-      if (_lock != null && !_lock.isHeld) {
+      if (_canAdopt) {
+        _canAdopt = false;
+        await cache.adoptStore();
+      } else if (_lock != null && !_lock.isHeld) {
         await _engine.until(() => isInUse || _engine.hasWork);
         // Leftover background work never requests a handover, so that two clients do not keep interrupting each other.
         if (!_isUrgent && await onDisk(() async => _lock.isHandoverRequested)) return false;

@@ -23,14 +23,14 @@ final class StoreLock {
   }
 
   /// Takes the lock, or throws `store_locked`. With [requestHandover], it requests a handover from a background holder,
-  /// and waits for that.
-  Future<void> acquire({required bool requestHandover}) async {
-    final (deadline, grace) = (Cooldown()..start(10000), Cooldown()..start(300));
+  /// and waits up to [waitMs] for that.
+  Future<void> acquire({required bool requestHandover, int waitMs = 10000}) async {
+    final (deadline, grace) = (Cooldown()..start(waitMs), Cooldown()..start(300));
     ExclusiveLock? request;
     // Probing creates both files. Do that now, since the disk may be full later.
     ['wanted', 'foreground'].forEach(_isLocked);
     try {
-      wasContended = false;
+      if (!isHeld) wasContended = false;
       while ((_held ??= ExclusiveLock.acquire('$_path.lock')) == null) {
         if (!_isLocked('foreground')) grace.start(300);
         if (!requestHandover || deadline.hasElapsed || grace.hasElapsed) throw lockedError;

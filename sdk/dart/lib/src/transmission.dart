@@ -14,6 +14,11 @@ import 'wire.dart';
 /// For each operation, the error which on a retry means that an earlier attempt succeeded.
 const _alreadyAppliedErrors = {'recall': 'not_found', 'leave': 'not_a_member'};
 
+const _unconfirmed = RoostException(
+  'unconfirmed',
+  'the message may have been stored, and it is too late to repeat it safely',
+);
+
 /// Transmits one outbox entry on one connection: uploads its files, sends its request, and records the outcome.
 final class Transmission {
   Transmission(this._engine, this._session, this._entry)
@@ -42,6 +47,7 @@ final class Transmission {
       return;
     }
     if (ok == null) return;
+    _engine.noteProgress();
     if (_entry.isSend) {
       final sent = Sent.fromJson(ok);
       if (!_cache.conversations.containsKey(sent.conversation)) {
@@ -61,7 +67,11 @@ final class Transmission {
   }
 
   Future<Json?> _request() async {
-    final uploaded = _isQueued && _entry.needsUpload ? await _upload() : null;
+    // A failing store may have lost the time of an earlier attempt.
+    if (_entry.firstAttemptMs == null && _isTooOld(_entry.atMs)) {
+      if (await _findInHistory(_entry.atMs) case final found?) return found;
+    }
+    final uploaded = _isQueued && _entry.needsUpload ? await _awaitUpload() : null;
     if (_isQueued && (uploaded != null || _entry.firstAttemptMs == null)) {
       _entry
         ..uploaded = uploaded ?? _entry.uploaded
@@ -69,9 +79,7 @@ final class Transmission {
       await _connection.scope.supervise(_cache.write(() => _cache.save(_entry)));
     }
     if (!_isQueued) return null;
-    if (_entry.isSend && _cache.now - _entry.firstAttemptMs! >= _engine.limits.dedupWindowMs * 0.95) {
-      return _findInHistory();
-    }
+    if (_isTooOld(_entry.firstAttemptMs!)) return await _findInHistory(_entry.firstAttemptMs!) ?? (throw _unconfirmed);
     try {
       return await _connection.request(_entry.operation, _entry.request);
     } on RoostException catch (error) {
@@ -84,15 +92,41 @@ final class Transmission {
     }
   }
 
+  bool _isTooOld(int attemptMs) => _entry.isSend && _cache.now - attemptMs >= _engine.limits.dedupWindowMs * 0.95;
+
+  /// Starts the entry's uploads, or joins those that an earlier connection started.
+  Future<List<String>> _awaitUpload() async {
+    _hasUploaded = true;
+    try {
+      return await _connection.scope.wait(_entry.upload ??= _upload());
+    } on RoostException catch (error) {
+      // A rejected token fails the connection, not the message.
+      if (error.code == 'unauthorized') {
+        _entry.upload = null;
+        _connection.scope.end(error);
+      }
+      rethrow;
+    } finally {
+      if (_connection.scope.reason == null) _entry.upload = null;
+    }
+  }
+
   Future<List<String>> _upload() async {
-    final scope = _entry.transfer = CancelScope(_connection.scope);
+    final scope = _entry.transfer = CancelScope(_engine.scope);
+    _engine
+      ..noteProgress()
+      ..until(() => !_engine.needsConnection || !_isQueued, scope).then((_) => scope.end('suspended')).ignore();
     final (progress, total) = (_engine.outbox.progress, sizeOf(_entry.localFiles));
     var uploadedBytes = 0;
-    void report(int sent, int _) =>
-        progress.value = {...progress.value, _entry.clientId: total == 0 ? 1 : (uploadedBytes + sent) / total};
+    void report(int sent, int _) {
+      _engine.noteProgress();
+      progress.value = {...progress.value, _entry.clientId: total == 0 ? 1 : (uploadedBytes + sent) / total};
+    }
+
     Future<String> upload(Json record) async {
       final metadata = {...record, if (record['thumbnail'] case final Json preview) 'thumbnail': await upload(preview)}
-        ..remove('size');
+        ..remove('size')
+        ..remove('extension');
       final file = await Upload(_engine.http, scope, metadata).run(_cache.stagedFiles.fileOf(record), report);
       if (file.size != record['size']) throw const RoostException('storage', 'the copy of a local file is damaged');
       uploadedBytes += file.size;
@@ -100,13 +134,9 @@ final class Transmission {
     }
 
     try {
-      _hasUploaded = true;
       return [for (final record in _entry.localFiles) await upload(record)];
-    } on RoostException catch (error) {
-      // A rejected token fails the connection, not the message.
-      if (error.code == 'unauthorized') _connection.scope.end(error);
-      rethrow;
     } finally {
+      _entry.transfer = null;
       scope.end(closedError);
       progress.value = {...progress.value}..remove(_entry.clientId);
     }
@@ -114,8 +144,8 @@ final class Transmission {
 
   /// Looks for the message in the history instead of resending it, since the server's deduplication window may have
   /// passed.
-  Future<Json> _findInHistory() async {
-    await _engine.until(() => _connection.isCaughtUp && !_cache.meta.hasSkipped, _connection.scope);
+  Future<Json?> _findInHistory(int sinceMs) async {
+    await _engine.until(() => _connection.isCaughtUp && !_cache.isSkipping, _connection.scope);
     final id = _entry.conversation ?? _cache.find(_entry.to, null)?.id;
     for (int? before; id != null;) {
       final page = await _connection.requestForConversation(id, 'history', {'before': ?before});
@@ -125,14 +155,11 @@ final class Transmission {
           .where((message) => message.clientId == _entry.clientId && message.sender == _cache.user)
           .firstOrNull;
       if (found != null) return sendResponse(id, found, duplicate: true);
-      if (!more || messages.isEmpty || messages.first.atMs < _entry.firstAttemptMs! - Duration.millisecondsPerHour) {
+      if (!more || messages.isEmpty || messages.first.atMs < sinceMs - Duration.millisecondsPerHour) {
         break;
       }
       before = messages.first.seq;
     }
-    throw const RoostException(
-      'unconfirmed',
-      'the message may have been stored, and it is too late to repeat it safely',
-    );
+    return null;
   }
 }

@@ -1,6 +1,7 @@
 import 'dart:math';
 
 import 'cache.dart';
+import 'conversation_list.dart';
 import 'exception.dart';
 import 'history.dart';
 import 'items.dart';
@@ -16,7 +17,7 @@ final class Views {
   Views(this._cache);
 
   final Cache _cache;
-  final conversations = MutableValueStream<List<Conversation>>(const []);
+  late final list = ListOrder(_shown, _row);
   final outbox = MutableValueStream<List<Outgoing>>(const []);
   final pendingChanges = MutableValueStream<List<Outgoing>>(const []);
   final profiles = MutableValueStream<Map<String, Profile>>(const {});
@@ -25,6 +26,9 @@ final class Views {
 
   /// The pending edits, recalls, reactions and leaves, by conversation.
   var _changes = <String, List<OutboxEntry>>{};
+
+  /// The unsent messages, by their `to` and `conversation`.
+  var _pending = <(String?, String?), List<Outgoing>>{};
 
   /// Updates the views of the conversations with the [changed] IDs, or of all if that is null.
   void publish(Set<String>? changed) {
@@ -41,14 +45,17 @@ final class Views {
           if (value != null) key: Profile.fromJson(value),
       };
     }
-    if (changed == null || changed.isNotEmpty) {
-      final listed = _cache.conversations.values.where(_isListed).toList()..sort(_order);
-      conversations.value = List.unmodifiable(listed.map((conv) => conv.shown(_last(conv))));
-    }
+    final hadPending = outbox.value.isNotEmpty;
     for (final view in [outbox, pendingChanges]) {
       final entries = _cache.outbox.values.where((entry) => entry.isSend == (view == outbox));
       if (view.value.isNotEmpty || entries.isNotEmpty) view.value = List.unmodifiable(entries.map(_outgoing));
     }
+    _pending = {};
+    for (final entry in outbox.value) {
+      (_pending[(entry.to, entry.conversation)] ??= []).add(entry);
+    }
+    list.update(_cache.conversations, changed);
+    if (hadPending || _pending.isNotEmpty) list.updatePending((conv) => _pendingIn(conv).isNotEmpty);
     for (final history in histories) {
       history.update(changed);
     }
@@ -103,7 +110,7 @@ final class Views {
   }
 
   void close() {
-    conversations.close();
+    list.close();
     outbox.close();
     pendingChanges.close();
     profiles
@@ -112,6 +119,20 @@ final class Views {
     while (histories.isNotEmpty) {
       histories.first.close();
     }
+  }
+
+  Conversation? _shown(ConversationRecord conv) => _isListed(conv) ? conv.shown(_last(conv)) : null;
+
+  ListRow _row(ConversationRecord conv, Conversation shown) => ListRow(
+    shown,
+    conv.draft,
+    List.unmodifiable(_pendingIn(conv)),
+    Map.unmodifiable({for (final user in conv.senders.keys) user: ?profiles.value[user]}),
+  );
+
+  Iterable<Outgoing> _pendingIn(ConversationRecord conv) {
+    final entries = {...?_pending[(conv.peer, null)], ...?_pending[(null, conv.id)]};
+    return entries.length < 2 ? entries : outbox.value.where(entries.contains);
   }
 
   bool _isListed(ConversationRecord conv) =>
@@ -135,11 +156,7 @@ final class Views {
     entry.atMs,
     entry.error,
     operation: entry.operation,
+    isDurable: _cache.isCommitted(entry),
     localFiles: entry.localFiles.map(_cache.stagedFiles.describe).toList(),
   );
-
-  int _order(ConversationRecord a, ConversationRecord b) {
-    if (a.summary!.pinned != b.summary!.pinned) return a.summary!.pinned ? -1 : 1;
-    return a.sortKey == b.sortKey ? a.id.compareTo(b.id) : b.sortKey.compareTo(a.sortKey);
-  }
 }
