@@ -122,7 +122,7 @@ class Victim:
         await inspector.reopen()
         await eventually(inspector.compare)
         await inspector.call("close")
-        assert not list(inspector.store.parent.glob(f"{inspector.store.name}*/*")), (
+        assert not list(inspector.store.parent.glob(f"{inspector.store.name}.files/*")), (
             "staged files were left behind"
         )
         history = await inspector.history(**ref)

@@ -110,9 +110,12 @@ async def scrolled_back(rig: Rig) -> Figures:
 
 
 async def short_connections(rig: Rig) -> Figures:
-    """The most of three notifications, and of three returns to the app, with 500 groups."""
+    """The most of three notifications, and of three returns to the app, with 500 chats."""
     wire = rig.use_tcp_proxy()
-    await rig.fill(await rig.groups(500), 1)
+    await rig.fill(await rig.groups(450), 1)
+    for peer in (f"{rig.peer}-{n}" for n in range(49)):
+        await rig.act(peer, "set_profile", name=peer, picture=f"https://example.com/{peer:x<60}")
+        await rig.act(peer, "send", to=rig.user, body="hello")
     await rig.begin()
     notifications, returns = [], []
     for _ in range(3):

@@ -60,6 +60,9 @@ final class Engine {
   late final views = Views(cache);
   late final ephemeral = EphemeralState(this);
   late final connections = ConnectionManager(this);
+
+  /// Runs after the list's profiles were refreshed, so that a return to the application need not read them again.
+  final listProfilesPause = Cooldown();
   bool isInBackground;
   var isLoggingOut = false;
 

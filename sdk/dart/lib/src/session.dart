@@ -12,6 +12,7 @@ import 'timing.dart';
 
 const itemWindow = 1024;
 const _ackItems = 128, _minReplayLimit = 16, _maxReplayLimit = 500;
+const _listProfilesMs = 10 * Duration.millisecondsPerMinute;
 
 /// The sync loop of one connection: applies the items pushed from the user's delivery queue, acknowledges them, and
 /// fetches whatever is stale or missing. See "The loop" in docs/clients.md.
@@ -20,6 +21,7 @@ final class Session {
     : _fetcher = Fetcher(_engine.cache, connection),
       _tail = connected.integer('tail'),
       _start = committed,
+      _refreshesList = _engine.listProfilesPause.hasElapsed,
       _acknowledged = min(connected.integer('cursor'), committed);
 
   final Connection connection;
@@ -27,6 +29,7 @@ final class Session {
   final Fetcher _fetcher;
   final List<Json> _inbox;
   final int _tail, _start;
+  final bool _refreshesList;
   final _ackCooldown = Cooldown(), _fetchBackoff = Cooldown();
   int _acknowledged;
   var _replayLimit = _minReplayLimit;
@@ -119,13 +122,7 @@ final class Session {
       await cache.evict();
       final open = {for (final history in views.histories) ?history.window.conv};
       await _fetcher.fetchReceipts(open);
-      await _fetcher.refreshProfiles([
-        if (!_engine.isInBackground) ...[
-          for (final summary in views.list.all.value.take(pageSize))
-            ...?cache.conversations[summary.id]?.displayedUsers,
-          ...open.expand((conv) => conv.namedUsers),
-        ],
-      ]);
+      await _refreshProfiles(open);
       if (connections.isCatchingUp.value && !_meta.isListStale && connections.session == this) {
         connections.isCatchingUp.value = false;
       }
@@ -136,6 +133,16 @@ final class Session {
       _toBackfill.map((conv) => (conv: conv, thread: null, seq: conv.validFrom, isOlder: true)),
     );
     if (_meta.replayAfter case final after? when !_engine.events.isBehind) await _replay(after);
+  }
+
+  Future<void> _refreshProfiles(Set<ConversationRecord> open) async {
+    final Engine(:cache, :views, :isInBackground) = _engine;
+    final listed = _refreshesList && !isInBackground ? views.list.all.value.take(pageSize) : null;
+    await _fetcher.refreshProfiles([
+      ...?listed?.expand((summary) => cache.conversations[summary.id]?.displayedUsers ?? []),
+      if (!isInBackground) ...open.expand((conv) => conv.namedUsers),
+    ]);
+    if (listed != null && _engine.listProfilesPause.hasElapsed) _engine.listProfilesPause.start(_listProfilesMs);
   }
 
   /// Allows acknowledgements again after skipping a backlog, once every conversation's retention is known. A
