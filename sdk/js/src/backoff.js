@@ -17,3 +17,27 @@ export const within = (ms, promise) =>
     const timer = setTimeout(() => resolve(undefined), ms)
     promise.then(resolve, () => resolve(undefined)).then(() => clearTimeout(timer))
   })
+
+/** Work in the background ends after this many milliseconds without progress. */
+const EFFORT_MS = 25_000
+
+/** Whether to keep trying. In the background that ends without progress, until a new call or another network. */
+export class Effort {
+  isInBackground = false
+  #since
+  #now
+
+  /** @param {() => number} now */
+  constructor(now) {
+    this.#now = now
+    this.#since = now()
+  }
+
+  get isSpent() {
+    return this.isInBackground && this.#now() - this.#since > EFFORT_MS
+  }
+
+  renew() {
+    this.#since = this.#now()
+  }
+}

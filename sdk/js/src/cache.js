@@ -17,6 +17,8 @@ export const DEFAULT_LIMIT = 8 * 2 ** 20
 export const NEVER = Number.MAX_SAFE_INTEGER
 /** The newest messages of each conversation, about one screen, are evicted last. */
 const SCREEN = 50
+/** A full store lowers the limit at most to the first size, and takes no screen's messages below the second. */
+const [MIN_LIMIT, MIN_SCREENS] = [2 ** 20, 2 ** 16]
 
 /**
  * The total size of the evictable messages: those that the server can send again.
@@ -54,10 +56,13 @@ export function withSizes(changes, stored) {
 export class Evictor {
   /** The size at which to try again, after an eviction that could not get below the limit. */
   #threshold = 0
+  /** It is lowered when the store is full. */
+  #limit
 
   /** @param {Pick<import('./sync.js').Sync['parts'], 'state' | 'page' | 'commit' | 'limit'>} parts */
   constructor(parts) {
     this.parts = parts
+    this.#limit = parts.limit
   }
 
   get #rows() {
@@ -65,7 +70,7 @@ export class Evictor {
   }
 
   get #total() {
-    return this.#rows.reduce((sum, { bytes = 0 }) => sum + bytes, 0)
+    return this.parts.state.bytes
   }
 
   /**
@@ -73,18 +78,33 @@ export class Evictor {
    * unapplied queue item may change a conversation's retention.
    */
   async run() {
-    const { limit, state, commit } = this.parts
-    // Versions up to 0.1.3 recorded no sizes.
-    const unmeasured = this.#rows.filter(({ bytes }) => bytes === undefined).slice(0, 200)
+    const { state, commit } = this.parts
+    const [unmeasured, limit] = [[...state.unmeasured].slice(0, 200), this.#limit]
     if (unmeasured.length) await commit(() => this.#sweep(unmeasured, Infinity, -Infinity))
     if (this.#total <= Math.max(limit, this.#threshold) || state.position?.review) return
-    const target = (limit * 3) / 4
-    const above = (/** @type {number} */ keep) => this.#rows.filter(({ bytes, tail }) => bytes && tail > keep)
-    const largest = above(SCREEN).sort((a, b) => Number(b.bytes) - Number(a.bytes))
-    await commit(() => this.#sweep(largest, SCREEN, target))
-    const leastActive = above(1).sort((a, b) => rank(a) - rank(b))
-    if (this.#total > target) await commit(() => this.#sweep(leastActive, 1, target))
+    await this.#evict((limit * 3) / 4)
     this.#threshold = this.#total + limit / 4
+  }
+
+  /** Evicts half of the messages from a full store, and stays below its size from now on. */
+  async makeRoom() {
+    const total = this.#total
+    if (this.#limit === Infinity || this.parts.state.position?.review) return
+    this.#limit = Math.min(this.#limit, Math.max(MIN_LIMIT, (total * 3) / 4))
+    this.#threshold = 0
+    // The retention of a row under review may have changed.
+    await this.#evict(total / 2, Math.max(total / 2, MIN_SCREENS), (row) => !row.review)
+  }
+
+  /** @param {number} target @param {number} [screens] the target once only screens are left @param {(row: Conversation) => boolean} [mayEvict] */
+  async #evict(target, screens = target, mayEvict = () => true) {
+    const { commit } = this.parts
+    const above = (/** @type {number} */ keep) =>
+      this.#rows.filter((row) => row.bytes && row.tail > keep && mayEvict(row))
+    const largest = () => above(SCREEN).sort((a, b) => Number(b.bytes) - Number(a.bytes))
+    await commit(() => this.#sweep(largest(), SCREEN, target))
+    const leastActive = () => above(1).sort((a, b) => rank(a) - rank(b))
+    if (this.#total > screens) await commit(() => this.#sweep(leastActive(), 1, screens))
   }
 
   /**

@@ -1,11 +1,13 @@
 // One WebSocket to one node: requests with their answers, pushes, and whether the node still lives.
 
 import { lost, RoostError, refused } from './errors.js'
+import { MARKED } from './marks.js'
 import { Pulse } from './pulse.js'
 
 /**
  * @typedef {import('./platform.js').Platform} Platform
  * @typedef {object} Asked
+ * @property {string} operation
  * @property {number} at
  * @property {number} bytes
  * @property {(ok: any) => void} resolve
@@ -39,6 +41,10 @@ export class Connection {
   why
   /** Whether its user has caught up, and is in no series of requests. */
   isSettled = () => false
+  /** Gets each response that has a mark, before its caller does. @type {((response: object) => void) | undefined} */
+  onMark
+  /** @type {import('./log.js').Log | undefined} */
+  log
 
   /**
    * @param {WebSocket} socket open
@@ -70,13 +76,14 @@ export class Connection {
   static open(node, Socket, platform, patience, pushed, abandoned) {
     const socket = new Socket(`${platform.base(node).replace(/^http/, 'ws')}/v1/ws`, 'roost.v1.json')
     return new Promise((resolve, reject) => {
-      const fail = (/** @type {{ reason?: string } | undefined} */ event) => {
+      const fail = (/** @type {{ reason?: string, retry_after_ms?: number } | undefined} */ event) => {
         clearTimeout(timer)
         socket.onclose = null
         // On phones, closing a socket that is not open yet may do nothing.
         socket.onopen = () => socket.close()
         socket.close()
-        reject(lost(`no answer from ${node}${event?.reason ? `: ${event.reason}` : ''}`))
+        const message = `no answer from ${node}${event?.reason ? `: ${event.reason}` : ''}`
+        reject(new RoostError('lost', message, { retry: true, retry_after_ms: event?.retry_after_ms }))
       }
       const timer = setTimeout(fail, patience)
       abandoned?.then(() => socket.onclose === fail && fail(undefined))
@@ -107,11 +114,12 @@ export class Connection {
     return new Promise((resolve, reject) => {
       if (this.socket.readyState !== 1) return reject(this.why ?? lost('the connection was lost'))
       const id = ++this.#last
-      const text = JSON.stringify({ id, [operation]: fields })
+      const mark = this.onMark && MARKED.includes(operation) && { mark: true }
+      const text = JSON.stringify({ id, [operation]: mark ? { ...fields, ...mark } : fields })
       const bytes = text.length > SHORT ? this.platform.encode(text).length : text.length
       if (bytes > LONGEST)
         return reject(new RoostError('too_large', 'the request is longer than a node reads'))
-      this.#asked.set(id, { at: this.platform.now(), bytes, resolve, reject })
+      this.#asked.set(id, { operation, at: this.platform.now(), bytes, resolve, reject })
       this.socket.send(text)
       if (this.#asked.size === 1) this.#schedule()
     })
@@ -157,6 +165,9 @@ export class Connection {
     } else if (asked) {
       this.#asked.delete(envelope.id)
       this.pulse.answered(now - asked.at)
+      if (asked.operation !== 'ping')
+        this.log?.add(asked.operation, envelope.error?.code ?? 'ok', Math.round(now - asked.at), 'ms')
+      if (envelope.ok && MARKED.includes(asked.operation)) this.onMark?.(envelope.ok)
       if (envelope.error) asked.reject(refused(envelope.error))
       else asked.resolve(envelope.ok)
       this.answered += envelope.ok ? 1 : 0

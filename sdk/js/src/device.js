@@ -1,52 +1,56 @@
-// What this tab shares with the others: the database, one connection, and the notification of each change.
+// What this tab shares with the others: the store, one connection, and the notification of each change.
 
 import { withFileRefs } from './attachments.js'
-import { DEFAULT_LIMIT } from './cache.js'
+import { Effort, pause, sleep } from './backoff.js'
 import { closed, LOGGED_OUT, lost } from './errors.js'
 import { Http } from './http.js'
-import { prepare, reopen } from './local-files.js'
+import { Intake } from './intake.js'
+import { Leader } from './leader.js'
+import { Log } from './log.js'
 import { Logouts } from './logouts.js'
 import { web } from './platform.js'
 import { Previews } from './previews.js'
 import { State } from './state.js'
+import { Storage, unlessRefusal } from './storage.js'
 import { MemoryStore } from './store.js'
-import { Sync } from './sync.js'
 import { sharedName, Tabs } from './tabs.js'
-import { claims, Tokens } from './token.js'
-import { upload } from './upload.js'
+import { claims, Tokens, userOf } from './token.js'
 
 /**
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Outgoing} Outgoing
  * @typedef {import('./types.js').Store} Store
+ * @typedef {import('./types.js').Stored} Stored
  * @typedef {object} Hearer
  * @property {(changes: Changes) => void} changed something was written: merges it into the state
  * @property {(notice: any) => void} noticed what is not stored, such as typing and the status
  */
 
-/** A device that is more items behind shows the newest messages first. */
-const MAX_BACKLOG = 1_000
+/** How long other tabs wait for the one that logs out, before they finish its logout. */
+const LOGOUT_MS = 6_000
 
 export class Device {
   state = new State()
-  /** @type {Store} */
-  #store = new MemoryStore()
+  log = new Log()
+  intake = new Intake(this, (changes) => this.#tell(changes))
+  #storage = new Storage(new MemoryStore(), this.state, this.log)
+  /** Whether the platform has no store, so that memory stands for one. */
+  #isInMemory = false
+  #isDurable = true
   /** @type {Tabs | undefined} */
   #tabs
-  /** @type {Sync | undefined} */
-  #sync
-  /** The last write: each is worked out from what the one before left. */
-  #writing = Promise.resolve()
+  /** @type {Leader | undefined} */
+  #leader
   /** What other tabs told, and what is read, in order. @type {Promise<unknown>} */
   #hearing = Promise.resolve()
-  /** Settles when the entries whose files are being copied, and those behind them, are stored. @type {Promise<unknown> | undefined} */
-  #accepting
-  /** The newest entry that waited for no other. @type {Promise<void> | undefined} */
-  #storing
-  #replaced = 0
-  #ended = false
+  isEnded = false
+  #isLoggingOut = false
+  /** Settles when `close` has closed the store. @type {Promise<unknown> | undefined} */
+  #closing
   isOnline = false
-  #isInBackground = false
+  #isHidden = false
+  /** The last `set_push`, which a device that gets its store late must repeat. @type {object | undefined} */
+  #push
   #unwatch
   /** Ends the wait for the next attempt to get the first token. */
   #retry = () => {}
@@ -62,7 +66,9 @@ export class Device {
     for (const node of this.nodes) this.platform.base(node)
     for (const name of /** @type {const} */ (['storageLimit', 'maxBacklog']))
       if (!((options[name] ?? 1) >= 1)) throw new TypeError(`\`${name}\` must be a positive number`)
+    if (!((options.mediaLimit ?? 0) >= 0)) throw new TypeError('`mediaLimit` must be a number of bytes')
     this.tokens = new Tokens(options.token, this.platform)
+    this.effort = new Effort(this.platform.now)
     /** @type {Http} */
     this.http = new Http(this)
     /** @type {Previews} */
@@ -71,23 +77,32 @@ export class Device {
     /** Settles when what is stored is in `state`. */
     this.ready = this.#open()
     this.ready.catch((error) => this.#end(error))
-    this.#unwatch = this.platform.watch((isInBackground) => this.#moved(isInBackground))
+    this.#unwatch = this.platform.watch((isInBackground, isHidden) => this.#moved(isInBackground, isHidden))
+  }
+
+  get leads() {
+    return Boolean(this.#tabs?.leads)
+  }
+
+  get isFailing() {
+    return this.#storage.isFailing
   }
 
   /**
    * Has the tab that leads do something.
-   * @param {'call' | 'listen' | 'members' | 'older' | 'read' | 'sync' | 'wake' | 'watch'} what a method of `Sync`
+   * @param {'backlog' | 'call' | 'listen' | 'media' | 'members' | 'older' | 'read' | 'receive' | 'sync' | 'wake' | 'watch'} what see `Leader.serve`
    * @param {unknown} [input]
    * @returns {Promise<any>}
    */
   async ask(what, input) {
     await this.ready
-    if (!this.#tabs || this.#ended) throw closed()
+    if (!this.#tabs || this.isEnded) throw closed()
     return this.#tabs.ask(what, input)
   }
 
   /** Makes a request until a node answers it. @param {string} operation @param {object} fields @returns {Promise<any>} */
   request(operation, fields) {
+    if (operation === 'set_push') this.#push = fields
     return this.ask('call', { operation, fields })
   }
 
@@ -98,7 +113,7 @@ export class Device {
    * @returns {Promise<any>}
    */
   once(operation, fields) {
-    if (!this.isOnline && !this.#ended) return Promise.reject(lost('there is no connection'))
+    if (!this.isOnline && !this.isEnded) return Promise.reject(lost('there is no connection'))
     return this.ask('call', { operation, fields, once: true })
   }
 
@@ -110,66 +125,29 @@ export class Device {
 
   /** @param {{ status?: import('./types.js').Status }} notice */
   #noticed(notice) {
-    if (notice.status) this.isOnline = notice.status.state === 'online'
+    const { status } = notice
+    if (status) {
+      this.isOnline = status.state === 'online'
+      this.log.add(status.state, status.node, status.error?.code)
+    }
     this.hearer.noticed(notice)
   }
 
   /** @type {Store['page']} */
   page = async (conversation, before, limit) =>
-    (await this.#store.page(conversation, before, limit)).map((message) => withFileRefs(message))
+    (await this.#storage.page(conversation, before, limit)).map((message) => withFileRefs(message))
 
-  /**
-   * Stores an outbox entry. Entries keep the order of the calls, however long their files take to copy.
-   * @param {Omit<Outgoing, 'place' | 'sender' | 'at_ms' | 'seq'>} message @param {unknown[]} [given] its files, if one is local
-   * @param {() => Promise<object>} [condition] further `fields` of an edit, which depend on the entries before it
-   */
-  async enqueue(message, given, condition) {
-    await this.ready
-    if (this.#ended) throw closed()
-    const at_ms = Date.now() + this.tokens.ahead_ms
-    // A reply stays in its conversation, even if another user has that name by the time it is sent.
-    if (message.reply_to || message.thread) message.conversation ||= this.state.find(message)?.id ?? ''
-    const { user: sender, restores } = this.state
-    const accept = async () => {
-      const { copies, ...files } = given ? await prepare(this, given) : { copies: undefined }
-      if (condition) message.fields = { ...message.fields, ...(await condition()) }
-      if (this.#ended) throw closed()
-      this.#tell({
-        outbox: [
-          await this.#store.enqueue({ ...message, ...files, seq: 0, sender, at_ms, restores }, copies),
-        ],
-      })
-    }
-    if (!given && !condition && !this.#accepting) {
-      this.#storing = accept()
-      return this.#storing
-    }
-    const accepted = Promise.resolve(this.#accepting).then(accept)
-    const last = accepted
-      .catch(() => {})
-      .then(() => {
-        if (this.#accepting === last) this.#accepting = undefined
-      })
-    this.#accepting = last
-    return accepted
+  /** The entries after a place, in a store that tabs share. @param {number} after */
+  async entries(after) {
+    return (await this.#storage.store.entries?.(after)) ?? []
   }
 
   /** Runs a `sync` job that includes the entries which are still being stored. @param {number} timeout_ms @returns {Promise<boolean>} */
   async sync(timeout_ms) {
     const deadline = this.platform.now() + timeout_ms
-    await this.ready
-    await Promise.all([this.#accepting, this.#storing?.catch(() => {})])
+    await this.storage()
+    await this.intake.settled
     return this.ask('sync', deadline - this.platform.now())
-  }
-
-  /** @type {Sync['parts']['upload']} */
-  #upload = async (file, client_id, signal, onError) => {
-    const { content, ...options } = await reopen(this, file)
-    const onProgress = (/** @type {import('./types.js').Progress} */ { sent, total, error }) => {
-      this.notify({ upload: { id: file.id, sent, total } })
-      onError(error)
-    }
-    return upload(this.http, content, { ...options, client_id, signal, onProgress }, true)
   }
 
   /** Takes a message out of the outbox. @param {number} place @param {Outgoing} [entry] */
@@ -177,61 +155,178 @@ export class Device {
     await this.ready
     entry ??= this.state.outbox.get(place)
     if (!entry) return
-    await this.#store.commit({ settled: [place] })
-    this.#tell({ outbox: [{ ...entry, error: 'discarded' }], settled: [place] })
+    const changes = { settled: [place] }
+    const told = entry.durable === false ? changes : await this.#storage.change(changes)
+    this.#tell({ ...told, outbox: [{ ...entry, error: 'discarded' }] })
   }
 
-  /** The store, while the client is open. */
-  async store() {
+  /** @param {string} key @param {() => unknown} draft called once the state is loaded */
+  async setDraft(key, draft) {
+    this.#tell(await (await this.storage()).change({ drafts: [[key, draft()]] }))
+  }
+
+  /** The storage, while the client is open. */
+  async storage() {
     await this.ready
-    if (this.#ended) throw closed()
-    return this.#store
+    if (this.isEnded) throw closed()
+    return this.#storage
   }
 
   async close() {
+    const [leader, wasOpen] = [this.#leader, !this.isEnded]
     this.#end(closed())
-    await this.#writing.catch(() => {})
-    await this.#store.close()
+    const finish = async () => {
+      await leader?.stop()
+      if (wasOpen && this.isFailing) await leader?.flush().catch(() => {})
+      await this.#storage.store.close()
+    }
+    this.#closing ??= finish()
+    await this.#closing
   }
 
-  /** Ends every tab's client and the device, and removes all that is stored. @param {number} wait_ms for a node's confirmation */
-  async logout(wait_ms, clear = (/** @type {Store} */ store) => store.clear()) {
-    await this.ready
-    this.#tabs?.tell({ logout: true })
-    this.#end(LOGGED_OUT)
-    await this.#writing.catch(() => {})
-    await this.logouts.add(this.state.position?.logout_key, () => clear(this.#store), wait_ms)
+  /**
+   * Ends every tab's client and the device, and removes all that is stored. That is recorded before the first wait.
+   * @param {number} wait_ms for a node's confirmation @param {() => Promise<unknown>} farewell runs while the client is open
+   * @param {(store: Store) => Promise<void>} [clear] replaces the store's own, and is not recorded
+   */
+  async logout(wait_ms, farewell, clear) {
+    const { user, token, store, name = '' } = this.options
+    if (!(this.tokens.user || user || userOf(token))) await this.ready
+    const shared = sharedName(name, this.tokens.user || user || userOf(token) || '')
+    const work = async () => {
+      await this.ready
+      await farewell()
+      if (!this.#closing) this.#tabs?.tell({ logout: true })
+      this.#end(LOGGED_OUT)
+      await this.#leader?.stop()
+      const { store, isMissing } = this.#storage
+      // A database that was closed is opened again below.
+      const isClosed = Boolean(this.#closing && store.lead) && !this.options.store
+      const erase = async () => (isClosed ? undefined : clear ? clear(store) : store.clear())
+      await this.logouts.add(this.state.position?.logout_key, erase, wait_ms)
+      return !isMissing && !isClosed
+    }
+    if (clear) return void (await work())
+    this.#isLoggingOut = true
+    this.#tabs?.tell({ logsOut: true })
+    await this.logouts.intend(shared, Boolean(store), work)
+    if (this.#storage.store.lead) await this.#closing?.then(() => this.logouts.erase(shared))
   }
 
   async #open() {
     const { user, store, name = '' } = this.options
-    this.tokens.user = user ?? (await this.#whose())
-    const shared = sharedName(name, this.tokens.user)
+    this.log.add('start', this.options.kind ?? this.platform.kind, this.nodes.length, 'nodes')
+    // This finishes logouts also where nobody signs in.
+    const erased = this.logouts.eraseAll()
+    this.tokens.user = user ?? (await this.#whose(erased))
     // A store that opens late would take over from the client that follows this one.
-    if (this.#ended) throw closed()
-    this.#store = store ?? (await this.#stored(shared)) ?? this.#store
-    const { lead } = this.#store
-    this.#tabs = new Tabs(shared, lead && (() => lead.call(this.#store)), {
+    if (this.isEnded) throw closed()
+    this.#tabs = new Tabs(sharedName(name, this.tokens.user), {
       lead: (term) => this.#lead(term),
-      follow: () => this.#sync?.stop(),
-      serve: (what, input) => this.#serve(what, input),
-      tick: () => this.#sync?.tick(),
+      follow: () => this.#leader?.stop(),
+      serve: async (what, input) => this.#leader?.serve(what, input),
+      tick: () => this.#leader?.sync.tick(),
       heard: (said) => this.#then(() => this.#heard(said)),
-      missed: () => this.#then(() => this.#read(true)),
+      missed: () =>
+        this.#then(() => this.#read(true)).then(
+          () => this.#mirror(false),
+          () => {},
+        ),
+      led: () => this.#mirror(true),
+      accompanied: () => {
+        this.#leader?.sync.adjust()
+        this.#then(() => this.intake.find())
+      },
     })
+    this.#tabs.hide(this.#isHidden)
     this.state.user = this.tokens.user
-    await this.#then(() => this.#read(false))
-    if (this.#ended) {
-      this.#tabs.close()
-      return this.#store.close()
+    let blocked = () => {}
+    const isBlocked = new Promise((resolve) => (blocked = () => resolve(undefined)))
+    const opening = this.#openStore(blocked)
+    /** @type {Store | undefined} */
+    const opened = await Promise.race([opening, isBlocked]).catch(unlessRefusal)
+    if (opened && (await this.#attach(opened).then(() => true, unlessRefusal))) return
+    if (!store) await opened?.close()
+    await this.#attach(undefined)
+    this.#reopen(opened ? undefined : opening).catch((error) => this.#end(error))
+  }
+
+  /** @param {() => void} [blocked] @returns {Promise<Store>} */
+  async #openStore(blocked) {
+    const { store } = this.options
+    const name = this.#tabs?.name ?? ''
+    // This client's own logout waits for the store.
+    if (!this.#isLoggingOut) await this.logouts.erase(name, store)
+    if (this.isEnded) throw closed()
+    const opened =
+      store ??
+      (await this.platform.open(name, {
+        blocked,
+        gone: (why) => this.#end(why),
+        receive: async (timeout_ms) => (this.effort.isInBackground ? this.ask('receive', timeout_ms) : []),
+        damaged: (damaged) => {
+          this.log.add('damaged')
+          this.#leader?.sync.repair()
+          this.hearer.noticed({ damaged })
+        },
+      }))
+    this.#isInMemory = !opened
+    return opened ?? new MemoryStore()
+  }
+
+  /**
+   * Loads a store, and joins the tabs that share it.
+   * @param {Store | undefined} store @param {Stored} [loaded] for a client that has run in memory so far
+   */
+  async #attach(store, loaded) {
+    const tabs = /** @type {Tabs} */ (this.#tabs)
+    const [old, lead] = [this.#storage, store?.lead]
+    tabs.use(lead && (() => lead.call(store)))
+    this.#storage = new Storage(store, this.state, this.log)
+    this.intake.reset()
+    if (loaded) this.#storage.inherit(old, loaded)
+    // Other tabs may have written since it was loaded.
+    const read = this.#hearing.then(() => this.#read(Boolean(loaded), lead ? undefined : loaded))
+    this.#hearing = read.catch(() => {})
+    await read
+    if (this.isEnded) {
+      tabs.close()
+      return store?.close()
     }
-    this.logouts.open(`${shared} ${this.state.device}`)
+    this.logouts.open(`${tabs.name} ${this.state.device}`)
     this.logouts.flush()
-    this.#tabs.start()
-    this.#tabs.ask('status', {}).then(
-      (status) => this.#ended || this.#noticed({ status }),
+    tabs.start()
+    tabs.ask('status', {}).then(
+      (status) => this.isEnded || this.#noticed({ status }),
       () => {},
     )
+    if (lead) this.#mirror(true)
+  }
+
+  /** Moves from memory to the store once that opens, which is another device. @param {Promise<Store>} [opening] */
+  async #reopen(opening) {
+    for (let tries = 3; ; tries++) {
+      const store = await opening?.catch(unlessRefusal)
+      const loaded = this.isEnded ? undefined : await store?.load().catch(unlessRefusal)
+      if (store && loaded && !this.isEnded) return this.#move(store, loaded)
+      if (!this.options.store) await store?.close()
+      await new Promise((resolve) => Object(setTimeout(resolve, pause(tries))).unref?.())
+      if (this.isEnded || this.#isLoggingOut) return
+      opening = this.#openStore()
+    }
+  }
+
+  /** @param {Store} store @param {Stored} loaded */
+  async #move(store, loaded) {
+    const { device, position } = this.state
+    await this.intake.settled
+    this.ready = Promise.resolve(this.#leader?.stop()).then(
+      async () => void (await this.#attach(store, loaded)),
+    )
+    await this.ready
+    if (device === this.state.device) return
+    await this.logouts.add(position?.logout_key, async () => {}, 0, device)
+    if (this.#push) await this.request('set_push', this.#push).catch(() => {})
   }
 
   /** Does things one after the other, since each builds on what is in memory by then. @param {() => unknown} next */
@@ -241,18 +336,21 @@ export class Device {
     return this.#hearing
   }
 
-  /** Takes what is stored into memory. @param {boolean} reset whether messages on the screen may be old */
-  async #read(reset) {
-    const places = [...this.state.outbox.keys()]
-    const { device, ...stored } = await this.#store.load()
+  /** Takes what is stored into memory. @param {boolean} reset whether messages on the screen may be old @param {Stored} [loaded] */
+  async #read(reset, loaded) {
+    const [places, storage] = [[...this.state.outbox.keys()], this.#storage]
+    const { device, ...stored } = storage.backlog.over(loaded ?? (await storage.store.load()))
     const { position } = stored
     const left = new Set(stored.outbox.map(({ place }) => place))
     this.state.device = this.options.device ?? device
+    if (reset && !position) this.state.position = undefined
+    this.intake.note(stored)
     this.hearer.changed({
       ...stored,
       // Versions up to 0.1.4 did not keep `label` and `may` current, so all conversations are read again.
       ...(position && !position.has_labels && { position: { ...position, review: true, has_labels: true } }),
       reset,
+      clearsDrafts: reset,
       // What an older version of the SDK stored has no mentions.
       conversations: stored.conversations.map(({ mentions = 0, mentioned = [], ...row }) => ({
         ...row,
@@ -262,118 +360,74 @@ export class Device {
       })),
       settled: places.filter((place) => !left.has(place)),
     })
+    this.#tellDurability()
   }
 
-  /** Asks for a token until there is one: it says who the user is. */
-  async #whose() {
-    for (let pause = 250; ; pause = Math.min(2 * pause, 15_000)) {
+  /** In a tab that follows, replaces the backlog by that of the leading one. @param {boolean} isNew whether that is new to this tab */
+  async #mirror(isNew) {
+    const storage = this.#storage
+    // A leader that is new to the browser lacks the entries that are only in memory.
+    const own = { durable: false, outbox: storage.backlog.unstored, copies: [...storage.backlog.files] }
+    const answer = await this.ask('backlog', isNew ? own : {}).catch(() => undefined)
+    // A tab with a version up to 0.1.4 has none.
+    const backlog = answer?.backlog
+    if (!backlog || this.leads || storage !== this.#storage) return
+    if (storage.isFailing || Object.keys(backlog).length)
+      this.#then(() => {
+        storage.replaceBacklog(backlog)
+        return this.#read(true)
+      })
+  }
+
+  /** Asks for a token until there is one: it says who the user is. @param {Promise<unknown>} erased */
+  async #whose(erased) {
+    for (let wait = 250; ; wait = Math.min(2 * wait, 15_000)) {
       try {
         return claims(await this.tokens.get(), this.platform).sub
       } catch (error) {
-        if (this.#ended) throw closed()
-        this.hearer.noticed({ status: { state: 'connecting', error: { message: String(error) } } })
+        if (this.isEnded) throw closed()
+        if (wait === 250) erased.then(() => this.logouts.flush())
+        this.#noticed({ status: { state: 'connecting', error: { message: String(error) } } })
         await new Promise((resolve) => {
           this.#retry = () => resolve(undefined)
-          setTimeout(resolve, pause)
+          setTimeout(resolve, wait)
         })
       }
     }
   }
 
-  /** @param {string} name */
-  #stored(name) {
-    return this.platform.open(name, {
-      gone: (why) => this.#end(why),
-      damaged: (damaged) => {
-        this.#sync?.repair()
-        this.hearer.noticed({ damaged })
-      },
-    })
-  }
-
   /** @param {number} term */
-  async #lead(term) {
-    const { platform } = this
-    const { kind = platform.kind, WebSocket = platform.WebSocket ?? globalThis.WebSocket } = this.options
-    // An application's own store may be its archive.
-    const {
-      store,
-      storageLimit: limit = store ? Infinity : DEFAULT_LIMIT,
-      maxBacklog = MAX_BACKLOG,
-    } = this.options
-    const sync = new Sync({
-      limit,
-      maxBacklog: Math.floor(maxBacklog),
-      logouts: this.logouts,
-      upload: this.#upload,
-      nodes: this.nodes,
-      tokens: this.tokens,
-      state: this.state,
-      kind: kind ?? (globalThis.location ? 'web' : 'app'),
-      page: this.page,
-      clearDrafts: () => this.#store.clearDrafts?.(),
-      Socket: WebSocket,
-      platform,
-      isInBackground: () => this.#isInBackground,
-      tell: (notice) => this.notify(notice),
-      commit: (change) => this.#commit(change, term),
-      refused: (error) => this.#refused(error, term),
-    })
-    this.#sync = sync
-    // The last tab that led may have written more than it told; others, messages of theirs.
-    if (this.#store.lead) await this.#then(() => this.#read(false))
-    sync.run()
-  }
-
-  /** @param {import('./errors.js').RoostError} error @param {number} term */
-  async #refused(error, term) {
-    if (error.code === 'unauthorized') {
-      if (typeof this.options.token === 'string') this.#end(error)
-      return
+  #lead(term) {
+    const [storage, tabs] = [this.#storage, /** @type {Tabs} */ (this.#tabs)]
+    this.log.add('leads')
+    // The last tab that led may have written more than it told; others, messages of theirs. And this tab's copy of the
+    // backlog may have gaps, so it keeps only what the cluster cannot send again.
+    const read = () => {
+      const rewinds = !storage.backlog.cache.isEmpty
+      storage.backlog.dropCache()
+      return this.#read(rewinds)
     }
-    // Writing tells whether another tab leads. Or one thought so for a moment; but a device that is
-    // replaced again and again is in use elsewhere under the same name.
-    const leads = await this.#commit(() => ({}), term).then(
-      () => true,
-      () => false,
-    )
-    this.#replaced += 1
-    if (leads && (!this.#store.lead || this.#replaced > 3)) this.#end(error)
-  }
-
-  /** @param {() => Changes | Promise<Changes>} change @param {number} term */
-  #commit(change, term) {
-    if (this.#ended) return Promise.reject(closed())
-    const write = async () => {
-      const changes = await change()
-      await this.#store.commit(changes, term)
-      this.#tell(changes)
+    const loaded = storage.store.lead ? this.#then(read) : Promise.resolve()
+    const means = {
+      storage,
+      tabs,
+      tell: (/** @type {Changes} */ changes) => this.#tell(changes, term),
+      end: (/** @type {Error} */ error) => this.#end(error),
     }
-    this.#writing = this.#writing.catch(() => {}).then(write)
-    this.#writing.catch((error) => error.code === 'superseded' && this.#tabs?.follow())
-    return this.#writing
+    this.#leader = new Leader(this, means, term, loaded)
   }
 
-  /** What tabs ask of the one that leads. @param {string} what @param {any} input @returns {Promise<any>} */
-  async #serve(what, input) {
-    const sync = this.#sync
-    if (!sync) throw closed()
-    if (what === 'call') return sync.call(input)
-    if (what === 'members') return sync.members(input)
-    if (what === 'older') return sync.older(input)
-    if (what === 'read') return sync.read(input)
-    if (what === 'listen') sync.hasListeners = true
-    if (what === 'sync') return sync.sync(input)
-    if (what === 'wake') return sync.wake()
-    if (what === 'watch') return sync.watch(input)
-    return sync.status
-  }
-
-  /** @param {boolean} isInBackground */
-  #moved(isInBackground) {
-    const isLeaving = isInBackground && !this.#isInBackground
-    this.#isInBackground = isInBackground
-    this.#sync?.adjust()
+  /** @param {boolean} isInBackground @param {boolean} [isHidden] */
+  #moved(isInBackground, isHidden = false) {
+    const isLeaving = isHidden || (isInBackground && !this.effort.isInBackground)
+    this.log.add(isInBackground ? 'background' : isHidden ? 'hidden' : 'foreground')
+    const wasSpent = this.effort.isSpent
+    this.effort.isInBackground = isInBackground
+    this.effort.renew()
+    if (wasSpent) this.http.follow()
+    this.#isHidden = isHidden && Boolean(this.options.backgroundWhenHidden)
+    this.#tabs?.hide(this.#isHidden)
+    if (this.leads) this.#leader?.sync.adjust()
     if (!isLeaving) this.reconnect()
   }
 
@@ -382,39 +436,61 @@ export class Device {
     this.ask('wake').catch(() => {})
   }
 
-  /** Tells all tabs, this one too, what was written. @param {Changes} changes */
-  #tell(changes) {
-    this.#tabs?.tell({ changes })
+  /** Tells all tabs, this one too, what was written. @param {Changes} changes @param {number} [term] of a leader's commit */
+  #tell(changes, term) {
+    this.#tabs?.tell({ changes, term })
     this.#merge(changes)
   }
 
   /** @param {Changes} changes */
   #merge(changes) {
+    this.#storage.note(changes)
+    this.intake.note(changes)
+    if (changes.settled?.length || changes.outbox?.some(({ place }) => !this.state.outbox.has(place)))
+      this.effort.renew()
     this.hearer.changed(changes)
-    if (changes.messages) this.#sync?.purger.note(changes.messages)
+    this.#tellDurability()
     if (changes.settled?.length) this.previews.release()
-    if (changes.outbox) this.#sync?.outbox.pump()
-    this.#sync?.adjust()
+    if (this.leads) this.#leader?.changed(changes)
   }
 
-  /** @param {{ changes?: Changes, notice?: any, logout?: boolean }} said by another tab */
-  #heard({ changes, notice, logout }) {
-    if (changes) this.#merge(changes)
+  #tellDurability() {
+    const durable = !this.#isInMemory && !this.isFailing
+    if (durable === this.#isDurable) return
+    this.#isDurable = durable
+    this.log.add('durable', durable)
+    this.hearer.noticed({ durable })
+  }
+
+  /** @param {{ changes?: Changes, term?: number, notice?: any, logout?: boolean, logsOut?: boolean }} said by another tab */
+  async #heard({ changes, term, notice, logout, logsOut }) {
+    if (changes?.durable === false) {
+      // The store would have refused a former leader's commit.
+      if (!(term && this.leads)) this.#merge(changes)
+    } else if (changes) {
+      const isNew = !term && changes.outbox?.length === 1 && !changes.settled
+      if (!isNew || (await this.intake.admit(/** @type {Outgoing[]} */ (changes.outbox)[0])))
+        this.#merge(changes)
+    }
     if (notice) this.#noticed(notice)
+    if (logsOut)
+      sleep(LOGOUT_MS)
+        .then(() => (this.isEnded ? undefined : this.logout(0, async () => {})))
+        .catch(() => {})
     if (logout) {
       this.#end(LOGGED_OUT)
-      this.#store.close()
+      this.close()
     }
   }
 
   /** @param {Error & { code?: string }} error */
   #end(error) {
-    if (this.#ended) return
-    this.#ended = true
+    if (this.isEnded) return
+    this.isEnded = true
     this.#tabs?.close()
     this.#unwatch()
     this.logouts.close()
     this.previews.release(true)
-    this.hearer.noticed({ status: { state: 'closed', error: { code: error.code, message: error.message } } })
+    this.#noticed({ status: { state: 'closed', error: { code: error.code, message: error.message } } })
   }
 }

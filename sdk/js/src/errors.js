@@ -3,7 +3,7 @@
 /**
  * A request was refused, or can no longer be answered. `code` is the protocol's (`not_a_member`,
  * `too_large`, …) or one of the SDK's own: `closed`, `lost`, `restored`, `storage`, `outbox_full`, `unreadable`,
- * `unsupported`, `denied`, `timeout`, `unknown_device`.
+ * `unsupported`, `denied`, `timeout`, `unknown_device`, `signed_out`, `store_locked`.
  */
 export class RoostError extends Error {
   /**

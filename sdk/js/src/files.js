@@ -4,7 +4,7 @@ import { downloadFields } from './attachments.js'
 import { download } from './download.js'
 import { RoostError } from './errors.js'
 import { unlessAborted } from './http.js'
-import { isLocal } from './local-files.js'
+import { bytesOf, isLocal } from './local-files.js'
 import { terminate } from './tus.js'
 import { upload } from './upload.js'
 import { Urls } from './urls.js'
@@ -18,6 +18,7 @@ import { Urls } from './urls.js'
 /** A user's files. Transfers retry and fail over between nodes until they are aborted or the client is closed. */
 export class Files {
   #urls
+  #device
 
   /** @param {import('./device.js').Device} device @param {import('./live.js').Live<import('./types.js').Status>} status */
   constructor(device, status) {
@@ -25,6 +26,7 @@ export class Files {
     this.http = device.http
     /** Internal to the SDK. */
     this.previews = device.previews
+    this.#device = device
     this.#urls = new Urls(this.http, this.previews)
     status.subscribe(({ state, address, error }) => {
       if (state === 'online') {
@@ -107,6 +109,26 @@ export class Files {
   /** A file's content. @param {FileRef} file @param {DownloadOptions} [options] */
   async bytes(file, options) {
     return new Uint8Array(await (await this.blob(file, options)).arrayBuffer())
+  }
+
+  /**
+   * A message's file from the device's cache, which also works offline; or else downloaded, and kept there.
+   * @param {FileRef & { name?: string }} file @param {DownloadOptions} [options]
+   * @returns {Promise<{ bytes: Uint8Array<ArrayBuffer>, path?: string }>} in a mini program with the cached copy's `path`
+   */
+  async cached(file, options = {}) {
+    if (isLocal(file)) return { bytes: await this.bytes(file, options) }
+    const wanted = {
+      file: { ...downloadFields(file), name: file.name },
+      thumbnail: Boolean(options.thumbnail),
+    }
+    const ask = (/** @type {Uint8Array | undefined} */ bytes) =>
+      unlessAborted(this.#device.ask('media', { ...wanted, bytes }), options.signal)
+    const found = await ask(undefined)
+    const stored = found?.data && (await bytesOf(this.http.platform, found.data).catch(() => undefined))
+    if (stored) return { bytes: stored, path: found.data.path }
+    const bytes = await this.bytes(file, options)
+    return { bytes, path: (await ask(bytes))?.data?.path }
   }
 
   /** A URL that needs no token, and is valid for three minutes at least. @param {FileRef} file @param {DownloadOptions} [options] */

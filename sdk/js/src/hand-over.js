@@ -2,11 +2,11 @@
 // module logs the previous user out and erases their cached data. It keeps what may exist only on this device: unsent
 // messages, and messages that the server deleted on delivery. `localStorage` records who has signed in.
 
+import { IndexedStore } from './indexed-store.js'
 import { keptTo } from './items.js'
 import { Logouts } from './logouts.js'
 import { signOuts, web } from './platform.js'
 import { Roost } from './roost.js'
-import { IndexedStore } from './store.js'
 import { sharedName, unlessOpen } from './tabs.js'
 
 /** The maximum attempts to clear a store that other tabs keep writing to. After that, the store is left unchanged. */

@@ -69,17 +69,20 @@ export class History extends MessageList {
   changed(changes) {
     const row = this.device.state.find(this.target)
     const id = row?.id ?? ''
-    if (id !== this.#id || changes.reset || changes.reloaded?.includes(id) || this.#isOutdated(changes)) {
+    const restarts =
+      id !== this.#id || changes.reset || changes.reloaded?.includes(id) || this.#isOutdated(changes)
+    if (restarts) {
       this.#id = id
       this.#from = Infinity
       this.#hasEvicted = false
       this.#beginning += 1
       this.#loading = undefined
-      if (row) {
-        this.older()
-        if ((row.member_count ?? 0) <= READS_TOLD) this.device.ask('members', id).catch(() => {})
-      } else this.#stored = []
+      if (row) this.older()
+      else this.#stored = []
     }
+    const hasNewMember = changes.items?.some((item) => item.conversation === id && item.change === 'joined')
+    if (row && (restarts || hasNewMember) && (row.member_count ?? 0) <= READS_TOLD)
+      this.device.ask('members', id).catch(() => {})
     this.#meanwhile?.push(changes)
     this.#apply(changes)
     // What this user cleared is not older, but gone.

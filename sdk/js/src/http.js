@@ -189,14 +189,18 @@ export class Http {
    * @returns {Promise<T>}
    */
   async persist(attempt, signal, failed) {
+    const { effort } = this.#device
+    effort.renew()
     for (let tries = 0; ; tries++) {
       try {
-        return await attempt()
+        const result = await attempt()
+        effort.renew()
+        return result
       } catch (error) {
         this.#check(signal)
         if (!(error instanceof RoostError && error.retry)) throw error
         failed?.(error)
-        await this.#sleep(pause(tries, error.retry_after_ms), signal)
+        await this.#sleep(effort.isSpent ? Infinity : pause(tries, error.retry_after_ms), signal)
       }
     }
   }
@@ -223,7 +227,7 @@ export class Http {
   /** @param {number} ms @param {AbortSignal} [signal] */
   async #sleep(ms, signal) {
     const { controller, end } = this.#begin(signal)
-    const timer = setTimeout(end, ms)
+    const timer = ms < Infinity ? setTimeout(end, ms) : undefined
     this.#wakers.add(end)
     await new Promise((resolve) => controller.signal.addEventListener('abort', resolve))
     this.#wakers.delete(end)

@@ -1,11 +1,13 @@
 // What an application imports.
 
 export { pictureFile } from './attachments.js'
+export { ListWindow } from './conversation-list.js'
 export { RoostError } from './errors.js'
 export { Excerpt } from './excerpt.js'
 export { Files } from './files.js'
 export { History } from './history.js'
 export { Live } from './live.js'
+export { finishLogouts } from './logouts.js'
 export { REGENERATE } from './reply.js'
 export { Roost } from './roost.js'
 export { MemoryStore } from './store.js'
@@ -15,6 +17,7 @@ export { MemoryStore } from './store.js'
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Damage} Damage
  * @typedef {import('./types.js').DownloadOptions} DownloadOptions
+ * @typedef {import('./types.js').Draft} Draft
  * @typedef {import('./types.js').FileData} FileData
  * @typedef {import('./types.js').FileRef} FileRef
  * @typedef {import('./types.js').LocalFile} LocalFile

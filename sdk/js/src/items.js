@@ -73,7 +73,9 @@ export function readBy(row, reads) {
   for (const [user, seq] of Object.entries(reads)) row.reads[user] = Math.max(seq, row.reads[user] ?? 0)
   const known = Object.values(row.reads)
   const others = row.kind === 'direct' ? 1 : (row.member_count ?? Infinity) - 1
-  row.seen = known.length && known.length >= others ? Math.min(...known) : 0
+  // A message that all had read stays read when somebody joins.
+  if (known.length && known.length >= others) row.seen = Math.min(...known)
+  else if (!others) row.seen = 0
   return titled(row)
 }
 
@@ -253,6 +255,15 @@ export function takeOver(state, items, found, reacted, shown) {
     settled,
     items,
   }
+}
+
+/** The messages from others that a transaction's items have brought. @param {Changes} changes @param {string} user */
+export function newMessages({ items = [], messages = [] }, user) {
+  const brought = items.filter(({ kind }) => kind === 'message')
+  const keys = new Set(
+    brought.map(({ conversation = '', message }) => key({ conversation, seq: message?.seq ?? 0 })),
+  )
+  return messages.filter((message) => message.sender !== user && keys.has(key(message)))
 }
 
 /** When somebody last did something. @param {State} state @param {Map<string, Conversation>} rows */

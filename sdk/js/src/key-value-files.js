@@ -8,7 +8,7 @@ import { fromBase64, toBase64 } from './mobile.js'
 /** Bytes under one key. A multiple of three, so that the chunks' base64 can be joined. */
 const CHUNK = 3 * 2 ** 16
 
-/** @param {import('./key-value-pages.js').KeyValueStorage} storage @param {string} store its name @returns {import('./key-value-store.js').Folder} */
+/** @param {import('./key-value-pages.js').KeyValueStorage} storage @param {string} store its name @returns {import('./types.js').Folder} */
 export function chunkFolder(storage, store) {
   const prefix = `roost-file/${encodeURIComponent(store)}/`
   return {

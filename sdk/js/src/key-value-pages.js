@@ -37,7 +37,8 @@ const VERSION = 2
 export const PAGE_BYTES = 32_768
 
 const PAGE = /^(outbox|conversations|kept|history)-(\d+)$/
-const [ROOT, RESERVE, DAMAGED] = ['root', 'reserve', 'damaged']
+/** Versions up to 0.1.4 ignore `DRAFTS`. */
+const [ROOT, RESERVE, DAMAGED, DRAFTS] = ['root', 'reserve', 'damaged', 'drafts-1']
 
 /** @param {Table} table @param {string} key @param {unknown} value @returns {Entry} */
 export function entry(table, key, value) {
@@ -205,6 +206,22 @@ export class Pages {
     await this.#removeGarbage()
   }
 
+  async exists() {
+    return Boolean(await this.#get(ROOT))
+  }
+
+  /** @returns {Promise<[string, unknown][]>} */
+  async readDrafts() {
+    return decodeChecked(await this.#get(DRAFTS)) ?? []
+  }
+
+  /** @param {[string, unknown][]} drafts */
+  async writeDrafts(drafts) {
+    await (drafts.length
+      ? this.#set(DRAFTS, encodeChecked(drafts))
+      : this.#storage.removeItem(this.#prefix + DRAFTS))
+  }
+
   /** Reserves space with a filler value, which `release` deletes when the storage is full. @param {number} bytes */
   async reserve(bytes) {
     if (bytes <= this.#reserved) return
@@ -285,7 +302,7 @@ export class Pages {
   async #names() {
     const keys = (await this.#storage.getAllKeys()).filter((key) => key.startsWith(this.#prefix))
     const names = keys.map((key) => key.slice(this.#prefix.length))
-    return names.filter((name) => PAGE.test(name) || [ROOT, RESERVE, DAMAGED].includes(name))
+    return names.filter((name) => PAGE.test(name) || [ROOT, RESERVE, DAMAGED, DRAFTS].includes(name))
   }
 
   /** @param {string} name */

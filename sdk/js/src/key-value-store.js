@@ -18,18 +18,10 @@ import { isPurged } from './review.js'
  * @typedef {import('./key-value-pages.js').KeyValueStorage} KeyValueStorage
  * @typedef {import('./types.js').Changes} Changes
  * @typedef {import('./types.js').Conversation} Conversation
+ * @typedef {import('./types.js').Folder} Folder
  * @typedef {import('./types.js').Message} Message
  * @typedef {import('./types.js').Outgoing} Outgoing
  * @typedef {import('./types.js').Store} Store
- */
-
-/**
- * Storage for the attachments of unsent messages. Each name begins with its outbox entry's number (`place`).
- * @typedef {object} Folder
- * @property {(name: string, content: import('./platform.js').Content) => Promise<unknown>} write
- * @property {(name: string) => Promise<import('./types.js').FileData>} open
- * @property {() => Promise<string[]>} list
- * @property {(name: string) => Promise<unknown>} remove
  */
 
 /** The default size limit, in bytes. Rewriting pages can briefly double the usage, and WeChat allows 10 MB. */
@@ -58,6 +50,10 @@ const messageKey = ({ conversation, seq }) => `m ${conversation} ${seq}`
  */
 const messageEntry = (message, row) =>
   entry(row && message.seq <= keptTo(row) ? 'kept' : 'history', messageKey(message), message)
+
+/** @param {Outgoing[]} outbox @param {number} least */
+const lastPlace = (outbox, least) =>
+  outbox.reduce((last, { place }) => Math.max(last, Math.floor(place)), least)
 
 /** @param {Entry} one */
 const isMessage = ({ table }) => table === 'history' || table === 'kept'
@@ -93,6 +89,9 @@ export class KeyValueStore {
   #folder
   /** The numbers of the outbox entries that have stored attachments. @type {Set<number>} */
   #withFiles = new Set()
+  /** @type {Map<string, unknown>} */
+  #drafts = new Map()
+  takesPlaces = true
 
   /**
    * Closes and replaces any open store of the same name, since the two would overwrite each other.
@@ -102,9 +101,11 @@ export class KeyValueStore {
    * @param {() => Promise<string>} options.newDevice makes a device ID
    * @param {import('./platform.js').StoreEvents} options.events
    * @param {number} [options.limit] in bytes
-   * @param {Folder} [options.folder]
+   * @param {Folder} [options.folder] for the outbox's files, whose names begin with their entry's `place`
+   * @param {Folder} [options.media]
    */
-  constructor(storage, name, { newDevice, events, limit = LIMIT, folder }) {
+  constructor(storage, name, { newDevice, events, limit = LIMIT, folder, media }) {
+    this.media = media
     this.#folder = folder
     this.#pages = new Pages(storage, name)
     this.#newDevice = newDevice
@@ -122,8 +123,20 @@ export class KeyValueStore {
     )
   }
 
+  /** Whether a store exists, and who has it open. @param {KeyValueStorage} storage @param {string} name */
+  static async find(storage, name) {
+    const exists = await new Pages(storage, name).exists()
+    const open = openStores.get(storage)?.get(name)
+    return { exists, holder: open && !open.#isClosed ? open.#events : undefined }
+  }
+
   load() {
     return this.#serialized(async () => {
+      this.#drafts = new Map(
+        await this.#pages
+          .readDrafts()
+          .catch((error) => Promise.reject(storageError('cannot read the storage', error))),
+      )
       const { head, damage } = await this.#pages.load().catch((error) => {
         throw error instanceof RoostError ? error : storageError('cannot read the storage', error)
       })
@@ -133,7 +146,7 @@ export class KeyValueStore {
       const outbox = this.#outbox().map(({ value }) => /** @type {Outgoing} */ (value))
       // Without a root, it is unknown whose history was dropped. A new epoch marks all history as incomplete.
       const epoch = entries.reduce((newest, { value }) => Math.max(newest, (value.epoch ?? -1) + 1), 0)
-      const places = outbox.reduce((last, { place }) => Math.max(last, place), 0)
+      const places = lastPlace(outbox, 0)
       this.#head = head ?? { device: await this.#newDevice(), places, epoch }
       // Clearing the sync position makes the client fetch all conversations again.
       if (damage) this.#head = { ...this.#head, position: undefined }
@@ -145,7 +158,7 @@ export class KeyValueStore {
       await this.#deleteUnusedFiles()
       if (damage) this.#events.damaged(damage)
       const { device, position } = this.#head
-      return { device, position, conversations: [...this.#rows.values()], outbox }
+      return { device, position, conversations: [...this.#rows.values()], outbox, drafts: [...this.#drafts] }
     })
   }
 
@@ -188,7 +201,7 @@ export class KeyValueStore {
   async #deleteUnusedFiles() {
     try {
       for (const name of (await this.#folder?.list()) ?? [])
-        if (!this.#withFiles.has(Number.parseInt(name, 10))) await this.#folder?.remove(name)
+        if (!this.#withFiles.has(Number.parseFloat(name))) await this.#folder?.remove(name)
     } catch {
       // The next start tries again.
     }
@@ -213,7 +226,7 @@ export class KeyValueStore {
   /** @param {Omit<Outgoing, 'place'>} message @param {import('./types.js').Copies} [copies] */
   enqueue(message, copies) {
     return this.#serialized(async () => {
-      const added = { ...message, place: this.#head.places + 1 }
+      const added = { place: this.#head.places + 1, ...message }
       const { bytes } = entry('outbox', '', added)
       const waiting = this.#outbox()
       const total = bytesOf(waiting) + bytes
@@ -249,6 +262,30 @@ export class KeyValueStore {
     })
   }
 
+  /** @param {string} key */
+  draft(key) {
+    return this.#serialized(async () => this.#drafts.get(key))
+  }
+
+  /** @param {string} key @param {unknown} draft */
+  setDraft(key, draft) {
+    return this.#writeDrafts((all) => (draft === undefined ? all.delete(key) : all.set(key, draft)))
+  }
+
+  clearDrafts() {
+    return this.#writeDrafts((all) => all.clear())
+  }
+
+  /** @param {(drafts: Map<string, unknown>) => unknown} change of a copy */
+  #writeDrafts(change) {
+    return this.#serialized(async () => {
+      const drafts = new Map(this.#drafts)
+      change(drafts)
+      await this.#pages.writeDrafts([...drafts])
+      this.#drafts = drafts
+    })
+  }
+
   /** Resolves when all pending operations have finished. */
   close() {
     this.#isClosed = true
@@ -263,6 +300,7 @@ export class KeyValueStore {
       await this.#pages.clear({ device, places: 0, epoch: 0 })
       this.#withFiles.clear()
       await this.#deleteUnusedFiles()
+      for (const name of (await this.media?.list()) ?? []) await this.media?.remove(name)
     })
     this.#lastOperation = cleared.catch(() => {})
     this.close()
@@ -317,7 +355,14 @@ export class KeyValueStore {
       const older = all.length < 2 * IN_MEMORY ? [] : all.slice(0, -IN_MEMORY)
       // Drop only messages that were evicted from the storage. The storage limit bounds the others.
       const evicted = older.filter((message) => !this.#pages.entries.has(messageKey(message)))
-      if (!position || reset || keptTo(row) || evicted.length < IN_MEMORY) return []
+      if (
+        !position ||
+        position.after === this.#head.position?.after ||
+        reset ||
+        keptTo(row) ||
+        evicted.length < IN_MEMORY
+      )
+        return []
       row.from = Math.max(row.from, evicted[evicted.length - 1].seq + 1)
       return evicted
     })
@@ -347,17 +392,18 @@ export class KeyValueStore {
         ),
       )
     }
-    const rows = new Map(reset ? [] : this.#rows)
-    const floors = new Map(reset ? [] : this.#floors)
-    for (const row of conversations) rows.set(row.id, row)
-    for (const id of gone) {
-      rows.delete(id)
-      floors.delete(id)
-    }
-    const edits = this.#edits(changes, rows)
+    /** Only the rows and floors that change, so that a commit copies neither map. @type {Map<string, Conversation | undefined>} */
+    const rows = new Map(conversations.map((row) => [row.id, row]))
+    /** @type {Map<string, number>} */
+    const floors = new Map()
+    for (const id of gone) rows.set(id, undefined)
+    const rowOf = (/** @type {string} */ id) => (rows.has(id) || reset ? rows : this.#rows).get(id)
+    const floorOf = (/** @type {string} */ id) =>
+      (floors.has(id) || reset ? floors : this.#floors).get(id) ?? 0
+    const edits = this.#edits(changes, rowOf)
     const putRow = (/** @type {string} */ id) => {
-      const row = rows.get(id)
-      edits.set(`c ${id}`, row && this.#rowEntry(row, floors.get(id)))
+      const row = rowOf(id)
+      edits.set(`c ${id}`, row && this.#rowEntry(row, floorOf(id)))
     }
     for (const id of [...conversations.map(({ id }) => id), ...gone]) putRow(id)
     const evicted = this.#pickEvictions(edits, capacity)
@@ -366,12 +412,12 @@ export class KeyValueStore {
       return this.#loadPages(evicted).then(() => this.#write(changes, capacity))
     for (const { key, value } of evicted) {
       edits.set(key, undefined)
-      floors.set(value.conversation, Math.max(floors.get(value.conversation) ?? 0, value.seq + 1))
+      floors.set(value.conversation, Math.max(floorOf(value.conversation), value.seq + 1))
     }
     for (const id of new Set(evicted.map(({ value }) => value.conversation))) putRow(id)
 
     if (capacity && !reset) this.#archive(edits, messages)
-    const places = outbox.reduce((last, { place }) => Math.max(last, place), this.#head.places)
+    const places = lastPlace(outbox, this.#head.places)
     const head = { ...this.#head, position: position ?? this.#head.position, places }
     // `kept` messages are never evicted, so reserve the space that deleting them will need.
     const addsKept = [...edits.values()].some((record) => record?.table === 'kept')
@@ -379,8 +425,12 @@ export class KeyValueStore {
       await this.#pages.reserve(2 * PAGE_BYTES)
     if (edits.size || position) await this.#pages.write(head, edits)
     this.#head = head
-    this.#rows = rows
-    this.#floors = floors
+    if (reset) for (const all of [this.#rows, this.#floors]) all.clear()
+    for (const [id, floor] of floors) this.#floors.set(id, floor)
+    for (const [id, row] of rows) {
+      if (row) this.#rows.set(id, row)
+      else for (const all of [this.#rows, this.#floors]) all.delete(id)
+    }
     this.#applyToMemory(changes)
   }
 
@@ -406,11 +456,11 @@ export class KeyValueStore {
 
   /**
    * Translates a transaction into edits of the message and outbox records.
-   * @param {Changes} changes @param {Map<string, Conversation>} rows the conversations after the transaction
+   * @param {Changes} changes @param {(id: string) => Conversation | undefined} rowOf a conversation after the transaction
    */
   #edits(
     { reset, conversations = [], messages = [], recalled = [], gone = [], outbox = [], settled = [] },
-    rows,
+    rowOf,
   ) {
     /** @type {Edits} */
     const edits = new Map()
@@ -433,7 +483,7 @@ export class KeyValueStore {
       if (keptTo(row) === keptTo(this.#rows.get(row.id) ?? row)) continue
       for (const message of this.#messages.get(row.id) ?? []) put(messageEntry(message, row))
     }
-    for (const message of messages) put(messageEntry(message, rows.get(message.conversation)))
+    for (const message of messages) put(messageEntry(message, rowOf(message.conversation)))
     const orphaned = gone.flatMap((id) => [
       ...(this.#messages.get(id) ?? []),
       ...messages.filter(({ conversation }) => conversation === id),

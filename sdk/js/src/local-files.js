@@ -28,15 +28,26 @@ export const isUploaded = (file) =>
 /** The name of a file's or its thumbnail's copy in the store. @param {{ id: string }} file @param {boolean} [thumbnail] */
 const copyName = ({ id }, thumbnail) => (thumbnail ? `${id}-thumbnail` : id)
 
+/** A file's extension with its dot, which the players of phones need. @param {string} [name] */
+export const extensionOf = (name = '') => /\.[a-z][a-z\d]{0,7}$|\.3gp$/i.exec(name)?.[0] ?? ''
+
+/** @param {import('./platform.js').Platform} platform @param {import('./types.js').FileData} data */
+export async function bytesOf(platform, data) {
+  const content = await platform.content(data)
+  return new Uint8Array(
+    content.size ? await content.slice(0, content.size).arrayBuffer() : new ArrayBuffer(0),
+  )
+}
+
 /** @param {{ files?: Attachment[] }} entry */
 export const localFiles = ({ files = [] }) => files.filter(isLocal)
 
 /** Opens the stored copy of a local file. @param {Device} device @param {{ id: string }} wanted @param {boolean} [thumbnail] */
 export async function openCopy(device, { id }, thumbnail) {
-  const store = await device.store()
+  const storage = await device.storage()
   for (const entry of device.state.outbox.values()) {
     const file = entry.files?.find((file) => file.id === id)
-    const data = file && (await store.file?.(entry.place, copyName(file, thumbnail)))
+    const data = file && (await storage.file(entry.place, copyName(file, thumbnail)))
     if (data) return { file, data, type: (thumbnail && file.thumbnail_type) || file.content_type }
   }
   throw new RoostError('unreadable', 'the file is no longer in the outbox')
@@ -56,7 +67,7 @@ export async function reopen(device, wanted) {
  */
 export async function prepare(device, inputs) {
   const { platform, state } = device
-  if (!(await device.store()).file)
+  if (!(await device.storage()).store.file)
     throw new RoostError('unsupported', 'this store keeps no files: upload them first')
   if (inputs.length > MAX_COUNT)
     throw new RoostError('too_large', `a message can have at most ${MAX_COUNT} files`)
@@ -75,7 +86,7 @@ export async function prepare(device, inputs) {
     total += content.size
     if (total > MAX_TOTAL) throw new RoostError('outbox_full', 'too many files are waiting to be sent')
     const { about, thumbnail, thumbnail_type } = await describe(platform, content, options)
-    const id = `local-${randomId(platform)}`
+    const id = `local-${randomId(platform)}${extensionOf(about.name)}`
     // A file copied from another outbox entry needs its own upload, since discarding that entry deletes the entry's
     // upload.
     const client_id = (!isStored && options.client_id) || id

@@ -1,7 +1,10 @@
 // Persists logouts that no node has confirmed, such as those made offline, and retries them. They are stored separately
-// from any user's data, so that the next client of any user can complete them.
+// from any user's data, so that the next client of any user can complete them. So is the intent to erase a store,
+// since a page may leave right after it has called `logout`.
 
 import { pause, within } from './backoff.js'
+import { RoostError } from './errors.js'
+import { web } from './platform.js'
 import { randomId } from './random.js'
 
 /**
@@ -11,6 +14,8 @@ import { randomId } from './random.js'
 
 /** The prefix of the storage keys. The number is the format version. */
 const PREFIX = 'roost-logout-1/'
+/** The same for a store that is to be erased. Its name follows. */
+const ERASE = 'roost-erase-1/'
 const MAX_RECORDS = 32
 const REQUEST_MS = 5_000
 
@@ -36,10 +41,25 @@ export const webStorage = {
 const timers = new WeakMap()
 /** The devices of this program's open clients. @type {Set<Logouts>} */
 const open = new Set()
+/** The stores that this program is erasing, by name. @type {WeakMap<KeyValueStorage, Map<string, Promise<unknown>>>} */
+const erasing = new WeakMap()
+
+/**
+ * Finishes the logouts that were interrupted or made offline, while nobody is signed in.
+ * @param {Pick<import('./roost.js').Options, 'nodes' | 'fetch' | 'platform'>} [options]
+ * @returns {Promise<boolean>} whether none is left
+ */
+export async function finishLogouts({ nodes = [globalThis.location?.host], fetch, platform } = {}) {
+  const logouts = new Logouts({ ...web, ...platform }, nodes, fetch)
+  const isErased = await logouts.eraseAll()
+  return (await logouts.flush()) && isErased
+}
 
 export class Logouts {
   #device = ''
   #storage
+  /** @type {Map<string, Promise<unknown>>} */
+  #erasing
 
   /** @param {import('./platform.js').Platform} platform @param {string[]} nodes @param {import('./roost.js').Options['fetch']} [fetch] */
   constructor(platform, nodes, fetch = platform.fetch) {
@@ -47,6 +67,8 @@ export class Logouts {
     this.nodes = nodes
     this.fetch = fetch
     this.#storage = platform.logouts ?? webStorage
+    this.#erasing = erasing.get(this.#storage) ?? new Map()
+    erasing.set(this.#storage, this.#erasing)
   }
 
   /**
@@ -65,6 +87,93 @@ export class Logouts {
 
   close() {
     open.delete(this)
+  }
+
+  /**
+   * Records at once that a store is to be erased, and removes that record when `work` has done so.
+   * @param {string} name @param {boolean} isCustom only its own client can open it
+   * @param {() => Promise<boolean>} work resolves with `false` if the store is out of reach
+   */
+  intend(name, isCustom, work) {
+    const write = async () =>
+      this.#storage.setItem(ERASE + name, JSON.stringify({ nodes: this.nodes, isCustom }))
+    // A full storage takes no record, but can still be erased.
+    const written = write().catch(() => {})
+    return this.#exclusively(name, async () => {
+      const forget = () => written.then(() => this.#storage.removeItem(ERASE + name))
+      const isErased = await work().catch(async (error) => {
+        // A newer client has the store.
+        if (error.code === 'closed') await forget()
+        throw error
+      })
+      if (isErased) await forget()
+    })
+  }
+
+  /** @param {string} name */
+  async isErasing(name) {
+    return Boolean(await this.#storage.getItem(ERASE + name))
+  }
+
+  /**
+   * Erases a store and ends its device, if a logout was interrupted.
+   * @param {string} name @param {import('./types.js').Store} [custom]
+   */
+  erase(name, custom) {
+    return this.#exclusively(name, async () => {
+      const record = parseLogout(await this.#storage.getItem(ERASE + name))
+      if (!record || (record.isCustom && !custom)) return
+      const store = custom ?? (await this.#openStore(name))
+      try {
+        const stored = await store?.load()
+        // Another tab may have done it meanwhile, and the user may have signed in again.
+        if (!(await this.isErasing(name))) return
+        const others = new Logouts(this.platform, record.nodes, this.fetch)
+        await others.add(
+          stored?.position?.logout_key,
+          async () => store?.clear(),
+          0,
+          `${name} ${stored?.device}`,
+        )
+        await this.#storage.removeItem(ERASE + name)
+      } finally {
+        if (!custom) await store?.close()
+      }
+    })
+  }
+
+  /** Fails instead of waiting for a blocked store. @param {string} name @returns {Promise<import('./types.js').Store | undefined>} */
+  #openStore(name) {
+    return new Promise((resolve, reject) => {
+      const blocked = () => {
+        reject(new RoostError('storage', 'another tab blocks the database'))
+        opening.then((store) => store?.close()).catch(() => {})
+      }
+      const opening = this.platform.open(name, { gone() {}, damaged() {}, blocked })
+      opening.then(resolve, reject)
+    })
+  }
+
+  /** The same for the stores of all users. Never rejects. @returns {Promise<boolean>} whether none has failed */
+  async eraseAll() {
+    try {
+      const keys = (await this.#storage.getAllKeys()).filter((key) => key.startsWith(ERASE))
+      await Promise.all(keys.map((key) => this.erase(key.slice(ERASE.length))))
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  /** @param {string} name @param {() => Promise<void>} work */
+  #exclusively(name, work) {
+    const result = this.#erasing.get(name)?.then(work) ?? work()
+    /** @type {Promise<unknown>} */
+    const last = result
+      .catch(() => {})
+      .then(() => this.#erasing.get(name) === last && this.#erasing.delete(name))
+    this.#erasing.set(name, last)
+    return result
   }
 
   /**
@@ -102,7 +211,7 @@ export class Logouts {
     }
   }
 
-  /** Sends all pending logouts, and retries with backoff. Never rejects. */
+  /** Sends all pending logouts, and retries with backoff. Never rejects. @returns {Promise<boolean>} whether none is left */
   async flush(tries = 0) {
     const report = async (/** @type {[string, Logout]} */ [name, logout]) => {
       if (Logouts.isOpen(logout.device)) return
@@ -110,13 +219,15 @@ export class Logouts {
       if (outcome === 'done') await this.#remove(name)
       return outcome
     }
-    if (!(await Promise.all((await this.#read()).map(report))).includes('failed')) return
+    const outcomes = await Promise.all((await this.#read()).map(report))
+    if (!outcomes.includes('failed')) return !outcomes.includes('refused')
     clearTimeout(timers.get(this.#storage))
     timers.set(
       this.#storage,
       setTimeout(() => this.flush(tries + 1), pause(tries + 3)),
     )
     timers.get(this.#storage).unref?.()
+    return false
   }
 
   /** @param {string} name */
@@ -173,7 +284,7 @@ export class Logouts {
   }
 }
 
-/** @param {unknown} text @returns {Logout | undefined} */
+/** @param {unknown} text @returns {(Logout & { isCustom?: boolean }) | undefined} */
 function parseLogout(text) {
   try {
     const logout = JSON.parse(String(text))

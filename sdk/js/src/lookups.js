@@ -67,14 +67,16 @@ export async function fetchConversations(connection, user, onPage) {
 }
 
 /**
- * Best effort: the list can be shown without them.
+ * Best effort: the list can be shown without them. A user who has none gets an empty one.
  * @param {Connection} connection @param {string[]} wanted
  */
 export async function fetchProfiles(connection, wanted) {
   /** @type {[string, import('./types.js').Profile][]} */
   const found = []
-  const fetchBatch = async (/** @type {string[]} */ users) =>
-    found.push(...Object.entries(await connection.request('profiles', { users })))
+  const fetchBatch = async (/** @type {string[]} */ users) => {
+    const profiles = new Map(Object.entries(await connection.request('profiles', { users })))
+    for (const user of users) found.push([user, profiles.get(user) ?? {}])
+  }
   await inBatches(wanted, fetchBatch).catch(() => {})
   return found
 }
@@ -148,7 +150,7 @@ export async function fetchPage(connection, id, range) {
  * The `seq` just below the oldest message that the server still shows.
  * @param {Connection} connection @param {Conversation} summary
  */
-async function fetchDeletedTo(connection, { id, tail }) {
+export async function fetchDeletedTo(connection, { id, tail }) {
   const oldest = await connection
     .request('history', { conversation: id, after: 0, limit: 1 })
     .catch(ignorePermanentError)

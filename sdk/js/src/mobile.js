@@ -151,15 +151,29 @@ export function pickedFileInfo(file) {
  * @param {MobileOptions} options
  * @param {import('./key-value-pages.js').KeyValueStorage} storage
  * @param {Pick<Platform, 'getRandomValues'> & { ready?: Promise<unknown> }} random
- * @param {(name: string) => import('./key-value-store.js').Folder} folderOf where a store keeps its outbox's files
+ * @param {(name: string) => import('./types.js').Folder} folderOf where a store keeps its outbox's files, and under another name its media
  */
 export function mobile({ nodes, storageLimit: limit }, storage, random, folderOf) {
   if (!Array.isArray(nodes) || !nodes.length)
     throw new TypeError('which nodes? Pass their addresses as `nodes`')
 
   const newDevice = () => Promise.resolve(random.ready).then(() => randomId(random))
+  /** @param {string} name @param {import('./platform.js').StoreEvents} events */
+  const create = (name, events) =>
+    new KeyValueStore(storage, name, {
+      newDevice,
+      events,
+      limit,
+      folder: folderOf(name),
+      media: folderOf(`media/${name}`),
+    })
   /** @type {Platform['open']} */
-  const open = async (name, events) =>
-    new KeyValueStore(storage, name, { newDevice, events, limit, folder: folderOf(name) })
-  return { open, logouts: storage, getRandomValues: random.getRandomValues, encode, decode, atob, btoa, base }
+  const open = async (name, events) => create(name, events)
+  /** @type {Platform['borrow']} */
+  const borrow = async (name, taken) => {
+    const { exists, holder } = await KeyValueStore.find(storage, name)
+    return holder || !exists ? { holder } : { store: create(name, { gone: taken, damaged() {} }) }
+  }
+  const { getRandomValues } = random
+  return { open, borrow, logouts: storage, getRandomValues, encode, decode, atob, btoa, base }
 }

@@ -23,7 +23,7 @@ export class NodeWebSocket {
   readyState = 0
   /** @type {(() => void) | null} */
   onopen = null
-  /** @type {(() => void) | null} */
+  /** @type {((event?: { retry_after_ms: number }) => void) | null} */
   onclose = null
   /** @type {((event: { data: string }) => void) | null} */
   onmessage = null
@@ -34,6 +34,8 @@ export class NodeWebSocket {
   /** @type {Buffer[]} */
   #fragments = []
   #fragmentBytes = 0
+  /** What a proxy that refused it has asked for. Browsers and phones do not tell that. */
+  #retry_after_ms = 0
 
   /** @param {string} url @param {string} protocol */
   constructor(url, protocol) {
@@ -51,7 +53,10 @@ export class NodeWebSocket {
     })
     this.#abort = () => request.destroy()
     request.on('error', () => this.#ended())
-    request.on('response', () => request.destroy(new Error('no WebSocket')))
+    request.on('response', ({ headers }) => {
+      this.#retry_after_ms = Math.min(Number(headers['retry-after']) * 1_000 || 0, 2 ** 30)
+      request.destroy(new Error('no WebSocket'))
+    })
     request.on('upgrade', ({ headers }, socket, head) => {
       if (headers['sec-websocket-accept'] !== accepted(key) || this.readyState !== 0) return socket.destroy()
       this.#socket = socket
@@ -88,7 +93,7 @@ export class NodeWebSocket {
   #ended() {
     if (this.readyState === 3) return
     this.readyState = 3
-    this.onclose?.()
+    this.onclose?.({ retry_after_ms: this.#retry_after_ms })
   }
 
   /** One frame, masked as a client must. @param {number} kind @param {Buffer} payload */

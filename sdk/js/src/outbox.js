@@ -33,7 +33,7 @@ const LONGEST_WAIT = 60_000
 /** The `seq` of an answered reaction, until the queue's tail is known. */
 const UNKNOWN = Number.MAX_SAFE_INTEGER
 
-/** Whether a restore may have changed what a message refers to. @param {Outgoing} entry @param {string[]} [reused] conversation IDs */
+/** Whether a restore may have changed what a message refers to. @param {Omit<Outgoing, 'place'>} entry @param {string[]} [reused] conversation IDs */
 export const isUnsafe = ({ reply_to, thread, conversation, fields }, reused) =>
   Boolean(fields?.seq || reply_to || thread || reused?.includes(conversation))
 

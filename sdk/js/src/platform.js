@@ -2,9 +2,9 @@
 // and Node.
 
 import { base } from './connection.js'
+import { IndexedStore } from './indexed-store.js'
 import { examine } from './media.js'
 import { getRandomValues } from './random.js'
-import { IndexedStore } from './store.js'
 
 /**
  * @typedef {import('./types.js').FileData} FileData
@@ -25,6 +25,8 @@ import { IndexedStore } from './store.js'
  * @typedef {object} StoreEvents
  * @property {(why: import('./errors.js').RoostError) => void} gone the store can no longer be used, which closes the client
  * @property {(damage: import('./types.js').Damage) => void} damaged
+ * @property {() => void} [blocked] opening it will take long, so the client starts in memory
+ * @property {(timeout_ms: number) => Promise<import('./types.js').Message[]>} [receive] a notification handler needs the store
  */
 
 /**
@@ -34,8 +36,12 @@ import { IndexedStore } from './store.js'
  * @property {import('./roost.js').Options['fetch']} [fetch] the default of the option
  * @property {typeof import('./files.js').Files} [Files] the class of `roost.files`
  * @property {(name: string, events: StoreEvents) => Promise<Store | undefined>} open a user's store; none for memory
- * @property {(listener: (isInBackground: boolean) => void) => () => void} watch calls the listener when the
- *   application moves to the background or the foreground and when the network changes, until the returned function is called
+ * @property {(name: string, taken: () => void) => Promise<{ store?: Store, holder?: StoreEvents }>} [borrow] opens a
+ *   store if it exists and no client has it, until one does
+ * @property {number} [mediaLimit] the default of the option
+ * @property {(listener: (isInBackground: boolean, isHidden?: boolean) => void) => () => void} watch calls the listener when the
+ *   application moves to the background or the foreground, when a page is hidden or shown, and when the network changes,
+ *   until the returned function is called
  * @property {import('./key-value-pages.js').KeyValueStorage} [logouts] keeps unconfirmed logouts; `localStorage` by default
  * @property {(copy: any, type: string) => string | Promise<string>} [localUrl] the URL of a store's `file`; an object URL by default
  * @property {() => number} now milliseconds of a clock that never goes back
@@ -51,6 +57,9 @@ import { IndexedStore } from './store.js'
  *   measures a picture or recording that `content` has opened
  */
 
+/** A frozen tab blocks a database's upgrade without any event. */
+const BLOCKED_MS = 10_000
+
 /** This page's sign-outs in progress, by store name. @type {Map<string, Promise<unknown>>} */
 export const signOuts = new Map()
 
@@ -59,14 +68,17 @@ export const signOuts = new Map()
  * @type {Platform}
  */
 export const web = {
-  async open(name, { gone }) {
+  async open(name, { gone, blocked }) {
     await signOuts.get(name)
-    // Some browsers define IndexedDB, but refuse to open it in a private window.
-    if (globalThis.indexedDB) return IndexedStore.open(name, gone).catch(() => undefined)
+    // A page whose browser has no IndexedDB, or refuses it, has a store that fails.
+    if (!globalThis.indexedDB && !globalThis.document) return
+    const timer = setTimeout(() => blocked?.(), BLOCKED_MS)
+    return IndexedStore.open(name, gone, blocked).finally(() => clearTimeout(timer))
   },
   watch(listener) {
     // A hidden tab stays connected.
-    const wake = () => globalThis.document?.hidden || listener(false)
+    const wake = () => listener(false, globalThis.document?.hidden)
+    if (globalThis.document?.hidden) wake()
     globalThis.addEventListener?.('online', wake)
     globalThis.document?.addEventListener('visibilitychange', wake)
     return () => {

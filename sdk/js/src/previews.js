@@ -1,13 +1,13 @@
 // The content and URLs of the outbox's local files, for showing a message before it is sent.
 
 import { ANY_TYPE } from './attachments.js'
-import { openCopy } from './local-files.js'
+import { bytesOf, openCopy } from './local-files.js'
 
 /** Media types whose object URL cannot run a script. */
 const SAFE_TYPE = /^(image|audio|video)\/[\w-]+(?=;|$)/i
 
 /** @param {string} type */
-const safe = (type) => SAFE_TYPE.exec(type)?.[0] ?? ANY_TYPE
+export const safe = (type) => SAFE_TYPE.exec(type)?.[0] ?? ANY_TYPE
 
 export class Previews {
   /** @type {Map<string, { id: string, url: Promise<string> }>} */
@@ -22,9 +22,7 @@ export class Previews {
   /** @param {{ id: string }} file @param {boolean} [thumbnail] */
   async read(file, thumbnail) {
     const { data, type } = await openCopy(this.#device, file, thumbnail)
-    const content = await this.#device.platform.content(data)
-    const buffer = content.size ? await content.slice(0, content.size).arrayBuffer() : new ArrayBuffer(0)
-    return { bytes: new Uint8Array(buffer), type: safe(type) }
+    return { bytes: await bytesOf(this.#device.platform, data), type: safe(type) }
   }
 
   /** @param {{ id: string }} file @param {boolean} [thumbnail] */

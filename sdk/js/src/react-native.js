@@ -2,9 +2,11 @@
 
 import { RoostError } from './errors.js'
 import { chunkFolder } from './key-value-files.js'
+import { finishLogouts as finish } from './logouts.js'
 import { inMemory, mobile, pickedFileInfo } from './mobile.js'
 import { MobileFiles } from './mobile-files.js'
 import { getRandomValues } from './random.js'
+import { receive as receiveItems } from './receive.js'
 import { Roost as Base } from './roost.js'
 
 export * from './index.js'
@@ -100,6 +102,8 @@ function platform(options) {
     ),
     localUrl: async (copy, type) => `data:${type};base64,${await copy.base64()}`,
     kind: 'app',
+    // AsyncStorage may hold only 6 MB.
+    ...(!options.fileStorage && { mediaLimit: 2 ** 20 }),
     Files: NativeFiles,
     content,
     examine: async ({ width, height }) => ({ width, height }),
@@ -123,9 +127,26 @@ function platform(options) {
   }
 }
 
+/** @template {Options} T @param {T} options */
+const withPlatform = (options) => ({ ...options, platform: { ...platform(options), ...options.platform } })
+
 export class Roost extends Base {
   /** @param {Options} options */
   constructor(options) {
-    super({ ...options, platform: { ...platform(options), ...options.platform } })
+    super(withPlatform(options))
   }
 }
+
+/**
+ * Finishes the logouts that were interrupted or made offline, while nobody is signed in.
+ * @param {Omit<Options, 'token'>} options @returns {Promise<boolean>} whether none is left
+ */
+export const finishLogouts = (options) => finish(withPlatform(/** @type {Options} */ (options)))
+
+/**
+ * For a notification handler: stores the newest items, and neither loads the list nor sends. An open client does it
+ * instead, if there is one.
+ * @param {Options & { user: string, timeout_ms?: number }} options
+ * @returns {Promise<import('./types.js').Message[]>} the new messages from others
+ */
+export const receive = (options) => receiveItems(withPlatform(options))

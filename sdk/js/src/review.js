@@ -137,20 +137,6 @@ export function ranked(listed, changed, others) {
 }
 
 /**
- * Whether a conversation's rank was derived from one of these messages in another conversation. The server's list may
- * have included the message while still having the order from before it.
- * @param {Iterable<Conversation>} rows @param {import('./types.js').Item[]} items
- */
-export function isRankedBy(rows, items) {
-  const sent = new Map(items.map(({ conversation, message }) => [message?.at_ms, conversation]))
-  for (const row of rows) {
-    const by = sent.get(Math.floor(rank(row)))
-    if (by && by !== row.id && rank(row) !== row.last?.at_ms) return true
-  }
-  return false
-}
-
-/**
  * Recomputes a stored message's expiry after a retention change. An expired message stays expired.
  * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} after
  * @param {number} now

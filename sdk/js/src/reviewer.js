@@ -43,7 +43,7 @@ export class Reviewer {
     const listed = position ? await lookups.fetchConversations(connection, state.user) : []
     /** @type {Map<string, Responses>} */
     const responses = new Map(listed.map((remote) => [remote.id, { remote }]))
-    const due = [...state.conversations.values()].filter((row) => reviewAt(row) <= requested_ms)
+    const due = [...state.timed].filter((row) => reviewAt(row) <= requested_ms)
     const fetch = async (/** @type {Conversation} */ row) =>
       responses.set(row.id, await this.#fetch(connection, row))
     await Promise.all(due.slice(0, lookups.CONCURRENCY).map(fetch))
@@ -101,7 +101,7 @@ export class Reviewer {
   plan(isCaughtUp, due) {
     this.stop()
     let next = Infinity
-    for (const row of this.parts.state.conversations.values())
+    for (const row of this.parts.state.timed)
       next = Math.min(next, isCaughtUp ? reviewAt(row) : (row.last?.expires_at_ms ?? Infinity))
     if (next === Infinity) return
     const wait = Math.min(Math.max(next - this.now, 20), 2 ** 30)
@@ -116,7 +116,7 @@ export class Reviewer {
   async #dropExpired() {
     const { state, page, commit } = this.parts
     const { now } = this
-    const expired = () => [...state.conversations.values()].filter(({ last }) => hasExpired(last, now))
+    const expired = () => [...state.timed].filter(({ last }) => hasExpired(last, now))
     if (!expired().length) return
     await commit(async () => {
       const conversations = []

@@ -3,17 +3,19 @@
 import { amended } from './amend.js'
 import { changesWithFileRefs, handedOut, pendingFile, pictureText, rowWithFileRefs } from './attachments.js'
 import { within } from './backoff.js'
+import { ConversationList } from './conversation-list.js'
 import { Device } from './device.js'
 import { Display } from './display.js'
+import { current, draftKey, fromStored, targetOfKey, toStored } from './drafts.js'
 import { Edits, isConflict } from './edits.js'
 import { RoostError } from './errors.js'
 import { Excerpt, fetchMessage, storedMessage } from './excerpt.js'
 import { Files } from './files.js'
 import { History } from './history.js'
 import { conversation, readBy } from './items.js'
-import { Labels } from './labels.js'
 import { Live, tell } from './live.js'
 import { isLocal, isUploaded } from './local-files.js'
+import { VERSION } from './log.js'
 import { Presence } from './presence.js'
 import { subscribe, unsubscribe } from './push.js'
 import { randomId } from './random.js'
@@ -21,7 +23,6 @@ import { firstData, forwarded, REGENERATE } from './reply.js'
 import { searchPage } from './search.js'
 import { Stream } from './stream.js'
 import { deviceChannel } from './stream-device.js'
-import { same } from './variant.js'
 import { inBatches } from './watches.js'
 
 /**
@@ -41,7 +42,7 @@ import { inBatches } from './watches.js'
  * @typedef {{ conversation: string, seq: number }} Place a message, or anything that names one
  * @typedef {import('./types.js').Optional<Pick<Message, 'content_type' | 'reply_to' | 'thread' | 'mentions' | 'data' | 'silent'> & { ttl_ms?: number, keep_unread?: boolean, files?: (FileRef | string)[] }>} SendOptions
  * @typedef {Pick<Message, 'body' | 'body_base64'> & Omit<SendOptions, 'files'> & { files?: (FileRef | string | import('./types.js').NewFile)[] | undefined }} NewMessage
- * @typedef {{ onAccepted?: () => void }} WriteOptions `onAccepted` is called once the write is stored in the outbox
+ * @typedef {{ onAccepted?: () => void }} WriteOptions `onAccepted` is called once the write is stored, in the outbox or else by a node
  * @typedef {{ label?: string | undefined }} Filter only the conversations to which the backend gave this label
  * @typedef {object} NewConversation
  * @property {'group' | 'channel'} [kind]
@@ -63,6 +64,8 @@ import { inBatches } from './watches.js'
  * @property {'app' | 'web' | 'official_account' | 'mini_program'} [kind]
  * @property {Store} [store] where to keep things; by default IndexedDB, or memory where there is none
  * @property {number} [storageLimit] the size of the cached messages, in bytes
+ * @property {number} [mediaLimit] the size of the files that `files.cached` keeps, in bytes; 64 MiB by default
+ * @property {boolean} [backgroundWhenHidden] while all tabs are hidden, the user is not shown as online, and is notified
  * @property {number} [maxBacklog] a device that is more items behind shows the newest messages first; 1,000 by default
  * @property {string} [name] tells clusters apart that are used from one web origin
  * @property {typeof WebSocket} [WebSocket]
@@ -83,6 +86,7 @@ import { inBatches } from './watches.js'
  * @property {Relation} relation the relation to another user has changed
  * @property {{ conversation: string, user: string }} typing
  * @property {import('./types.js').Signal} signal
+ * @property {object} restored the cluster was restored from a backup, so a `seq` from before may name another message
  * @property {import('./types.js').Damage} damaged a phone's storage was damaged, and is filled again from the cluster
  */
 
@@ -102,7 +106,7 @@ const unlessClosed = (error) => {
 
 /** A message that left the outbox, without what only that needs. @param {import('./types.js').Outgoing} entry @returns {Message} */
 function stored(entry) {
-  const { place, to, ttl_ms, restores, uploaded, reuploaded, ...message } = entry
+  const { place, to, ttl_ms, restores, durable, uploaded, reuploaded, ...message } = entry
   return message
 }
 
@@ -114,10 +118,8 @@ const targetOf = (target) =>
 
 /** A user's connection to a Roost cluster, and this device's stored state. */
 export class Roost {
-  /** The user's conversations, by newest activity. @type {Live<Conversation[]>} */
-  conversations = new Live(/** @type {Conversation[]} */ ([]))
   /** Whether a node serves this device now, which one, and what went wrong last. @type {Live<Status>} */
-  status = new Live(/** @type {Status} */ ({ state: 'connecting' }))
+  status = new Live(/** @type {Status} */ ({ state: 'connecting', durable: true }))
 
   /** The writes that wait or have failed, in order. @type {Live<import('./types.js').Outgoing[]>} */
   outbox = new Live(/** @type {import('./types.js').Outgoing[]} */ ([]))
@@ -127,13 +129,15 @@ export class Roost {
   #device
   #display
   #edits
-  #labels
+  #list
   #presence
   #isLoggedOut = false
   /** @type {Map<string, History | Excerpt>} */
   #histories = new Map()
-  /** Sends that nobody has answered yet, by `client_id`. @type {Map<string | undefined, { resolve: (message: Message) => void, reject: (error: Error) => void }>} */
+  /** Sends that nobody has answered yet, by `client_id`. @type {Map<string | undefined, { resolve: (message: Message) => void, reject: (error: Error) => void, accept?: () => void }>} */
   #sends = new Map()
+  /** The ranges of the items that events were emitted for from memory. The queue may bring those again. */
+  #emitted = { items: [Infinity, 0], replayed: [Infinity, 0] }
   /** @type {Map<string, Set<(event: any) => void>>} */
   #listeners = new Map()
   /** Listeners that do without skipped items. @type {Map<string, Set<(event: any) => void>>} */
@@ -147,13 +151,16 @@ export class Roost {
       changed: (changes) => this.#isLoggedOut || this.#changed(changesWithFileRefs(changes)),
       noticed: (notice) => this.#isLoggedOut || this.#noticed(notice),
     })
-    this.#display = new Display(this.#device, (conversation) => {
-      this.#showList()
+    const listed = () => this.conversations.value
+    this.#display = new Display(this.#device, listed, (conversation) => {
+      this.#list.refresh(conversation ? [conversation] : undefined)
       for (const history of this.#histories.values())
         if (conversation && this.#device.state.lane(history.target) === conversation) history.refresh()
     })
     this.#edits = new Edits(this.#device)
-    this.#labels = new Labels(this.conversations, this.#device.state)
+    this.#list = new ConversationList(this.#device.state, this.#display)
+    /** The user's conversations, by newest activity. @type {Live<Conversation[]>} */
+    this.conversations = this.#list.all
     this.#presence = new Presence(this.#device)
     /** Who is online, of those that were given to `watch`. @type {Live<Record<string, boolean>>} */
     this.online = this.#presence.online
@@ -261,8 +268,13 @@ export class Roost {
     const sent = new Promise((resolve, reject) => this.#sends.set(entry.client_id, { resolve, reject }))
     // A caller that does not wait finds a refused message in the history.
     sent.catch(() => {})
-    this.#device.enqueue(entry, files, condition).then(
-      () => options?.onAccepted && tell(options.onAccepted, undefined),
+    const accept = () => options?.onAccepted && tell(options.onAccepted, undefined)
+    this.#device.intake.enqueue(entry, files, condition).then(
+      (isStored) => {
+        const waiting = this.#sends.get(entry.client_id)
+        if (isStored) accept()
+        else if (waiting) waiting.accept = accept
+      },
       (error) => this.#settle(entry, error),
     )
     return sent
@@ -278,14 +290,47 @@ export class Roost {
       if (error && isLocal(files[at])) this.files.delete(file).catch(() => {})
   }
 
-  /** What `setDraft` has stored. @param {string} key */
+  /**
+   * A conversation's draft. After a restore it names no message any more.
+   * @overload
+   * @param {Target} target
+   * @returns {Promise<import('./types.js').Draft | undefined>}
+   */
+  /**
+   * What `setDraft` has stored under the application's own key.
+   * @overload
+   * @param {string} key
+   * @returns {Promise<unknown>}
+   */
+  /** @param {Target | string} key */
   async draft(key) {
-    return (await this.#device.store()).draft?.(key)
+    const stored = await (await this.#device.storage()).draft(typeof key === 'string' ? key : draftKey(key))
+    if (typeof key === 'string' && !targetOfKey(key)) return stored
+    const draft = current(stored, this.#device.state.restores)
+    return typeof key === 'string' ? draft : fromStored(draft)
   }
 
-  /** Stores a draft in the browser until logout; `undefined` deletes it. @param {string} key @param {unknown} draft */
-  async setDraft(key, draft) {
-    await (await this.#device.store()).setDraft?.(key, draft)
+  /**
+   * Stores a conversation's draft until logout, and shows it in its row; `undefined` deletes it.
+   * @overload
+   * @param {Target} target
+   * @param {import('./types.js').Draft | undefined} draft
+   * @returns {Promise<void>}
+   */
+  /**
+   * Stores any value under the application's own key until logout; `undefined` deletes it.
+   * @overload
+   * @param {string} key
+   * @param {unknown} draft
+   * @returns {Promise<void>}
+   */
+  /** @param {Target | string} target @param {any} draft */
+  setDraft(target, draft) {
+    const [key, value] = typeof target === 'string' ? [target, draft] : [draftKey(target), toStored(draft)]
+    const { state } = this.#device
+    return this.#device.setDraft(key, () =>
+      value && targetOfKey(key) ? { ...value, restores: state.restores } : value,
+    )
   }
 
   /**
@@ -506,14 +551,26 @@ export class Roost {
     return { ...this.#display.conversation(row), typing, banned }
   }
 
-  /** `conversations` with one label, live. @param {Filter} [filter] @returns {Live<Conversation[]>} */
-  list({ label = '' } = {}) {
-    return this.#labels.list(label)
+  /**
+   * The first conversations, live; the same object until it is closed.
+   * @overload
+   * @param {Filter & { length: number }} window
+   * @returns {import('./conversation-list.js').ListWindow}
+   */
+  /**
+   * `conversations` with one label, live.
+   * @overload
+   * @param {Filter} [filter]
+   * @returns {Live<Conversation[]>}
+   */
+  /** @param {Filter & { length?: number }} [filter] */
+  list({ label = '', length } = {}) {
+    return label || length !== undefined ? this.#list.window(label, length ?? Infinity) : this.conversations
   }
 
   /** How many messages the user has not read, live. @param {Filter} [filter] @returns {Live<number>} */
   badge({ label = '' } = {}) {
-    return this.#labels.total(label)
+    return this.#list.total(label)
   }
 
   /** Asks a node how many messages the user has not read. @param {Filter} [filter] @returns {Promise<number>} */
@@ -716,6 +773,11 @@ export class Roost {
     return this.#device.request(operation, fields)
   }
 
+  /** Recent events for a bug report: states, operations and error codes, but no content and no token. */
+  debugLog() {
+    return `roost-im ${VERSION}\n${this.#device.log.text()}`
+  }
+
   /** Ends this client. What waits in the outbox is sent by another tab, or next time. */
   close() {
     return this.#device.close()
@@ -723,19 +785,21 @@ export class Roost {
 
   /**
    * Ends the client in all tabs, and deletes the user's stored data. The cluster removes the device and its push token;
-   * without a network that happens later, also through another user's client.
+   * without a network that happens later, also through another user's client. If the page leaves first, the next
+   * start finishes it.
    * @param {{ clear?: (store: import('./types.js').Store) => Promise<void> }} [options] `clear` replaces the store's own
    */
   async logout(options) {
     const wait = this.status.value.error ? LOGOUT_OFFLINE_MS : LOGOUT_MS
     const device = this.#device
-    await device.ready
-    const hasKey = device.state.position?.logout_key
-    if (!hasKey) device.reconnect()
-    // An older node gives no key, and a proxy may not forward it.
-    const steps = [unsubscribe(device), ...(hasKey && !device.isOnline ? [] : [this.setPush(null)])]
-    await within(hasKey ? LOGOUT_OFFLINE_MS : wait, Promise.all(steps.map((step) => step.catch(() => {}))))
-    return device.logout(wait, options?.clear)
+    const farewell = async () => {
+      const hasKey = device.state.position?.logout_key
+      if (!hasKey) device.reconnect()
+      // An older node gives no key, and a proxy may not forward it.
+      const steps = [unsubscribe(device), ...(hasKey && !device.isOnline ? [] : [this.setPush(null)])]
+      await within(hasKey ? LOGOUT_OFFLINE_MS : wait, Promise.all(steps.map((step) => step.catch(() => {}))))
+    }
+    return device.logout(wait, farewell, options?.clear)
   }
 
   // Inside
@@ -761,12 +825,24 @@ export class Roost {
   #changed(changes) {
     const { state } = this.#device
     const { reset, conversations = [], gone = [], outbox = [], settled = [] } = changes
-    const answered = settled.flatMap((place) => state.outbox.get(place) ?? [])
+    // An entry that moves from memory into a store that opened late gets another place.
+    const isMoved = (/** @type {Message} */ { client_id, place }) =>
+      outbox.some((entry) => entry.client_id === client_id && entry.place !== place)
+    const answered = settled
+      .flatMap((place) => state.outbox.get(place) ?? [])
+      .filter((entry) => !isMoved(entry))
+    const before = state.position && state.restores
     state.merge(changes)
+    const isRestored = before !== undefined && state.restores > before
     this.#edits.changed(outbox)
     this.#display.restore(conversations)
     this.#display.texts.changed(changes)
-    if (reset || conversations.length || gone.length || outbox.length || settled.length) this.#showList()
+    const drafted = (changes.drafts ?? []).flatMap(([key]) => state.find(targetOfKey(key) ?? {})?.id ?? [])
+    this.#list.refresh(reset ? undefined : [...conversations.map(({ id }) => id), ...gone, ...drafted])
+    if (isRestored) {
+      this.#emitted = { items: [Infinity, 0], replayed: [Infinity, 0] }
+      this.#tell('restored', {})
+    }
     for (const history of this.#histories.values()) history.changed(changes)
     for (const entry of outbox) {
       // Its caller gets the error. Without one, as after a restart, it stays in the outbox, as a conflict always does.
@@ -782,6 +858,7 @@ export class Roost {
           }),
         )
       else if (entry.seq) this.#settle(entry, stored(entry))
+      else if (entry.durable !== false) this.#accept(entry)
     }
     for (const entry of answered) {
       const item = changes.items?.find(({ message }) => message?.client_id === entry.client_id)
@@ -795,8 +872,19 @@ export class Roost {
     if (reset) this.#tell('skip', {})
     // During a replay, new items reach its listeners through it, so that they stay in order.
     const audience = state.position?.replay === undefined ? undefined : [this.#liveListeners]
-    for (const item of changes.items ?? []) this.#emit(item, audience)
-    for (const item of changes.replayed ?? []) this.#emit(item, [this.#listeners])
+    for (const item of this.#unheard(changes, 'items')) this.#emit(item, audience)
+    for (const item of this.#unheard(changes, 'replayed')) this.#emit(item, [this.#listeners])
+  }
+
+  /** @param {Changes} changes @param {'items' | 'replayed'} list */
+  #unheard(changes, list) {
+    const [from, to] = this.#emitted[list]
+    const items = (changes[list] ?? []).filter(({ seq }) => seq < from || seq > to)
+    const last = items[items.length - 1]?.seq
+    if (last && changes.durable === false)
+      this.#emitted[list] = [Math.min(from, items[0].seq), Math.max(to, last)]
+    else if (last > to) this.#emitted[list] = [Infinity, 0]
+    return items
   }
 
   /** @param {Record<string, number>} [progress] */
@@ -806,14 +894,17 @@ export class Roost {
     this.uploads.set(Object.fromEntries(all.filter(([id]) => ids.includes(id))))
   }
 
-  #showList() {
-    const list = this.#display.list(this.#device.state.list())
-    if (!same(list, this.conversations.value)) this.conversations.set(list)
-    this.#labels.refresh()
+  /** An entry that was only in memory is stored now. @param {{ client_id?: string }} entry */
+  #accept({ client_id }) {
+    const waiting = this.#sends.get(client_id)
+    const accept = waiting?.accept
+    if (waiting) waiting.accept = undefined
+    accept?.()
   }
 
   /** Settles the promise of an outbox entry. @param {{ client_id?: string }} sent @param {Message | Error} outcome */
   #settle({ client_id }, outcome) {
+    if (!(outcome instanceof Error)) this.#accept({ client_id })
     const waiting = this.#sends.get(client_id)
     this.#sends.delete(client_id)
     if (outcome instanceof Error) waiting?.reject(outcome)
@@ -833,9 +924,10 @@ export class Roost {
       for (const listener of [...(listeners.get(name) ?? [])]) tell(listener, event)
   }
 
-  /** @param {{ status?: Status, upload?: { id: string, sent: number, total: number }, typing?: Events['typing'], signal?: Events['signal'], damaged?: Events['damaged'], presence?: import('./presence.js').Change }} notice */
+  /** @param {{ status?: Status, durable?: boolean, upload?: { id: string, sent: number, total: number }, typing?: Events['typing'], signal?: Events['signal'], damaged?: Events['damaged'], presence?: import('./presence.js').Change }} notice */
   #noticed(notice) {
-    const { status, typing, signal, damaged, upload } = notice
+    const { status, durable, typing, signal, damaged, upload } = notice
+    if (durable !== undefined) this.status.set({ ...this.status.value, durable })
     if (upload) this.#showUploads({ [upload.id]: upload.total ? upload.sent / upload.total : 1 })
     if (status?.state === 'online') this.#reportListeners()
     this.#display.noticed(notice)
@@ -843,7 +935,7 @@ export class Roost {
     if (signal) this.#tell('signal', signal)
     if (damaged) this.#tell('damaged', damaged)
     if (status) {
-      this.status.set(status)
+      this.status.set({ ...status, durable: this.status.value.durable })
       if (status.state === 'closed') this.#end(status.error)
     }
     if (typing) {
@@ -858,7 +950,7 @@ export class Roost {
     for (const timer of this.#typists.values()) clearTimeout(timer)
     if (code === 'logged_out') {
       this.#isLoggedOut = true
-      this.#changed({ reset: true, settled: [...this.#device.state.outbox.keys()] })
+      this.#changed({ reset: true, clearsDrafts: true, settled: [...this.#device.state.outbox.keys()] })
       this.#display.forget()
       this.online.set({})
     }

@@ -1,22 +1,24 @@
 // Full resync: replaces the locally stored conversations (rows) with a snapshot of the server's list.
 //
 // A client takes a snapshot instead of applying its queue's items if it is new, if it is far behind, or if the queue
-// has a gap. Older messages are fetched again when they are displayed. See docs/clients.md.
+// has a gap. Conversations in which the node reports no change keep their messages. Those of the others are fetched
+// again when they are displayed. See docs/clients.md.
 
 import { RESTORED, UNKNOWN_DEVICE } from './errors.js'
 import { isPair, keptTo, readUpTo } from './items.js'
 import * as lookups from './lookups.js'
 import { usersOf } from './names.js'
 import { isUnsafe } from './outbox.js'
-import { ranked, retentionDiffers } from './review.js'
+import { matchesRetention, ranked, retentionDiffers } from './review.js'
 
 /**
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number, resumed?: boolean, restored?: boolean,
- *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number } }} Start the response to `connect`.
+ *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number },
+ *   changes?: { messages?: string[], details?: string[] } }} Start the response to `connect`.
  *   `head` and `tail` are the queue's bounds, `cursor` is this device's last acknowledged item, and
- *   `restored` means that the cluster was restored from a backup
+ *   `restored` means that the cluster was restored from a backup. `changes` are the conversations of the skipped items
  */
 
 /** Whether the store belongs to a deleted user whose name was reused. @param {import('./state.js').State} state @param {Start} start */
@@ -36,18 +38,6 @@ export const loginOf = ({ position }, { logout_key, previous_owner_deleted_at_ms
   logout_key
     ? { logout_key, owner_since: Math.max(position?.owner_since ?? 0, previous_owner_deleted_at_ms) }
     : undefined
-
-/**
- * Adds the newest resume token, since a restore may lose a summary that is ahead of the applied items.
- * @param {import('./types.js').Changes} changes @param {import('./state.js').State} state @param {string} [mark]
- */
-export function withMark(changes, state, mark) {
-  const hasGrown = changes.conversations?.some(
-    ({ id, tail }) => tail > (state.conversations.get(id)?.tail ?? -1),
-  )
-  const position = changes.position ?? (hasGrown && state.position)
-  return mark && position ? { ...changes, position: { ...position, mark } } : changes
-}
 
 /**
  * Fetches all conversations, and commits them with the new queue position. Outbox entries fail if a restore
@@ -75,7 +65,9 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
       !(more || skipsBacklog || rows.some((row) => keptTo(row) && row.from > 1))
     )
       return
-    await parts.commit(() => preview(state, rows, { ...loginOf(state, start), after: from }))
+    await parts.commit(() =>
+      preview(state, rows, { ...loginOf(state, start), after: from }, Boolean(start.changes)),
+    )
     onPreview()
   })
   const isReusedId = (/** @type {Conversation} */ row) => {
@@ -91,22 +83,39 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
     isNewOwner || (isUnknownDevice && !listed.some((row) => isPair(row) && state.conversations.has(row.id)))
   const refusal = restored ? RESTORED : mayBeAnotherUser ? UNKNOWN_DEVICE : undefined
   const now = Date.now() + parts.tokens.ahead_ms
-  const load = (/** @type {Conversation} */ row) =>
-    lookups.initialMessages(
-      connection,
-      row,
-      isNewOwner || reusedIds.has(row.id) ? undefined : state.conversations.get(row.id),
-      parts.page,
-      now,
-    )
+  const changes = resumed ? start.changes : undefined
+  const [changed, detailed] = [new Set(changes?.messages), new Set(changes?.details)]
+  /** The conversations that keep their messages, each with the `seq` up to which the server shows none. @type {Map<string, number>} */
+  const unchanged = new Map()
+  const load = async (/** @type {Conversation} */ row) => {
+    const { id } = row
+    const local = isNewOwner || reusedIds.has(id) ? undefined : state.conversations.get(id)
+    if (changes && local && !changed.has(id) && hasSameMessages(local, row))
+      unchanged.set(
+        id,
+        detailed.has(id) && local.from < local.tail ? await lookups.fetchDeletedTo(connection, row) : 0,
+      )
+    return lookups.initialMessages(connection, row, local, parts.page, now)
+  }
   /** @type {import('./types.js').Message[][]} */
   const loaded = []
   for (let at = 0; at < listed.length; at += lookups.CONCURRENCY)
     loaded.push(...(await Promise.all(listed.slice(at, at + lookups.CONCURRENCY).map(load))))
   const window = resumed && start.limits?.dedup_window_ms
   const settled = await outbox.stored(connection, listed, window ? now - window / 2 : Infinity)
-  if (isNewOwner) await parts.clearDrafts()
-  await parts.commit(() => {
+  await parts.commit(async () => {
+    for (const [at, row] of listed.entries()) {
+      const [local, deleted_to] = [state.conversations.get(row.id), unchanged.get(row.id)]
+      if (!local || deleted_to === undefined || local.from >= row.from) continue
+      const first = Math.max(local.from, deleted_to + 1)
+      const older = (await parts.page(row.id, row.from, Infinity)).filter(({ seq }) => seq >= first)
+      // A retention that was changed and reverted has changed their expiry.
+      if (detailed.has(row.id) && !older.every((message) => matchesRetention(message, row.retention)))
+        continue
+      loaded[at] = older.concat(loaded[at])
+      row.from = local.from
+      if (!detailed.has(row.id)) Object.assign(row, { reads: local.reads, seen: local.seen })
+    }
     const refused = [...state.outbox.values()]
       .filter((entry) => (restored && isUnsafe(entry, [...reusedIds])) || (mayBeAnotherUser && !entry.error))
       .filter((entry) => !settled.includes(entry.place))
@@ -129,9 +138,11 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
       review: undefined,
       has_labels: true,
       emptied: undefined,
+      skips: undefined,
     }
     return {
       reset: true,
+      ...(isNewOwner && { clearsDrafts: true }),
       position,
       conversations: ranked(listed, listed),
       messages: loaded.flat(),
@@ -141,6 +152,20 @@ export async function takeSnapshot({ state, parts, outbox, names }, connection, 
   })
   return { reused: reusedIds, refusal }
 }
+
+/**
+ * Whether a conversation without skipped messages, edits, recalls or reactions still shows the stored ones.
+ * One with only copies has its own rules, in `initialMessages`.
+ * @param {Conversation} local @param {Conversation} row
+ */
+const hasSameMessages = (local, row) =>
+  !keptTo(local) &&
+  !keptTo(row) &&
+  local.tail === row.tail &&
+  local.cleared_to === row.cleared_to &&
+  local.delivered_to === row.delivered_to &&
+  local.terms?.history === row.terms?.history &&
+  !retentionDiffers(local.retention, row.retention)
 
 /** Carries over a read position that the server has not confirmed. @param {Conversation} row @param {Conversation} [local] */
 function keepUnsentRead(row, local) {
@@ -152,10 +177,10 @@ function keepUnsentRead(row, local) {
  * The transaction that shows one page's new or updated conversations while the rest loads. It deletes nothing, and sets
  * `emptied`, so that an interrupted snapshot starts again.
  * @param {import('./state.js').State} state @param {Conversation[]} rows
- * @param {import('./types.js').Position} first for a new device
+ * @param {import('./types.js').Position} first for a new device @param {boolean} skips
  * @returns {import('./types.js').Changes}
  */
-function preview({ conversations: stored, position }, rows, first) {
+function preview({ conversations: stored, position }, rows, first, skips) {
   const conversations = rows.flatMap((summary) => {
     const local = stored.get(summary.id)
     if (local && (local.tail === summary.tail || retentionDiffers(local.retention, summary.retention)))
@@ -166,7 +191,7 @@ function preview({ conversations: stored, position }, rows, first) {
     return row
   })
   return {
-    position: { ...(position ?? first), emptied: true },
+    position: { ...(position ?? first), emptied: true, skips },
     conversations,
     messages: conversations.flatMap(({ last }) => last ?? []),
     reloaded: conversations.map(({ id }) => id),

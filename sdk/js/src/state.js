@@ -2,6 +2,7 @@
 
 import { amended } from './amend.js'
 import { isPair, rank } from './items.js'
+import { reviewAt } from './review.js'
 
 /**
  * @typedef {import('./types.js').Changes} Changes
@@ -21,6 +22,22 @@ export class State {
   /** By place, in the order in which they were written. @type {Map<number, Outgoing>} */
   outbox = new Map()
 
+  /** The stored drafts, by key. @type {Map<string, unknown>} */
+  drafts = new Map()
+
+  // Sums and indexes of the conversations, so that a message costs the same however many there are.
+
+  /** Unread messages by label; all under the empty one. @type {Map<string, number>} */
+  unread = new Map()
+  /** The size of the evictable messages. */
+  bytes = 0
+  /** The rows without a size, from versions up to 0.1.3. @type {Set<Conversation>} */
+  unmeasured = new Set()
+  /** The rows that need a review, now or at some time, or have an unsent read mark. @type {Set<Conversation>} */
+  timed = new Set()
+  /** The rows whose rank is not their last message's time, by its millisecond. @type {Map<number, Set<Conversation>>} */
+  #derived = new Map()
+
   /** Which direct conversation is with whom. @type {Map<string, string>} */
   #direct = new Map()
 
@@ -30,25 +47,69 @@ export class State {
   }
 
   /** @param {Changes} changes */
-  merge({ reset, position, conversations = [], gone = [], outbox = [], settled = [] }) {
-    if (reset) this.conversations.clear()
+  merge({ reset, position, conversations = [], gone = [], outbox = [], settled = [], ...rest }) {
+    for (const id of reset ? [...this.conversations.keys()] : []) this.#put(id)
     if (position) this.position = position
     for (const row of conversations) {
-      this.conversations.set(row.id, row)
+      this.#put(row.id, row)
       if (isPair(row) && row.with) this.#direct.set(row.with, row.id)
     }
-    for (const id of gone) this.conversations.delete(id)
+    for (const id of gone) this.#put(id)
+    if (rest.clearsDrafts) this.drafts.clear()
+    for (const [key, draft] of rest.drafts ?? []) {
+      if (draft === undefined) this.drafts.delete(key)
+      else this.drafts.set(key, draft)
+    }
     for (const entry of outbox) this.outbox.set(entry.place, entry)
     // Another tab's word of an earlier message may come after this tab's own.
     if (outbox.length) this.outbox = new Map([...this.outbox].sort(([a], [b]) => a - b))
     for (const place of settled) this.outbox.delete(place)
   }
 
-  /** All that are not hidden, by newest activity after those that are pinned; what is on its way is the newest of its own. */
-  list() {
-    const rows = new Map(this.conversations)
+  /** @param {string} id @param {Conversation} [row] */
+  #put(id, row) {
+    const old = this.conversations.get(id)
+    if (old) this.#index(old, -1)
+    if (row) this.#index(row, 1)
+    if (row) this.conversations.set(id, row)
+    else this.conversations.delete(id)
+  }
+
+  /** @param {Conversation} row @param {1 | -1} sign adds or removes it */
+  #index(row, sign) {
+    const note = (/** @type {Set<Conversation>} */ rows, /** @type {unknown} */ belongs) =>
+      sign > 0 && belongs ? rows.add(row) : rows.delete(row)
+    for (const label of new Set(['', row.label ?? '']))
+      this.unread.set(label, (this.unread.get(label) ?? 0) + sign * row.unread)
+    this.bytes += sign * (row.bytes ?? 0)
+    note(this.unmeasured, row.bytes === undefined)
+    note(this.timed, row.unsent || reviewAt(row) < Infinity)
+    if (rank(row) === row.last?.at_ms) return
+    const ms = Math.floor(rank(row))
+    const rows = this.#derived.get(ms) ?? new Set()
+    note(rows, true)
+    if (rows.size) this.#derived.set(ms, rows)
+    else this.#derived.delete(ms)
+  }
+
+  /**
+   * Whether a conversation's rank was derived from one of these messages in another conversation. The server's list may
+   * have included the message while still having the order from before it.
+   * @param {import('./types.js').Item[]} items
+   */
+  isRankedBy(items) {
+    return items.some(({ conversation, message }) =>
+      [...(this.#derived.get(message?.at_ms ?? -1) ?? [])].some(({ id }) => id !== conversation),
+    )
+  }
+
+  /** The conversations that have waiting writes, with their effect: what is on its way is the newest of its own. */
+  withPending() {
+    /** @type {Map<string, Conversation>} */
+    const rows = new Map()
     for (const entry of this.outbox.values()) {
-      const row = rows.get(this.find(entry)?.id ?? '')
+      const stored = this.find(entry)
+      const row = stored && (rows.get(stored.id) ?? stored)
       if (!row || entry.error) continue
       if (entry.operation)
         rows.set(row.id, { ...row, last: (row.last && amended(row.last, [entry])) ?? null })
@@ -61,10 +122,7 @@ export class State {
           hidden: undefined,
         })
     }
-    const listed = [...rows.values()].filter(({ hidden }) => !hidden)
-    return listed.sort(
-      (a, b) => Number(b.pinned ?? 0) - Number(a.pinned ?? 0) || rank(b) - rank(a) || (a.id < b.id ? -1 : 1),
-    )
+    return rows
   }
 
   /** The edits, recalls and reactions that wait for a conversation. @param {string} [id] */

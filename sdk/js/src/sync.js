@@ -8,17 +8,19 @@ import { Evictor, withSizes } from './cache.js'
 import { Calls } from './calls.js'
 import { Connection } from './connection.js'
 import { closed, lost, RESTORED } from './errors.js'
-import { isSkipped, keptTo, readBy, readUpTo, runs, takeOver } from './items.js'
+import { isSkipped, keptTo, readBy, readUpTo, runs } from './items.js'
 import * as lookups from './lookups.js'
-import { Names } from './names.js'
+import { Marks } from './marks.js'
+import { Names, usersOf, withSenders } from './names.js'
 import { Outbox } from './outbox.js'
 import { PATIENCE } from './pulse.js'
 import { Purger } from './purger.js'
 import { reclaimCleared } from './reclaim.js'
 import { replayPage } from './replay.js'
-import { isRankedBy, isUnconfirmed, ranked } from './review.js'
+import { isUnconfirmed } from './review.js'
 import { Reviewer } from './reviewer.js'
-import { hasNewOwner, loginOf, takeSnapshot, withMark } from './snapshot.js'
+import { hasNewOwner, loginOf, takeSnapshot } from './snapshot.js'
+import { transactionFor } from './take.js'
 import { Watches } from './watches.js'
 
 /**
@@ -59,8 +61,12 @@ export class Sync {
   #connection
   /** The same, also before it serves. @type {Connection | undefined} */
   #opened
-  /** The newest resume token, unless `connect` reported a restore. @type {string | undefined} */
-  #mark
+  #marks = new Marks()
+  /** The last commit. @type {Promise<unknown> | undefined} */
+  #committing
+  /** Whether the node takes the connection for one in the background. */
+  #isDeclaredHidden = false
+  #isFetchingNames = false
   #calls = new Calls(() => this.adjust())
   /** Those of `#connection`. @type {Watches | undefined} */
   #watches
@@ -88,7 +94,6 @@ export class Sync {
   /** Ends the attempt to get a token and open a socket. */
   #abandon = () => {}
   names = new Names()
-  #evictor
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #ackTimer
   /** Conversations in the queue that this user is no longer in. @type {Set<string>} */
@@ -107,13 +112,15 @@ export class Sync {
    * @param {string} parts.kind the device's
    * @param {typeof WebSocket} parts.Socket
    * @param {import('./platform.js').Platform} parts.platform
-   * @param {() => boolean} parts.isInBackground
+   * @param {import('./backoff.js').Effort} parts.effort
+   * @param {() => boolean} parts.isHidden whether the user sees none of the device's pages, or it is in the background
+   * @param {() => number} parts.committed the last item whose effect is in the store
+   * @param {import('./log.js').Log} parts.log
    * @param {number} parts.limit of the cache, in bytes
    * @param {number} parts.maxBacklog
    * @param {import('./logouts.js').Logouts} parts.logouts
    * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: RoostError) => void) => Promise<import('./types.js').Attachment>} parts.upload
    * @param {import('./types.js').Store['page']} parts.page
-   * @param {() => Promise<void> | undefined} parts.clearDrafts
    * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
    * @param {(notice: object) => void} parts.tell what is not stored, such as typing and the status
    * @param {(error: RoostError) => Promise<void>} parts.refused the device is connected elsewhere, or its
@@ -121,25 +128,34 @@ export class Sync {
    */
   constructor(parts) {
     const { state, commit } = parts
-    parts.commit = (change) =>
-      commit(async () => {
-        const changes = withSizes(withMark(await change(), state, this.#mark), state.conversations)
+    parts.commit = (change) => {
+      const committed = commit(async () => {
+        const changes = withSenders(withSizes(this.#marks.stamp(await change(), state), state.conversations))
         return { ...changes, conversations: changes.conversations?.map(this.names.named) }
       })
+      this.#committing = committed.then(this.#fetchNames, () => {})
+      return committed
+    }
     this.parts = parts
     this.state = state
     this.outbox = new Outbox(parts)
     this.#reviewer = new Reviewer(parts)
     this.purger = new Purger(parts)
-    this.#evictor = new Evictor(parts)
+    this.evictor = new Evictor(parts)
   }
 
   // What tabs ask for
 
   /** @param {{ operation: string, fields: object, once?: boolean }} request with `once`, it is neither kept nor repeated */
-  call({ operation, fields, once }) {
-    if (!once) return this.#calls.make(operation, fields)
-    return this.#connection?.request(operation, fields) ?? Promise.reject(lost('there is no connection'))
+  async call({ operation, fields, once }) {
+    if (once)
+      return this.#connection?.request(operation, fields) ?? Promise.reject(lost('there is no connection'))
+    this.parts.effort.renew()
+    const answer = await this.#calls.make(operation, fields)
+    // The user may answer a message of this page, which is not stored, and may be ahead of the queue.
+    if (operation === 'history' && this.#marks.isAhead(this.state))
+      this.parts.commit(() => ({})).catch(() => {})
+    return answer
   }
 
   /** Tells all tabs these users' profiles, and their changes while this connection lasts. @param {string[]} users */
@@ -149,18 +165,36 @@ export class Sync {
 
   /** Passes profiles to all tabs, and stores those that the list shows. @param {import('./watches.js').Notice} notice */
   #showProfiles = (notice) => {
-    this.names.learn(notice.profiles ?? [])
+    const users = this.names.learn(notice.profiles ?? [])
     const outdated = () =>
-      [...this.state.conversations.values()].filter((row) => this.names.named(row) !== row)
-    if (outdated().length) this.parts.commit(() => ({ conversations: outdated() })).catch(() => {})
+      [...this.state.conversations.values()].filter((row) => usersOf(row).some((user) => users.has(user)))
+    if (users.size && outdated().length)
+      this.parts.commit(() => ({ conversations: outdated() })).catch(() => {})
     this.parts.tell(notice)
   }
 
+  /** Asks once for the profiles that rows lack. */
+  #fetchNames = () => {
+    const [connection, { missing }] = [this.#connection, this.names]
+    if (!connection || connection.why || !missing.size || this.#isFetchingNames) return
+    this.#isFetchingNames = true
+    const users = [...missing]
+    lookups.fetchProfiles(connection, users).then((found) => {
+      this.#isFetchingNames = false
+      // A watch may have been faster, and is newer.
+      const profiles = found.filter(([user]) => missing.has(user))
+      if (profiles.length) this.#showProfiles({ profiles })
+      // Those that a node refuses are asked for again when their row changes.
+      if (!connection.why) for (const user of users) missing.delete(user)
+      this.#fetchNames()
+    })
+  }
+
   /** Catches up and sends what waits now, also in the background. Resolves with whether it finished in time. @param {number} timeout_ms */
-  async sync(timeout_ms) {
+  async sync(timeout_ms, awaitsOutbox = true) {
     const { state, parts } = this
     const deadline = parts.platform.now() + timeout_ms
-    const places = new Set(state.outbox.keys())
+    const places = new Set(awaitsOutbox ? state.outbox.keys() : [])
     /** @type {{ connection?: Connection, tail: number }} */
     let goal = { tail: Infinity }
     /** The rows that have not been current since the goal was reached. @type {string[] | undefined} */
@@ -183,15 +217,14 @@ export class Sync {
         }
         const { after = 0, replay = after, review } = state.position ?? {}
         if (!connection || replay < goal.tail || review) continue
-        stale = (stale ?? [...state.conversations.keys()]).filter((id) => {
+        stale = (stale ?? [...state.timed].map(({ id }) => id)).filter((id) => {
           const row = state.conversations.get(id)
           return row?.review || row?.unsent
         })
-        if (
-          !stale.length &&
-          [...state.outbox.values()].every(({ place, error }) => error || !places.has(place))
-        )
-          return true
+        const isSent = [...state.outbox.values()].every(({ place, error }) => error || !places.has(place))
+        if (stale.length || !isSent || this.names.missing.size) continue
+        await this.#committing
+        return true
       }
       return false
     } finally {
@@ -209,7 +242,9 @@ export class Sync {
   /** Fetches the messages before those that are stored. @param {{ conversation: string, limit: number }} page */
   async older({ conversation: id, limit }) {
     const before = this.state.conversations.get(id)?.from ?? 0
-    if (before <= 1) return
+    // The tab that asks may have loaded the row with a higher `from`.
+    if (before <= 1) return this.#change(id, () => {})
+    this.parts.effort.renew()
     const answer = await this.#calls.make('history', { conversation: id, before, limit })
     const { messages, from } = lookups.toPage(id, answer)
     await this.parts.commit(async () => {
@@ -227,6 +262,7 @@ export class Sync {
 
   /** Who belongs to a conversation; all of them, and how far each has read. @param {string} id @returns {Promise<Member[]>} */
   async members(id) {
+    this.parts.effort.renew()
     /** @type {Member[]} */
     const members = []
     for (let after; ; ) {
@@ -270,6 +306,7 @@ export class Sync {
     const row = this.state.conversations.get(id)
     if (seq <= (row?.read ?? 0) && !row?.marked_unread) return
     const { restores } = this.state
+    this.parts.effort.renew()
     await this.#change(id, (row) => {
       // The changes of a restore were being written, and `seq` is from before them.
       if (restores !== this.state.restores) return
@@ -316,7 +353,13 @@ export class Sync {
 
   /** In the background, connects only while a message or a call waits. It needs no timer, since Android stops those there. */
   adjust() {
-    if (!this.parts.isInBackground()) this.#noticed = this.state.position?.after ?? 0
+    const [isHidden, connection] = [this.parts.isHidden(), this.#connection]
+    if (!isHidden) this.#noticed = this.state.position?.after ?? 0
+    if (connection && isHidden !== this.#isDeclaredHidden) {
+      this.#isDeclaredHidden = isHidden
+      connection.request('ping', { background: isHidden }).catch((error) => connection.end(error))
+    }
+    if (connection) this.#acknowledge(connection)
     if (this.#isNeeded) return this.#resume()
     if (!this.#connection || this.#connection.why) return
     this.#leave(SUSPENDED)
@@ -324,8 +367,10 @@ export class Sync {
   }
 
   get #isNeeded() {
-    if (!this.parts.isInBackground() || this.#calls.size || this.#jobs) return true
-    return [...this.state.outbox.values()].some(({ seq, error }) => !seq && !error)
+    const { isInBackground, isSpent } = this.parts.effort
+    if (!isInBackground || this.#jobs) return true
+    if (isSpent) return false
+    return this.#calls.size > 0 || [...this.state.outbox.values()].some(({ seq, error }) => !seq && !error)
   }
 
   // Connections
@@ -333,6 +378,7 @@ export class Sync {
   /** Serves until `stop`, or until the device is connected elsewhere. */
   async run() {
     for (const { profiles = [] } of this.state.conversations.values()) this.names.learn(profiles)
+    for (const row of this.state.conversations.values()) this.names.named(row)
     for (const { id, unsent } of this.state.conversations.values())
       if (unsent) this.#sendRead(id, unsent).catch(() => {})
     this.#planReview()
@@ -409,12 +455,17 @@ export class Sync {
     /** @type {(ReturnType<typeof setTimeout> | undefined)[]} */
     let [renewal, replaying] = []
     try {
+      // The marks of what the last connection has read.
+      await this.#committing
       // A `connect` now would replace the client that follows this one.
       if (!this.#running) return
       connection.pulse.extra = this.#opened?.pulse.extra ?? 0
       this.#opened = connection
-      this.#mark = undefined
+      Object.assign(connection, { onMark: this.#marks.read, log: this.parts.log })
+      this.#marks.disconnected()
+      this.#isDeclaredHidden = this.parts.isHidden()
       const position = state.position
+      const { after, mark, cache_mark, applied } = position ?? {}
       const answer = await connection
         .request('connect', {
           token,
@@ -422,15 +473,17 @@ export class Sync {
           count: true,
           logout_key: true,
           max_backlog: maxBacklog < 2 ** 31 ? maxBacklog : undefined,
-          ...(position && { after: position.after, mark: position.mark, applied: position.applied }),
-          ...((!position || position.emptied) && { window: 0 }),
+          changes: true,
+          background: this.#isDeclaredHidden || undefined,
+          ...{ after, mark, cache_mark, applied },
+          ...((!position || (position.emptied && !position.skips)) && { window: 0 }),
         })
         .catch((error) => {
           if (error.code === 'lost') this.#strays.push(platform.now())
           throw error
         })
       connection.pulse.connected(platform.now())
-      this.#mark = answer.restored ? undefined : (this.#inbox[this.#inbox.length - 1] ?? answer).mark
+      this.#marks.connected(state.position, answer, (this.#inbox[this.#inbox.length - 1] ?? answer).mark)
       tokens.ahead_ms = answer.server_time_ms - Date.now()
       if (!this.#running) return
       await logouts.reclaim(() => connection.request('set_push', { token: null }))
@@ -444,7 +497,7 @@ export class Sync {
       }
       const isUsable = position && !position.emptied && !this.#isDamaged && answer.resumed && isSameOwner
       if (!isUsable || !window || answer.tail - position.after > maxBacklog)
-        return await this.#begin(connection, answer)
+        return await this.#begin(connection, this.#isDamaged ? { ...answer, changes: undefined } : answer)
       const login = loginOf(state, answer)
       if (login && (login.logout_key !== position.logout_key || login.owner_since !== position.owner_since))
         await this.parts.commit(() => ({ position: { ...position, ...login } }))
@@ -479,7 +532,7 @@ export class Sync {
       this.#calls.use(connection)
       this.#sent = [...state.outbox.values()].flatMap(({ seq, place }) => (seq ? place : []))
       this.adjust()
-      this.#acknowledge(connection)
+      this.#fetchNames()
       this.#take()
       await connection.ended
     } catch (error) {
@@ -512,7 +565,8 @@ export class Sync {
     const round = this.#round
     this.#failures += 1
     // Another node does not help against full storage.
-    const wait = round || code === 'storage' ? pause(round, retry_after_ms) : 200 * Math.random()
+    const wait =
+      round || code === 'storage' || retry_after_ms ? pause(round, retry_after_ms) : 200 * Math.random()
     this.#wakeAt = this.parts.platform.now() + wait
     await new Promise((resolve) => {
       const timer = setTimeout(resolve, wait)
@@ -540,7 +594,7 @@ export class Sync {
       return this.#showProfiles({ profiles: [[user, profile]] })
     }
     if (!push.items) return this.parts.tell(push)
-    this.#mark &&= push.items.mark
+    this.#marks.pushed(push.items)
     this.#inbox.push(push.items)
     this.#take()
   }
@@ -581,50 +635,26 @@ export class Sync {
       await this.#begin(connection, { cursor: after, head: 1, mark, applied })
     else for (const run of runs(items, this.state.user)) await this.#takeRun(connection, run, mark, applied)
     this.#acknowledge(connection)
-    // In the background nothing is acknowledged, so only a new connection opens the window again.
+    // In the background and in memory nothing is acknowledged, so only a new connection opens the window again.
     const { start, window } = this.#flow
-    if (this.parts.isInBackground() && after >= Math.max(start, this.#acknowledged) + window)
-      connection.end(RENEWED)
+    const isHeld = this.parts.isHidden() || this.parts.committed() < after
+    if (isHeld && after >= Math.max(start, this.#acknowledged) + window) connection.end(RENEWED)
   }
 
   /** @param {Connection} connection @param {Item[]} items @param {string | undefined} mark @param {number} applied */
   async #takeRun(connection, items, mark, applied) {
     const { state, parts } = this
-    const { found, listed } = await lookups.fetchMissing(connection, items, state, this.#absent)
-    const shown = await lookups.fetchChanged(connection, items, state.user)
-    await parts.commit(async () => {
-      const expired = items.some(({ kind }) => kind === 'expired')
-      if (expired || items.some(({ kind, message }) => kind === 'recall' && message?.sender === state.user))
-        this.outbox.passed += 1
-      const taken = takeOver(state, items, found, await this.#reacted(items), shown)
-      const changes = await lookups.withDeletions(
-        taken,
-        shown,
-        state.conversations,
-        parts.page,
-        this.#reviewer.now,
-      )
-      const conversations = ranked(listed, changes.conversations ?? [], state.conversations)
-      const review = expired || state.position?.review || isRankedBy(state.conversations.values(), items)
-      return {
-        ...changes,
-        conversations,
-        position: { ...state.position, after: items[items.length - 1].seq, mark, applied, review },
-      }
+    const missing = await lookups.fetchMissing(connection, items, state, this.#absent)
+    const sources = { state, page: parts.page, now: () => this.#reviewer.now }
+    const transaction = await transactionFor(sources, connection, items, missing, { mark, applied })
+    const mayHide = (/** @type {Item} */ { kind, message }) =>
+      kind === 'expired' || (kind === 'recall' && message?.sender === state.user)
+    await parts.commit(() => {
+      if (items.some(mayHide)) this.outbox.passed += 1
+      return transaction()
     })
     for (const { kind, conversation: id } of items)
       if (kind === 'recall' && id) this.#findLast(id).catch(() => {})
-  }
-
-  /** What is stored of the messages that items tell reactions to. @param {Item[]} items */
-  async #reacted(items) {
-    const found = []
-    for (const { conversation = '', reaction } of items) {
-      if (!reaction) continue
-      const [message] = await this.parts.page(conversation, reaction.seq + 1, 1)
-      if (message?.seq === reaction.seq) found.push(message)
-    }
-    return found
   }
 
   /** Once the queue has told all that happened before this connection, the outbox is sent. @param {Connection} connection */
@@ -636,7 +666,7 @@ export class Sync {
     if (connection === this.#connection) this.outbox.use(connection)
     if (!connection.why) this.purger.use(() => this.#time(connection))
     await this.#reviewer.review(connection)
-    await this.#evictor.run()
+    await this.evictor.run()
   }
 
   get #isReplayDue() {
@@ -661,7 +691,7 @@ export class Sync {
 
   get #acknowledgeable() {
     const { after = 0, replay = after } = this.state.position ?? {}
-    return Math.min(replay, this.#noticed)
+    return Math.min(replay, this.#noticed, this.parts.committed())
   }
 
   /** @param {Connection} connection */
@@ -679,6 +709,7 @@ export class Sync {
     clearTimeout(this.#ackTimer)
     this.#ackTimer = undefined
     const seq = this.#acknowledgeable
+    if (seq <= this.#acknowledged) return
     this.#acknowledged = seq
     connection.request('ack', { seq }).catch(() => {})
   }

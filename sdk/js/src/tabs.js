@@ -14,6 +14,8 @@ const TICK = 1_000
 const PATIENCE = 3
 /** Time for a leader to answer a new tab, where there are no locks. */
 const GREETING = 150
+/** How long after its last word a tab may still be there: a hidden one ticks once a minute. */
+const SILENCE = 90_000
 
 /**
  * @typedef {object} Role
@@ -23,6 +25,8 @@ const GREETING = 150
  * @property {() => void} tick
  * @property {(said: any) => void} heard something that another tab told all
  * @property {() => void} missed this tab slept while something was told
+ * @property {() => void} led another tab leads from now on
+ * @property {() => void} accompanied called each second while it leads other tabs, and when one is shown or hidden
  */
 
 /**
@@ -48,20 +52,42 @@ export class Tabs {
   #queued
   #release = () => {}
   #claiming = false
+  #isHidden = false
+  /** When each tab that follows last said that it is shown. @type {Map<string, number>} */
+  #shown = new Map()
+  /** When this tab last heard of another. */
+  #accompanied = -Infinity
+  /** @type {(() => Promise<number>) | undefined} */
+  claim
 
-  /**
-   * @param {string} name shared by the tabs
-   * @param {(() => Promise<number>) | undefined} claim takes the next term; without it, this client is alone
-   * @param {Role} role
-   */
-  constructor(name, claim, role) {
+  /** @param {string} name shared by the tabs @param {Role} role */
+  constructor(name, role) {
     this.name = name
-    this.claim = claim
     this.role = role
+  }
+
+  /** Gives up the lead, before `start`. @param {(() => Promise<number>) | undefined} claim takes the next term; without it, this client is alone */
+  use(claim) {
+    this.#channel?.close()
+    this.#channel = undefined
+    this.follow()
+    this.claim = claim
     if (!claim) return
     // From now on nothing is missed; what is heard may have to wait for what is stored.
     this.#channel = new BroadcastChannel(this.name)
     this.#channel.onmessage = ({ data }) => this.#heard(data)
+  }
+
+  /** Whether this tab and all that follow it are hidden. */
+  get areHidden() {
+    for (const [id, at] of this.#shown) if (Date.now() > at + PATIENCE * TICK) this.#shown.delete(id)
+    return this.#isHidden && !this.#shown.size
+  }
+
+  /** @param {boolean} isHidden */
+  hide(isHidden) {
+    this.#isHidden = isHidden
+    if (this.#ticking) this.#postTick()
   }
 
   get leads() {
@@ -73,8 +99,9 @@ export class Tabs {
     if (!this.claim) return void this.#lead()
     this.#ticking = setInterval(() => this.#tick(), TICK)
     globalThis.addEventListener?.('pagehide', this.#leave)
+    for (const ask of this.#asked.keys()) this.#submit(ask)
+    this.#postTick()
     if (locks()) return this.#queue()
-    this.#post({ tick: true })
     this.#silent = PATIENCE
     setTimeout(() => this.#tick(), GREETING)
   }
@@ -148,12 +175,16 @@ export class Tabs {
   }
 
   #tick() {
-    if (this.leads) return
-    this.#post({ tick: true })
+    if (this.leads) return void (Date.now() < this.#accompanied + SILENCE && this.role.accompanied())
+    this.#postTick()
     if (this.#silent++ < PATIENCE) return
     this.#silent = 0
     if (locks()) this.#queue(true)
     else this.#lead()
+  }
+
+  #postTick() {
+    if (!this.leads) this.#post({ tick: true, from: this.#id, isHidden: this.#isHidden })
   }
 
   /** @param {object} message */
@@ -162,7 +193,8 @@ export class Tabs {
   }
 
   /** @param {any} message */
-  #heard({ said, told, term, tick, alive, bye, ask, what, input, from, answer, to, ok, error }) {
+  #heard({ said, told, term, tick, alive, bye, ask, what, input, from, answer, to, ok, error, isHidden }) {
+    this.#accompanied = Date.now()
     if (told && !this.leads) {
       const expected = this.#told && this.#told + (said ? 1 : 0)
       this.#told = told
@@ -173,6 +205,8 @@ export class Tabs {
     if (term > this.#term) {
       this.follow()
       for (const ask of this.#asked.keys()) this.#submit(ask)
+      this.#postTick()
+      this.role.led()
     } else if (term) this.#post({ term: this.#term, told: this.#told })
     if (bye && !locks()) {
       // One of those who are left says it first, most of the time.
@@ -183,6 +217,9 @@ export class Tabs {
     if (!this.leads) return
     if (tick) {
       this.#post({ alive: true, told: this.#told })
+      const wasShown = this.#shown.delete(from)
+      if (!isHidden) this.#shown.set(from, Date.now())
+      if (wasShown === Boolean(isHidden)) this.role.accompanied()
       this.role.tick()
     }
     if (ask) this.#serve(what, input, (result) => this.#post({ answer: ask, to: from, ...result }))

@@ -34,6 +34,7 @@
  * @property {{ limit: string, until_ms: number }} [limited] while it waits for one of its user's limits: the policy's
  *   name, and when it will be sent
  * @property {number} [place] its turn in the outbox, while it is there
+ * @property {false} [durable] there, and false, while a pending message is only in memory
  */
 
 /**
@@ -127,6 +128,7 @@
  * @property {true} [mentions_only] there, and true, if messages that mention this user still notify
  * @property {string} [picture] where its picture is; for a direct one, the other user's
  * @property {string[]} typing who types now
+ * @property {Draft} [draft] what the user has written there, and not sent
  * @property {number} active_ms when something was last said
  * @property {Record<string, number>} reads how far each of the others has read, as far as that is told
  * @property {number} from for the SDK: the stored messages are complete from here on; all at 0 or 1
@@ -141,7 +143,15 @@
  * @property {number} [bytes] for the SDK: at least the size of the stored messages that may be evicted
  * @property {number} [purge_ms] for the SDK: no stored message is to be deleted before this time
  * @property {[string, Profile][]} [profiles] for the SDK: the last known names and pictures of the users whom it shows
+ * @property {[string, number][]} [senders] for the SDK: the senders of the stored messages, each with the newest `seq`
  * @property {number} [kept_to] for the SDK: up to this `seq` the device may hold the only copy
+ */
+
+/**
+ * @typedef {object} Draft
+ * @property {string} [body]
+ * @property {number} [reply_to] the `seq` of the message that it answers
+ * @property {number} [edit] the `seq` of the message whose body it replaces
  */
 
 /** @typedef {Wire['Member']} Member */
@@ -178,6 +188,7 @@
  * @property {number} [node] its number in the cluster
  * @property {string} [address] as it was given in `nodes`
  * @property {{ code?: string, message: string }} [error]
+ * @property {boolean} [durable] false while something is only in memory, since the store fails or there is none
  */
 
 /**
@@ -207,9 +218,10 @@
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
  * hear with it. With `review`, items were passed whose conversations are not known. `restores` counts the
  * cluster's restores that the device has seen; the last of them gave the conversation IDs in `reused` to other groups.
- * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string, owner_since?: number, has_labels?: boolean }} Position
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string, owner_since?: number, has_labels?: boolean, skips?: boolean, cache_mark?: string, cache_applied?: number }} Position
  *   `emptied`: the conversations must be read again. `replay`: items after this one were skipped.
- *   `owner_since`: when the name's previous owner was deleted, or 0. `has_labels`: `label` and `may` are kept current
+ *   `owner_since`: when the name's previous owner was deleted, or 0. `has_labels`: `label` and `may` are kept current.
+ *   `skips`: it is `emptied` only to skip ahead. `cache_mark` covers the summaries and pages, up to `cache_applied`
  */
 
 /**
@@ -227,6 +239,11 @@
  * @property {Item[]} [items] the items that caused these changes
  * @property {Item[]} [replayed] skipped items, for listeners
  * @property {boolean} [evicted] the messages in `recalled` only leave the cache
+ * @property {[string, unknown][]} [drafts] by key; `undefined` deletes one
+ * @property {boolean} [clearsDrafts]
+ * @property {false} [durable] for tabs: the store has not taken these changes
+ * @property {[number, Map<string, ArrayBuffer>][]} [copies] for tabs: the files of such outbox entries, by place
+ * @property {boolean} [flushed] for tabs: the store has taken all earlier conversations and messages
  */
 
 /**
@@ -244,6 +261,11 @@
  *   another tab leads since
  * @property {(message: Omit<Outgoing, 'place'>, copies?: Copies) => Promise<Outgoing>} enqueue keeps the copies until the entry is settled
  * @property {(place: number, name: string) => Promise<FileData | undefined>} [file] one of those copies; a store without it takes none
+ * @property {boolean} [takesPlaces] `enqueue` keeps the `place` of a message that has one, which is no integer
+ * @property {(after: number) => Promise<Outgoing[]>} [entries] the outbox after a place, in a store with `lead`
+ * @property {(rows: Conversation[], term?: number) => Promise<void>} [shed] deletes the evictable messages below each
+ *   row's `from`, without needing space
+ * @property {Folder} [media] the files of the media cache
  * @property {(key: string) => Promise<unknown>} [draft]
  * @property {(key: string, draft: unknown) => Promise<void>} [setDraft]
  * @property {() => Promise<void>} [clearDrafts]
@@ -259,6 +281,16 @@
  * @property {Position | undefined} [position]
  * @property {Conversation[]} conversations
  * @property {Outgoing[]} outbox
+ * @property {[string, unknown][]} [drafts] by key
+ */
+
+/**
+ * Files by name.
+ * @typedef {object} Folder
+ * @property {(name: string, content: import('./platform.js').Content) => Promise<unknown>} write
+ * @property {(name: string) => Promise<FileData>} open
+ * @property {() => Promise<string[]>} list
+ * @property {(name: string) => Promise<unknown>} remove
  */
 
 export {}

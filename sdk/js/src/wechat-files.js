@@ -96,7 +96,7 @@ export async function examine({ path, video }, type, wantsThumbnail) {
   return { width, height, thumbnail: wantsThumbnail ? await shrink().catch(() => undefined) : undefined }
 }
 
-/** Keeps the outbox's files in the user data folder. @param {string} store its name @returns {import('./key-value-store.js').Folder} */
+/** Keeps the outbox's files in the user data folder. @param {string} store its name @returns {import('./types.js').Folder} */
 export function folderOf(store) {
   const [files, dirPath] = [wx.getFileSystemManager(), wx.env.USER_DATA_PATH]
   // A user's ID may be too long for a file name, or have any character.

@@ -2,8 +2,10 @@
 
 /// <reference path="../wx.d.ts" />
 
+import { finishLogouts as finish } from './logouts.js'
 import { mobile } from './mobile.js'
 import { getRandomValues } from './random.js'
+import { receive as receiveItems } from './receive.js'
 import { Roost as Base } from './roost.js'
 import { callWx, content, examine, folderOf, WeChatFiles } from './wechat-files.js'
 import { AbortController, request, Socket } from './wechat-network.js'
@@ -118,11 +120,28 @@ function platform(options) {
   }
 }
 
+/** @template {Options} T @param {T} options */
+const withPlatform = (options) => ({ ...options, platform: { ...platform(options), ...options.platform } })
+
 export class Roost extends Base {
   /** @param {Options} options */
   constructor(options) {
-    super({ ...options, platform: { ...platform(options), ...options.platform } })
+    super(withPlatform(options))
     /** Uploads, downloads and signed URLs. @type {WeChatFiles} */
     this.files = /** @type {any} */ (this).files
   }
 }
+
+/**
+ * Finishes the logouts that were interrupted or made offline, while nobody is signed in.
+ * @param {Omit<Options, 'token'>} options @returns {Promise<boolean>} whether none is left
+ */
+export const finishLogouts = (options) => finish(withPlatform(/** @type {Options} */ (options)))
+
+/**
+ * For a notification handler: stores the newest items, and neither loads the list nor sends. An open client does it
+ * instead, if there is one.
+ * @param {Options & { user: string, timeout_ms?: number }} options
+ * @returns {Promise<import('./types.js').Message[]>} the new messages from others
+ */
+export const receive = (options) => receiveItems(withPlatform(options))

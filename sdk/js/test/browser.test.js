@@ -252,7 +252,7 @@ for (const [what, write] of Object.entries(ONLY_COPIES))
     const page = await open(await person(test), 'wanda')
     await online(page)
     const kept = await page.evaluate(`(async () => {
-      const [{ handOver }, { IndexedStore }] = [await import('/src/hand-over.js'), await import('/src/store.js')]
+      const [{ handOver }, { IndexedStore }] = [await import('/src/hand-over.js'), await import('/src/indexed-store.js')]
       await roost.setDraft('key', 'a draft')
       const other = await IndexedStore.open('roost//wanda', () => {})
       const { load } = IndexedStore.prototype

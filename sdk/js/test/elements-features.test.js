@@ -136,8 +136,7 @@ test('text survives a slow beforeSend, one that names no target, and a full stor
   await ann.page.evaluate(`IDBObjectStore.prototype.add = () => { throw new DOMException('', 'QuotaExceededError') }
     chat.beforeSend = undefined`)
   await ann.press('Send')
-  await ann.sees('QuotaExceededError')
-  assert.equal(await ann.field.inputValue(), 'two')
+  await ann.delivered(({ body }) => body === 'two')
 })
 
 test('a reply whose thread is gone can be sent to the conversation', async () => {

@@ -64,21 +64,18 @@ test('a photo and a voice message show at once, survive a reload, and arrive onc
   await ann.audit('full')
 })
 
-test('a file stays with the user when the storage is full, and when the cluster refuses its message', async () => {
+test('a file is sent although the storage is full at first, and stays with the user when the cluster refuses its message', async () => {
   const release = await openWithSlowUploads()
   await attachPhoto()
   await ann.page.evaluate(`{
-    const { add } = IDBObjectStore.prototype
-    IDBObjectStore.prototype.add = function (...input) {
-      if (this.name !== 'files') return add.apply(this, input)
-      IDBObjectStore.prototype.add = add
+    const { put } = IDBObjectStore.prototype
+    IDBObjectStore.prototype.put = function (...input) {
+      if (this.name !== 'files') return put.apply(this, input)
+      IDBObjectStore.prototype.put = put
       throw new DOMException('', 'QuotaExceededError')
     }
   }; 0`)
   await ann.write('look')
-  await ann.sees('QuotaExceededError')
-  assert.equal(await ann.field.inputValue(), 'look')
-  await ann.press('Send')
   await isDrawn('.picture')
   await bob.mute(ann.conversation, ann.user)
   release()

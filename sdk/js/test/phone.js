@@ -1,28 +1,56 @@
 // A device for tests on real nodes: its network can be cut or stalled, and it can be reloaded.
 
-import { MemoryStore, Roost } from '../src/node.js'
+import { Roost } from '../src/node.js'
 import { NodeWebSocket } from '../src/node-websocket.js'
 import { until } from './cluster.js'
+import { FailingStore, pageOf } from './stores.js'
 
 /**
  * The runtime that hosts the client.
  * @typedef {object} Host
  * @property {(options: import('../src/roost.js').Options) => Roost} start
  * @property {(roost: Roost) => Promise<void>} stop
+ * @property {(fails: FailingStore['fails']) => void} [fail] makes its own storage full, or frees it
  * @property {(network: Phone['network']) => void} [network] called on each network change
  */
+
+const NEWER_FIELDS = /,"(times|max_backlog|logout_key|changes|mark)":\w+|,"cache_mark":"[^"]*"/g
 
 /** @type {Host} */
 const NODE = { start: (options) => new Roost(options), stop: (roost) => roost.close() }
 
+/**
+ * Pages that share the phone's store. A page leaves without closing its client.
+ * @param {boolean} hasTabs @returns {Host}
+ */
+export function pages(hasTabs) {
+  /** @type {WeakMap<Roost, ReturnType<typeof pageOf>>} */
+  const stores = new WeakMap()
+  return {
+    start(options) {
+      const store = pageOf(/** @type {FailingStore} */ (options.store), hasTabs)
+      const roost = new Roost({ ...options, store })
+      stores.set(roost, store)
+      return roost
+    },
+    async stop(roost) {
+      stores.get(roost)?.leave()
+      // This only ends its timers and its socket, since the store no longer answers.
+      roost.close()
+    },
+  }
+}
+
 export class Phone {
-  store = new MemoryStore()
+  store = new FailingStore()
   /** A stalled network delivers requests, but holds back the node's frames. @type {'up' | 'stalled' | 'down'} */
   network = 'up'
   /** Called with each request and its connection's start time. @type {(request: Record<string, any>, since: number) => void} */
   onrequest = () => {}
   /** Whether requests lose the fields that nodes up to 0.1.3 ignore. */
   hasOldNode = false
+  /** Whether the queue's pushes are lost on their way. */
+  dropsItems = false
   /** @type {Set<NodeWebSocket>} */
   #sockets = new Set()
   /** @type {(() => void)[]} */
@@ -44,14 +72,15 @@ export class Phone {
         /** @type {NodeWebSocket['onmessage']} */
         let listener = null
         const receive = (/** @type {{ data: string }} */ event) =>
-          phone.network === 'up' ? listener?.(event) : phone.#held.push(() => listener?.(event))
+          (phone.dropsItems && event.data.startsWith('{"items"')) ||
+          (phone.network === 'up' ? listener?.(event) : phone.#held.push(() => listener?.(event)))
         Object.defineProperty(this, 'onmessage', { get: () => receive, set: (given) => (listener = given) })
       }
 
       /** @override @param {string} text */
       send(text) {
         phone.onrequest(JSON.parse(text), this.#since)
-        super.send(phone.hasOldNode ? text.replace(/,"(times|max_backlog|logout_key)":\w+/g, '') : text)
+        super.send(phone.hasOldNode ? text.replace(NEWER_FIELDS, '') : text)
       }
     }
     this.options = { ...options, store: this.store, WebSocket }

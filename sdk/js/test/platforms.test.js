@@ -10,7 +10,7 @@ import * as mobile from '../src/mobile.js'
 import { Roost } from '../src/node.js'
 import { NodeWebSocket } from '../src/node-websocket.js'
 import { web } from '../src/platform.js'
-import { Cluster, eventually, freePort, until } from './cluster.js'
+import { Cluster, DEADLINE_MS, eventually, freePort, until } from './cluster.js'
 import { committed, MIB, sha256 } from './content.js'
 import { Disk } from './platforms/native.js'
 import { PLATFORMS, Runtime } from './platforms/runtime.js'
@@ -177,18 +177,105 @@ for (const platform of PLATFORMS)
       await assertInSync(roost)
     })
 
-    test('with full storage, a send fails at once and nothing is acknowledged until there is space', async (test) => {
+    test('with full storage it continues in memory, and stores everything once there is space', async (test) => {
       const [ann, bob] = newUserPair()
       const { roost, runtime } = start(test, ann)
       await online(roost)
-      const { capacity } = runtime.disk
-      runtime.disk.capacity = 0
-      await assert.rejects(roost.send({ to: bob, body: 'lost' }), { code: 'storage' })
-      await cluster.act(bob, 'send', { to: ann, body: 'waits' })
-      await until('the error', () => roost.status.value.error?.code === 'storage')
-      assert.deepEqual(bodies(roost, bob), [])
-      runtime.disk.capacity = capacity
-      await until('his message', () => bodies(roost, bob).join() === 'waits')
+      const { disk } = runtime
+      const { capacity } = disk
+      disk.capacity = 0
+      await roost.send({ to: bob, body: 'out', files: [new Uint8Array(9)] })
+      await cluster.act(bob, 'send', { to: ann, body: 'in' })
+      await until('his message', () => bodies(roost, bob).join() === 'out,in')
+      assert.equal(roost.status.value.durable, false)
+      disk.capacity = capacity
+      await until('the commit', () => roost.status.value.durable)
+      runtime.kill()
+      const offline = start(test, ann, { disk, nodes: unreachableNodes() }).roost
+      await until('both', () => bodies(offline, bob).join() === 'out,in')
+    })
+
+    test('files and drafts are there offline, until a recall or the limit', async (test) => {
+      const [ann, bob] = newUserPair()
+      const { roost, runtime } = start(test, ann, { mediaLimit: 250 })
+      const photo = (/** @type {number} */ byte) => ({
+        content: new Uint8Array(100).fill(byte),
+        name: 'a.jpg',
+      })
+      const other = await nodeClient(test, bob)
+      for (const byte of [1, 2]) await other.send({ to: ann, files: [photo(byte)] })
+      await roost.sync()
+      const history = roost.history({ to: bob })
+      const files = () => Array.from(history.value, ({ files = [] }) => files[0])
+      await until('both', () => files().length === 2)
+      for (const at of [0, 1, 0]) await roost.files.cached(files()[at])
+      await roost.send({ to: bob, files: [photo(3)] })
+      await roost.setDraft({ to: bob }, { body: 'half' })
+      await roost.sync()
+      const cached = () =>
+        [...runtime.disk.files.keys(), ...runtime.disk.items.keys()].filter((key) =>
+          /file-[^/]*\.jpg$/.test(key),
+        )
+      assert.equal(cached().length, 2)
+      await roost.close()
+      const offline = start(test, ann, { disk: runtime.disk, nodes: unreachableNodes() }).roost
+      for (const at of [0, 2]) assert.equal((await offline.files.cached(files()[at])).bytes[0], at + 1)
+      assert.equal(offline.conversations.value[0].draft?.body, 'half')
+      await offline.close()
+      await other.recall({ conversation: history.value[0].conversation, seq: 1 })
+      start(test, ann, { disk: runtime.disk })
+      await until('the removal', () => cached().length === 1)
+    })
+
+    test('`receive` stores a new message without the list or the outbox, and listeners get it later', async (test) => {
+      const [ann, bob] = newUserPair()
+      const first = start(test, ann)
+      const options = {
+        ...first.runtime.modules,
+        nodes: cluster.addresses,
+        token: () => token(ann),
+        user: ann,
+        timeout_ms: DEADLINE_MS,
+      }
+      const { disk } = first.runtime
+      await first.roost.sync()
+      first.runtime.emit('background')
+      await until('no connection', () => !first.runtime.sockets.size)
+      await cluster.act('cy', 'send', { to: ann, body: 'through the client' })
+      assert.equal((await first.runtime.sdk.receive(options))[0].body, 'through the client')
+      await assert.rejects(first.runtime.sdk.receive({ ...options, user: 'nobody' }), { code: 'signed_out' })
+      await first.roost.close()
+      const writer = start(test, ann, { disk, nodes: unreachableNodes() })
+      await new Promise((resolve) =>
+        writer.roost.send({ to: bob, body: 'waits' }, { onAccepted: () => resolve(0) }),
+      )
+      writer.runtime.kill()
+      await cluster.act(bob, 'send', { to: ann, body: 'call me' })
+      /** @type {string[]} */
+      const operations = []
+      class Socket extends NodeWebSocket {
+        /** @override @param {string} text */
+        send(text) {
+          operations.push(Object.keys(JSON.parse(text))[1])
+          super.send(text)
+        }
+      }
+      const handler = new Runtime(platform, disk, Socket)
+      test.after(() => handler.kill())
+      const messages = await handler.sdk.receive({ ...options, ...handler.modules })
+      assert.deepEqual(
+        Array.from(messages, ({ body }) => body),
+        ['call me'],
+      )
+      assert.deepEqual(
+        operations.filter((name) => name !== 'ping'),
+        ['connect', 'pull', 'conversation'],
+      )
+      const offline = start(test, ann, { disk, nodes: unreachableNodes() })
+      await until('the message', () => bodies(offline.roost, bob).join() === 'call me,waits')
+      offline.runtime.kill()
+      const { roost } = start(test, ann, { disk })
+      assert.equal((await new Promise((resolve) => roost.on('message', resolve))).body, 'call me')
     })
 
     test('in the background it is connected only while a request is pending', async (test) => {
@@ -204,7 +291,7 @@ for (const platform of PLATFORMS)
       runtime.emit('background')
       await sent
       await untilOffline()
-      assert.deepEqual({ ...roost.status.value }, { state: 'connecting' })
+      assert.deepEqual({ ...roost.status.value }, { state: 'connecting', durable: true })
       await roost.setPush('a-new-token', 'apns')
       await untilOffline()
       await other.send({ to: ann, body: 'meanwhile' })

@@ -1,11 +1,13 @@
 // One seed of the property test: three users take random steps, and one device is compared with the server.
+// Its store fails at times, its pages leave, and strangers chat meanwhile.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { Roost } from '../src/node.js'
 import { eventually, until } from './cluster.js'
-import { Phone } from './phone.js'
+import { Phone, pages } from './phone.js'
 import { host } from './platforms/runtime.js'
+import { pageOf } from './stores.js'
 import { assertSame, assertSameList, listOnServer, onDevice, onServer, withKept } from './views.js'
 
 /**
@@ -54,6 +56,8 @@ export class Scenario {
   #intendedTargets = new Map()
   /** Requests that went out for a message that a restore had removed. @type {string[]} */
   #misdirected = []
+  /** Acknowledgements of items that the store lacked. @type {number[]} */
+  #premature = []
   /** Messages that were sent between these times are lost. */
   #lostInterval = { from: Infinity, to: 0 }
   /** When the last short lifetime ends. */
@@ -100,6 +104,10 @@ export class Scenario {
     await Promise.all([this.#phone?.roost.close(), this.#bobClient?.close()])
   }
 
+  get #hasTabs() {
+    return !this.platform && this.seed % 4 === 2
+  }
+
   /** The same device without its store, or another one. @param {string} device */
   #newPhone(device = randomUUID()) {
     this.#phone = new Phone(
@@ -110,10 +118,12 @@ export class Scenario {
         ...(this.seed % 2 && { storageLimit: 600 }),
         ...(this.seed % 3 && { maxBacklog: 3 }),
       },
-      this.platform && host(this.platform, this.seed),
+      this.platform ? host(this.platform, this.seed) : pages(this.#hasTabs),
     )
     this.#phone.hasOldNode = this.seed % 5 === 4
+    const { store } = this.#phone
     this.#phone.onrequest = (request, since) => {
+      if (!this.platform && request.ack?.seq > store.after) this.#premature.push(request.ack.seq)
       const intendedTimes = this.#intendedTargets.get(target(request) ?? '')
       const { from, to } = this.#lostInterval
       // The phone may not have noticed yet that the node of this connection was killed.
@@ -168,6 +178,7 @@ export class Scenario {
     const randomUser = () => this.#pick([bob, bob, ann])
     return {
       group: () => this.#createGroup(),
+      strangers: () => this.cluster.act(`${cat}-1`, 'send', { to: `${cat}-2`, body: 'hello' }),
       send: ({ conversation }) => this.#act(bob, 'send', { conversation, ...this.#randomMessage() }),
       direct: () => this.#act(bob, 'send', { to: ann, ...this.#randomMessage() }),
       own: ({ conversation }) => this.#act(ann, 'send', { conversation, ...this.#randomMessage() }),
@@ -247,7 +258,28 @@ export class Scenario {
       disconnects: () => phone.use('down'),
       trims: ({ conversation }) => roost.history({ conversation }).trim(1),
       reloads: () => phone.reload(),
+      fills: () => this.#fail(this.#pick(/** @type {const} */ (['all', 'commits']))),
+      frees: () => this.#fail(''),
+      drafts: ({ conversation }) => void roost.setDraft({ conversation }, { body: 'half' }).catch(() => {}),
+      visits: (place) => this.#hasTabs && this.#visit(place),
     }
+  }
+
+  /** @param {import('./stores.js').FailingStore['fails']} fails */
+  #fail(fails) {
+    this.phone.store.fails = fails
+    this.phone.host.fail?.(fails)
+  }
+
+  /** Another tab writes a message, and leaves before it hears that the store has it. @param {Place} place */
+  async #visit({ conversation }) {
+    const store = pageOf(this.phone.store, true)
+    const roost = new Roost({ ...this.phone.options, store })
+    await new Promise((resolve) => {
+      store.onenqueue = () => resolve(store.leave())
+      roost.send({ conversation, ...this.#randomMessage() })
+    })
+    roost.close()
   }
 
   /** @param {number} count @param {boolean} [nodeIsUp] */
@@ -259,7 +291,7 @@ export class Scenario {
         ...(nodeIsUp && { ...this.#remoteSteps(), ...this.#blockingSteps() }),
       }
       const frequentSteps = nodeIsUp
-        ? [...Array(12).fill('send'), 'add', 'add', 'add', 'looks', 'connects']
+        ? [...Array(12).fill('send'), 'add', 'add', 'add', 'looks', 'connects', 'strangers', 'frees']
         : []
       const name = this.#pick([...Object.keys(steps), ...frequentSteps])
       const [conversation, tail] = this.#pick([...this.#tails].slice(-3))
@@ -303,11 +335,30 @@ export class Scenario {
     await this.phone.online()
     await until('the short lifetimes have ended', () => Date.now() > this.#lastExpiryAt)
     await this.#assertInSync(this.phone.roost)
-    assert.deepEqual(this.#misdirected, [])
+    assert.deepEqual([this.#misdirected, this.#premature], [[], []])
+    if (fresh || this.randomBelow(2)) await this.#assertStored()
     if (!fresh) return
     this.stepLog.push('COMPARE A NEW DEVICE')
     const roost = new Roost({ nodes: this.cluster.addresses, token: this.#token })
     await this.#assertInSync(roost).finally(() => roost.close())
+  }
+
+  /** Frees the store, which must then get everything, so that the next page shows the same. */
+  async #assertStored() {
+    const { phone } = this
+    this.stepLog.push('COMPARE THE STORE')
+    this.#fail('')
+    await eventually(async () => {
+      await phone.roost.sync()
+      assert.equal(phone.roost.status.value.durable, true)
+      assert.deepEqual(
+        (await phone.store.load()).outbox.filter(({ error }) => !error),
+        [],
+      )
+    })
+    await phone.reload()
+    await phone.online()
+    await this.#assertInSync(phone.roost)
   }
 
   /** @param {Roost} roost */

@@ -60,6 +60,7 @@ export declare function rowWithFileRefs(row: import('./types.js').Conversation):
     mentions_only?: true;
     picture?: string;
     typing: string[];
+    draft?: import("./types.js").Draft;
     active_ms: number;
     reads: Record<string, number>;
     from: number;
@@ -74,6 +75,7 @@ export declare function rowWithFileRefs(row: import('./types.js').Conversation):
     bytes?: number;
     purge_ms?: number;
     profiles?: [string, import("./types.js").Profile][];
+    senders?: [string, number][];
     kept_to?: number;
     last: import("./types.js").Message | null;
 };

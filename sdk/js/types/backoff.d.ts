@@ -4,3 +4,12 @@ export declare const pause: (tries: number, least?: number) => number;
 export declare const sleep: (ms: number) => Promise<any>;
 /** The promise's result, or `undefined` if it fails or takes longer. @template T @param {number} ms @param {Promise<T>} promise @returns {Promise<T | undefined>} */
 export declare const within: <T>(ms: number, promise: Promise<T>) => Promise<T | undefined>;
+/** Whether to keep trying. In the background that ends without progress, until a new call or another network. */
+export declare class Effort {
+    #private;
+    isInBackground: boolean;
+    /** @param {() => number} now */
+    constructor(now: () => number);
+    get isSpent(): boolean;
+    renew(): void;
+}

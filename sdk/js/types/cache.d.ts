@@ -29,13 +29,15 @@ export declare class Evictor {
         kind: string;
         Socket: typeof WebSocket;
         platform: import('./platform.js').Platform;
-        isInBackground: () => boolean;
+        effort: import('./backoff.js').Effort;
+        isHidden: () => boolean;
+        committed: () => number;
+        log: import('./log.js').Log;
         limit: number;
         maxBacklog: number;
         logouts: import('./logouts.js').Logouts;
         upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: import("./sync.js").RoostError) => void) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
-        clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => import("./sync.js").Changes | Promise<import("./sync.js").Changes>) => Promise<void>;
         tell: (notice: object) => void;
         refused: (error: import("./sync.js").RoostError) => Promise<void>;
@@ -47,4 +49,6 @@ export declare class Evictor {
      * unapplied queue item may change a conversation's retention.
      */
     run(): Promise<void>;
+    /** Evicts half of the messages from a full store, and stays below its size from now on. */
+    makeRoom(): Promise<void>;
 }

@@ -1,6 +1,7 @@
 import { Pulse } from './pulse.js';
 export type Platform = import('./platform.js').Platform;
 export type Asked = {
+    operation: string;
     at: number;
     bytes: number;
     resolve: (ok: any) => void;
@@ -22,6 +23,10 @@ export declare class Connection {
     why: Error | undefined;
     /** Whether its user has caught up, and is in no series of requests. */
     isSettled: () => boolean;
+    /** Gets each response that has a mark, before its caller does. @type {((response: object) => void) | undefined} */
+    onMark: ((response: object) => void) | undefined;
+    /** @type {import('./log.js').Log | undefined} */
+    log: import('./log.js').Log | undefined;
     /**
      * @param {WebSocket} socket open
      * @param {Platform} platform

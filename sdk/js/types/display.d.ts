@@ -5,8 +5,11 @@ export type Profile = import('./types.js').Profile;
 export declare class Display {
     #private;
     texts: Texts;
-    /** @param {import('./device.js').Device} device @param {(conversation?: string) => void} changed refreshes the list, and the given conversation's messages */
-    constructor(device: import('./device.js').Device, changed: (conversation?: string) => void);
+    /**
+     * @param {import('./device.js').Device} device @param {() => Conversation[]} listed
+     * @param {(conversation?: string) => void} changed refreshes a conversation's row and messages, or else all rows
+     */
+    constructor(device: import('./device.js').Device, listed: () => Conversation[], changed: (conversation?: string) => void);
     /** A user's profile, which is watched from now on. @param {string} user */
     profile(user: string): Live<{
         name?: string;
@@ -21,8 +24,8 @@ export declare class Display {
      */
     restore(rows: Conversation[]): void;
     forget(): void;
-    /** The list of conversations as it is shown. @param {Conversation[]} rows */
-    list(rows: Conversation[]): import("./types.js").Conversation[];
+    /** Watches the peers of the rows that are on the screen. @param {Conversation[]} rows */
+    watchPeers(rows: Conversation[]): void;
     /** @param {Conversation} row @returns {Conversation} */
     conversation(row: Conversation): Conversation;
     /**

@@ -50,6 +50,17 @@ export declare class Files {
     blob(file: FileRef, { thumbnail, signal }?: DownloadOptions): Promise<Blob>;
     /** A file's content. @param {FileRef} file @param {DownloadOptions} [options] */
     bytes(file: FileRef, options?: DownloadOptions): Promise<Uint8Array<ArrayBuffer>>;
+    /**
+     * A message's file from the device's cache, which also works offline; or else downloaded, and kept there.
+     * @param {FileRef & { name?: string }} file @param {DownloadOptions} [options]
+     * @returns {Promise<{ bytes: Uint8Array<ArrayBuffer>, path?: string }>} in a mini program with the cached copy's `path`
+     */
+    cached(file: FileRef & {
+        name?: string;
+    }, options?: DownloadOptions): Promise<{
+        bytes: Uint8Array<ArrayBuffer>;
+        path?: string;
+    }>;
     /** A URL that needs no token, and is valid for three minutes at least. @param {FileRef} file @param {DownloadOptions} [options] */
     url(file: FileRef, { thumbnail, signal }?: DownloadOptions): Promise<string>;
     /**

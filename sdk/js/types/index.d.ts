@@ -1,9 +1,11 @@
 export { pictureFile } from './attachments.js';
+export { ListWindow } from './conversation-list.js';
 export { RoostError } from './errors.js';
 export { Excerpt } from './excerpt.js';
 export { Files } from './files.js';
 export { History } from './history.js';
 export { Live } from './live.js';
+export { finishLogouts } from './logouts.js';
 export { REGENERATE } from './reply.js';
 export { Roost } from './roost.js';
 export { MemoryStore } from './store.js';
@@ -11,6 +13,7 @@ export type Attachment = import('./types.js').Attachment;
 export type Conversation = import('./types.js').Conversation;
 export type Damage = import('./types.js').Damage;
 export type DownloadOptions = import('./types.js').DownloadOptions;
+export type Draft = import('./types.js').Draft;
 export type FileData = import('./types.js').FileData;
 export type FileRef = import('./types.js').FileRef;
 export type LocalFile = import('./types.js').LocalFile;
@@ -41,6 +44,7 @@ export type SearchRange = import('./search.js').SearchRange;
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {import('./types.js').Damage} Damage
  * @typedef {import('./types.js').DownloadOptions} DownloadOptions
+ * @typedef {import('./types.js').Draft} Draft
  * @typedef {import('./types.js').FileData} FileData
  * @typedef {import('./types.js').FileRef} FileRef
  * @typedef {import('./types.js').LocalFile} LocalFile

@@ -41,6 +41,8 @@ export declare function runs(items: Item[], user: string): import("./types.js").
  * @returns {Changes}
  */
 export declare function takeOver(state: State, items: Item[], found: Conversation[], reacted: Message[], shown: Map<string, object>): Changes;
+/** The messages from others that a transaction's items have brought. @param {Changes} changes @param {string} user */
+export declare function newMessages({ items, messages }: Changes, user: string): import("./types.js").Message[];
 /**
  * A message as it is after somebody's reaction.
  * @param {Message} message

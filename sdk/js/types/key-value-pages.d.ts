@@ -69,6 +69,11 @@ export declare class Pages {
      * @param {Head} head @param {Edits} edits
      */
     write(head: Head, edits: Edits): Promise<void>;
+    exists(): Promise<boolean>;
+    /** @returns {Promise<[string, unknown][]>} */
+    readDrafts(): Promise<[string, unknown][]>;
+    /** @param {[string, unknown][]} drafts */
+    writeDrafts(drafts: [string, unknown][]): Promise<void>;
     /** Reserves space with a filler value, which `release` deletes when the storage is full. @param {number} bytes */
     reserve(bytes: number): Promise<void>;
     release(): Promise<void>;

@@ -3,18 +3,15 @@ export type Entry = import('./key-value-pages.js').Entry;
 export type KeyValueStorage = import('./key-value-pages.js').KeyValueStorage;
 export type Changes = import('./types.js').Changes;
 export type Conversation = import('./types.js').Conversation;
+export type Folder = import('./types.js').Folder;
 export type Message = import('./types.js').Message;
 export type Outgoing = import('./types.js').Outgoing;
 export type Store = import('./types.js').Store;
-export type Folder = {
-    write: (name: string, content: import('./platform.js').Content) => Promise<unknown>;
-    open: (name: string) => Promise<import('./types.js').FileData>;
-    list: () => Promise<string[]>;
-    remove: (name: string) => Promise<unknown>;
-};
 /** @implements {Store} */
 export declare class KeyValueStore implements Store {
     #private;
+    media: import("./types.js").Folder | undefined;
+    takesPlaces: boolean;
     /**
      * Closes and replaces any open store of the same name, since the two would overwrite each other.
      * @param {KeyValueStorage} storage
@@ -23,19 +20,27 @@ export declare class KeyValueStore implements Store {
      * @param {() => Promise<string>} options.newDevice makes a device ID
      * @param {import('./platform.js').StoreEvents} options.events
      * @param {number} [options.limit] in bytes
-     * @param {Folder} [options.folder]
+     * @param {Folder} [options.folder] for the outbox's files, whose names begin with their entry's `place`
+     * @param {Folder} [options.media]
      */
-    constructor(storage: KeyValueStorage, name: string, { newDevice, events, limit, folder }: {
+    constructor(storage: KeyValueStorage, name: string, { newDevice, events, limit, folder, media }: {
         newDevice: () => Promise<string>;
         events: import('./platform.js').StoreEvents;
         limit?: number;
         folder?: Folder;
+        media?: Folder;
     });
+    /** Whether a store exists, and who has it open. @param {KeyValueStorage} storage @param {string} name */
+    static find(storage: KeyValueStorage, name: string): Promise<{
+        exists: boolean;
+        holder: import("./platform.js").StoreEvents | undefined;
+    }>;
     load(): Promise<{
         device: string;
         position: import("./types.js").Position | undefined;
         conversations: import("./types.js").Conversation[];
         outbox: import("./types.js").Outgoing[];
+        drafts: [string, unknown][];
     }>;
     /** @param {string} conversation @param {number} before @param {number} limit */
     page(conversation: string, before: number, limit: number): Promise<import("./types.js").Message[]>;
@@ -78,6 +83,7 @@ export declare class KeyValueStore implements Store {
             limit: string;
             until_ms: number;
         };
+        durable?: false;
         to?: string;
         ttl_ms?: number;
         keep_unread?: boolean;
@@ -94,6 +100,11 @@ export declare class KeyValueStore implements Store {
         reuploaded?: boolean;
         place: number;
     }>;
+    /** @param {string} key */
+    draft(key: string): Promise<unknown>;
+    /** @param {string} key @param {unknown} draft */
+    setDraft(key: string, draft: unknown): Promise<void>;
+    clearDrafts(): Promise<void>;
     /** Resolves when all pending operations have finished. */
     close(): Promise<boolean>;
     clear(): Promise<void>;

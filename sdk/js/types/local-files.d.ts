@@ -9,6 +9,10 @@ export declare const isLocal: ({ id }: {
  * @param {any} file
  */
 export declare const isUploaded: (file: any) => boolean;
+/** A file's extension with its dot, which the players of phones need. @param {string} [name] */
+export declare const extensionOf: (name?: string) => string;
+/** @param {import('./platform.js').Platform} platform @param {import('./types.js').FileData} data */
+export declare function bytesOf(platform: import('./platform.js').Platform, data: import('./types.js').FileData): Promise<Uint8Array<ArrayBuffer>>;
 /** @param {{ files?: Attachment[] }} entry */
 export declare const localFiles: ({ files }: {
     files?: Attachment[];

@@ -6,6 +6,12 @@ export type Logout = {
 };
 /** @type {KeyValueStorage} */
 export declare const webStorage: KeyValueStorage;
+/**
+ * Finishes the logouts that were interrupted or made offline, while nobody is signed in.
+ * @param {Pick<import('./roost.js').Options, 'nodes' | 'fetch' | 'platform'>} [options]
+ * @returns {Promise<boolean>} whether none is left
+ */
+export declare function finishLogouts({ nodes, fetch, platform }?: Pick<import('./roost.js').Options, 'nodes' | 'fetch' | 'platform'>): Promise<boolean>;
 export declare class Logouts {
     #private;
     platform: import("./platform.js").Platform;
@@ -22,6 +28,21 @@ export declare class Logouts {
     static isOpen(device: string): boolean;
     close(): void;
     /**
+     * Records at once that a store is to be erased, and removes that record when `work` has done so.
+     * @param {string} name @param {boolean} isCustom only its own client can open it
+     * @param {() => Promise<boolean>} work resolves with `false` if the store is out of reach
+     */
+    intend(name: string, isCustom: boolean, work: () => Promise<boolean>): Promise<void>;
+    /** @param {string} name */
+    isErasing(name: string): Promise<boolean>;
+    /**
+     * Erases a store and ends its device, if a logout was interrupted.
+     * @param {string} name @param {import('./types.js').Store} [custom]
+     */
+    erase(name: string, custom?: import('./types.js').Store): Promise<void>;
+    /** The same for the stores of all users. Never rejects. @returns {Promise<boolean>} whether none has failed */
+    eraseAll(): Promise<boolean>;
+    /**
      * Records a logout, erases the user's data, and sends the logout to a node.
      * @param {string | undefined} key @param {() => Promise<void>} erase @param {number} wait_ms @param {string} [device]
      */
@@ -31,6 +52,6 @@ export declare class Logouts {
      * @param {() => Promise<unknown>} clearPush
      */
     reclaim(clearPush: () => Promise<unknown>): Promise<void>;
-    /** Sends all pending logouts, and retries with backoff. Never rejects. */
-    flush(tries?: number): Promise<void>;
+    /** Sends all pending logouts, and retries with backoff. Never rejects. @returns {Promise<boolean>} whether none is left */
+    flush(tries?: number): Promise<boolean>;
 }

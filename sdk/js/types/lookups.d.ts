@@ -29,7 +29,7 @@ export declare const CONCURRENCY = 32;
  */
 export declare function fetchConversations(connection: Connection, user: string, onPage?: (rows: Conversation[], more: boolean) => Promise<void>): Promise<import("./types.js").Conversation[]>;
 /**
- * Best effort: the list can be shown without them.
+ * Best effort: the list can be shown without them. A user who has none gets an empty one.
  * @param {Connection} connection @param {string[]} wanted
  */
 export declare function fetchProfiles(connection: Connection, wanted: string[]): Promise<[string, {
@@ -66,6 +66,11 @@ export declare function fetchPage(connection: Connection, id: string, range: {
     before?: number;
     after?: number;
 }): Promise<Page>;
+/**
+ * The `seq` just below the oldest message that the server still shows.
+ * @param {Connection} connection @param {Conversation} summary
+ */
+export declare function fetchDeletedTo(connection: Connection, { id, tail }: Conversation): Promise<number>;
 /**
  * The messages to store for a conversation in a full resync: the newest one, those that the server would delete after
  * this device's first acknowledgement, and the stored ones that the server has already deleted on delivery.

@@ -33,12 +33,16 @@ export declare function pickedFileInfo(file: import('./types.js').LocalFile): {
  * @param {MobileOptions} options
  * @param {import('./key-value-pages.js').KeyValueStorage} storage
  * @param {Pick<Platform, 'getRandomValues'> & { ready?: Promise<unknown> }} random
- * @param {(name: string) => import('./key-value-store.js').Folder} folderOf where a store keeps its outbox's files
+ * @param {(name: string) => import('./types.js').Folder} folderOf where a store keeps its outbox's files, and under another name its media
  */
 export declare function mobile({ nodes, storageLimit: limit }: MobileOptions, storage: import('./key-value-pages.js').KeyValueStorage, random: Pick<Platform, 'getRandomValues'> & {
     ready?: Promise<unknown>;
-}, folderOf: (name: string) => import('./key-value-store.js').Folder): {
+}, folderOf: (name: string) => import('./types.js').Folder): {
     open: (name: string, events: import("./platform.js").StoreEvents) => Promise<import("./platform.js").Store | undefined>;
+    borrow: (name: string, taken: () => void) => Promise<{
+        store?: import("./platform.js").Store;
+        holder?: import("./platform.js").StoreEvents;
+    }>;
     logouts: import("./key-value-pages.js").KeyValueStorage;
     getRandomValues: (bytes: Uint8Array<ArrayBuffer>) => unknown;
     encode: typeof encode;

@@ -3,8 +3,10 @@ export declare class NodeWebSocket {
     readyState: number;
     /** @type {(() => void) | null} */
     onopen: (() => void) | null;
-    /** @type {(() => void) | null} */
-    onclose: (() => void) | null;
+    /** @type {((event?: { retry_after_ms: number }) => void) | null} */
+    onclose: ((event?: {
+        retry_after_ms: number;
+    }) => void) | null;
     /** @type {((event: { data: string }) => void) | null} */
     onmessage: ((event: {
         data: string;

@@ -6,8 +6,8 @@ export type Outgoing = import('./types.js').Outgoing;
 export type Answer = Partial<Outgoing> & {
     duplicate?: boolean;
 };
-/** Whether a restore may have changed what a message refers to. @param {Outgoing} entry @param {string[]} [reused] conversation IDs */
-export declare const isUnsafe: ({ reply_to, thread, conversation, fields }: Outgoing, reused?: string[]) => boolean;
+/** Whether a restore may have changed what a message refers to. @param {Omit<Outgoing, 'place'>} entry @param {string[]} [reused] conversation IDs */
+export declare const isUnsafe: ({ reply_to, thread, conversation, fields }: Omit<Outgoing, 'place'>, reused?: string[]) => boolean;
 export declare class Outbox {
     #private;
     parts: Pick<{
@@ -17,13 +17,15 @@ export declare class Outbox {
         kind: string;
         Socket: typeof WebSocket;
         platform: import('./platform.js').Platform;
-        isInBackground: () => boolean;
+        effort: import('./backoff.js').Effort;
+        isHidden: () => boolean;
+        committed: () => number;
+        log: import('./log.js').Log;
         limit: number;
         maxBacklog: number;
         logouts: import('./logouts.js').Logouts;
         upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: import("./sync.js").RoostError) => void) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
-        clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => import("./sync.js").Changes | Promise<import("./sync.js").Changes>) => Promise<void>;
         tell: (notice: object) => void;
         refused: (error: import("./sync.js").RoostError) => Promise<void>;

@@ -1,3 +1,5 @@
+/** @param {string} type */
+export declare const safe: (type: string) => string;
 export declare class Previews {
     #private;
     /** @param {import('./device.js').Device} device */

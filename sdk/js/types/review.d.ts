@@ -42,12 +42,6 @@ export declare function addKept(row: Conversation, stored: Message[], user: stri
  */
 export declare function ranked(listed: Conversation[], changed: Conversation[], others?: Map<string, Conversation>): import("./types.js").Conversation[];
 /**
- * Whether a conversation's rank was derived from one of these messages in another conversation. The server's list may
- * have included the message while still having the order from before it.
- * @param {Iterable<Conversation>} rows @param {import('./types.js').Item[]} items
- */
-export declare function isRankedBy(rows: Iterable<Conversation>, items: import('./types.js').Item[]): boolean;
-/**
  * Recomputes a stored message's expiry after a retention change. An expired message stays expired.
  * @param {Message} message @param {Retention | undefined} before @param {Retention | undefined} after
  * @param {number} now

@@ -81,6 +81,14 @@ export type Options = {
      */
     storageLimit?: number;
     /**
+     * the size of the files that `files.cached` keeps, in bytes; 64 MiB by default
+     */
+    mediaLimit?: number;
+    /**
+     * while all tabs are hidden, the user is not shown as online, and is notified
+     */
+    backgroundWhenHidden?: boolean;
+    /**
      * a device that is more items behind shows the newest messages first; 1,000 by default
      */
     maxBacklog?: number;
@@ -142,6 +150,10 @@ export type Events = {
     };
     signal: import('./types.js').Signal;
     /**
+     * the cluster was restored from a backup, so a `seq` from before may name another message
+     */
+    restored: object;
+    /**
      * a phone's storage was damaged, and is filled again from the cluster
      */
     damaged: import('./types.js').Damage;
@@ -149,12 +161,12 @@ export type Events = {
 /** A user's connection to a Roost cluster, and this device's stored state. */
 export declare class Roost {
     #private;
+    /** The user's conversations, by newest activity. @type {Live<Conversation[]>} */
+    conversations: Live<Conversation[]>;
     /** Who is online, of those that were given to `watch`. @type {Live<Record<string, boolean>>} */
     online: Live<Record<string, boolean>>;
     /** Uploads, downloads and signed URLs. @type {Files} */
     files: Files;
-    /** The user's conversations, by newest activity. @type {Live<Conversation[]>} */
-    conversations: Live<Conversation[]>;
     /** Whether a node serves this device now, which one, and what went wrong last. @type {Live<Status>} */
     status: Live<Status>;
     /** The writes that wait or have failed, in order. @type {Live<import('./types.js').Outgoing[]>} */
@@ -204,9 +216,39 @@ export declare class Roost {
     forward({ body, body_base64, content_type, files, data }: Message, target: Target | string, options?: WriteOptions): Promise<Message>;
     /** Removes a refused or waiting entry from the outbox, and cancels its uploads. @param {Message} message */
     discard({ place }: Message): Promise<void>;
-    /** What `setDraft` has stored. @param {string} key */
+    draft(target: Target): Promise<import('./types.js').Draft | undefined>;
     draft(key: string): Promise<unknown>;
-    /** Stores a draft in the browser until logout; `undefined` deletes it. @param {string} key @param {unknown} draft */
+    /**
+     * Stores a conversation's draft until logout, and shows it in its row; `undefined` deletes it.
+     * @overload
+     * @param {Target} target
+     * @param {import('./types.js').Draft | undefined} draft
+     * @returns {Promise<void>}
+     */
+    /**
+     * Stores any value under the application's own key until logout; `undefined` deletes it.
+     * @overload
+     * @param {string} key
+     * @param {unknown} draft
+     * @returns {Promise<void>}
+     */
+    /** @param {Target | string} target @param {any} draft */
+    setDraft(target: Target, draft: import('./types.js').Draft | undefined): Promise<void>;
+    /**
+     * Stores a conversation's draft until logout, and shows it in its row; `undefined` deletes it.
+     * @overload
+     * @param {Target} target
+     * @param {import('./types.js').Draft | undefined} draft
+     * @returns {Promise<void>}
+     */
+    /**
+     * Stores any value under the application's own key until logout; `undefined` deletes it.
+     * @overload
+     * @param {string} key
+     * @param {unknown} draft
+     * @returns {Promise<void>}
+     */
+    /** @param {Target | string} target @param {any} draft */
     setDraft(key: string, draft: unknown): Promise<void>;
     /**
      * The newest messages of a conversation, live; the same object each time.
@@ -340,8 +382,36 @@ export declare class Roost {
     conversation(id: string): Promise<Conversation & {
         banned: string[];
     }>;
-    /** `conversations` with one label, live. @param {Filter} [filter] @returns {Live<Conversation[]>} */
-    list({ label }?: Filter): Live<Conversation[]>;
+    /**
+     * The first conversations, live; the same object until it is closed.
+     * @overload
+     * @param {Filter & { length: number }} window
+     * @returns {import('./conversation-list.js').ListWindow}
+     */
+    /**
+     * `conversations` with one label, live.
+     * @overload
+     * @param {Filter} [filter]
+     * @returns {Live<Conversation[]>}
+     */
+    /** @param {Filter & { length?: number }} [filter] */
+    list(window: Filter & {
+        length: number;
+    }): import('./conversation-list.js').ListWindow;
+    /**
+     * The first conversations, live; the same object until it is closed.
+     * @overload
+     * @param {Filter & { length: number }} window
+     * @returns {import('./conversation-list.js').ListWindow}
+     */
+    /**
+     * `conversations` with one label, live.
+     * @overload
+     * @param {Filter} [filter]
+     * @returns {Live<Conversation[]>}
+     */
+    /** @param {Filter & { length?: number }} [filter] */
+    list(filter?: Filter): Live<Conversation[]>;
     /** How many messages the user has not read, live. @param {Filter} [filter] @returns {Live<number>} */
     badge({ label }?: Filter): Live<number>;
     /** Asks a node how many messages the user has not read. @param {Filter} [filter] @returns {Promise<number>} */
@@ -456,14 +526,17 @@ export declare class Roost {
      * @returns {Promise<any>}
      */
     request(operation: string, fields?: object): Promise<any>;
+    /** Recent events for a bug report: states, operations and error codes, but no content and no token. */
+    debugLog(): string;
     /** Ends this client. What waits in the outbox is sent by another tab, or next time. */
     close(): Promise<void>;
     /**
      * Ends the client in all tabs, and deletes the user's stored data. The cluster removes the device and its push token;
-     * without a network that happens later, also through another user's client.
+     * without a network that happens later, also through another user's client. If the page leaves first, the next
+     * start finishes it.
      * @param {{ clear?: (store: import('./types.js').Store) => Promise<void> }} [options] `clear` replaces the store's own
      */
     logout(options?: {
         clear?: (store: import('./types.js').Store) => Promise<void>;
-    }): Promise<void>;
+    }): Promise<undefined>;
 }

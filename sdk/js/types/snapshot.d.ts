@@ -13,14 +13,19 @@ export type Start = {
     limits?: {
         dedup_window_ms: number;
     };
+    changes?: {
+        messages?: string[];
+        details?: string[];
+    };
 };
 /**
  * @typedef {import('./connection.js').Connection} Connection
  * @typedef {import('./types.js').Conversation} Conversation
  * @typedef {{ head: number, tail?: number, cursor: number, mark?: string, applied?: number, resumed?: boolean, restored?: boolean,
- *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number } }} Start the response to `connect`.
+ *   logout_key?: string, previous_owner_deleted_at_ms?: number, limits?: { dedup_window_ms: number },
+ *   changes?: { messages?: string[], details?: string[] } }} Start the response to `connect`.
  *   `head` and `tail` are the queue's bounds, `cursor` is this device's last acknowledged item, and
- *   `restored` means that the cluster was restored from a backup
+ *   `restored` means that the cluster was restored from a backup. `changes` are the conversations of the skipped items
  */
 /** Whether the store belongs to a deleted user whose name was reused. @param {import('./state.js').State} state @param {Start} start */
 export declare function hasNewOwner({ position, conversations }: import('./state.js').State, { cursor, previous_owner_deleted_at_ms }: Start): boolean;
@@ -32,11 +37,6 @@ export declare const loginOf: ({ position }: import('./state.js').State, { logou
     logout_key: string;
     owner_since: number;
 } | undefined;
-/**
- * Adds the newest resume token, since a restore may lose a summary that is ahead of the applied items.
- * @param {import('./types.js').Changes} changes @param {import('./state.js').State} state @param {string} [mark]
- */
-export declare function withMark(changes: import('./types.js').Changes, state: import('./state.js').State, mark?: string): import("./types.js").Changes;
 /**
  * Fetches all conversations, and commits them with the new queue position. Outbox entries fail if a restore
  * or a new user has made them unsafe to send.

@@ -23,12 +23,28 @@ export declare class State {
     conversations: Map<string, Conversation>;
     /** By place, in the order in which they were written. @type {Map<number, Outgoing>} */
     outbox: Map<number, Outgoing>;
+    /** The stored drafts, by key. @type {Map<string, unknown>} */
+    drafts: Map<string, unknown>;
+    /** Unread messages by label; all under the empty one. @type {Map<string, number>} */
+    unread: Map<string, number>;
+    /** The size of the evictable messages. */
+    bytes: number;
+    /** The rows without a size, from versions up to 0.1.3. @type {Set<Conversation>} */
+    unmeasured: Set<Conversation>;
+    /** The rows that need a review, now or at some time, or have an unsent read mark. @type {Set<Conversation>} */
+    timed: Set<Conversation>;
     /** How many restores of the cluster this device has seen. */
     get restores(): number;
     /** @param {Changes} changes */
-    merge({ reset, position, conversations, gone, outbox, settled }: Changes): void;
-    /** All that are not hidden, by newest activity after those that are pinned; what is on its way is the newest of its own. */
-    list(): import("./types.js").Conversation[];
+    merge({ reset, position, conversations, gone, outbox, settled, ...rest }: Changes): void;
+    /**
+     * Whether a conversation's rank was derived from one of these messages in another conversation. The server's list may
+     * have included the message while still having the order from before it.
+     * @param {import('./types.js').Item[]} items
+     */
+    isRankedBy(items: import('./types.js').Item[]): boolean;
+    /** The conversations that have waiting writes, with their effect: what is on its way is the newest of its own. */
+    withPending(): Map<string, import("./types.js").Conversation>;
     /** The edits, recalls and reactions that wait for a conversation. @param {string} [id] */
     amendments(id?: string): import("./types.js").Outgoing[];
     /** The conversation that a message goes to; none before the first one to somebody. @param {Target} target */

@@ -1,16 +1,19 @@
-import { RoostError } from './errors.js';
 export type Changes = import('./types.js').Changes;
 export type Message = import('./types.js').Message;
 export type Outgoing = import('./types.js').Outgoing;
 export type Store = import('./types.js').Store;
+/** Reads files into buffers: a picked file may change, and Safari's private windows store no `Blob`. @param {import('./types.js').Copies} copies */
+export declare function buffered(copies: import('./types.js').Copies): Promise<Map<string, ArrayBuffer>>;
 /** A store in memory, which ends with the program. @implements {Store} */
 export declare class MemoryStore implements Store {
     #private;
+    takesPlaces: boolean;
     load(): Promise<{
         device: string;
         position: import("./types.js").Position | undefined;
         conversations: import("./types.js").Conversation[];
         outbox: import("./types.js").Outgoing[];
+        drafts: [string, unknown][];
     }>;
     /** @param {string} conversation @param {number} before @param {number} limit */
     page(conversation: string, before: number, limit: number): Promise<import("./types.js").Message[]>;
@@ -52,6 +55,7 @@ export declare class MemoryStore implements Store {
             limit: string;
             until_ms: number;
         };
+        durable?: false;
         to?: string;
         ttl_ms?: number;
         keep_unread?: boolean;
@@ -69,42 +73,11 @@ export declare class MemoryStore implements Store {
     }>;
     /** @param {number} place @param {string} name */
     file(place: number, name: string): Promise<ArrayBuffer | undefined>;
-    close(): void;
-    clear(): Promise<void>;
-}
-/** The browser's own database, shared by all tabs. @implements {Store} */
-export declare class IndexedStore implements Store {
-    #private;
-    db: IDBDatabase;
-    /** @param {IDBDatabase} db @param {(why: RoostError) => void} gone */
-    constructor(db: IDBDatabase, gone: (why: RoostError) => void);
-    /**
-     * @param {string} name
-     * @param {(why: RoostError) => void} gone another tab logs out or has a newer version of the SDK, or
-     *   the browser closed the database and does not open it again
-     */
-    static open(name: string, gone: (why: RoostError) => void): Promise<IndexedStore>;
-    load(): Promise<{
-        device: any;
-        position: any;
-        conversations: any[];
-        outbox: any[];
-    }>;
-    /** @param {string} conversation @param {number} before @param {number} limit */
-    page(conversation: string, before: number, limit: number): Promise<import("./types.js").Message[]>;
-    /** @param {Changes} changes @param {number} [term] */
-    commit(changes: Changes, term?: number): Promise<void>;
-    /** @param {Omit<Outgoing, 'place'>} message @param {import('./types.js').Copies} [copies] @returns {Promise<Outgoing>} */
-    enqueue(message: Omit<Outgoing, 'place'>, copies?: import('./types.js').Copies): Promise<Outgoing>;
-    /** @param {number} place @param {string} name @returns {Promise<ArrayBuffer | undefined>} */
-    file(place: number, name: string): Promise<ArrayBuffer | undefined>;
-    /** @param {string} key @returns {Promise<unknown>} */
+    /** @param {string} key */
     draft(key: string): Promise<unknown>;
     /** @param {string} key @param {unknown} draft */
     setDraft(key: string, draft: unknown): Promise<void>;
     clearDrafts(): Promise<void>;
-    lead(): Promise<number>;
     close(): void;
-    /** Empties the database at once, and removes it when no tab has it open any more. @param {number} [term] */
-    clear(term?: number): Promise<void>;
+    clear(): Promise<void>;
 }

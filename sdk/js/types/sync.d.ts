@@ -1,3 +1,4 @@
+import { Evictor } from './cache.js';
 import { Names } from './names.js';
 import { Outbox } from './outbox.js';
 import { Purger } from './purger.js';
@@ -18,13 +19,15 @@ export declare class Sync {
         kind: string;
         Socket: typeof WebSocket;
         platform: import('./platform.js').Platform;
-        isInBackground: () => boolean;
+        effort: import('./backoff.js').Effort;
+        isHidden: () => boolean;
+        committed: () => number;
+        log: import('./log.js').Log;
         limit: number;
         maxBacklog: number;
         logouts: import('./logouts.js').Logouts;
         upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: RoostError) => void) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
-        clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => Changes | Promise<Changes>) => Promise<void>;
         tell: (notice: object) => void;
         refused: (error: RoostError) => Promise<void>;
@@ -32,6 +35,7 @@ export declare class Sync {
     state: import("./state.js").State;
     outbox: Outbox;
     purger: Purger;
+    evictor: Evictor;
     /** @type {Status} */
     status: Status;
     /** Whether a tab needs every item. */
@@ -45,13 +49,15 @@ export declare class Sync {
      * @param {string} parts.kind the device's
      * @param {typeof WebSocket} parts.Socket
      * @param {import('./platform.js').Platform} parts.platform
-     * @param {() => boolean} parts.isInBackground
+     * @param {import('./backoff.js').Effort} parts.effort
+     * @param {() => boolean} parts.isHidden whether the user sees none of the device's pages, or it is in the background
+     * @param {() => number} parts.committed the last item whose effect is in the store
+     * @param {import('./log.js').Log} parts.log
      * @param {number} parts.limit of the cache, in bytes
      * @param {number} parts.maxBacklog
      * @param {import('./logouts.js').Logouts} parts.logouts
      * @param {(file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: RoostError) => void) => Promise<import('./types.js').Attachment>} parts.upload
      * @param {import('./types.js').Store['page']} parts.page
-     * @param {() => Promise<void> | undefined} parts.clearDrafts
      * @param {(change: () => Changes | Promise<Changes>) => Promise<void>} parts.commit calls `change` when its turn has come
      * @param {(notice: object) => void} parts.tell what is not stored, such as typing and the status
      * @param {(error: RoostError) => Promise<void>} parts.refused the device is connected elsewhere, or its
@@ -64,13 +70,15 @@ export declare class Sync {
         kind: string;
         Socket: typeof WebSocket;
         platform: import('./platform.js').Platform;
-        isInBackground: () => boolean;
+        effort: import('./backoff.js').Effort;
+        isHidden: () => boolean;
+        committed: () => number;
+        log: import('./log.js').Log;
         limit: number;
         maxBacklog: number;
         logouts: import('./logouts.js').Logouts;
         upload: (file: import('./types.js').Attachment, client_id: string | undefined, signal: AbortSignal, onError: (error?: RoostError) => void) => Promise<import('./types.js').Attachment>;
         page: import('./types.js').Store['page'];
-        clearDrafts: () => Promise<void> | undefined;
         commit: (change: () => Changes | Promise<Changes>) => Promise<void>;
         tell: (notice: object) => void;
         refused: (error: RoostError) => Promise<void>;
@@ -84,7 +92,7 @@ export declare class Sync {
     /** Tells all tabs these users' profiles, and their changes while this connection lasts. @param {string[]} users */
     watch(users: string[]): Promise<void>;
     /** Catches up and sends what waits now, also in the background. Resolves with whether it finished in time. @param {number} timeout_ms */
-    sync(timeout_ms: number): Promise<boolean>;
+    sync(timeout_ms: number, awaitsOutbox?: boolean): Promise<boolean>;
     /** Reads the conversations again, since the store has lost messages. */
     repair(): void;
     /** Fetches the messages before those that are stored. @param {{ conversation: string, limit: number }} page */

@@ -20,6 +20,14 @@ export type Role = {
      * this tab slept while something was told
      */
     missed: () => void;
+    /**
+     * another tab leads from now on
+     */
+    led: () => void;
+    /**
+     * called each second while it leads other tabs, and when one is shown or hidden
+     */
+    accompanied: () => void;
 };
 export type Asked = {
     what: string;
@@ -45,6 +53,8 @@ export type Result = {
  * @property {() => void} tick
  * @property {(said: any) => void} heard something that another tab told all
  * @property {() => void} missed this tab slept while something was told
+ * @property {() => void} led another tab leads from now on
+ * @property {() => void} accompanied called each second while it leads other tabs, and when one is shown or hidden
  */
 /**
  * @typedef {{ what: string, input: any, isSubmitted?: boolean, resolve: (ok: any) => void, reject: (error: Error) => void }} Asked
@@ -53,14 +63,17 @@ export type Result = {
 export declare class Tabs {
     #private;
     name: string;
-    claim: (() => Promise<number>) | undefined;
     role: Role;
-    /**
-     * @param {string} name shared by the tabs
-     * @param {(() => Promise<number>) | undefined} claim takes the next term; without it, this client is alone
-     * @param {Role} role
-     */
-    constructor(name: string, claim: (() => Promise<number>) | undefined, role: Role);
+    /** @type {(() => Promise<number>) | undefined} */
+    claim: (() => Promise<number>) | undefined;
+    /** @param {string} name shared by the tabs @param {Role} role */
+    constructor(name: string, role: Role);
+    /** Gives up the lead, before `start`. @param {(() => Promise<number>) | undefined} claim takes the next term; without it, this client is alone */
+    use(claim: (() => Promise<number>) | undefined): void;
+    /** Whether this tab and all that follow it are hidden. */
+    get areHidden(): boolean;
+    /** @param {boolean} isHidden */
+    hide(isHidden: boolean): void;
     get leads(): boolean;
     /** Joins the others, or leads alone. */
     start(): void;

@@ -49,6 +49,10 @@ export type LocalMessageFields = {
      * its turn in the outbox, while it is there
      */
     place?: number;
+    /**
+     * there, and false, while a pending message is only in memory
+     */
+    durable?: false;
 };
 export type Attachment = With<Wire['Attachment'], LocalAttachmentFields>;
 export type LocalAttachmentFields = {
@@ -182,6 +186,10 @@ export type LocalConversationFields = {
      */
     typing: string[];
     /**
+     * what the user has written there, and not sent
+     */
+    draft?: Draft;
+    /**
      * when something was last said
      */
     active_ms: number;
@@ -238,9 +246,24 @@ export type LocalConversationFields = {
      */
     profiles?: [string, Profile][];
     /**
+     * for the SDK: the senders of the stored messages, each with the newest `seq`
+     */
+    senders?: [string, number][];
+    /**
      * for the SDK: up to this `seq` the device may hold the only copy
      */
     kept_to?: number;
+};
+export type Draft = {
+    body?: string;
+    /**
+     * the `seq` of the message that it answers
+     */
+    reply_to?: number;
+    /**
+     * the `seq` of the message whose body it replaces
+     */
+    edit?: number;
 };
 export type Member = Wire['Member'];
 export type Retention = Wire['Retention'];
@@ -262,6 +285,10 @@ export type Status = {
         code?: string;
         message: string;
     };
+    /**
+     * false while something is only in memory, since the store fails or there is none
+     */
+    durable?: boolean;
 };
 export type Damage = {
     /**
@@ -314,6 +341,9 @@ export type Position = {
     logout_key?: string;
     owner_since?: number;
     has_labels?: boolean;
+    skips?: boolean;
+    cache_mark?: string;
+    cache_applied?: number;
 };
 export type Changes = {
     /**
@@ -355,6 +385,23 @@ export type Changes = {
      * the messages in `recalled` only leave the cache
      */
     evicted?: boolean;
+    /**
+     * by key; `undefined` deletes one
+     */
+    drafts?: [string, unknown][];
+    clearsDrafts?: boolean;
+    /**
+     * for tabs: the store has not taken these changes
+     */
+    durable?: false;
+    /**
+     * for tabs: the files of such outbox entries, by place
+     */
+    copies?: [number, Map<string, ArrayBuffer>][];
+    /**
+     * for tabs: the store has taken all earlier conversations and messages
+     */
+    flushed?: boolean;
 };
 export type Item = With<Wire['Item'], {
     kind: string;
@@ -380,6 +427,23 @@ export type Store = {
      * one of those copies; a store without it takes none
      */
     file?: (place: number, name: string) => Promise<FileData | undefined>;
+    /**
+     * `enqueue` keeps the `place` of a message that has one, which is no integer
+     */
+    takesPlaces?: boolean;
+    /**
+     * the outbox after a place, in a store with `lead`
+     */
+    entries?: (after: number) => Promise<Outgoing[]>;
+    /**
+     * deletes the evictable messages below each
+     * row's `from`, without needing space
+     */
+    shed?: (rows: Conversation[], term?: number) => Promise<void>;
+    /**
+     * the files of the media cache
+     */
+    media?: Folder;
     draft?: (key: string) => Promise<unknown>;
     setDraft?: (key: string, draft: unknown) => Promise<void>;
     clearDrafts?: () => Promise<void>;
@@ -402,6 +466,16 @@ export type Stored = {
     position?: Position | undefined;
     conversations: Conversation[];
     outbox: Outgoing[];
+    /**
+     * by key
+     */
+    drafts?: [string, unknown][];
+};
+export type Folder = {
+    write: (name: string, content: import('./platform.js').Content) => Promise<unknown>;
+    open: (name: string) => Promise<FileData>;
+    list: () => Promise<string[]>;
+    remove: (name: string) => Promise<unknown>;
 };
 /** @typedef {import('./wire.js').components['schemas']} Wire */
 /** @typedef {Wire['ReadersPage']} ReadersPage */
@@ -432,6 +506,7 @@ export type Stored = {
  * @property {{ limit: string, until_ms: number }} [limited] while it waits for one of its user's limits: the policy's
  *   name, and when it will be sent
  * @property {number} [place] its turn in the outbox, while it is there
+ * @property {false} [durable] there, and false, while a pending message is only in memory
  */
 /**
  * A file of a message, or one that was uploaded. It can be given to `send` and to the methods of `files` as it is.
@@ -512,6 +587,7 @@ export type Stored = {
  * @property {true} [mentions_only] there, and true, if messages that mention this user still notify
  * @property {string} [picture] where its picture is; for a direct one, the other user's
  * @property {string[]} typing who types now
+ * @property {Draft} [draft] what the user has written there, and not sent
  * @property {number} active_ms when something was last said
  * @property {Record<string, number>} reads how far each of the others has read, as far as that is told
  * @property {number} from for the SDK: the stored messages are complete from here on; all at 0 or 1
@@ -526,7 +602,14 @@ export type Stored = {
  * @property {number} [bytes] for the SDK: at least the size of the stored messages that may be evicted
  * @property {number} [purge_ms] for the SDK: no stored message is to be deleted before this time
  * @property {[string, Profile][]} [profiles] for the SDK: the last known names and pictures of the users whom it shows
+ * @property {[string, number][]} [senders] for the SDK: the senders of the stored messages, each with the newest `seq`
  * @property {number} [kept_to] for the SDK: up to this `seq` the device may hold the only copy
+ */
+/**
+ * @typedef {object} Draft
+ * @property {string} [body]
+ * @property {number} [reply_to] the `seq` of the message that it answers
+ * @property {number} [edit] the `seq` of the message whose body it replaces
  */
 /** @typedef {Wire['Member']} Member */
 /**
@@ -556,6 +639,7 @@ export type Stored = {
  * @property {number} [node] its number in the cluster
  * @property {string} [address] as it was given in `nodes`
  * @property {{ code?: string, message: string }} [error]
+ * @property {boolean} [durable] false while something is only in memory, since the store fails or there is none
  */
 /**
  * @typedef {object} Damage
@@ -581,9 +665,10 @@ export type Stored = {
  * How far this device is: the queue's last item that was taken over, and what the nodes want to
  * hear with it. With `review`, items were passed whose conversations are not known. `restores` counts the
  * cluster's restores that the device has seen; the last of them gave the conversation IDs in `reused` to other groups.
- * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string, owner_since?: number, has_labels?: boolean }} Position
+ * @typedef {{ after: number, mark?: string, applied?: number, review?: boolean, restores?: number, reused?: string[], emptied?: boolean, replay?: number, logout_key?: string, owner_since?: number, has_labels?: boolean, skips?: boolean, cache_mark?: string, cache_applied?: number }} Position
  *   `emptied`: the conversations must be read again. `replay`: items after this one were skipped.
- *   `owner_since`: when the name's previous owner was deleted, or 0. `has_labels`: `label` and `may` are kept current
+ *   `owner_since`: when the name's previous owner was deleted, or 0. `has_labels`: `label` and `may` are kept current.
+ *   `skips`: it is `emptied` only to skip ahead. `cache_mark` covers the summaries and pages, up to `cache_applied`
  */
 /**
  * What one transaction changes. The store writes it as a whole; then every tab hears of it.
@@ -600,6 +685,11 @@ export type Stored = {
  * @property {Item[]} [items] the items that caused these changes
  * @property {Item[]} [replayed] skipped items, for listeners
  * @property {boolean} [evicted] the messages in `recalled` only leave the cache
+ * @property {[string, unknown][]} [drafts] by key; `undefined` deletes one
+ * @property {boolean} [clearsDrafts]
+ * @property {false} [durable] for tabs: the store has not taken these changes
+ * @property {[number, Map<string, ArrayBuffer>][]} [copies] for tabs: the files of such outbox entries, by place
+ * @property {boolean} [flushed] for tabs: the store has taken all earlier conversations and messages
  */
 /**
  * What the nodes push of a queue.
@@ -615,6 +705,11 @@ export type Stored = {
  *   another tab leads since
  * @property {(message: Omit<Outgoing, 'place'>, copies?: Copies) => Promise<Outgoing>} enqueue keeps the copies until the entry is settled
  * @property {(place: number, name: string) => Promise<FileData | undefined>} [file] one of those copies; a store without it takes none
+ * @property {boolean} [takesPlaces] `enqueue` keeps the `place` of a message that has one, which is no integer
+ * @property {(after: number) => Promise<Outgoing[]>} [entries] the outbox after a place, in a store with `lead`
+ * @property {(rows: Conversation[], term?: number) => Promise<void>} [shed] deletes the evictable messages below each
+ *   row's `from`, without needing space
+ * @property {Folder} [media] the files of the media cache
  * @property {(key: string) => Promise<unknown>} [draft]
  * @property {(key: string, draft: unknown) => Promise<void>} [setDraft]
  * @property {() => Promise<void>} [clearDrafts]
@@ -629,6 +724,15 @@ export type Stored = {
  * @property {Position | undefined} [position]
  * @property {Conversation[]} conversations
  * @property {Outgoing[]} outbox
+ * @property {[string, unknown][]} [drafts] by key
+ */
+/**
+ * Files by name.
+ * @typedef {object} Folder
+ * @property {(name: string, content: import('./platform.js').Content) => Promise<unknown>} write
+ * @property {(name: string) => Promise<FileData>} open
+ * @property {() => Promise<string[]>} list
+ * @property {(name: string) => Promise<unknown>} remove
  */
 export {};
 export type StoredFile = Wire['StoredFile'];

@@ -24,8 +24,8 @@ export declare function content(data: any): Promise<Content>;
  * @param {Content} file @param {string} type @param {boolean} wantsThumbnail @returns {Promise<Findings>}
  */
 export declare function examine({ path, video }: Content, type: string, wantsThumbnail: boolean): Promise<Findings>;
-/** Keeps the outbox's files in the user data folder. @param {string} store its name @returns {import('./key-value-store.js').Folder} */
-export declare function folderOf(store: string): import('./key-value-store.js').Folder;
+/** Keeps the outbox's files in the user data folder. @param {string} store its name @returns {import('./types.js').Folder} */
+export declare function folderOf(store: string): import('./types.js').Folder;
 export declare class WeChatFiles extends MobileFiles {
     /** Not available: mini programs have no `Blob`. @override @returns {Promise<never>} */
     blob(): Promise<never>;

@@ -2,19 +2,20 @@
 // With `wechat` or `react-native` as its argument, the SDK runs in that platform's simulated runtime.
 // In Node, a `store` is the phones' key-value store; the browser tests cover IndexedDB.
 
-import { randomUUID } from 'node:crypto'
+import { createHash, randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { basename } from 'node:path'
+import { basename, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { chunkFolder } from '../../../sdk/js/src/key-value-files.js'
 import { inMemory, mobile } from '../../../sdk/js/src/mobile.js'
-import { Roost } from '../../../sdk/js/src/node.js'
+import { finishLogouts, Roost } from '../../../sdk/js/src/node.js'
 import { NodeWebSocket } from '../../../sdk/js/src/node-websocket.js'
 import { web } from '../../../sdk/js/src/platform.js'
+import { receive } from '../../../sdk/js/src/receive.js'
 import { FolderDisk } from '../../../sdk/js/test/platforms/folder-disk.js'
 import { Disk, Native } from '../../../sdk/js/test/platforms/native.js'
 
-/** @typedef {{ roost: Roost, native: Native }} Client */
+/** @typedef {{ roost: Roost, native: Native, store?: string, lists: Map<string, import('../../../sdk/js/src/node.js').ListWindow> }} Client */
 
 const name = /** @type {'wechat' | 'react-native' | undefined} */ (process.argv[2])
 const Runtime = name && (await import('../../../sdk/js/test/platforms/runtime.js')).Runtime
@@ -45,18 +46,45 @@ const nodePlatform = (native, options) => ({
   },
 })
 
+/**
+ * The application that has a store: the running one, or else a new one. Returns its SDK, and the options for that.
+ * @param {Record<string, any>} fields
+ */
+function application({ nodes, user, device, token = askToken, store, cache_bytes, media_bytes }) {
+  const limits = { storageLimit: cache_bytes ?? undefined, mediaLimit: media_bytes ?? undefined }
+  const options = { nodes, user, device, token, ...limits }
+  const isRunning = (/** @type {Client} */ client) =>
+    store && client.store === store && client.roost.status.value.state !== 'closed'
+  const disk = () => (store ? new FolderDisk(store) : new Disk())
+  const native =
+    [...clients.values()].find(isRunning)?.native ??
+    (name && Runtime ? new Runtime(name, disk()) : new Native(disk(), NodeWebSocket))
+  if (Runtime && native instanceof Runtime)
+    return { native, sdk: native.sdk, options: { ...native.modules, ...options } }
+  const platform = store && { ...nodePlatform(native, options), WebSocket: NodeWebSocket }
+  return { native, sdk: { Roost, receive, finishLogouts }, options: { ...options, platform } }
+}
+
 /** @param {Record<string, any>} fields */
-function open({ client, nodes, user, device, token = askToken, store, background = false, cache_bytes }) {
-  const options = { nodes, user, device, token, storageLimit: cache_bytes ?? undefined }
-  const disk = store ? new FolderDisk(store) : new Disk()
-  const runtime = name && Runtime && new Runtime(name, disk)
-  const native = runtime ?? new Native(disk, NodeWebSocket)
+function open({ client, background = false, ...fields }) {
+  const { native, sdk, options } = application(fields)
   native.isInBackground = background
-  const roost =
-    runtime?.roost(options) ?? new Roost({ ...options, platform: store && nodePlatform(native, options) })
+  const roost = new sdk.Roost(options)
   if (background && name === 'wechat') native.emit('background')
-  clients.set(client, { roost, native })
+  clients.set(client, { roost, native, store: fields.store, lists: new Map() })
   return roost
+}
+
+/** @param {Record<string, any>} fields */
+async function receiveNow({ timeout_ms, ...fields }) {
+  const { sdk, options } = application(fields)
+  return { messages: await sdk.receive({ ...options, timeout_ms }) }
+}
+
+/** @param {{ nodes: string[], folder: string }} fields */
+async function finish({ nodes, folder }) {
+  const { sdk, options } = application({ nodes, store: join(folder, 'nobody') })
+  return { done: await sdk.finishLogouts(options) }
 }
 
 /** @param {Roost} roost */
@@ -93,7 +121,7 @@ function send({ roost, native }, { paths = [], ...fields }, accepted = () => {})
 }
 
 /** @param {Client} client @param {{ older?: number, timelines?: boolean }} fields */
-async function view({ roost }, { older = 0, timelines = true }) {
+async function view({ roost, native }, { older = 0, timelines = true }) {
   // Any read waits for the store.
   await roost.draft('')
   const conversations = []
@@ -103,15 +131,49 @@ async function view({ roost }, { older = 0, timelines = true }) {
     while (history?.more && history.value.length < wanted) await history.older(200)
     const shown = history?.value ?? []
     const pending = shown.filter(({ place }) => place).map(({ body }) => body)
-    conversations.push({ ...row, messages: shown.filter(({ place }) => !place), pending })
+    const senders = Object.fromEntries((row.profiles ?? []).map(([user, { name }]) => [user, name]))
+    conversations.push({ ...row, messages: shown.filter(({ place }) => !place), pending, senders })
   }
   const names = conversations.flatMap((row) => (row.with ? [[row.with, row.title]] : []))
-  const outbox = roost.outbox.value.map((entry) =>
-    entry.error === 'already_exists'
-      ? { ...entry, ...entry.fields, client_id: entry.client_id, conflict: true }
-      : entry,
-  )
-  return { conversations, names: Object.fromEntries(names), outbox }
+  const outbox = roost.outbox.value.map(({ durable = true, ...entry }) => ({
+    ...entry,
+    durable,
+    // The copies are named after these IDs.
+    paths: entry.files?.map(({ id }) => id),
+    ...(entry.error === 'already_exists' && { ...entry.fields, conflict: true }),
+  }))
+  const { state, error, durable } = roost.status.value
+  const isSuspended = state === 'connecting' && !error && native.isInBackground && !native.sockets.size
+  const status = isSuspended ? 'suspended' : state
+  return {
+    status,
+    durable,
+    presence: roost.online.value,
+    conversations,
+    names: Object.fromEntries(names),
+    outbox,
+  }
+}
+
+/** This SDK's `last` is the newest unsent message, if there is one. @param {Client} client @param {{ name: string, length: number }} fields */
+function list({ roost, lists }, { name, length }) {
+  const window = lists.get(name) ?? roost.list({ length })
+  lists.set(name, window)
+  window.extend(length - window.length)
+  const conversations = window.value.map((row) => {
+    if (!row.last?.place) return { ...row, unsent: [] }
+    const shown = roost.history(row.id).value
+    const unsent = shown.filter(({ place }) => place).map(({ body }) => body)
+    return { ...row, last: shown.filter(({ place }) => !place).pop(), unsent }
+  })
+  return { conversations }
+}
+
+/** @param {Client} client @param {{ conversation: string, seq: number, index?: number }} fields */
+async function media({ roost }, { conversation, seq, index = 0 }) {
+  const { files = [] } = (await roost.message(conversation, seq)) ?? {}
+  const { bytes, path } = await roost.files.cached(files[index])
+  return { sha256: createHash('sha256').update(bytes).digest('hex'), path }
 }
 
 /** @param {Roost} roost @param {string} id */
@@ -136,6 +198,15 @@ const calls = {
   read: ({ roost }, fields) => roost.read(fields),
   history: async ({ roost }, fields) => ({ count: (await roost.request('history', fields)).messages.length }),
   view,
+  list,
+  media,
+  draft: ({ roost }, { conversation, ...draft }) =>
+    roost.setDraft({ conversation }, draft.body ? draft : undefined),
+  file_url: async ({ roost }, { file: id, ...place }) => ({ url: await roost.files.url({ id, ...place }) }),
+  watch: ({ roost }, { users }) => roost.watch(users),
+  log: ({ roost }) => ({ text: roost.debugLog() }),
+  receive: (_, fields) => receiveNow(fields),
+  finish_logouts: (_, fields) => finish(fields),
   sync: ({ roost }, fields) => roost.sync(fields),
   background: ({ native }) => native.emit('background'),
   foreground: ({ native }) => native.emit('foreground'),

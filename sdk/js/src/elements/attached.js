@@ -81,6 +81,7 @@ export class AttachmentsView {
       if (kind === 'picture')
         pictures.push({
           local: isSent ? undefined : isLocal(file) ? source.blob(file, file) : context.uploaded.get(file.id),
+          cached: isSent && file.thumbnail ? () => source.cached?.(file, file) : undefined,
           file,
           watch,
           small: el('img', { alt: '', draggable: false }),

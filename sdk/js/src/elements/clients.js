@@ -10,7 +10,7 @@ import { Observer } from './observer.js'
 /**
  * @typedef {import('../roost.js').Roost} Roost
  * @typedef {import('../roost.js').Options['token']} Token
- * @typedef {{ nodes: string | null, cluster: string | null, token: Token | undefined, url: string | null, observed: string | null }} Settings
+ * @typedef {{ nodes: string | null, cluster: string | null, token: Token | undefined, url: string | null, observed: string | null, backgroundWhenHidden: boolean }} Settings
  * @typedef {object} Problem
  * @property {'missing_token' | 'bad_token' | 'bad_nodes' | 'bad_client' | 'no_token' | 'unauthorized' | 'no_connection' | 'logged_out' | 'closed'} code
  * @property {import('./words.js').Key} [label] shown in place of the code's
@@ -20,6 +20,9 @@ import { Observer } from './observer.js'
 
 /** The timeout for fetching a token from the token URL. */
 const TOKEN_TIMEOUT_MS = 15_000
+
+/** How often a signed-out chat asks whether a user has signed in. */
+const RECHECK_MS = 15_000
 
 /** @type {Set<SharedClient>} */
 const sharedClients = new Set()
@@ -40,30 +43,45 @@ class SharedClient {
   problem
   /** Whether the token URL now refuses a user that it served before. An outage leaves this unchanged. */
   isSignedOut = false
+  /** Has the other tabs check their user too: a hidden one would keep the connection. */
+  #channel = new BroadcastChannel('roost-signed-out')
+  /** @type {ReturnType<typeof setInterval> | undefined} */
+  #timer
 
   /**
    * @param {string} key @param {string[]} nodes @param {Settings} settings @param {string | undefined} user of a fixed token
    * @param {() => void} onReplaced its elements need another client
    */
-  constructor(key, nodes, { cluster, token, url }, user, onReplaced) {
+  constructor(key, nodes, { cluster, token, url, backgroundWhenHidden }, user, onReplaced) {
     this.#onReplaced = onReplaced
     this.key = key
     this.source = typeof token === 'function' ? token : undefined
-    const getToken = this.source ?? (() => fetchToken(url ?? '', () => this.#setSignedOut(true)))
+    const getToken = this.source ?? (() => fetchToken(url ?? '', this.#signOut))
     const next = user ? () => this.#pickStaticToken() : () => this.#requestToken(getToken)
     this.client = openSuccessor(
-      { nodes, name: cluster ?? undefined, user, token: next },
+      { nodes, name: cluster ?? undefined, user, token: next, backgroundWhenHidden },
       token ? '' : (url ?? ''),
     )
     /** Notices a sign-in as somebody else, without waiting until the token expires. */
     this.recheck = async () => user || this.#checkUser(await getToken())
+    this.#channel.onmessage = () => this.isSignedOut || this.recheck().catch(() => {})
   }
 
-  /** @param {boolean} isRefused */
-  #setSignedOut = (isRefused) => {
-    if (!this.#user || isRefused === this.isSignedOut) return
-    this.isSignedOut = isRefused
+  /** Closes the client, and deletes nothing. */
+  #signOut = () => {
+    if (!this.#user || this.isSignedOut || !sharedClients.has(this)) return
+    this.isSignedOut = true
+    this.client.close()
+    this.#channel.postMessage('')
+    this.#timer = setInterval(() => document.hidden || this.recheck().catch(() => {}), RECHECK_MS)
     this.#onReplaced()
+  }
+
+  /** Ends its checks. Returns whether it was in use. */
+  release() {
+    clearInterval(this.#timer)
+    this.#channel.close()
+    return sharedClients.delete(this)
   }
 
   /**
@@ -97,14 +115,14 @@ class SharedClient {
 
   /**
    * Logs the current user out if the token belongs to someone else, since the site has then switched users.
+   * After a sign-out, any user gets a new client, which logs an earlier one out.
    * @param {string} token
    */
   #checkUser(token) {
     const tokenUser = userOf(token)
     this.#user ??= tokenUser
-    if (tokenUser === this.#user) this.#setSignedOut(false)
-    if (!tokenUser || tokenUser === this.#user || !sharedClients.delete(this)) return
-    handOver(this.client)
+    if (!tokenUser || (tokenUser === this.#user && !this.isSignedOut) || !this.release()) return
+    if (!this.isSignedOut) handOver(this.client)
     this.#onReplaced()
   }
 
@@ -152,7 +170,7 @@ function sourceFor(settings, onReplaced) {
   if (bad !== undefined) return { problem: { code: 'bad_nodes', detail: bad } }
   if (settings.observed) return observerFor(nodes, settings.observed, staticToken ?? token, url)
 
-  const key = JSON.stringify([nodes, cluster, user, token ? null : url])
+  const key = JSON.stringify([nodes, cluster, user, token ? null : url, settings.backgroundWhenHidden])
   const source = typeof token === 'function' ? token : undefined
   const shared =
     [...sharedClients].find(
@@ -207,7 +225,7 @@ export function closeUnused(used) {
     if (!used.includes(source) && observers.delete(source)) source.client?.close()
   for (const shared of sharedClients) {
     if (used.includes(shared)) continue
-    sharedClients.delete(shared)
+    shared.release()
     shared.client.close()
   }
 }

@@ -207,7 +207,7 @@ export class Composer {
       this.#tray.upload(draft, new File([contents[at]], name, { type }), duration_ms)
     const merged = mergeDrafts(this.#draftValue, {
       body: message.body,
-      answered: message.reply_to,
+      answered: message.error === 'restored' ? undefined : message.reply_to,
       files: message.files?.filter((file) => !isLocal(file)),
       mentions: message.mentions?.map((user) => [user, this.#context.nameOf(user)]),
     })
@@ -397,7 +397,7 @@ export class Composer {
         if (error.code !== 'already_exists') throw error
       })
     await context.awaitQueued(saved, (error) => {
-      const isInUse = draft.value.edit || draft.value.body
+      const isInUse = draft.value.edit || draft.value.body || Object(error).code === 'restored'
       this.#updateDraft(
         isInUse ? mergeDrafts({ body }, draft.value) : { edit: { seq, body, version } },
         draft,

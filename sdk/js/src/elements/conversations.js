@@ -153,8 +153,10 @@ class ListView {
     const { last, typing, pinned } = row
     const [isOpen, subject, topic] = [this.#isOpen(row), context.subjectOf(row), topicOf(row)]
     const omitsSender = last?.sender === client.user || last?.system || row.with
-    const text = last ? textOf(context, last) : ''
-    const preview = last && !omitsSender ? say('said', { name: nameOf(last.sender), body: text }) : text
+    const draft = !isOpen && !row.unread && row.draft?.body
+    const text = draft || (last ? textOf(context, last) : '')
+    const said = last && !omitsSender ? say('said', { name: nameOf(last.sender), body: text }) : text
+    const preview = draft ? say('draft', { body: draft }) : said
     const typists = typing.map(nameOf).map(isolate).join(', ')
     node.className = 'chat'
     node.part.value = isOpen ? 'conversation selected' : 'conversation'

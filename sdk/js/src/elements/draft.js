@@ -1,15 +1,10 @@
 // The unsent draft of one conversation or thread. Drafts are persisted in the client's store, and shared between tabs.
 
+import { draftKey, withoutPlaces } from '../drafts.js'
+
 /**
  * @typedef {import('../roost.js').Roost} Roost
- * @typedef {object} DraftContent
- * @property {string} [body]
- * @property {number} [answered] the `seq` of the message being replied to; not a copy, which would survive a recall
- * @property {[user: string, name: string][]} [mentions]
- * @property {import('../types.js').Attachment[]} [files] those whose upload is complete
- * @property {{ seq: number, body?: string, version?: number }} [edit] an edit; once the user has changed the text, with
- *   that text and the message's version at that moment
- * @property {number} [unreadFrom] the message that the user marked as unread
+ * @typedef {import('../drafts.js').StoredDraft} DraftContent
  */
 
 /** @type {WeakMap<Roost, Map<string, Draft>>} */
@@ -40,7 +35,7 @@ export class Draft {
 
   /** @param {Roost} client @param {import('../roost.js').Target} target @param {number} [thread] */
   static of(client, { conversation, to }, thread) {
-    const key = JSON.stringify({ conversation, to, thread })
+    const key = draftKey({ conversation, to, thread })
     const all = drafts.get(client) ?? new Map()
     /** @type {Draft} */
     const draft = all.get(key) ?? new Draft(client, key)
@@ -53,6 +48,11 @@ export class Draft {
     this.#client = client
     this.#key = key
     this.loaded = this.#load()
+    // The client does the same to the stored draft.
+    client.on('restored', () => {
+      this.value = withoutPlaces(this.value)
+      this.isBusy = false
+    })
   }
 
   /** @param {DraftContent} change */

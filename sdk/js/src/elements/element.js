@@ -41,6 +41,7 @@ export class RoostElement extends Base {
     'heading-level',
     'label',
     'hide-empty',
+    'background-when-hidden',
     'id',
   ]
 

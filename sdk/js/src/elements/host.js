@@ -105,6 +105,7 @@ export class Host {
       token: this.properties.token,
       url: this.element.getAttribute('token-url'),
       observed: this.observed,
+      backgroundWhenHidden: this.attribute('background-when-hidden') !== null,
     }
   }
 
@@ -212,7 +213,7 @@ export class Host {
     if (problem?.code === 'missing_token') return this.#isGraceOver ? problem : undefined
     if (!client) return problem
     if (this.source?.isSignedOut) return { code: 'logged_out' }
-    const { state, error } = client.status.value
+    const { state, error, durable } = client.status.value
     if (state === 'online') return undefined
     if (problem) return problem
     const detail = error?.message
@@ -220,7 +221,8 @@ export class Host {
     if (error?.code === 'logged_out') return { code: 'logged_out' }
     if (state === 'closed') return { code: 'closed', detail }
     if (error && !client.user) return { code: 'no_token', detail }
-    return this.#isGraceOver && client.user ? { code: 'no_connection', detail } : undefined
+    const label = durable === false ? 'not_durable' : undefined
+    return this.#isGraceOver && client.user ? { code: 'no_connection', label, detail } : undefined
   }
 
   #draw() {

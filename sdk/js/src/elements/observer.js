@@ -4,6 +4,7 @@
 // It polls, since the event feed would need a wider token and makes every send of the cluster cost more.
 
 import { downloadFields, withFileRefs } from '../attachments.js'
+import { Effort } from '../backoff.js'
 import { RoostError } from '../errors.js'
 import { Http } from '../http.js'
 import { Live } from '../live.js'
@@ -45,7 +46,13 @@ export class Observer {
     const uncached = (/** @type {string} */ url, /** @type {RequestInit} */ init) =>
       fetch(url, { ...init, cache: 'no-store' })
     /** The part of a device that HTTP needs. @type {any} */
-    const device = { nodes, platform: web, tokens: this.#tokens, options: { token, fetch: uncached } }
+    const device = {
+      nodes,
+      platform: web,
+      tokens: this.#tokens,
+      options: { token, fetch: uncached },
+      effort: new Effort(web.now),
+    }
     this.#http = new Http(device)
     this.#urls = new Urls(this.#http, new Previews(device))
     this.files = {

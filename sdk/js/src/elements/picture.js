@@ -34,7 +34,7 @@ export function reserveSpace(node, { width = 0, height = 0 }) {
  * @param {boolean} isTile a gallery sizes it
  * @param {() => void} open
  */
-export function picture(context, { file, small: image, watch, link, local }, isTile, open) {
+export function picture(context, { file, small: image, watch, link, local, cached }, isTile, open) {
   const name = fileName(context.say, file)
   const isGif = /^image\/gif/i.test(file.content_type)
   const isAnimated = isGif && file.size <= ANIMATED_BYTES && !matchMedia('(prefers-reduced-motion)').matches
@@ -51,12 +51,21 @@ export function picture(context, { file, small: image, watch, link, local }, isT
   )
   const element = el('div', {}, button)
   if (!isTile) reserveSpace(button, file)
+  const showCached = (/** @type {{ bytes: Uint8Array<ArrayBuffer> }} */ { bytes }) =>
+    image.naturalWidth || button.replaceChildren(localPicture(new Blob([bytes])))
+  // Online, this only fills the cache.
+  const isOffline = context.client.status.value.state !== 'online'
+  cached?.()?.then(
+    (found) => isOffline && showCached(found),
+    () => {},
+  )
   /** @type {HTMLElement | undefined} */
   let fallback
   loadImage(
     image,
     (show) => watch(show, file.thumbnail && !isAnimated),
     (isLoaded) => {
+      if (isLoaded && !local && !image.parentNode) button.replaceChildren(image)
       if (!isLoaded) fallback ??= link(watch)
       const shown = isLoaded || !fallback ? button : fallback
       if (shown.parentNode) return

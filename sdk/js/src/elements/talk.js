@@ -181,6 +181,7 @@ export class ChatPane {
             /** @type {import('./extensions.js').Outgoing} */ ({
               files: [],
               ...content,
+              ...(error === 'restored' && { reply_to: undefined }),
               to: undefined,
               ...this.#target,
             }),
@@ -445,13 +446,19 @@ export class ChatPane {
     const sent = client.send(message, { onAccepted })
     // A client of an older release never calls `onAccepted`.
     if (!client.outbox) onAccepted()
+    // The log shows a message that is only in memory too, and says what that means.
+    const known = new Set(client.outbox?.value.map(({ client_id }) => client_id))
+    const stop = client.outbox?.subscribe(
+      (entries) =>
+        entries.some(({ durable, client_id }) => durable === false && !known.has(client_id)) && onAccepted(),
+    )
     if (isOpen) {
       this.#readTracker.isPaused = false
       this.#readTracker.divider = undefined
       this.showNewest()
     }
     host.emit('roost-send', { message, sent })
-    return Promise.race([accepted, sent])
+    return Promise.race([accepted, sent]).finally(stop)
   }
 
   /**

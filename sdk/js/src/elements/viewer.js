@@ -8,7 +8,7 @@ import { h, render } from './render.js'
 
 /**
  * @typedef {import('./attached.js').WatchUrl} Watch
- * @typedef {{ file: import('../types.js').Attachment, small: HTMLImageElement, local?: Blob | Promise<Blob>, watch: Watch, link: (watch: Watch) => HTMLElement }} Picture
+ * @typedef {{ file: import('../types.js').Attachment, small: HTMLImageElement, cached?: () => Promise<{ bytes: Uint8Array<ArrayBuffer> }> | undefined, local?: Blob | Promise<Blob>, watch: Watch, link: (watch: Watch) => HTMLElement }} Picture
  */
 
 /** The swipe distance that changes the picture, in pixels. */

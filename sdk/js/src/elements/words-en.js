@@ -151,6 +151,9 @@ export const en = {
   connecting: 'Connecting…',
   loading: 'Loading…',
   no_connection: 'No connection. Messages will be sent when it is back.',
+  not_durable:
+    'No connection, and this browser cannot store messages. Keep this page open until they are sent.',
+  draft: 'Draft: {body}',
   missing_token: 'This chat needs a “token” or “token-url” attribute, or a “client” property.',
   unsupported: 'This browser is too old for the chat. Please update it.',
   bad_token: 'Could not sign in: the token is not a JWT.',

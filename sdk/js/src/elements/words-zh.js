@@ -151,6 +151,8 @@ export const zh = {
   connecting: '正在连接…',
   loading: '正在加载…',
   no_connection: '连接已断开。恢复后会自动发送消息。',
+  not_durable: '没有连接，且此浏览器无法保存消息。消息发出前请勿关闭此页面。',
+  draft: '草稿：{body}',
   missing_token: '此聊天组件需要“token”或“token-url”属性，或者“client”对象。',
   unsupported: '此浏览器版本过旧，无法使用聊天。请更新浏览器。',
   bad_token: '无法登录：令牌不是 JWT。',

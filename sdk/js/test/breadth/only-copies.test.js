@@ -129,7 +129,7 @@ describe('only copies', { concurrency: true }, () => {
     assert.equal(unread, tail)
   })
 
-  test('stay in a full storage, and further messages wait on the server until the user clears some', async (test) => {
+  test('stay in a full storage, and the server keeps further ones until the user clears some', async (test) => {
     const { open, act, released, conversation } = await setUp(test, 'until_delivered')
     const disk = new Disk()
     const events = { gone() {}, damaged() {} }
@@ -141,7 +141,7 @@ describe('only copies', { concurrency: true }, () => {
     await released()
     disk.capacity = disk.bytes
     await send()
-    await until('the refusal', () => roost.status.value.error?.code === 'storage')
+    await until('the refusal', () => !roost.status.value.durable)
     assert.deepEqual([(await stored()).length, (await act('history')).messages.length], [20, 1])
     await roost.arrange(conversation, { cleared_to: 19 })
     await released()

@@ -1,6 +1,6 @@
 // A simulated phone's storage in real files, so that it survives the kill of a process.
 
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { Disk } from './native.js'
 
@@ -47,10 +47,12 @@ class Folder extends Map {
   }
 }
 
-/** Disks in one parent folder are one phone, and share its pending logouts. */
+/** Disks in one parent folder are one phone, and share its pending logouts and the stores that are to be erased. */
 export class FolderDisk extends Disk {
   #own
   #shared
+  /** @type {Folder[]} */
+  #leftBehind
 
   /** @param {string} path */
   constructor(path) {
@@ -58,11 +60,17 @@ export class FolderDisk extends Disk {
     this.files = new Folder(join(path, 'files'))
     this.#own = new Folder(join(path, 'keys'))
     this.#shared = new Folder(join(dirname(path), 'roost-logouts'))
+    this.#leftBehind = readdirSync(dirname(path))
+      .map((name) => join(dirname(path), name, 'keys'))
+      .filter((keys) => keys !== this.#own.path && existsSync(keys))
+      .map((keys) => new Folder(keys))
+      .filter((folder) => [...folder.keys()].some((key) => key.startsWith('roost-erase')))
   }
 
   /** @param {string} key */
   #folder(key) {
-    return key.startsWith('roost-logout') ? this.#shared : this.#own
+    if (key.startsWith('roost-logout')) return this.#shared
+    return this.#leftBehind.find((folder) => folder.get(key)) ?? this.#own
   }
 
   /** @override @param {string} key */
@@ -82,6 +90,6 @@ export class FolderDisk extends Disk {
 
   /** @override */
   getAllKeys() {
-    return [...this.#own.keys(), ...this.#shared.keys()]
+    return [this.#own, this.#shared, ...this.#leftBehind].flatMap((folder) => [...folder.keys()])
   }
 }

@@ -76,6 +76,7 @@ export function host(name, seed) {
   /** @type {Runtime} */
   let runtime
   let restarts = 0
+  let isFull = false
   return {
     start({ WebSocket, store: _, ...options }) {
       runtime = new Runtime(name, disk, /** @type {any} */ (WebSocket))
@@ -90,8 +91,12 @@ export function host(name, seed) {
       disk.onwrite = () => {}
       runtime.kill()
     },
+    fail(fails) {
+      isFull = fails !== ''
+      disk.capacity = fails === 'all' ? 0 : isFull ? disk.bytes : capacity
+    },
     network(network) {
-      disk.capacity = seed % 2 && network === 'down' ? disk.bytes : capacity
+      if (!isFull) disk.capacity = seed % 2 && network === 'down' ? disk.bytes : capacity
       if (network === 'stalled') runtime.emit('background')
       else runtime.emit(runtime.isInBackground ? 'foreground' : 'network')
     },

@@ -6,6 +6,7 @@ export type Settings = {
     token: Token | undefined;
     url: string | null;
     observed: string | null;
+    backgroundWhenHidden: boolean;
 };
 export type Problem = {
     code: 'missing_token' | 'bad_token' | 'bad_nodes' | 'bad_client' | 'no_token' | 'unauthorized' | 'no_connection' | 'logged_out' | 'closed';

@@ -1,29 +1,5 @@
 export type Roost = import('../roost.js').Roost;
-export type DraftContent = {
-    body?: string;
-    /**
-     * the `seq` of the message being replied to; not a copy, which would survive a recall
-     */
-    answered?: number;
-    mentions?: [user: string, name: string][];
-    /**
-     * those whose upload is complete
-     */
-    files?: import('../types.js').Attachment[];
-    /**
-     * an edit; once the user has changed the text, with
-     * that text and the message's version at that moment
-     */
-    edit?: {
-        seq: number;
-        body?: string;
-        version?: number;
-    };
-    /**
-     * the message that the user marked as unread
-     */
-    unreadFrom?: number;
-};
+export type DraftContent = import('../drafts.js').StoredDraft;
 /** Merges two drafts. @param {DraftContent} first @param {DraftContent} second @returns {DraftContent} */
 export declare const mergeDrafts: (first: DraftContent, second: DraftContent) => DraftContent;
 export declare class Draft {

@@ -157,6 +157,8 @@ export declare class RoostElement extends Base {
         connecting: string;
         loading: string;
         no_connection: string;
+        not_durable: string;
+        draft: string;
         missing_token: string;
         unsupported: string;
         bad_token: string;

@@ -12,7 +12,7 @@ export declare function reserveSpace(node: HTMLElement, { width, height }: Attac
  * @param {boolean} isTile a gallery sizes it
  * @param {() => void} open
  */
-export declare function picture(context: Context, { file, small: image, watch, link, local }: import('./viewer.js').Picture, isTile: boolean, open: () => void): HTMLDivElement;
+export declare function picture(context: Context, { file, small: image, watch, link, local, cached }: import('./viewer.js').Picture, isTile: boolean, open: () => void): HTMLDivElement;
 /** Draws a picture that is on this device. An object URL would need an exception in the page's Content-Security-Policy. @param {Blob | Promise<Blob>} content */
 export declare function localPicture(content: Blob | Promise<Blob>): HTMLCanvasElement;
 /**

@@ -2,6 +2,9 @@ export type Watch = import('./attached.js').WatchUrl;
 export type Picture = {
     file: import('../types.js').Attachment;
     small: HTMLImageElement;
+    cached?: () => Promise<{
+        bytes: Uint8Array<ArrayBuffer>;
+    }> | undefined;
     local?: Blob | Promise<Blob>;
     watch: Watch;
     link: (watch: Watch) => HTMLElement;

@@ -141,6 +141,8 @@ export declare const en: {
     connecting: string;
     loading: string;
     no_connection: string;
+    not_durable: string;
+    draft: string;
     missing_token: string;
     unsupported: string;
     bad_token: string;
