@@ -88,8 +88,8 @@ class ScriptRunner:
 
     # One `do_` method for each kind of step.
 
-    async def do_about(self, text: str) -> None:
-        """Does nothing: this step only describes the script."""
+    async def do_about(self, text: str, not_for: Json | None = None) -> None:
+        """Does nothing: this step describes the script, and says why it is `not_for` an adapter."""
 
     async def do_connect(self, name: str) -> None:
         """Starts a device, or restarts it after a crash."""

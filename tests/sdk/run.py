@@ -68,6 +68,7 @@ def main() -> int:
         (adapter, name)
         for adapter, name in itertools.product(args.adapters, scripts)
         if adapter in PHONES or args.rules or not name.startswith("rule")
+        if adapter not in scripts[name][0].get("not_for", {})
     ]
     failed = 0
     with tempfile.TemporaryDirectory() as folder, closing(Cluster(Path(folder))) as cluster:
