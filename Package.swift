@@ -15,9 +15,10 @@ let package = Package(
 #if os(Linux)
 library.dependencies = ["CSQLite"]
 hello.dependencies += ["PlainSocket"]
+package.products += [.library(name: "PlainSocket", targets: ["PlainSocket"])]
 package.targets += [
     .systemLibrary(name: "CSQLite", path: "sdk/swift/Sources/CSQLite", providers: [.apt(["libsqlite3-dev"])]),
-    .target(name: "PlainSocket", dependencies: ["RoostIM"], path: "sdk/swift/Tests/PlainSocket"),
+    .target(name: "PlainSocket", dependencies: ["RoostIM"], path: "sdk/swift/Sources/PlainSocket"),
     .executableTarget(name: "Adapter", dependencies: ["RoostIM", "PlainSocket"], path: "sdk/swift/Tests/Adapter"),
 ]
 #endif

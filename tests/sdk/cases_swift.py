@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import hashlib
+import resource
 import shutil
+from contextlib import closing
 from operator import itemgetter
 from pathlib import Path
 
 from cases_cache import expect_timeline
 from cases_examples import output
+from cases_phone import create_file
 from cluster import eventually
+from front import Front
 from rig import Rig, errors, expect_error
 from run import HERE, SDK
-from stored import bodies
+from stored import Client, bodies, running_adapter
 
 
 def locks(rig: Rig) -> list[str]:
@@ -85,6 +90,64 @@ async def case_no_lock_while_suspended(rig: Rig) -> None:
     wire.switch_network()
     await rig.call("foreground")
     await rig.expect_view(bodies, ["first", "second", "third"])
+
+
+async def case_suspended_on_full_disk(rig: Rig) -> None:
+    """A failing store is released in time too, and its messages outlast another client's turn."""
+    wire = rig.use_tcp_proxy()
+    await rig.begin()
+    wire.offline()
+    hard = resource.prlimit(rig.pid, resource.RLIMIT_FSIZE)[1]
+    resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, (1, hard))
+    accepted = asyncio.create_task(rig.call("accept", to=rig.peer, body="third"))
+    await rig.expect_view(lambda view: [entry["durable"] for entry in view["outbox"]], [False])
+    await rig.call("background")
+    assert locks(rig)
+    await rig.call("expire")
+    assert not locks(rig)
+    resource.prlimit(rig.pid, resource.RLIMIT_FSIZE, (hard, hard))
+    async with running_adapter(rig.adapter) as host:
+        other = Client(host, rig.backend, rig.nodes, rig.store)
+        await other.open(offline=True)
+        await other.call("accept", to=rig.peer, body="second")
+    assert not accepted.done()
+    await rig.call("foreground")
+    await accepted
+    await rig.restart()
+    await rig.open(nodes=rig.cluster.addresses)
+    await rig.expect_view(bodies, ["first", "second", "third"])
+
+
+async def case_media_of_search_hit(rig: Rig) -> None:
+    """The file of a message that is only in a timeline is cached, and leaves with its recall."""
+    await rig.open(nodes=rig.cluster.addresses)
+    [group] = await rig.groups(1)
+    path = Path(create_file(rig, 1_000))
+    sent = await rig.call("send", conversation=group, paths=[str(path)])
+    await rig.fill([group], 100)
+    rig.store = rig.store.with_suffix(".new-device")
+    await rig.open(nodes=rig.cluster.addresses)
+    await rig.call("sync")
+    with expect_error("not_found"):
+        await rig.call("media", **sent)
+    await expect_timeline(rig, "hit", range(1, 26), conversation=group, around=1)
+    cached = await rig.call("media", **sent)
+    assert cached["sha256"] == hashlib.sha256(path.read_bytes()).hexdigest()
+    await rig.act(rig.user, "recall", **sent)
+    await rig.until(lambda: not Path(cached["path"]).exists())
+
+
+async def case_http_retry_after(rig: Rig) -> None:
+    """An upload waits as long as a proxy's `Retry-After` says."""
+    with closing(Front(rig.cluster.addresses[0])) as front:
+        await front.start(0)
+        await rig.begin(nodes=front.addresses)
+        front.retry_after_s = 1
+        await rig.call("accept", to=rig.peer, body="photo", paths=[create_file(rig, 1_000)])
+        await rig.until(lambda: len(front.refused_at) >= 2)
+        assert front.refused_at[1] - front.refused_at[0] > 0.9
+        front.retry_after_s = 0
+        await rig.expect_view(bodies, ["first", "photo"])
 
 
 async def case_stalled_background(rig: Rig) -> None:

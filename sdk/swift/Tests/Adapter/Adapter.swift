@@ -37,6 +37,10 @@ import RoostIM
             var result: JSON?
             switch operation {
             case "open": try await open(fields, listens: fields.flag("listen"))
+            case "receive": result = try await receive(fields)
+            case "finish_logouts":
+                let folder = URL(fileURLWithPath: try fields.require("folder"))
+                result = ["done": try await Roost.finishLogouts(in: folder, nodes: fields.get("nodes") ?? [])]
             case "tour": try await Tour(fields).run()
             default: result = try await clients[fields.get("client") ?? ""]!.perform(operation, fields)
             }
@@ -46,10 +50,10 @@ import RoostIM
         }
     }
 
-    private static func open(_ fields: JSON, listens: Bool) async throws {
-        let system = SimulatedSystem()
+    private static func options(_ fields: JSON, system: SimulatedSystem) -> Roost.Options {
         var options = Roost.Options(inBackground: fields.flag("background"), device: fields.get("device"))
         options.cacheBytes = fields.get("cache_bytes") ?? options.cacheBytes
+        options.mediaBytes = fields.get("media_bytes") ?? options.mediaBytes
         options.expiringActivity = { system.perform($0) }
         if fields.flag("url_session") {
             // Linux's handshake lacks this header.
@@ -59,16 +63,37 @@ import RoostIM
         } else {
             options.socket = { PlainSocket($0) }
         }
-        let store = fields.get("store", as: String.self).map { URL(fileURLWithPath: $0) }
-        let roost = try await Roost.open(nodes: fields.require("nodes"), user: fields.require("user"), store: store, options: options) {
-            if let token: String = fields.get("token") { token } else { await requestToken() }
-        }
-        clients[fields.get("client") ?? ""] = Client(roost, system: system)
-        if listens { forwardEvents(roost.events(), status: roost.status) }
+        return options
     }
 
-    private static func requestToken() async -> String {
-        await withCheckedContinuation {
+    private static func receive(_ fields: JSON) async throws -> JSON {
+        let received = try await Roost.receive(
+            nodes: fields.require("nodes"), user: fields.require("user"), store: URL(fileURLWithPath: fields.require("store")),
+            options: options(fields, system: SimulatedSystem()), timeout: .milliseconds(fields.get("timeout_ms") ?? 4_000)
+        ) { await token(fields) }
+        let messages = received.map { one in
+            var message = one.message.snapshot
+            message["conversation"] = one.conversation.json
+            return message
+        }
+        return ["messages": messages]
+    }
+
+    private static func open(_ fields: JSON, listens: Bool) async throws {
+        let system = SimulatedSystem()
+        let options = options(fields, system: system)
+        let store = fields.get("store", as: String.self).map { URL(fileURLWithPath: $0) }
+        let roost = try await Roost.open(nodes: fields.require("nodes"), user: fields.require("user"), store: store, options: options) {
+            await token(fields)
+        }
+        let events = listens ? roost.events() : nil
+        clients[fields.get("client") ?? ""] = Client(roost, system: system, forwarded: events)
+        if let events { forwardEvents(events, status: roost.status) }
+    }
+
+    private static func token(_ fields: JSON) async -> String {
+        if let token: String = fields.get("token") { return token }
+        return await withCheckedContinuation {
             tokens.append($0)
             emit(["token": true])
         }

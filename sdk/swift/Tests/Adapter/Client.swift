@@ -5,12 +5,16 @@ import RoostIM
 @RoostActor final class Client {
     let roost: Roost
     private let system: SimulatedSystem
+    /// The events that the adapter prints.
+    private let forwarded: Events?
     private var histories: [String: History] = [:]
     private var events: Events?
+    private var lists: [String: (list: ConversationList, length: Int)] = [:]
 
-    init(_ roost: Roost, system: SimulatedSystem) {
+    init(_ roost: Roost, system: SimulatedSystem, forwarded: Events?) {
         self.roost = roost
         self.system = system
+        self.forwarded = forwarded
     }
 
     func perform(_ operation: String, _ fields: JSON) async throws -> JSON? {
@@ -48,7 +52,16 @@ import RoostIM
         case "file_url": return ["url": try await roost.url(of: file).absoluteString]
         case "view": return try await view(fields)
         case "timeline": return try await timeline(fields)
-        case "sync": try await roost.sync(timeout: .milliseconds(fields.get("timeout_ms") ?? 25_000))
+        case "list": return try list(fields.require("name"), length: fields.require("length"))
+        case "draft": try await roost.setDraft(SavedDraft(json: fields), in: id)
+        case "media":
+            let url = try await roost.media(of: seq, in: id, index: fields.get("index") ?? 0, thumbnail: fields.flag("thumbnail"))
+            return ["path": url.path, "sha256": try sha256(of: url)]
+        case "log": return ["text": roost.debugLog()]
+        case "sync":
+            try await roost.sync(timeout: .milliseconds(fields.get("timeout_ms") ?? 25_000))
+            // Another thread prints the events, and a script may kill the process after this answer.
+            while forwarded?.isDrained == false { try await Task.sleep(for: .milliseconds(5)) }
         case "background": roost.background()
         case "foreground": roost.foreground()
         case "reconnect": roost.reconnect()
@@ -107,13 +120,30 @@ import RoostIM
         return histories[name]!.timeline.snapshot
     }
 
+    private func list(_ name: String, length: Int) -> JSON {
+        let (list, shown) = lists[name] ?? (roost.list(length: length), length)
+        list.more(length - shown)
+        lists[name] = (list, max(length, shown))
+        return ["conversations": list.window.rows.map(\.snapshot), "has_more": list.window.hasMore]
+    }
+
+    private func sha256(of file: URL) throws -> String {
+        let (process, output) = (Process(), Pipe())
+        process.executableURL = URL(fileURLWithPath: "/usr/bin/sha256sum")
+        (process.standardInput, process.standardOutput) = (try FileHandle(forReadingFrom: file), output)
+        try process.run()
+        return String(decoding: output.fileHandleForReading.readDataToEndOfFile().prefix(64), as: UTF8.self)
+    }
+
     private func view(_ fields: JSON) async throws -> JSON {
         for one in roost.conversations.value where fields.get("timelines") != false {
             let peer = one.terms?.managed == true ? nil : one.peer
             if histories[one.id] == nil { histories[one.id] = try await roost.history(peer.map(Chat.user) ?? .conversation(one.id)) }
             if let count: Int = fields.get("older"), count > 0 { try await histories[one.id]?.older(count) }
         }
-        let summaries = roost.conversations.value.map { one in
+        let rows = roost.list(length: .max).window.rows
+        precondition(rows.map(\.conversation) == roost.conversations.value)
+        let summaries = rows.map { one in
             var summary = one.snapshot
             summary.merge((histories[one.id]?.timeline ?? Timeline()).snapshot)
             return summary
@@ -124,6 +154,7 @@ import RoostIM
             "conversations": summaries, "outbox": (roost.outbox.value + roost.pendingChanges.value).map(\.snapshot),
             "status": String("\(status)".prefix { $0 != "(" }), "error": error?.description, "catching_up": roost.isCatchingUp.value,
             "loss": roost.storeLoss.value?.message, "names": roost.profiles.value.compactMapValues(\.name), "activities": system.activities,
+            "durable": roost.isDurable.value,
             "typing": roost.typing.value.mapValues { $0.sorted() }, "presence": roost.presence.value.mapValues { $0.sorted() },
         ]
     }
@@ -138,6 +169,14 @@ extension Conversation {
             "member_count": memberCount, "cleared_to": clearedTo, "pinned": pinned, "pins": pins, "marked_unread": markedUnread,
             "last": last?.snapshot, "label": label, "may": may, "terms": ["react": terms?.react, "slow_ms": terms?.slowMs] as JSON,
         ]
+    }
+}
+
+extension ListRow {
+    var snapshot: JSON {
+        var row = conversation.snapshot
+        row.merge(["draft": draft, "unsent": pending.map { $0.body ?? "" }, "senders": senders.compactMapValues(\.name)])
+        return row
     }
 }
 
@@ -166,7 +205,7 @@ extension Outgoing {
     var snapshot: JSON {
         [
             "operation": operation.rawValue, "client_id": id, "body": body, "error": error?.code.rawValue,
-            "paths": localFiles.map(\.url.path), "conflict": isConflict,
+            "paths": localFiles.map(\.url.path), "conflict": isConflict, "durable": isDurable,
         ]
     }
 }

@@ -8,5 +8,8 @@ public struct Events: AsyncSequence, Sendable {
 
     let listener: Listener
 
+    /// Whether the consumer has handled every event so far.
+    @RoostActor package var isDrained: Bool { listener.isDrained }
+
     public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(listener: listener) }
 }

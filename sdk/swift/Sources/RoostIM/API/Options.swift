@@ -13,7 +13,9 @@ extension Roost {
         public var device: String?
         /// The size of the stored messages at which old ones are evicted.
         public var cacheBytes: Int
-        /// The session for all requests. Pass one with a delegate to trust the cluster's own CA.
+        /// The size of the files that `media` keeps.
+        public var mediaBytes = 64 << 20
+        /// The session for all requests. App Transport Security limits what its delegate can trust: see the README.
         public var session = defaultSession
         /// Replaces `URLSessionWebSocket`. It gets a `ws:` or `wss:` URL.
         public var socket: (@Sendable (URL) -> any WebSocket)?

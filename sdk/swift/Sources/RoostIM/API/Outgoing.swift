@@ -16,6 +16,8 @@ public struct Outgoing: Identifiable, Equatable, Sendable {
     public let localFiles: [LocalFile]
     /// Why the write failed. A failed entry stays until `retry` or `discard`.
     public internal(set) var error: RoostError?
+    /// False while it is only in memory, since the store fails.
+    public internal(set) var isDurable = true
 
     public var body: String? { fields.get("body") }
     /// The message that an edit, recall or reaction refers to.
@@ -24,7 +26,7 @@ public struct Outgoing: Identifiable, Equatable, Sendable {
     public var isConflict: Bool { operation == .edit && error?.code == .alreadyExists }
     public var date: Date { Date(ms: atMs) }
 
-    let key: Int
+    var key: Int
     let atMs: Int
     let fileBytes: Int
     var firstAttemptMs: Int?

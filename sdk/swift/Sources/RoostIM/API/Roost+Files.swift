@@ -16,7 +16,13 @@ extension Roost {
         try await engine.transfers.download(file, thumbnail: thumbnail, to: target) { progress?($0, $1) }
     }
 
-    /// A URL for `AsyncImage` or a player. It needs no token, and is valid for at least ten minutes.
+    /// A message's file at `index`, or its thumbnail, from the media cache. If it is not there, this downloads it. The message must be
+    /// stored or in an open timeline. Open the file at once, and do not change it: the cache may delete it later.
+    public func media(of seq: Int, in conversation: String, index: Int = 0, thumbnail: Bool = false) async throws -> URL {
+        try await engine.media.file(index, of: seq, in: conversation, thumbnail: thumbnail)
+    }
+
+    /// A URL for `AsyncImage` or a player. It needs no token, stays the same for five minutes, and is valid for at least five more.
     public func url(of file: RemoteFile, thumbnail: Bool = false) async throws -> URL {
         try await engine.transfers.url(of: file, thumbnail: thumbnail)
     }

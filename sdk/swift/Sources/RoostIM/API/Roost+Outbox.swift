@@ -1,14 +1,16 @@
 /// The writes that work offline, keep their order and survive a restart.
 ///
-/// `send` returns once the message is on disk. The others show their effect at once, and return when the server has confirmed it.
-/// Cancelling their task ends only the wait.
+/// `send` returns once the message is on disk or, while the store fails, once a node has it. The others show their effect at once, and
+/// return when the server has confirmed it. Cancelling their task ends only the wait.
 extension Roost {
     /// Puts a text into the outbox.
     @discardableResult public func send(_ body: String, to chat: Chat) async throws -> Receipt { try await send(Draft(body), to: chat) }
 
     /// Puts a message and copies of its local files into the outbox.
     @discardableResult public func send(_ draft: Draft, to chat: Chat) async throws -> Receipt {
-        try await engine.outbox.accept(.send, in: chat, draft.fields, files: draft.localFiles)
+        let receipt = try await engine.outbox.accept(.send, in: chat, draft.fields, files: draft.localFiles)
+        try await engine.outbox.waitUntilStored(receipt)
+        return receipt
     }
 
     /// Replaces a message's body, its data or both. If the message has changed meanwhile, this throws `alreadyExists` and the edit stays

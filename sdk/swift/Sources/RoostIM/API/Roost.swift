@@ -8,6 +8,8 @@ import Foundation
     /// Pinned conversations first, and then the most recently active.
     public nonisolated let conversations: Live<[Conversation]>
     public nonisolated let status: Live<Status>
+    /// False while the store fails, as on a full disk. The client then works in memory, and loses that when it ends.
+    public nonisolated let isDurable: Live<Bool>
     /// Whether the conversation list may be behind the server.
     public nonisolated let isCatchingUp: Live<Bool>
     /// The messages that are waiting or have failed.
@@ -16,7 +18,7 @@ import Foundation
     public nonisolated let pendingChanges: Live<[Outgoing]>
     /// From 0 to 1, by the ID of an outbox entry whose files are being uploaded.
     public nonisolated let uploadProgress: Live<[String: Double]>
-    /// The profiles of the users in the list, even offline, and of watched users.
+    /// The profiles of the list's peers and of stored messages' senders, even offline, and of watched users.
     public nonisolated let profiles: Live<[String: Profile]>
     /// The connected devices of each watched user. It is empty while this client is offline.
     public nonisolated let presence: Live<[String: Set<String>]>
@@ -30,8 +32,9 @@ import Foundation
     private init(_ engine: Engine) {
         self.engine = engine
         user = engine.store.user
-        conversations = engine.views.conversations
+        conversations = engine.views.list.all
         status = engine.status
+        isDurable = engine.isDurable
         isCatchingUp = engine.isCatchingUp
         outbox = engine.views.outbox
         pendingChanges = engine.views.pendingChanges
@@ -53,19 +56,27 @@ import Foundation
     public static func open(
         nodes: [String], user: String, store: URL?, options: Options = Options(), token: @escaping @Sendable () async throws -> String
     ) async throws -> Roost {
+        let (nodes, store) = try prepare(nodes: nodes, user: user, store: store, options: options)
+        let engine = Engine(nodes: nodes, store: store, tokens: Tokens(token), options: options)
+        try await engine.start()
+        return Roost(engine)
+    }
+
+    /// Checks the arguments of `open` and `receive`.
+    static func prepare(nodes: [String], user: String, store: URL?, options: Options) throws -> ([URL], Store) {
         guard !nodes.isEmpty else { throw RoostError(.badRequest, "`nodes` is empty") }
         guard store?.isFileURL != false else { throw RoostError(.badRequest, "`store` must be a file URL") }
         let device = options.device ?? randomID()
         try checkID(user)
         try checkID(device)
-        let store = Store(file: store, user: user, device: device)
-        let engine = Engine(nodes: try nodes.map(parseNode), store: store, tokens: Tokens(token), options: options)
-        try await engine.start()
-        return Roost(engine)
+        return (try nodes.map(parseNode), Store(file: store, user: user, device: device, mediaBytes: options.mediaBytes))
     }
 
     /// This device's ID, which the store keeps.
     public var device: String { engine.store.header.device }
+
+    /// The recent events as text, for a bug report. It has no content, names or tokens.
+    public func debugLog() -> String { engine.store.log.text }
 
     // MARK: Lifecycle
 
@@ -87,8 +98,13 @@ import Foundation
 
     /// Erases the store, and removes the device with its push token. Cancellation does not interrupt it.
     ///
-    /// - Returns: Whether its notifications have ended. Otherwise the next client with a store in the same folder completes it.
-    @discardableResult public func logout() async throws -> Bool { try await Task { try await engine.logout() }.value }
+    /// - Returns: Whether its notifications have ended. Otherwise the next client with a store in the same folder completes it, as does
+    ///   `finishLogouts`.
+    @discardableResult public func logout() async throws -> Bool {
+        // The app may end at the first wait.
+        if !engine.store.monitor.isClosed, try engine.access.tryAcquire() { engine.recordLogout() }
+        return try await Task { try await engine.logout() }.value
+    }
 
     /// Registers an APNs device token with the push sender named `service`.
     public func setPush(deviceToken: Data, service: String) async throws {
@@ -103,6 +119,26 @@ import Foundation
     }
 
     // MARK: Reading
+
+    /// Opens the first rows of `conversations`, each with its draft and unsent messages.
+    public func list(length: Int = 50) -> ConversationList {
+        let list = ConversationList(engine.views.list, length: length)
+        if engine.store.monitor.isClosed { list.close() }
+        return list
+    }
+
+    /// The stored draft of a conversation.
+    public func draft(in conversation: String) -> SavedDraft? { engine.store.conversations[conversation]?.draft }
+
+    /// Stores a conversation's draft on this device, or with `nil` removes it.
+    public func setDraft(_ draft: SavedDraft?, in conversation: String) async throws {
+        let store = engine.store
+        try checkID(conversation)
+        try checkSize("body", draft?.body.utf8.count, store.header.limits.maxBodyBytes)
+        try await engine.access.withStore {
+            if draft != self.draft(in: conversation) { try store.transaction { store.setDraft(draft, in: conversation) } }
+        }
+    }
 
     /// Opens a timeline at the newest message or `around` another, of the whole conversation or one `thread`.
     /// At `maxLength`, extending one end shortens the other.

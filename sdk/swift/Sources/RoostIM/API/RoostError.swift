@@ -22,6 +22,7 @@ public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
         public static let outboxFull: Code = "outbox_full"
         public static let replaced: Code = "replaced"
         public static let restored: Code = "restored"
+        public static let signedOut: Code = "signed_out"
         public static let storage: Code = "storage"
         public static let storeCorrupt: Code = "store_corrupt"
         public static let storeLocked: Code = "store_locked"
@@ -38,8 +39,8 @@ public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
     public let code: Code
     public let message: String
     let isRetryable: Bool
-    /// The delay that the node asked for, as in slow mode.
-    public private(set) var retryAfterMs = 0
+    /// The delay that the node or a proxy asked for, as in slow mode.
+    public internal(set) var retryAfterMs = 0
 
     public var description: String { "\(code.rawValue): \(message)" }
     public var errorDescription: String? { description }
@@ -55,9 +56,11 @@ public struct RoostError: LocalizedError, Hashable, CustomStringConvertible {
 
     init(_ error: any Error, otherwise code: Code) {
         self = error as? RoostError ?? RoostError(code, "\(error)")
+        if let refusal = error as? WebSocketRefusal { retryAfterMs = delayMs(retryAfter: refusal.retryAfter) }
     }
 
     static let closed = RoostError(.closed, "the client is closed")
+    static let backgroundTimeEnded = RoostError(.timeout, "the system's time for background work has ended")
     static let restored = RoostError(.restored, "the cluster was restored from a backup, so this may name another message or group")
 }
 

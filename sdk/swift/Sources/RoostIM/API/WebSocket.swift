@@ -14,6 +14,18 @@ public protocol WebSocket: Sendable {
     func cancel()
 }
 
+/// What a socket's `receive` throws if the handshake got an HTTP error, so that the client can wait as long as a proxy asks.
+public struct WebSocketRefusal: Error {
+    public let status: Int
+    /// The `Retry-After` header.
+    public let retryAfter: String?
+
+    public init(status: Int, retryAfter: String?) {
+        self.status = status
+        self.retryAfter = retryAfter
+    }
+}
+
 /// The default socket.
 public struct URLSessionWebSocket: WebSocket {
     private let task: URLSessionWebSocketTask
@@ -28,8 +40,13 @@ public struct URLSessionWebSocket: WebSocket {
     public func send(_ text: String) async throws { try await task.send(.string(text)) }
 
     public func receive() async throws -> String {
-        guard case .string(let text) = try await task.receive() else { throw RoostError(.badFrame, "the node sent a binary message") }
-        return text
+        do {
+            guard case .string(let text) = try await task.receive() else { throw RoostError(.badFrame, "the node sent a binary message") }
+            return text
+        } catch {
+            guard let response = task.response as? HTTPURLResponse, response.statusCode >= 400 else { throw error }
+            throw WebSocketRefusal(status: response.statusCode, retryAfter: response.value(forHTTPHeaderField: "Retry-After"))
+        }
     }
 
     public func cancel() { task.cancel() }

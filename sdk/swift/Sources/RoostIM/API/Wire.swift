@@ -107,6 +107,8 @@ public struct HistoryPage: JSONConvertible, Hashable {
     public var messages: [Message] { json.get("messages") ?? [] }
     /// Whether there are more in the request's direction.
     public var more: Bool { json.get("more") ?? false }
+    /// On request: the resume token that covers this response, for the `cache_mark` of `connect`.
+    public var mark: String? { json.get("mark") }
 
     init(unchecked json: JSON) { self.json = json }
 

@@ -1,5 +1,9 @@
 import Foundation
 
+#if canImport(FoundationNetworking)
+import FoundationNetworking
+#endif
+
 /// One WebSocket: matches responses to requests, buffers the items pushed from the user's delivery queue, and detects a dead node.
 @RoostActor final class Connection {
     let node: URL
@@ -8,6 +12,8 @@ import Foundation
     var onPush: (@RoostActor (JSON) -> Void)?
     /// Extra time added to the inactivity timeout on a slow link.
     var timeoutExtensionMs = 0
+    /// What the node was last told about the application.
+    var isInBackground = false
     private(set) var ended: RoostError?
     /// The time that the node last reported.
     private(set) var nodeTime = 0
@@ -19,7 +25,7 @@ import Foundation
     private let socket: any WebSocket
     private let store: Store
     private let outgoing = AsyncStream.makeStream(of: String.self)
-    private var pending: [Int: (promise: Promise<JSON>, bytes: Int, isPing: Bool)] = [:]
+    private var pending: [Int: (promise: Promise<JSON>, bytes: Int, operation: String)] = [:]
     private var lastID = 0
     private var silenceMs = 0
     private var pingAtMs = 10_000
@@ -27,14 +33,16 @@ import Foundation
     private var extensionUntilMs = 2_000
     private var unavailableCount = 0
 
-    init(node: URL, socket: any WebSocket, store: Store) {
+    init(node: URL, options: Roost.Options, store: Store) throws {
+        let url = try parseURL("ws\(node.absoluteString.dropFirst("http".count))/v1/ws")
         self.node = node
-        self.socket = socket
+        socket = options.socket?(url) ?? URLSessionWebSocket(options.session.webSocketTask(with: url, protocols: ["roost.v1.json"]))
         self.store = store
         Task { await write() }
         Task { await read() }
     }
 
+    var isIdle: Bool { pending.isEmpty && inbox.isEmpty }
     var canResetExtension: Bool { pending.isEmpty && ageMs >= extensionUntilMs }
 
     /// Sends a request without waiting.
@@ -48,7 +56,7 @@ import Foundation
         let text = (["id": lastID, operation: fields] as JSON).text
         if pending.isEmpty { silenceMs = 0 }
         if operation == "ping" { pingAtMs = ageMs + 10_000 }
-        pending[lastID] = (promise, text.utf8.count, operation == "ping")
+        pending[lastID] = (promise, text.utf8.count, operation)
         outgoing.continuation.yield(text)
         return promise
     }
@@ -109,9 +117,9 @@ import Foundation
         start("ping")
     }
 
-    func tick() {
+    func tick(elapsedMs: Int) {
         guard ended == nil, hasReceived else { return }
-        ageMs += tickMs
+        ageMs += elapsedMs
         if !pending.isEmpty { silenceMs += tickMs }
         if silenceMs == 1_000 || ageMs >= pingAtMs { start("ping") }
         let limit = 3_000 + pending.values.reduce(0) { $0 + $1.bytes } / 3
@@ -156,14 +164,17 @@ import Foundation
 
     private func handleResponse(_ frame: JSON, id: Int) throws {
         guard let request = pending[id] else { return }
+        let isPing = request.operation == "ping"
         if let error: RoostError = frame.get("error") {
+            store.log.add("\(request.operation): \(error.code.rawValue)")
             unavailableCount = error.code == "not_available" || error.code == "deadline_exceeded" ? unavailableCount + 1 : 0
             let isConnect = id == 1
-            if isConnect || request.isPing || error.code == .unauthorized || unavailableCount >= 3 { throw error }
+            if isConnect || isPing || error.code == .unauthorized || unavailableCount >= 3 { throw error }
             request.promise.fail(error)
         } else {
             let ok: JSON = try frame.require("ok")
-            if !request.isPing { unavailableCount = 0 }
+            if !isPing { unavailableCount = 0 }
+            if !isPing, request.operation != "ack" { store.log.add("\(request.operation): ok") }
             if let time: Int = ok.get("server_time_ms") { (nodeTime, store.header.clockOffset) = (time, time - wallClockMs()) }
             request.promise.succeed(ok)
         }

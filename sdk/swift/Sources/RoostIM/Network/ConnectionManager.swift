@@ -1,10 +1,7 @@
 import Foundation
 
-#if canImport(FoundationNetworking)
-import FoundationNetworking
-#endif
-
 @RoostActor protocol ConnectionManagerDelegate: AnyObject, Sendable {
+    var isInBackground: Bool { get }
     func willConnect() async
     /// Runs a session on a new connection. `connected` is the response to `connect`. Returning causes an immediate reconnect.
     func serve(_ connection: Connection, connected: JSON) async throws
@@ -75,9 +72,16 @@ import FoundationNetworking
         if let connection, connection.ended == nil { connection.probe() } else { stop() }
     }
 
+    /// Tells the node if the application has entered or left the background.
+    func reportBackground() {
+        guard let online, let isOn = delegate?.isInBackground, isOn != online.isInBackground else { return }
+        online.isInBackground = isOn
+        online.start("ping", ["background": isOn])
+    }
+
     func expectLateConnect() { abandonedConnects = min(abandonedConnects + 1, 16) }
 
-    func tick(hasBacklog: Bool) {
+    func tick(elapsedMs: Int, hasBacklog: Bool) {
         attemptMs? += tickMs
         // Give an attempt at least a second, since a network monitor also fires when it starts.
         if isAttemptOutdated, attemptMs ?? 0 > 1_000 {
@@ -86,7 +90,7 @@ import FoundationNetworking
         }
         if !hasBacklog, online?.canResetExtension == true { timeoutExtensionMs = 0 }
         connection?.timeoutExtensionMs = timeoutExtensionMs
-        connection?.tick()
+        connection?.tick(elapsedMs: elapsedMs)
     }
 
     /// Runs an operation when online, and retries it on the next connection if this one is lost.
@@ -124,20 +128,20 @@ import FoundationNetworking
 
     private func attempt() async throws {
         (attemptMs, isAttemptOutdated) = (0, false)
+        try store.checkMemory()
         await delegate?.willConnect()
         let token = try await tokens.get()
         try Task.checkCancellation()
-        let connection = Connection(node: nodes[index], socket: try openSocket(nodes[index]), store: store)
+        let connection = try Connection(node: nodes[index], options: options, store: store)
+        connection.isInBackground = delegate?.isInBackground ?? false
         (self.connection, isReady, isCurrent) = (connection, false, false)
-        let request = connection.start("connect", connectFields(token: token))
+        let request = connection.start("connect", connectFields(token: token, isInBackground: connection.isInBackground))
         do {
             let timeout = 3_000 << min(failures / nodes.count, 3)
             let connected = try await withTimeout(ms: timeout, code: .connectionLost) { try await request.value() }
             try connection.check()
             attemptMs = nil
-            guard store.user.isSame(as: connected.get("user")) else {
-                throw RoostError(.unauthorized, "the token is not that of \(store.user)")
-            }
+            try store.checkUser(of: connected)
             try await delegate?.serve(connection, connected: connected)
             connection.end(RoostError(.connectionLost, "the client reconnects"))
         } catch {
@@ -150,17 +154,10 @@ import FoundationNetworking
         }
     }
 
-    private func connectFields(token: String) -> JSON {
-        let header = store.header
-        var fields: JSON = ["token": token, "device": ["id": header.device, "kind": "app"], "logout_key": true, "window": 0]
-        if let after = header.after {
-            fields.merge(["after": after, "mark": header.mark, "applied": header.applied, "window": 1_024, "max_backlog": Self.maxBacklog])
-        }
+    private func connectFields(token: String, isInBackground: Bool) -> JSON {
+        var fields = store.header.connectFields(token: token)
+        fields.merge(["logout_key": true, "background": isInBackground, "window": 0])
+        if store.header.after != nil { fields.merge(["window": 1_024, "max_backlog": Self.maxBacklog, "changes": true]) }
         return fields
-    }
-
-    private func openSocket(_ node: URL) throws -> any WebSocket {
-        let url = try parseURL("ws\(node.absoluteString.dropFirst("http".count))/v1/ws")
-        return options.socket?(url) ?? URLSessionWebSocket(options.session.webSocketTask(with: url, protocols: ["roost.v1.json"]))
     }
 }

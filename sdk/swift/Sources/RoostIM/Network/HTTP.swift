@@ -20,6 +20,15 @@ func parseNode(_ address: String) throws -> URL {
     return try parseURL("\(scheme)://\(rest)")
 }
 
+/// The delay of a `Retry-After` header, which has seconds or a date. It is at most an hour.
+func delayMs(retryAfter header: String?) -> Int {
+    guard let text = header?.trimmingCharacters(in: .whitespaces) else { return 0 }
+    if let seconds = Int(text) { return max(0, min(seconds, 3_600)) * 1_000 }
+    let format = DateFormatter()
+    (format.locale, format.dateFormat) = (Locale(identifier: "en_US_POSIX"), "EEE, dd MMM yyyy HH:mm:ss zzz")
+    return max(0, min((format.date(from: text)?.ms ?? 0) - wallClockMs(), 3_600_000))
+}
+
 /// An HTTP client with retries and failover between nodes.
 @RoostActor final class HTTP {
     struct Response {
@@ -33,7 +42,10 @@ func parseNode(_ address: String) throws -> URL {
         var error: RoostError {
             let codes: [Int: RoostError.Code] = [401: .unauthorized, 403: .forbidden, 404: .notFound, 413: .tooLarge]
             let isTemporary = status >= 500 || status == 408 || status == 429
-            return json.get("error") ?? RoostError(isTemporary ? .connectionLost : codes[status] ?? .badRequest, "HTTP status \(status)")
+            var error =
+                json.get("error") ?? RoostError(isTemporary ? .connectionLost : codes[status] ?? .badRequest, "HTTP status \(status)")
+            if error.retryAfterMs == 0 { error.retryAfterMs = delayMs(retryAfter: header("Retry-After")) }
+            return error
         }
 
         func header(_ name: String) -> String? { head.value(forHTTPHeaderField: name) }
@@ -57,7 +69,17 @@ func parseNode(_ address: String) throws -> URL {
         self.tokens = tokens
         self.session = session
         self.monitor = monitor
-        index = .random(in: nodes.indices)
+        index = nodes.indices.randomElement() ?? 0
+    }
+
+    /// The nodes in the order in which to try them.
+    var preferredNodes: [URL] { Array(nodes[index...] + nodes[..<index]) }
+
+    /// Makes requests begin with the connected node. Those that hang at another one move there.
+    func prefer(_ node: URL) {
+        guard let connected = nodes.firstIndex(of: node), connected != index else { return }
+        index = connected
+        failStalledRequests()
     }
 
     /// With `sink`, the body of a successful response goes there as it arrives.
@@ -109,7 +131,7 @@ func parseNode(_ address: String) throws -> URL {
                 return try await operation(nodes[nodeIndex], token)
             } catch let error as RoostError where error.isRetryable || error.code == .unauthorized {
                 if error.code == .unauthorized { tokens.reject(token) }
-                index = (nodeIndex + 1) % nodes.count
+                if index == nodeIndex { index = (nodeIndex + 1) % nodes.count }
                 await pause(ms: max(error.retryAfterMs, backoffMs(failures / nodes.count)), since: changesBefore)
                 failures = networkChanges == changesBefore ? failures + 1 : 0
             }
@@ -122,11 +144,16 @@ func parseNode(_ address: String) throws -> URL {
         try? await withTimeout(ms: ms) { try await self.monitor.wait { self.networkChanges != before } }
     }
 
-    /// The network may have changed: fails the requests that make no progress in two seconds.
+    /// The network may have changed.
     func wake() {
         networkChanges += 1
         // Later requests then use new connections.
         session.flush { @Sendable in }
+        failStalledRequests()
+    }
+
+    /// Fails the requests that make no progress in two seconds.
+    private func failStalledRequests() {
         for (task, receiver) in running {
             Task {
                 // Wait before measuring, since bytes buffered before the change do not count as progress.

@@ -5,6 +5,11 @@ import Foundation
     private let http: HTTP
     /// Serializes downloads to the same target, which would share a partial file.
     private static let targetLocks = KeyedMutex()
+    /// Half of the time for which a signed URL is valid at least.
+    private static let urlReuseMs = 300_000
+    private let urlLocks = KeyedMutex()
+    /// The signed URLs without their node, by request.
+    private var urls: [JSON: (path: String, untilMs: Int)] = [:]
 
     init(_ http: HTTP) { self.http = http }
 
@@ -60,10 +65,16 @@ import Foundation
     func url(of file: RemoteFile, thumbnail: Bool) async throws -> URL {
         var fields = file.fields
         fields["thumbnail"] = thumbnail.json
-        return try await http.retrying { node, token in
-            let response = try await http.post("\(node)/v1/file-urls", token: token, ["files": [fields]]).checked()
-            guard let path = response.json.get("urls", as: [String].self)?.first else { throw RoostError(.notFound, "file not found") }
-            return try parseURL("\(node)\(path)")
+        return try await urlLocks.run(file.id) {
+            if let known = urls[fields], known.untilMs > monotonicMs() { return try parseURL("\(http.preferredNodes[0])\(known.path)") }
+            return try await http.retrying { node, token in
+                let now = monotonicMs()
+                let response = try await http.post("\(node)/v1/file-urls", token: token, ["files": [fields]]).checked()
+                guard let path = response.json.get("urls", as: [String].self)?.first else { throw RoostError(.notFound, "file not found") }
+                urls = urls.filter { $0.value.untilMs > now }
+                urls[fields] = (path, now + Self.urlReuseMs)
+                return try parseURL("\(node)\(path)")
+            }
         }
     }
 
@@ -148,5 +159,5 @@ extension JSON {
 }
 
 extension String {
-    fileprivate var percentEncoded: String { addingPercentEncoding(withAllowedCharacters: .alphanumerics.union(["-"])) ?? "" }
+    var percentEncoded: String { addingPercentEncoding(withAllowedCharacters: .alphanumerics.union(["-"])) ?? "" }
 }

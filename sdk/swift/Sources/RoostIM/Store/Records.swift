@@ -6,6 +6,7 @@ enum Space {
     static let header = 0
     static let outbox = 1
     static let conversations = 2
+    static let inbox = Int.unbounded
 }
 
 /// The device's identity and sync state. `after` is the last applied item of the user's delivery queue.
@@ -25,6 +26,9 @@ struct Header {
     var after: Int?
     var mark: String?
     var applied = 0
+    /// The mark that covers the cached rows and pages, which may be newer than the position.
+    var cacheMark: String?
+    var cacheApplied = 0
     /// A random number that each commit replaces, so that a client can detect another client's writes.
     var commit = -1
     /// The number of outbox entries and conversations, since no checksum covers a missing record.
@@ -34,7 +38,8 @@ struct Header {
         [
             "version": Self.version, "user": user, "device": device, "logout_key": logoutKey, "limits": limits, "clock_offset": clockOffset,
             "list_stale": isListStale, "replay_after": replayAfter, "after": after, "mark": mark, "applied": applied, "commit": commit,
-            "records": records, "skipped": hasSkipped, "owner_since": ownerSince,
+            "records": records, "skipped": hasSkipped, "owner_since": ownerSince, "cache_mark": cacheMark,
+            "cache_applied": cacheApplied,
         ]
     }
 
@@ -43,10 +48,25 @@ struct Header {
         mark = frame.get("mark")
         applied = frame.get("applied") ?? applied
     }
+
+    /// Takes the mark of a response whose rows or messages enter the cache, so that a restore that loses them is noticed.
+    mutating func cover(_ response: JSON) {
+        let (mark, applied): (String?, Int) = (response.get("mark"), response.get("applied") ?? 0)
+        if mark == nil || applied >= cacheApplied { (cacheMark, cacheApplied) = (mark, mark == nil ? 0 : applied) }
+    }
+
+    /// The fields of `connect` that identify the device and what it has.
+    func connectFields(token: String) -> JSON {
+        var fields: JSON = ["token": token, "device": ["id": device, "kind": "app"]]
+        if let after { fields.merge(["after": after, "mark": mark, "applied": applied, "cache_mark": cacheMark]) }
+        return fields
+    }
 }
 
 extension Header {
-    init(_ json: JSON) throws {
+    /// Reads a store's header, and refuses a newer store or another user's.
+    init(in database: Database, user expected: String) throws {
+        let json = try database.read(Space.header).first?.value ?? .null
         let version: Int = try json.require("version")
         guard version <= Self.version else {
             throw RoostError(.storeTooNew, "the store has version \(version), and this SDK reads up to \(Self.version)")
@@ -55,8 +75,9 @@ extension Header {
             user: json.require("user"), device: json.require("device"), logoutKey: json.get("logout_key"), limits: json.require("limits"),
             clockOffset: json.require("clock_offset"), isListStale: json.flag("list_stale"), hasSkipped: json.flag("skipped"),
             replayAfter: json.get("replay_after"), ownerSince: json.get("owner_since"),
-            after: json.get("after"), mark: json.get("mark"), applied: json.require("applied"), commit: json.require("commit"),
-            records: json.require("records"))
+            after: json.get("after"), mark: json.get("mark"), applied: json.require("applied"), cacheMark: json.get("cache_mark"),
+            cacheApplied: json.get("cache_applied") ?? 0, commit: json.require("commit"), records: json.require("records"))
+        guard expected.isSame(as: user) else { throw RoostError(.storeWrongUser, "the store belongs to \(user), not \(expected)") }
     }
 }
 
@@ -89,6 +110,11 @@ struct ConversationRecord {
     var refreshAt = Int.unbounded
     var purgeAt = Int.unbounded
     var needsProfiles = false
+    /// The most recent senders of the stored messages, each with its newest `seq`.
+    var senders: [String: Int] = [:]
+    var draft: SavedDraft?
+    /// Its files in the media cache, by name.
+    var media: [String: CachedFile] = [:]
     /// In memory only: the number of times the summary was fetched.
     var refreshCount = 0
     /// In memory only: the state in which eviction found nothing more to delete.
@@ -100,6 +126,11 @@ struct ConversationRecord {
     var hasReceipts: Bool { summary?.memberCount ?? 0 <= Self.maxReceiptMembers }
     /// Whether an acknowledgement could let the server delete `until_delivered` messages that this device has not fetched.
     var needsBackfill: Bool { retainedUpTo == .unbounded && validFrom > 1 }
+    /// Whether the sync loop has something to do for it, apart from expiry.
+    var needsWork: Bool { isStale || hasGap || pendingReadSeq > 0 || needsBackfill || needsProfiles }
+    var evictableBytes: Int { retainedUpTo == .unbounded ? 0 : bytes }
+    /// The users whose profiles are stored with it.
+    var namedUsers: [String] { (summary?.displayedUsers ?? []) + senders.keys }
 
     func expiry(of message: Message) -> Int {
         var messageExpiry = message.expiresAtMs ?? .unbounded
@@ -112,6 +143,7 @@ struct ConversationRecord {
             "id": id, "summary": summary, "peer": peer, "profiles": profiles, "reads": reads, "gap": hasGap, "bytes": bytes,
             "opened_at": openedAt, "stale": isStale, "applied": applied, "from": validFrom, "kept_to": retainedUpTo, "rank": sortKey,
             "unsent_read": pendingReadSeq, "review_at": refreshAt, "purge_at": purgeAt, "lacks_profiles": needsProfiles,
+            "senders": senders.nonEmpty, "draft": draft, "media": media.nonEmpty,
         ]
     }
 }
@@ -124,7 +156,8 @@ extension ConversationRecord {
             isStale: json.flag("stale"), applied: json.require("applied"), validFrom: json.require("from"),
             retainedUpTo: json.require("kept_to"),
             sortKey: json.require("rank"), pendingReadSeq: json.require("unsent_read"), refreshAt: json.require("review_at"),
-            purgeAt: json.require("purge_at"), needsProfiles: json.flag("lacks_profiles"))
+            purgeAt: json.require("purge_at"), needsProfiles: json.flag("lacks_profiles"), senders: json.get("senders") ?? [:],
+            draft: json.get("draft"), media: json.get("media") ?? [:])
         if summary?.terms?.managed == true { peer = nil }
     }
 }

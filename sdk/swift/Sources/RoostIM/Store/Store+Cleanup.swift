@@ -2,30 +2,27 @@
 extension Store {
     /// Deletes expired messages by a node's clock, since the device's may be wrong.
     func purge(nodeTime: Int) throws {
-        let due = conversations.values.filter { !$0.isStale && $0.purgeAt <= nodeTime }
+        let due = due.filter { !$0.isStale && $0.purgeAt <= nodeTime }
         guard !due.isEmpty else { return }
         try transaction {
             for conv in due { try update(conv.id) { try purge(&$0, nodeTime: nodeTime) } }
         }
     }
 
-    /// If the cache exceeds `limit`, trims it to three quarters of that, least recently opened conversations first. It spares the messages
+    /// If the cache exceeds `limit`, trims it to `target`, least recently opened conversations first. It spares the messages
     /// from each `seq` in `onScreen` up, and those up to `retainedUpTo`, which may exist only on this device.
-    func evict(limit: Int, onScreen: [String: Int]) throws {
-        var size = conversations.values.reduce(0) { $0 + ($1.retainedUpTo == .unbounded ? 0 : $1.bytes) }
-        guard size > limit else { return }
+    func evict(above limit: Int, downTo target: Int, onScreen: [String: Int]) throws {
+        guard evictableBytes > limit else { return }
         func state(_ conv: ConversationRecord) -> [Int?] { [conv.bytes, onScreen[conv.id]] }
         let candidates = conversations.values.filter { !$0.isStale && $0.retainedUpTo != .unbounded && $0.lastEvictionState != state($0) }
         let order = candidates.sorted { ($0.openedAt, $0.sortKey) < ($1.openedAt, $1.sortKey) }.map(\.id)
         guard !order.isEmpty else { return }
         try transaction {
             for keepCount in [pageSize, 1] {
-                for id in order where size > limit / 4 * 3 {
+                for id in order where evictableBytes > target {
                     try update(id) { conv in
                         let oldest = min(try messages(in: conv, limit: keepCount).first?.seq ?? 0, conv.tail, onScreen[id] ?? .max)
-                        let freed = try database.delete(conv.key, from: conv.retainedUpTo + 1, to: oldest - 1)
-                        size -= freed
-                        conv.bytes -= freed
+                        let freed = try deleteRecords(in: &conv, from: conv.retainedUpTo + 1, to: oldest - 1)
                         if freed > 0 { conv.validFrom = max(conv.validFrom, oldest) }
                         if keepCount == 1 { conv.lastEvictionState = state(conv) }
                     }
@@ -42,7 +39,7 @@ extension Store {
                 let expiry = conv.expiry(of: message)
                 if expiry <= nodeTime, after < conv.validFrom, after != conv.summary?.last?.seq {
                     // This copy is outdated. A window may have a current one with a later expiry, and purges its own.
-                    conv.bytes -= try database.delete(conv.key, from: after, to: after)
+                    try deleteRecords(in: &conv, from: after, to: after)
                     if message.thread != nil { invalidate(&conv, below: after) }
                 } else if expiry <= nodeTime {
                     try removeMessage(after, mayBeReply: message.thread != nil, in: &conv)
@@ -52,6 +49,8 @@ extension Store {
                 }
             }
         }
+        // A cached file's message may have been only in a timeline.
+        if !conv.media.isEmpty { commit.deleted[conv.id, default: []].append(0 ... .unbounded) }
         conv.purgeAt = max(next, nodeTime + 10 * remaining)
     }
 }

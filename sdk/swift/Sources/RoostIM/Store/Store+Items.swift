@@ -19,6 +19,17 @@ extension Event {
 /// Applies queue items to the store. If an item's effect cannot be derived locally, the conversation's record is marked stale, to be
 /// fetched again. See "Applying items" in docs/clients.md.
 extension Store {
+    /// Applies the items that follow the position, and returns their events.
+    func apply(items: [JSON], onExpired: () -> Void) throws -> [Event] {
+        try items.compactMap { item in
+            guard item.get("seq") == after + 1 else { throw RoostError(.badFrame, "the items have a gap after \(after)") }
+            header.after = after + 1
+            let event = try Event(item: item)
+            if let event { try apply(event) } else if item.get("kind") == "expired" { onExpired() }
+            return event
+        }
+    }
+
     func apply(_ event: Event) throws {
         switch event {
         case .received(let id, let message):
@@ -102,7 +113,6 @@ extension Store {
         }
         conv.summary = summary
         conv.refreshAt = min(conv.refreshAt, conv.expiry(of: message))
-        if conv.profiles[message.sender] == nil { mergeProfiles(in: &conv) }
     }
 }
 

@@ -18,6 +18,7 @@ extension Store {
     func put(_ message: Message, in conv: inout ConversationRecord) throws {
         if !entries.isEmpty, user.isSame(as: message.sender), let entry = entry(message.clientId) {
             if case .user(let peer) = entry.chat, conv.peer == nil { conv.peer = peer }
+            if message.seq > conv.clearedTo { cacheCopies(of: entry, sentAs: message, in: &conv) }
             try removeEntry(entry.id, confirmedBy: message.confirmation(in: conv.id))
         }
         guard message.seq > conv.clearedTo else { return }
@@ -37,8 +38,17 @@ extension Store {
 
     func deleteMessages(in conv: inout ConversationRecord, from: Int, to: Int) throws {
         guard from <= to else { return }
-        conv.bytes -= try database.delete(conv.key, from: from, to: to)
+        try deleteRecords(in: &conv, from: from, to: to)
         commit.messages[conv.id, default: []].append(.delete(from: from, to: to))
+    }
+
+    /// Deletes messages from the database, but not from timelines. Returns their size.
+    @discardableResult func deleteRecords(in conv: inout ConversationRecord, from: Int, to: Int) throws -> Int {
+        guard from <= to else { return 0 }
+        let size = try database.delete(conv.key, from: from, to: to)
+        conv.bytes -= size
+        if size > 0 || !conv.media.isEmpty { commit.deleted[conv.id, default: []].append(from...to) }
+        return size
     }
 
     /// Deletes a recalled or expired message. If it may be a reply, its thread's `reply_count` must be read again.
@@ -67,7 +77,10 @@ extension Store {
     private func write(_ message: Message, in conv: inout ConversationRecord) throws {
         let seq = message.seq
         conv.bytes -= try database.delete(conv.key, from: seq, to: seq)
-        conv.bytes += try database.put(conv.key, seq, message.json)
+        let size = try database.put(conv.key, seq, message.json)
+        conv.bytes += size
+        if seq <= conv.retainedUpTo { heldBytes += size }
+        conv.addSender(of: message)
         conv.purgeAt = min(conv.purgeAt, conv.expiry(of: message))
     }
 }

@@ -15,7 +15,6 @@ extension Store {
             if !conv.hasReceipts { conv.reads = [:] }
             try alignMessages(in: &conv, with: summary)
             if conv.retainedUpTo > 0 { try recountUnread(in: &conv, beyond: summary) }
-            mergeProfiles(in: &conv)
         }
     }
 
@@ -28,21 +27,21 @@ extension Store {
 
     /// Stores `freshProfiles` in the conversations that need them.
     func saveProfiles() throws {
-        let outdated = conversations.values.filter { conv in
-            (conv.summary?.displayedUsers ?? []).contains { user in freshProfiles[user].map { $0 != conv.profiles[user] } ?? false }
-                || conv.needsProfiles
-        }
+        let outdated = conversations.values.filter { $0.needsProfiles || hasOutdatedProfiles($0) }.map(\.id)
         guard !outdated.isEmpty else { return }
-        try transaction {
-            for conv in outdated { update(conv.id) { mergeProfiles(in: &$0) } }
-        }
+        try transaction { commit.conversations.formUnion(outdated) }
     }
 
+    func hasOutdatedProfiles(_ conv: ConversationRecord) -> Bool {
+        conv.profiles.contains { user, stored in freshProfiles[user].map { $0 != stored } ?? false }
+    }
+
+    /// Each commit does this for the conversations that it saves.
     func mergeProfiles(in conv: inout ConversationRecord) {
-        let (displayedUsers, old) = (conv.summary?.displayedUsers ?? [], conv.profiles)
+        let (users, old) = (conv.namedUsers, conv.profiles)
         conv.profiles = [:]
-        for user in displayedUsers { conv.profiles[user] = freshProfiles[user] ?? old[user] }
-        conv.needsProfiles = displayedUsers.contains { conv.profiles[$0] == nil }
+        for user in users { conv.profiles[user] = freshProfiles[user] ?? old[user] }
+        conv.needsProfiles = users.contains { conv.profiles[$0] == nil }
     }
 
     private func refreshTime(of summary: Conversation, in conv: ConversationRecord) -> Int {

@@ -15,6 +15,10 @@ struct Commit {
     /// The outbox entries that succeeded, with their responses.
     var confirmed: [String: JSON] = [:]
     var changesOutbox = false
+    /// By conversation, the ranges that may have had a sender's or a cached file's last message.
+    var deleted: [String: [ClosedRange<Int>]] = [:]
+    var releasedMedia: Set<String> = []
+    var addsMedia = false
     /// Whether the store was reloaded or replaced, so that everything may have changed.
     var isReload = false
 }
@@ -22,13 +26,17 @@ struct Commit {
 /// The client's local state. It mirrors the sync metadata (`header`), the outbox (`entries`) and `conversations` in memory, and
 /// its transactions keep them consistent with the database. Messages are read on demand.
 @RoostActor final class Store {
-    /// The database's path, and the prefix of all auxiliary files. An in-memory store gets a path in the temporary folder.
-    let file: URL
+    private static let maxHeldBytes = 32 << 20
+
+    /// An in-memory store gets a path in the temporary folder.
+    let files: StoreFiles
     let isInMemory: Bool
+    let mediaBytes: Int
     let monitor = Monitor()
+    let log = DebugLog()
     let loss = Live<RoostError?>(nil)
     var header: Header
-    private(set) var entries: [Outgoing] = []
+    var entries: [Outgoing] = []
     private(set) var conversations: [String: ConversationRecord] = [:]
     /// The profiles that the current connection has reported.
     var freshProfiles: [String: Profile] = [:]
@@ -37,14 +45,32 @@ struct Commit {
     var onCommit: (@RoostActor (Commit) -> Void)?
     /// A failure that the client has yet to handle.
     var fault: RoostError?
-    private(set) var isOpen = false
-    private var opened: Database?
+    var isLoggingOut = false
+    var isOpen = false
+    /// Whether the file could not be opened, so that a database in memory substitutes for it.
+    var isDetached = false
+    var opened: Database?
+    /// While the file is closed: the changes that it lacks.
+    var held: Database.Held?
+    /// The file's `commit`, as this client last read or wrote it.
+    var storedCommit: Int?
+    /// The size of the messages that are only in memory, and that eviction must spare.
+    var heldBytes = 0
+    private(set) var unsavedDrafts: Set<String> = []
+    private(set) var evictableBytes = 0
     private var lastConversationKey = Space.conversations
     private var peers: [[UInt8]: String]?
+    /// The conversations as they were before the running transaction, if it changed them.
+    private var undo: [String: ConversationRecord?]?
+    /// The conversations that may be due, and when expiry next affects another.
+    private var dueIDs: Set<String> = []
+    private var nextDueAt = Int.min
 
-    init(file: URL?, user: String, device: String) {
-        self.file = file?.resolvingSymlinksInPath() ?? FileManager.default.temporaryDirectory.appendingPathComponent("roost-\(randomID())")
+    init(file: URL?, user: String, device: String, mediaBytes: Int) {
+        let temporary = { FileManager.default.temporaryDirectory.appendingPathComponent("roost-\(randomID())") }
+        files = StoreFiles(database: file?.resolvingSymlinksInPath() ?? temporary())
         isInMemory = file == nil
+        self.mediaBytes = mediaBytes
         header = Header(user: user, device: device)
     }
 
@@ -52,7 +78,25 @@ struct Commit {
     var after: Int { header.after ?? 0 }
     var now: Int { wallClockMs() + header.clockOffset }
     var retainsMessages: Bool { conversations.values.contains { $0.retainedUpTo > 0 } }
-    var filesFolder: URL { file.suffixed(".files") }
+    var nextEntryKey: Int { (entries.last?.key ?? 0) + 1 }
+    /// Whether the file has every transaction.
+    var isDurable: Bool { opened?.held == nil && held == nil }
+    /// Whether skipped items may have changed a retention that is not known yet.
+    var isSkipping: Bool { header.hasSkipped || due.contains(where: \.hasGap) }
+
+    /// The few conversations that need something from the sync loop, so that it does not scan all at each turn.
+    var due: [ConversationRecord] {
+        let now = now
+        if now >= nextDueAt { (dueIDs, nextDueAt) = (Set(conversations.keys), .unbounded) }
+        let due = dueIDs.compactMap { conversations[$0] }.filter { conv in
+            let dueAt = min(conv.refreshAt, conv.purgeAt)
+            if conv.needsWork || dueAt <= now { return true }
+            nextDueAt = min(nextDueAt, dueAt)
+            return false
+        }
+        if due.count < dueIDs.count { dueIDs = Set(due.map(\.id)) }
+        return due
+    }
 
     var database: Database {
         get throws {
@@ -61,110 +105,65 @@ struct Commit {
         }
     }
 
-    // MARK: Opening and closing
+    func checkUser(of connected: JSON) throws {
+        guard user.isSame(as: connected.get("user")) else { throw RoostError(.unauthorized, "the token is not that of \(user)") }
+    }
 
-    /// Opens and loads the database. The caller must hold the store's lock.
-    func open() throws {
-        isOpen = true
-        do {
-            if isInMemory {
-                if opened == nil { opened = try Database(nil, create: true) }
-                return
-            }
-            if Disk.isMissing(file) {
-                guard Disk.isMissing(corruptFile) else { return try replace(after: RoostError(.storeCorrupt, "its replacement failed")) }
-                guard header.commit < 0 else { throw RoostError(.closed, "another client has logged out") }
-                try create()
-            }
-            opened = try Database(file, create: false)
-            try load()
-        } catch let error as RoostError where error.code == .storeCorrupt || error.code == .badFrame {
-            try replace(after: error)
+    func checkMemory() throws {
+        guard heldBytes <= Self.maxHeldBytes else {
+            throw RoostError(.storage, "the store fails, and too many messages are only in memory")
         }
     }
 
-    func close() {
-        isOpen = false
-        guard !isInMemory else { return }
-        opened?.close()
-        opened = nil
-    }
-
-    /// Sets a corrupt file aside. The new one gets the device and the outbox, if those were readable.
-    func replace(after error: RoostError) throws {
-        opened?.close()
-        opened = nil
-        if !Disk.isMissing(file) { try Disk.move(file, to: corruptFile) }
-        let lost = "Unsent messages, read positions and until_delivered messages may be lost"
-        loss.set(RoostError(.storeCorrupt, "the store was corrupt (\(error.message)), and is now \(corruptFile.path). \(lost)"))
-        header = Header(user: user, device: header.device, logoutKey: header.logoutKey, clockOffset: header.clockOffset)
-        try create()
-        opened = try Database(file, create: false)
-        try transaction {
-            conversations = [:]
-            peers = nil
-            for entry in entries { try save(entry) }
-            commit.isReload = true
-        }
-    }
-
-    /// Closes the store, and empties the views.
-    func unload() {
-        close()
-        (opened, entries, conversations, peers) = (nil, [], [:], nil)
-        onCommit?(Commit(isReload: true))
-    }
-
-    func erase() throws {
-        unload()
-        for path in [corruptFile, file.suffixed(".new"), file] { try Database.remove(path) }
-        try Disk.remove(filesFolder)
-    }
-
-    private var corruptFile: URL { file.suffixed(".corrupt") }
-
-    private func create() throws {
-        var first = header
-        first.commit = .random(in: 0 ... .unbounded)
-        try Database.create(file, first: first.json)
-    }
-
-    private func load() throws {
-        let stored = try Header(database.read(Space.header).first?.value ?? .null)
-        guard user.isSame(as: stored.user) else { throw RoostError(.storeWrongUser, "the store belongs to \(stored.user), not \(user)") }
-        guard stored.commit != header.commit else { return }
-        (header.device, header.logoutKey) = (stored.device, stored.logoutKey)
-        entries = try database.read(Space.outbox).map { try Outgoing(key: $0.key, $0.value, folder: filesFolder) }
-        let list = try database.read(Space.conversations).map { try ConversationRecord(key: $0.key, $0.value) }
-        guard entries.count + list.count == stored.records else { throw RoostError(.storeCorrupt, "records are missing") }
+    /// Replaces what is in memory.
+    func setContents(entries: [Outgoing], conversations list: [ConversationRecord]) {
+        self.entries = entries
         conversations = Dictionary(list.map { ($0.id, $0) }) { $1 }
-        (header, peers, lastConversationKey) = (stored, nil, list.last?.key ?? Space.conversations)
-        onCommit?(Commit(isReload: true))
+        evictableBytes = list.reduce(0) { $0 + $1.evictableBytes }
+        (peers, lastConversationKey, nextDueAt) = (nil, list.last?.key ?? Space.conversations, .min)
+        (heldBytes, unsavedDrafts) = (0, [])
     }
 
-    // MARK: Transactions
-
-    /// Runs `body` atomically. On failure, the in-memory state is rolled back too.
+    /// Runs `body` atomically. On failure, the in-memory state is rolled back too. A full disk is no failure: see `isDurable`.
     func transaction(_ body: () throws -> Void) throws {
         let database = try database
-        let before = (header, entries, conversations)
-        defer { commit = Commit() }
+        let before = (header, entries)
+        undo = [:]
         do {
             try database.transaction {
                 try body()
-                for id in commit.conversations {
-                    if let conv = conversations[id] { try database.put(Space.conversations, conv.key, conv.json) }
+                for id in commit.conversations where conversations[id] != nil {
+                    try update(id) { conv in
+                        if let ranges = commit.deleted[id] { try releaseDeleted(ranges, in: &conv) }
+                        mergeProfiles(in: &conv)
+                        try database.put(Space.conversations, conv.key, conv.json)
+                    }
                 }
                 header.commit = .random(in: 0 ... .unbounded)
                 header.records = entries.count + conversations.count
                 try database.put(Space.header, 0, header.json)
             }
         } catch {
-            (header, entries, conversations) = before
-            peers = nil
+            for (id, conv) in undo ?? [:] { set(id, conv) }
+            (header, entries) = before
+            (undo, commit) = (nil, Commit())
             throw report(error)
         }
-        onCommit?(commit)
+        undo = nil
+        publishCommit()
+    }
+
+    /// Completes a transaction, or the late commit of earlier ones.
+    func publishCommit() {
+        if isDurable {
+            (storedCommit, heldBytes, unsavedDrafts) = (header.commit, 0, [])
+            for index in entries.indices where !entries[index].isDurable { (entries[index].isDurable, commit.changesOutbox) = (true, true) }
+        }
+        let done = commit
+        commit = Commit()
+        deleteMedia(done.releasedMedia)
+        if done.addsMedia { trimMedia() }
+        onCommit?(done)
         monitor.signal()
     }
 
@@ -178,11 +177,28 @@ struct Commit {
     func update(_ id: String, _ change: (inout ConversationRecord) throws -> Void) rethrows {
         if conversations[id] == nil { lastConversationKey += 1 }
         var conv = conversations[id] ?? ConversationRecord(key: lastConversationKey, id: id)
-        let peer = conv.peer
         try change(&conv)
-        if conv.peer != peer { peers = nil }
+        set(id, conv)
+    }
+
+    private func set(_ id: String, _ conv: ConversationRecord?) {
+        let old = conversations[id]
+        if undo?.keys.contains(id) == false { undo?.updateValue(old, forKey: id) }
+        if conv?.peer != old?.peer { peers = nil }
+        evictableBytes += (conv?.evictableBytes ?? 0) - (old?.evictableBytes ?? 0)
         conversations[id] = conv
+        dueIDs.insert(id)
         commit.conversations.insert(id)
+    }
+
+    func setDraft(_ draft: SavedDraft?, in id: String) {
+        update(id) { $0.draft = draft }
+        unsavedDrafts.insert(id)
+    }
+
+    /// Marks the conversations stale that were read after the position, when no node vouches for them.
+    func doubtNewerRows() {
+        for id in conversations.filter({ $0.value.applied > header.applied }).keys { update(id) { $0.isStale = true } }
     }
 
     /// Records that a conversation was viewed, for the eviction order. The next commit saves the time.
@@ -191,12 +207,12 @@ struct Commit {
     }
 
     func deleteConversation(_ id: String) throws {
-        guard var conv = conversations.removeValue(forKey: id) else { return }
+        guard var conv = conversations[id] else { return }
         try deleteMessages(in: &conv, from: 0, to: .unbounded)
         invalidate(&conv)
         try database.delete(Space.conversations, from: conv.key, to: conv.key)
-        commit.conversations.insert(id)
-        peers = nil
+        commit.releasedMedia.formUnion(conv.media.keys)
+        set(id, nil)
     }
 
     func conversation(of chat: Chat) -> String? {

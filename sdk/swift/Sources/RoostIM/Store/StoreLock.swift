@@ -22,20 +22,26 @@ import Foundation
     /// Takes the lock, or asks its holder for it and returns false.
     func tryLock(requestHandover: Bool) throws -> Bool {
         guard requestHandover || !isRequested else { return false }
-        held = try lock(lockFile, LOCK_EX)
-        if held != nil {
-            try? Disk.remove(requestFile)
+        if try tryLockIfFree() {
+            withdrawRequest()
             return true
         }
         guard requestHandover else { return false }
         guard let probe = try lock(foregroundFile, LOCK_SH) else {
-            try? Disk.remove(requestFile)
+            withdrawRequest()
             throw RoostError(.storeLocked, "another client uses the store in the foreground")
         }
         try? probe.close()
         try? Disk.open(requestFile, O_WRONLY | O_CREAT).close()
         return false
     }
+
+    func tryLockIfFree() throws -> Bool {
+        held = try lock(lockFile, LOCK_EX)
+        return held != nil
+    }
+
+    func withdrawRequest() { try? Disk.remove(requestFile) }
 
     /// Advertises whether the holder is in the foreground. Call it repeatedly, since another client's probe can make locking fail.
     func setForeground(_ isOn: Bool) {

@@ -12,7 +12,7 @@ enum Disk {
     }
 
     /// Whether a file is known not to exist. Any other error yields false.
-    static func isMissing(_ file: URL) -> Bool { access(file.path, F_OK) != 0 && errno == ENOENT }
+    static func isMissing(_ file: URL) -> Bool { access(file.path, F_OK) != 0 && (errno == ENOENT || errno == ENOTDIR) }
 
     static func open(_ file: URL, _ flags: Int32 = O_RDONLY) throws -> FileHandle {
         FileHandle(fileDescriptor: try descriptor(file, flags), closeOnDealloc: true)
@@ -71,6 +71,13 @@ private func descriptor(_ file: URL, _ flags: Int32) throws -> Int32 {
     let descriptor = open(file.path, flags | O_CLOEXEC, 0o600)
     guard descriptor >= 0 else { throw Disk.lastError(file) }
     return descriptor
+}
+
+/// The extension of a file's name, with its dot, if it is safe in a path. Media players need it.
+func fileExtension(of name: String) -> String {
+    let parts = name.split(separator: ".", omittingEmptySubsequences: false)
+    guard parts.count > 1, let last = parts.last, (1...16).contains(last.utf8.count) else { return "" }
+    return last.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) } ? ".\(last)" : ""
 }
 
 extension URL {

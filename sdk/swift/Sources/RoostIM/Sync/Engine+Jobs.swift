@@ -3,7 +3,7 @@ extension Engine {
     func sync(timeoutMs: Int) async throws {
         try await runJob(timeoutMs: timeoutMs) { [self] in
             let entries = Set(store.entries.map(\.id))
-            let positions = store.conversations.values.filter { $0.pendingReadSeq > 0 }
+            let positions = store.due.filter { $0.pendingReadSeq > 0 }
             try await connections.withConnection { connection in
                 try await wait(on: connection) { [store] in
                     !store.entries.contains { $0.error == nil && entries.contains($0.id) }
@@ -25,18 +25,24 @@ extension Engine {
         shutDown {}
     }
 
+    /// Makes the logout outlast the app's end, as far as the disk allows. The store must be open.
+    func recordLogout() {
+        store.isLoggingOut = true
+        if !store.isInMemory { try? store.files.markLoggedOut() }
+        if let key = store.header.logoutKey { try? logouts.record(key) }
+    }
+
     func logout() async throws -> Bool {
         try await access.withStore {
             let deadline = monotonicMs() + 5_000
-            isLoggingOut = true
-            defer { isLoggingOut = false }
-            if let key = store.header.logoutKey { try? logouts.record(key) }
+            recordLogout()
             // Also remove the push token directly: older nodes issue no logout key, and a proxy may not forward `/v1/logout`.
             var isTokenCleared = false
             if store.header.logoutKey == nil || connections.online != nil {
                 let timeout = store.header.logoutKey == nil ? 5_000 : 2_500
                 isTokenCleared = (try? await runJob(timeoutMs: timeout) { _ = try await self.calls.call("set_push", [:]) }) != nil
-                try await access.acquire()
+                // If the client is closed, the store's mark has another one erase it.
+                do { try await access.acquire() } catch let error as RoostError where error.code == .closed {}
             }
             guard let key = store.header.logoutKey else {
                 try shutDown { try access.erase() }
@@ -47,7 +53,7 @@ extension Engine {
             // Try again, since erasing the store may have freed space on a full disk.
             try? logouts.record(key)
             let sent: Void? = try? await withTimeout(ms: max(2_500, deadline - monotonicMs())) {
-                while !(await self.logouts.send(key)) { try await sleep(ms: 500) }
+                while !(await self.logouts.send(key)) { try await sleep(ms: max(500, self.logouts.retryAfterMs)) }
             }
             return sent != nil || isTokenCleared
         }
@@ -78,10 +84,10 @@ extension Engine {
         try await wait(on: connection) { [store, connections] in connections.isCurrent && store.header.replayAfter ?? store.after >= tail }
         guard let reader = session?.summaries else { return }
         let (invalidations, now) = (reader.invalidations, store.now)
-        let due = store.conversations.values.filter { $0.isStale || $0.refreshAt <= now }
+        let due = store.due.filter { $0.isStale || $0.refreshAt <= now }
         try await wait(on: connection) { [store, views] in
             reader.scannedInvalidations >= invalidations && views.windows.allSatisfy { $0.missingPage == nil }
-                && !store.conversations.values.contains { $0.needsBackfill || $0.needsProfiles }
+                && !store.due.contains { $0.needsBackfill || $0.needsProfiles }
                 && due.allSatisfy { old in
                     store.conversations[old.id].map { $0.key != old.key || $0.refreshCount != old.refreshCount } ?? true
                 }

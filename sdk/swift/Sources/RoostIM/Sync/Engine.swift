@@ -3,6 +3,8 @@ import Foundation
 /// The implementation behind `Roost`. It owns the store, connection, outbox and views, and decides when to connect and hold the store's
 /// lock.
 @RoostActor final class Engine: ConnectionManagerDelegate, StoreAccessDelegate {
+    private static let idleTickMs = 1_000
+
     let options: Roost.Options
     let store: Store
     let access: StoreAccess
@@ -14,15 +16,18 @@ import Foundation
     let sender: Sender
     let calls: Calls
     let views: Views
+    let media: MediaFetcher
     let ephemeral: EphemeralState
     let listeners: Listeners
     let status = Live(Status.connecting(nil))
     let isCatchingUp = Live(true)
+    let isDurable = Live(true)
     /// The queue position that was reached in the foreground. Acknowledging more would cancel notifications.
     var displayedSeq = 0
     /// The running jobs that have their own time limit.
     var jobs: [String: Promise<Void>] = [:]
-    var isLoggingOut = false
+    /// Until then, the profiles at the top of the list are not read again, so that a return to the app is cheap.
+    var listProfilesUntilMs = Int.min
     private(set) var session: Session?
     private var progress: [Double] = []
 
@@ -33,30 +38,27 @@ import Foundation
         connections = ConnectionManager(nodes: nodes, tokens: tokens, store: store, options: options)
         http = HTTP(nodes: nodes, tokens: tokens, session: options.session, monitor: store.monitor)
         transfers = Transfers(http)
-        logouts = PendingLogouts(http: http, store: store)
+        logouts = PendingLogouts(http: http, folder: store.files.folder, store: store)
         outbox = Outbox(store: store, access: access)
         calls = Calls(store: store, connections: connections, access: access)
         sender = Sender(store: store, connections: connections, outbox: outbox, calls: calls, transfers: transfers)
         views = Views(store)
+        media = MediaFetcher(store: store, access: access, views: views, transfers: transfers)
         ephemeral = EphemeralState(store)
         listeners = Listeners(store.monitor)
     }
+
+    var isInBackground: Bool { access.isInBackground }
 
     func start() async throws {
         store.onCommit = { [weak self] in self?.committed($0) }
         access.delegate = self
         connections.delegate = self
-        try Disk.createFolder(store.file.deletingLastPathComponent())
-        try await access.acquire()
+        try await access.start()
         store.monitor.onChange = { [weak self] in self?.update() }
         logouts.start()
         update()
-        Task {
-            while !store.monitor.isClosed {
-                tick()
-                try await sleep(ms: tickMs)
-            }
-        }
+        Task { try await runTimer() }
     }
 
     func setBackground(_ isOn: Bool) {
@@ -86,12 +88,13 @@ import Foundation
         outbox.close()
         defer {
             access.release(.closed)
-            if store.isInMemory { try? Disk.remove(store.filesFolder) }
+            if store.isInMemory { try? store.files.erase() }
             ephemeral.advance(on: nil)
-            status.set(.closed)
+            report(.closed)
             for window in views.windows { views.close(window) }
+            views.list.close()
             let finishers = [
-                status.finish, isCatchingUp.finish, store.loss.finish, views.conversations.finish, views.outbox.finish,
+                status.finish, isCatchingUp.finish, store.loss.finish, isDurable.finish, views.outbox.finish,
                 views.pendingChanges.finish, sender.uploadProgress.finish, ephemeral.presence.finish, ephemeral.profiles.finish,
                 ephemeral.typing.finish,
             ]
@@ -106,8 +109,9 @@ import Foundation
 
     func serve(_ connection: Connection, connected: JSON) async throws {
         store.freshProfiles = [:]
+        http.prefer(connection.node)
         guard try await Resumption(engine: self, connection: connection, connected: connected).resume() else { return }
-        if !isLoggingOut { try await logouts.reclaim(on: connection) }
+        if !store.isLoggingOut { try await logouts.reclaim(on: connection) }
         logouts.start()
         let session = try Session(engine: self, connection: connection, connected: connected)
         self.session = session
@@ -130,9 +134,13 @@ import Foundation
         outbox.committed(commit)
     }
 
-    func stopWork(_ reason: RoostError) {
+    func disconnect() {
         connections.stop()
         sender.stop()
+    }
+
+    func stopWork(_ reason: RoostError) {
+        disconnect()
         for job in jobs.values { job.fail(reason) }
         // Another client has logged out, and may have logged in as someone else.
         if reason.code == .closed || reason.code == .storeWrongUser { shutDown { store.unload() } }
@@ -142,15 +150,37 @@ import Foundation
         do { _ = try access.tryAcquire() } catch { connections.lastError = RoostError(error, otherwise: .storage) }
     }
 
-    private func tick() {
-        connections.tick(hasBacklog: session?.hasBacklog ?? true)
+    /// Ticks while the client may have work: more slowly while it is idle, and never while it is suspended.
+    private func runTimer() async throws {
+        let monitor = store.monitor
+        while true {
+            try await monitor.wait { [self] in store.isOpen || !isInBackground || access.hasYielded && needsConnection }
+            if isIdle, (try? await withTimeout(ms: Self.idleTickMs) { try await monitor.wait { !self.isIdle } }) == nil {
+                try monitor.check()
+                tick(elapsedMs: Self.idleTickMs)
+            } else {
+                try await sleep(ms: tickMs)
+                try monitor.check()
+                tick(elapsedMs: tickMs)
+            }
+        }
+    }
+
+    private var isIdle: Bool {
+        !isInBackground && connections.online?.isIdle == true && connections.isCurrent && store.isDurable && !store.header.isListStale
+            && session?.hasPendingAck == false && views.streaming.isEmpty && store.due.isEmpty
+    }
+
+    private func tick(elapsedMs: Int) {
+        connections.tick(elapsedMs: elapsedMs, hasBacklog: session?.hasBacklog ?? true)
         access.tick()
         if !access.isInBackground {
             reacquire()
         } else if access.hasYielded, needsConnection {
             _ = try? access.tryAcquire(requestHandover: false)
         }
-        let current = [Double(store.entries.count), Double(calls.count), sender.uploadProgress.value.values.reduce(0, +)]
+        let counts = [store.entries.count, calls.count, store.due.filter { $0.pendingReadSeq > 0 }.count]
+        let current = counts.map(Double.init) + [sender.uploadProgress.value.values.reduce(0, +)]
         access.stalledMs = current == progress ? access.stalledMs + tickMs : 0
         progress = current
         store.monitor.signal()
@@ -158,26 +188,44 @@ import Foundation
 
     private var needsConnection: Bool {
         if !access.isInBackground || !jobs.isEmpty { return true }
-        guard access.stalledMs < 25_000, !connections.isReplaced else { return false }
+        // One chunk of an upload can take longer than a request.
+        guard access.stalledMs < (sender.isUploading ? 60_000 : 25_000), !connections.isReplaced else { return false }
         return calls.count > 0 || session?.hasPendingAck == true || store.entries.contains { $0.error == nil }
-            || store.conversations.values.contains { $0.pendingReadSeq > 0 }
+            || store.due.contains { $0.pendingReadSeq > 0 }
     }
 
     private func update() {
         guard !store.monitor.isClosed else { return }
+        access.recover(isOnline: connections.online != nil) { views.onScreen }
         handleFault()
+        guard !store.monitor.isClosed else { return }
         if store.isOpen, needsConnection {
             connections.start()
             do { try sender.advance() } catch { handleFault() }
         } else if store.isOpen, access.activeCalls == 0 {
-            access.release(RoostError(.storeLocked, "the client is idle"))
+            // A store that fails stays open, to be tried again.
+            if store.isDurable { access.release(RoostError(.storeLocked, "the client is idle")) } else { disconnect() }
         }
+        connections.reportBackground()
         views.publish()
         views.replies.advance(onScreen: views.streaming, on: connections.online)
         ephemeral.advance(on: connections.online)
         isCatchingUp.set(!connections.isCurrent)
-        let offline: Status = access.isInBackground && !store.isOpen ? .suspended : .connecting(connections.lastError)
-        status.set(connections.isReplaced ? .replaced : connections.online.map { .online(node: $0.node) } ?? offline)
+        let offline: Status =
+            isInBackground && (!store.isOpen || !needsConnection && !store.isDurable) ? .suspended : .connecting(connections.lastError)
+        report(connections.isReplaced ? .replaced : connections.online.map { .online(node: $0.node) } ?? offline)
+    }
+
+    private func report(_ new: Status) {
+        if isDurable.value != store.isDurable { store.log.add(store.isDurable ? "durable" : "not durable") }
+        isDurable.set(store.isDurable)
+        guard new != status.value else { return }
+        switch new {
+        case .connecting(let error): store.log.add("connecting \(error?.code.rawValue ?? "")")
+        case .online(let node): store.log.add("online \(node.host ?? "") \(node.port.map(String.init) ?? "")")
+        case .suspended, .replaced, .closed: store.log.add("\(new)")
+        }
+        status.set(new)
     }
 
     private func handleFault() {

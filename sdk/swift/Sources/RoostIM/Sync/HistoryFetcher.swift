@@ -14,7 +14,7 @@
 
     /// Fetches a page of missing `until_delivered` messages, which the server may delete once this device acknowledges them.
     func backfill() async throws {
-        if let conv = store.conversations.values.first(where: \.needsBackfill) { try await fetchOlder(conv, limit: 200) }
+        if let conv = store.due.first(where: \.needsBackfill) { try await fetchOlder(conv, limit: 200) }
     }
 
     /// Fetches the next missing page and the read receipts of each open timeline.
@@ -28,6 +28,7 @@
                 if request == .before(conv.validFrom), window.thread == nil {
                     try await fetchOlder(conv, limit: window.pageLimit)
                 } else if let page = try await fetch(request, of: conv, thread: window.thread, limit: window.pageLimit) {
+                    store.header.cover(page.json)
                     window.merge(page, for: request)
                     views.publish(window)
                     store.monitor.signal()
@@ -52,6 +53,7 @@
             }
         }
         try store.transaction {
+            store.header.cover(page.json)
             try store.update(conv.id) { conv in
                 conv.retainedUpTo = max(conv.retainedUpTo, retainedUpTo)
                 try store.merge(page, in: &conv)
@@ -61,7 +63,7 @@
 
     /// Returns `nil` if the conversation was deleted or the user is no longer a member.
     private func fetch(_ page: Window.Page, of conv: ConversationRecord, thread: Int?, limit: Int) async throws -> HistoryPage? {
-        var fields: JSON = ["conversation": conv.id, "thread": thread, "limit": limit]
+        var fields: JSON = ["conversation": conv.id, "thread": thread, "limit": limit, "mark": true]
         switch page {
         case .before(let seq): fields["before"] = seq < .unbounded ? seq.json : .null
         case .after(let seq): fields["after"] = seq.json
@@ -69,8 +71,8 @@
         do {
             return try await connection.request("history", fields).decoded() as HistoryPage
         } catch let error as RoostError where thread != nil && !error.isRetryable && error.code != .badFrame {
-            // The thread does not exist or is not visible to the user.
-            return HistoryPage(unchecked: [:])
+            // The thread does not exist or is not visible to the user. This page leaves the mark as it is.
+            return HistoryPage(unchecked: ["mark": store.header.cacheMark, "applied": store.header.cacheApplied])
         } catch let error as RoostError where error.isNotFound {
             try store.transaction { try store.deleteConversation(conv.id) }
             return nil

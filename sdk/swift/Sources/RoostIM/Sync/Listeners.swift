@@ -14,7 +14,7 @@ import Foundation
 
     var isEmpty: Bool { slots.allSatisfy { $0.listener == nil } }
     /// Whether a consumer has fallen behind. For backpressure, further events are then not buffered, but replayed later from the server.
-    var isCongested: Bool { slots.contains { $0.listener?.waiting.count ?? 0 >= 2_048 } }
+    var isCongested: Bool { slots.contains { $0.listener?.waiting.count ?? 0 >= 1_000 } }
 
     func add() -> Listener {
         let listener = Listener(monitor)
@@ -31,12 +31,15 @@ import Foundation
 /// One consumer's queue. It takes events from the actor in batches, since switching threads costs more than an event.
 final class Listener: @unchecked Sendable {
     @RoostActor fileprivate var waiting: [Event] = []
+    @RoostActor private var isAwaited = false
     private let monitor: Monitor
     // Guards `batch`.
     private let lock = NSLock()
     private var batch: ArraySlice<Event> = []
 
     fileprivate init(_ monitor: Monitor) { self.monitor = monitor }
+
+    @RoostActor var isDrained: Bool { monitor.isClosed || isAwaited && waiting.isEmpty }
 
     func next() async -> Event? {
         while !Task.isCancelled {
@@ -47,7 +50,9 @@ final class Listener: @unchecked Sendable {
     }
 
     @RoostActor private func refill() async -> Bool {
+        isAwaited = true
         try? await monitor.wait { !self.waiting.isEmpty }
+        isAwaited = false
         let new = waiting
         waiting = []
         lock.withLock { batch = ArraySlice(Array(batch) + new) }

@@ -15,6 +15,7 @@ import Foundation
     /// The files of the entry that is being accepted.
     private var copying: [LocalFile] = []
     private var hadFiles = true
+    private var mayHaveUnusedFiles = false
 
     init(store: Store, access: StoreAccess) {
         self.store = store
@@ -40,10 +41,9 @@ import Foundation
                 defer { copying = [] }
                 do {
                     try await copy(files.flatMap(\.withThumbnails))
-                    let key = (store.entries.last?.key ?? 0) + 1
                     var entry = Outgoing(
-                        id: id, operation: operation, chat: chat, fields: fields, localFiles: copies, key: key, atMs: store.now,
-                        fileBytes: size)
+                        id: id, operation: operation, chat: chat, fields: fields, localFiles: copies, isDurable: false,
+                        key: store.nextEntryKey, atMs: store.now, fileBytes: size)
                     if operation == .edit { try conditions.apply(to: &entry) }
                     try store.transaction { try store.save(entry) }
                     return receipt(for: entry)
@@ -53,6 +53,13 @@ import Foundation
                 }
             }
         }
+    }
+
+    /// While the store fails, only a node's response or a later commit accepts a message.
+    func waitUntilStored(_ receipt: Receipt) async throws {
+        guard store.entry(receipt.id)?.isDurable == false else { return }
+        try await store.monitor.wait { [store] in store.entry(receipt.id)?.isDurable == true || receipt.response.result != nil }
+        if store.entry(receipt.id)?.isDurable != true { _ = try receipt.response.result?.get() }
     }
 
     func retry(_ id: String) throws -> Receipt {
@@ -86,7 +93,17 @@ import Foundation
     func reject(_ id: String, _ error: RoostError) { outcomes.removeValue(forKey: id)?.promise.fail(error) }
 
     func committed(_ commit: Commit) {
-        guard commit.changesOutbox || commit.isReload, store.isOpen else { return }
+        guard store.isOpen else { return }
+        if commit.changesOutbox || commit.isReload {
+            reportOutcomes(of: commit)
+            mayHaveUnusedFiles = mayHaveUnusedFiles || hadFiles || commit.isReload
+            hadFiles = store.entries.contains { !$0.localFiles.isEmpty }
+        }
+        // Until then, the file may still have the entries that name them.
+        if mayHaveUnusedFiles, store.isDurable { deleteUnusedFiles() }
+    }
+
+    private func reportOutcomes(of commit: Commit) {
         for (id, response) in commit.confirmed { confirm(id, response) }
         for entry in store.entries {
             if let error = entry.error { reject(entry.id, error) }
@@ -94,8 +111,6 @@ import Foundation
         if commit.isReload {
             for (id, outcome) in outcomes where store.entry(id) == nil { settleHandedOver(outcome.entry) }
         }
-        if hadFiles || commit.isReload { deleteUnusedFiles() }
-        hadFiles = store.entries.contains { !$0.localFiles.isEmpty }
     }
 
     func close() {
@@ -131,9 +146,8 @@ import Foundation
 
     private func planCopy(_ file: LocalFile) -> LocalFile {
         var copy = file
-        // Media players need the extension.
-        let suffix = (1...16).contains(file.url.pathExtension.utf8.count) ? ".\(file.url.pathExtension)" : ""
-        copy.url = store.filesFolder.appendingPathComponent(randomID() + suffix)
+        let suffix = fileExtension(of: file.url.lastPathComponent).nonEmpty ?? fileExtension(of: file.name)
+        copy.url = store.files.outbox.appendingPathComponent(randomID() + suffix)
         copy.thumbnail = file.thumbnail.map(planCopy)
         return copy
     }
@@ -141,14 +155,22 @@ import Foundation
     /// Copies files until none is missing: another client may take the store meanwhile, and delete copies that no entry refers to yet.
     private func copy(_ originals: [LocalFile]) async throws {
         while let (original, copy) = zip(originals, copying).first(where: { Disk.isMissing($1.url) }) {
-            try await Disk.copy(original.url, to: copy.url)
+            do {
+                try await Disk.copy(original.url, to: copy.url)
+            } catch {
+                // The disk may be full, unless the original is gone.
+                _ = try Disk.size(of: original.url)
+                for file in [copy.url, store.files.media] { try? Disk.remove(file) }
+                try await Disk.copy(original.url, to: copy.url)
+            }
             try await access.acquire()
         }
         for copy in copying { _ = try Disk.size(of: copy.url) }
     }
 
     private func deleteUnusedFiles() {
+        mayHaveUnusedFiles = false
         let used = Set((store.entries.flatMap(\.localFiles).flatMap(\.withThumbnails) + copying).map(\.url.lastPathComponent))
-        for file in Disk.list(store.filesFolder) where !used.contains(file.lastPathComponent) { try? Disk.remove(file) }
+        for file in Disk.list(store.files.outbox) where !used.contains(file.lastPathComponent) { try? Disk.remove(file) }
     }
 }

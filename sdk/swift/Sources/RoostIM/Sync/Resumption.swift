@@ -29,7 +29,7 @@
         let isResumed = hasPosition && connected.flag("resumed") && !isBehind
         try store.transaction {
             if !isResumed { try skipAhead() }
-            for conv in store.conversations.values where conv.applied > store.header.applied { store.update(conv.id) { $0.isStale = true } }
+            if !connected.flag("cache_valid") { store.doubtNewerRows() }
             updateHeader()
         }
         return isResumed
@@ -46,17 +46,21 @@
     private func skipAhead() throws {
         store.header.replayAfter = store.header.replayAfter ?? store.header.after ?? (cursor > 0 ? cursor : nil)
         store.header.after = try connected.require("tail", as: Int.self)
-        (store.header.isListStale, store.header.hasSkipped) = (true, true)
-        for id in store.conversations.keys {
+        let changes = connected.flag("resumed") ? connected["changes"] : .null
+        store.log.add("skipping ahead, \(changes == .null ? "without" : "with") changes")
+        if changes == .null { (store.header.isListStale, store.header.hasSkipped) = (true, true) }
+        let withGap = changes == .null ? Set(store.conversations.keys) : Set(changes.get("messages", as: [String].self) ?? [])
+        for id in withGap.union(changes.get("details", as: [String].self) ?? []) {
             store.update(id) { conv in
-                (conv.isStale, conv.hasGap) = (true, true)
+                (conv.isStale, conv.hasGap) = (true, conv.hasGap || withGap.contains(id))
                 store.invalidate(&conv)
             }
         }
     }
 
     private func fullResync() async throws {
-        let (listed, applied) = try await fetchFullList()
+        store.log.add("starting over, restored: \(isRestored)")
+        let (listed, lastPage) = try await fetchFullList()
         let retained = try await findRetained(in: listed)
         let (head, tail): (Int, Int) = try (connected.require("head"), connected.require("tail"))
         let stored = store.conversations
@@ -67,6 +71,7 @@
         let error = isRestored ? .restored : RoostError(.unknownDevice, "this device was removed, so its user's name may have a new owner")
         let failed = store.entries.filter { isRestored && isInvalidated($0.fields) || mayBeAnotherUser && $0.error == nil }.map(\.id)
         try store.transaction {
+            for response in [.null, lastPage] { store.header.cover(response) }
             for id in failed {
                 if engine.outbox.isAwaitedChange(id) { try store.removeEntry(id) } else { try store.updateEntry(id) { $0.error = error } }
             }
@@ -76,8 +81,9 @@
                     try store.deleteMessages(in: &conv, from: (retained[conv.id] ?? 0) + 1, to: .unbounded)
                     store.invalidate(&conv)
                     if isRestored || mayBeAnotherUser { (conv.pendingReadSeq, conv.reads, conv.sortKey) = (0, [:], 0) }
+                    if isRestored { conv.draft = conv.draft.map { SavedDraft($0.body) } }
                 }
-                try store.merge(summary, applied: applied)
+                try store.merge(summary, applied: lastPage.get("applied") ?? 0)
             }
             updateHeader()
             store.header.replayAfter = isRestored || cursor == 0 ? nil : store.header.replayAfter ?? store.after
@@ -91,13 +97,13 @@
     }
 
     /// Fetches all conversations in ID order. Paging by activity could miss one that moves to the front.
-    private func fetchFullList() async throws -> ([String: Conversation], applied: Int) {
+    private func fetchFullList() async throws -> ([String: Conversation], lastPage: JSON) {
         var (listed, page) = ([String: Conversation](), JSON.null)
         repeat {
-            page = try await connection.retrying("conversations", ["after": page["next"], "limit": 200, "times": true])
+            page = try await connection.retrying("conversations", ["after": page["next"], "limit": 200, "times": true, "mark": true])
             for summary in try page.require("conversations", as: [Conversation].self) { listed[summary.id] = summary }
         } while page.flag("more")
-        return (listed, page.get("applied") ?? 0)
+        return (listed, page)
     }
 
     /// For each conversation, the `seq` up to which only this device may have the messages.

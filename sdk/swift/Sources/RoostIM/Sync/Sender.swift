@@ -24,17 +24,15 @@
         self.transfers = transfers
     }
 
+    var isUploading: Bool { !uploads.isEmpty }
+
     func advance() throws {
         for id in uploads.keys where store.entry(id).map({ $0.error != nil }) ?? true { endUpload(id) }
         if connection !== connections.online { switchConnection(to: connections.online) }
         guard let connection else { return }
         try removeConfirmed()
         let ready = nextEntries()
-        if ready.contains(where: { $0.firstAttemptMs == nil }) {
-            try store.transaction {
-                for entry in ready where entry.firstAttemptMs == nil { try store.updateEntry(entry.id) { $0.firstAttemptMs = store.now } }
-            }
-        }
+        try recordFirstAttempt(of: ready.filter { $0.firstAttemptMs == nil && !isPastDedupWindow($0) })
         for entry in ready {
             inFlight.insert(entry.id)
             Task {
@@ -72,6 +70,13 @@
         return ready
     }
 
+    private func recordFirstAttempt(of entries: [Outgoing]) throws {
+        guard !entries.isEmpty else { return }
+        try store.transaction {
+            for entry in entries { try store.updateEntry(entry.id) { $0.firstAttemptMs = store.now } }
+        }
+    }
+
     private func removeConfirmed() throws {
         let applied = responses.filter { _, response in
             guard let id = response.conversation else { return store.after >= response.seq }
@@ -88,17 +93,26 @@
         }
     }
 
+    /// An entry without an attempt counts from its own time, since a failing store may have lost that of an attempt.
     private func isPastDedupWindow(_ entry: Outgoing) -> Bool {
-        entry.operation == .send && store.now - (entry.firstAttemptMs ?? .unbounded) > store.header.limits.dedupWindowMs / 100 * 95
+        entry.operation == .send && store.now - (entry.firstAttemptMs ?? entry.atMs) > store.header.limits.dedupWindowMs / 100 * 95
     }
 
     private func transmit(_ entry: Outgoing, on connection: Connection) async throws {
         var (fields, response, isRetry) = (entry.fields, JSON.null, entry.firstAttemptMs != nil)
         if !entry.fileIDs.isEmpty { fields["files"] = .array((fields.get("files") ?? []) + entry.fileIDs.map(\.json)) }
         do {
-            if isPastDedupWindow(entry) {
-                response = try await findInHistory(entry, on: connection)
-            } else {
+            if let current = store.entry(entry.id), isPastDedupWindow(current) {
+                response = try await findInHistory(current, on: connection)
+                if response == .null {
+                    guard current.firstAttemptMs == nil else {
+                        throw RoostError(.unconfirmed, "the message got no response in time, and is not in the history")
+                    }
+                    guard store.entry(entry.id) != nil else { return }
+                    try recordFirstAttempt(of: [current])
+                }
+            }
+            if response == .null {
                 response = try await connection.retrying(entry.operation.rawValue, fields) {
                     isRetry = true
                     return store.entry(entry.id).map { !isPastDedupWindow($0) } ?? false
@@ -131,17 +145,19 @@
     }
 
     /// Looks for the message in the history instead of resending it, since the server's deduplication window may have passed.
+    /// Returns `null` if it is not there.
     private func findInHistory(_ entry: Outgoing, on connection: Connection) async throws -> JSON {
+        let sinceMs = (entry.firstAttemptMs ?? entry.atMs) - 3_600_000
         var before: Int?
         while let id = store.conversation(of: entry.chat) {
             let page: HistoryPage = try await connection.retrying("history", ["conversation": id, "before": before, "limit": 200]).decoded()
             if let found = page.messages.first(where: { $0.clientId == entry.id && store.user.isSame(as: $0.sender) }) {
                 return found.confirmation(in: id)
             }
-            guard page.more, let oldest = page.messages.first, oldest.atMs >= (entry.firstAttemptMs ?? 0) - 3_600_000 else { break }
+            guard page.more, let oldest = page.messages.first, oldest.atMs >= sinceMs else { break }
             before = oldest.seq
         }
-        throw RoostError(.unconfirmed, "the message got no response in time, and is not in the history")
+        return .null
     }
 
     private func upload(_ entry: Outgoing) async {

@@ -19,6 +19,7 @@
     private var replayLimit = 16
     private var nextFetchMs = Int.min
     private var nextReadMarkerMs = Int.min
+    private var mayRefreshListProfiles: Bool
 
     init(engine: Engine, connection: Connection, connected: JSON) throws {
         self.engine = engine
@@ -30,6 +31,7 @@
         window = store.header.limits.window
         firstTail = try connected.require("tail")
         tail = firstTail
+        mayRefreshListProfiles = monotonicMs() >= engine.listProfilesUntilMs
     }
 
     var hasBacklog: Bool { store.after < tail || !connection.inbox.isEmpty }
@@ -39,6 +41,7 @@
     func run() async throws {
         while true {
             try connection.check()
+            try store.checkMemory()
             let signals = store.monitor.signals
             try applyItems()
             acknowledge()
@@ -55,7 +58,8 @@
     /// Whether acknowledgements may be withheld for long. False while fetching the list after a skip, which reconnecting would only
     /// restart.
     private var areAcksDeferred: Bool {
-        store.header.hasSkipped ? store.after < listedTail ?? 0 : engine.access.isInBackground || store.header.replayAfter != nil
+        if store.header.hasSkipped { return store.after < listedTail ?? 0 }
+        return engine.isInBackground || store.header.replayAfter != nil || !store.isDurable
     }
 
     private func applyItems() throws {
@@ -65,16 +69,7 @@
         var events: [Event] = []
         try store.transaction {
             if engine.listeners.isCongested, store.header.replayAfter == nil { store.header.replayAfter = store.after }
-            for item in items {
-                guard item.get("seq") == store.after + 1 else { throw RoostError(.badFrame, "the items have a gap after \(store.after)") }
-                store.header.after = store.after + 1
-                if let event = try Event(item: item) {
-                    try store.apply(event)
-                    events.append(event)
-                } else if item.get("kind") == "expired" {
-                    summaries.invalidateList()
-                }
-            }
+            events = try store.apply(items: items) { summaries.invalidateList() }
             store.header.updateResumeToken(from: last)
         }
         tail = last.get("tail") ?? tail
@@ -84,7 +79,7 @@
 
     private var acknowledgeable: Int {
         let seq = min(store.header.replayAfter ?? store.after, engine.displayedSeq)
-        return seq > acknowledged && !store.header.hasSkipped && !store.conversations.values.contains(where: \.needsBackfill)
+        return seq > acknowledged && store.isDurable && !store.isSkipping && !store.due.contains(where: \.needsBackfill)
             ? seq : acknowledged
     }
 
@@ -107,8 +102,9 @@
         guard store.after >= firstTail else { return }
         try await sendReadPositions()
         try await summaries.refresh()
+        try await refreshProfiles()
         try await cleanUp()
-        guard summaries.hasListed, try await knowsAllConversations() else { return }
+        guard summaries.hasListed, try await knowsAllConversations(), !store.isSkipping else { return }
         if !engine.connections.isCurrent {
             engine.connections.isCurrent = true
             store.monitor.signal()
@@ -117,18 +113,34 @@
         try await replay()
     }
 
+    /// Fetches the missing profiles. In the foreground it also refreshes those on screen, since no queue item reports a profile change.
+    private func refreshProfiles() async throws {
+        guard !summaries.isScanning else { return }
+        var users = store.due.filter(\.needsProfiles).prefix(200).flatMap { conv in conv.namedUsers.filter { conv.profiles[$0] == nil } }
+        let refreshesList = mayRefreshListProfiles && !engine.isInBackground
+        if refreshesList { users += engine.views.list.all.value.prefix(pageSize).flatMap(\.displayedUsers) }
+        for conv in engine.views.windows.compactMap(\.conv) where !engine.isInBackground {
+            users += store.hasOutdatedProfiles(conv) ? conv.namedUsers : conv.profiles.keys.filter { store.freshProfiles[$0] == nil }
+        }
+        if !users.isEmpty {
+            try await summaries.fetchProfiles(of: users)
+            try store.saveProfiles()
+        }
+        if refreshesList { (mayRefreshListProfiles, engine.listProfilesUntilMs) = (false, monotonicMs() + 600_000) }
+    }
+
     /// Whether all conversations are known after a skip. One that moved to the front between two list pages appears only through its item.
     private func knowsAllConversations() async throws -> Bool {
         guard store.header.hasSkipped else { return true }
         if listedTail == nil { listedTail = try await connection.tail() }
-        guard store.after >= listedTail ?? 0, store.conversations.values.allSatisfy({ $0.summary != nil }) else { return false }
+        guard store.after >= listedTail ?? 0, store.due.allSatisfy({ $0.summary != nil }) else { return false }
         try store.transaction { store.header.hasSkipped = false }
         return true
     }
 
     private func sendReadPositions() async throws {
         guard monotonicMs() >= nextReadMarkerMs else { return }
-        let due = store.conversations.values.filter { $0.pendingReadSeq > 0 }.prefix(32)
+        let due = store.due.filter { $0.pendingReadSeq > 0 }.prefix(32)
         for (conv, request) in due.map({ ($0, connection.start("read", ["conversation": $0.id, "seq": $0.pendingReadSeq])) }) {
             var isAccepted = true
             do {
@@ -153,12 +165,13 @@
 
     private func cleanUp() async throws {
         let now = store.now
-        if now > connection.nodeTime + 1_000, store.conversations.values.contains(where: { $0.purgeAt <= now }) {
+        if now > connection.nodeTime + 1_000, store.due.contains(where: { $0.purgeAt <= now }) {
             _ = try await connection.request("ping")
         }
         try store.purge(nodeTime: connection.nodeTime)
         for window in engine.views.windows { window.purge(nodeTime: connection.nodeTime) }
-        try store.evict(limit: engine.options.cacheBytes, onScreen: engine.views.onScreen)
+        let limit = engine.options.cacheBytes
+        try store.evict(above: limit, downTo: limit / 4 * 3, onScreen: engine.views.onScreen)
     }
 
     private func replay() async throws {

@@ -21,7 +21,6 @@
     private let store: Store
     private let connection: Connection
     private var scan: Scan?
-    private var hasRefreshedProfiles = false
     private var scanAtMs = Int.min
     /// When each conversation that was read in the last second may be read again.
     private var throttled: [String: Int] = [:]
@@ -32,6 +31,8 @@
         hasListed = !store.header.isListStale
     }
 
+    var isScanning: Bool { scan != nil }
+
     func invalidateList() {
         store.header.isListStale = true
         invalidations += 1
@@ -41,44 +42,34 @@
     func refresh() async throws {
         let (now, clock) = (store.now, monotonicMs())
         throttled = throttled.filter { $0.value > clock }
-        let due = store.conversations.values.filter { ($0.isStale || $0.refreshAt <= now) && throttled[$0.id] == nil }.map(\.id)
+        let due = store.due.filter { ($0.isStale || $0.refreshAt <= now) && throttled[$0.id] == nil }.map(\.id)
         let needsList = store.header.isListStale || due.count > Self.batchSize
         if scan == nil, needsList, clock >= scanAtMs {
             (scan, scanAtMs) = (Scan(invalidations: invalidations, unseen: Set(store.conversations.keys)), clock + 1_000)
         }
         if let scan { return try await advance(scan) }
         if !needsList { try await refresh(due) }
-        try await refreshProfiles()
-    }
-
-    /// Fetches missing profiles, and once per connection those at the top of the list, since no queue item reports a profile change.
-    private func refreshProfiles() async throws {
-        let mostRecent =
-            hasRefreshedProfiles
-            ? [] : store.conversations.values.sorted { max($0.sortKey, $0.openedAt) > max($1.sortKey, $1.openedAt) }.prefix(50)
-        if let summaries = (mostRecent + store.conversations.values.filter(\.needsProfiles).prefix(200)).compactMap(\.summary).nonEmpty {
-            try await fetchProfiles(for: summaries)
-            try store.saveProfiles()
-        }
-        hasRefreshedProfiles = true
     }
 
     func refresh(_ ids: [String]) async throws {
         guard !ids.isEmpty else { return }
-        var (summaries, removed, applied) = ([Conversation](), [String](), 0)
-        for (id, request) in ids.map({ ($0, connection.start("conversation", ["conversation": $0, "times": true])) }) {
+        var (summaries, removed, responses) = ([Conversation](), [String](), [JSON]())
+        for (id, request) in ids.map({ ($0, connection.start("conversation", ["conversation": $0, "times": true, "mark": true])) }) {
             throttled[id] = monotonicMs() + 1_000
             do {
                 let response = try await connection.finish(request)
                 summaries.append(try response.require("conversation"))
-                applied = max(applied, response.get("applied") ?? 0)
+                responses.append(response)
             } catch let error as RoostError where error.isNotFound {
                 removed.append(id)
             }
         }
-        try await fetchProfiles(for: summaries)
+        try await fetchProfiles(of: summaries.flatMap(\.displayedUsers))
         try store.transaction {
-            for summary in summaries { try store.merge(summary, applied: applied) }
+            for (summary, response) in zip(summaries, responses) {
+                store.header.cover(response)
+                try store.merge(summary, applied: response.get("applied") ?? 0)
+            }
             for id in removed { try store.deleteConversation(id) }
         }
     }
@@ -86,11 +77,13 @@
     private func advance(_ current: Scan) async throws {
         var next = current
         if current.hasMore {
-            let fields: JSON = ["order": "activity", "after": current.next, "limit": current.next == .null ? 50 : 200, "times": true]
+            let limit = current.next == .null ? 50 : 200
+            let fields: JSON = ["order": "activity", "after": current.next, "limit": limit, "times": true, "mark": true]
             let page = try await connection.request("conversations", fields)
             let summaries: [Conversation] = try page.require("conversations")
-            try await fetchProfiles(for: summaries)
+            try await fetchProfiles(of: summaries.flatMap(\.displayedUsers))
             try store.transaction {
+                store.header.cover(page)
                 for summary in summaries {
                     try store.merge(summary, applied: page.get("applied") ?? 0, ceiling: next.sortKey)
                     next.sortKey = store.conversations[summary.id]?.sortKey ?? next.sortKey
@@ -109,8 +102,9 @@
         (scan, hasListed, scannedInvalidations) = (nil, true, current.invalidations)
     }
 
-    private func fetchProfiles(for summaries: [Conversation]) async throws {
-        let users = Array(Set(summaries.flatMap(\.displayedUsers))).filter { store.freshProfiles[$0] == nil }
+    /// Reads the profiles that this connection has not reported yet.
+    func fetchProfiles(of all: [String]) async throws {
+        let users = Array(Set(all)).filter { store.freshProfiles[$0] == nil }
         for (users, request) in users.chunks(of: Self.batchSize).map({ ($0, connection.start("profiles", ["users": $0])) }) {
             let found = try await connection.optionalResponse(request)
             for user in users where store.freshProfiles[user] == nil { store.freshProfiles[user] = found?.get(user) ?? .empty }

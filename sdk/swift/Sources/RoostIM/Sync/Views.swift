@@ -1,14 +1,17 @@
 /// Publishes the conversation list and the timelines, with pending writes applied and expired messages hidden.
 @RoostActor final class Views {
-    let conversations = Live<[Conversation]>([])
+    let list = ListOrder()
     let outbox = Live<[Outgoing]>([])
     let pendingChanges = Live<[Outgoing]>([])
     let replies: StreamedReplies
     private(set) var windows: [Window] = []
 
     private let store: Store
-    /// The time range in which no expiry changes the published list.
-    private var listValidity = 0..<0
+    /// For each row that expiry affects, the time range in which it stays as published; and a range that is within all of those.
+    private var rowValidity: [String: Range<Int>] = [:]
+    private var listValidity = Int.min..<Int.max
+    /// The unsent messages, by conversation.
+    private var pending: [String: [Outgoing]] = [:]
     /// The pending edits, recalls, reactions and leaves, by conversation.
     private var changes: [Chat: [Outgoing]] = [:]
 
@@ -26,6 +29,12 @@
         Dictionary(windows.filter { !$0.hasNewer && $0.thread == nil }.map { ($0.conversation ?? "", $0.floor) }, uniquingKeysWith: min)
     }
 
+    /// A message that an open timeline shows, which may not be stored.
+    func message(_ seq: Int, in id: String) -> Message? {
+        let shown = windows.filter { $0.conversation == id }.map(\.visible)
+        return shown.compactMap { messages in messages.index(ofSeq: seq).map { messages[$0] } }.first
+    }
+
     func open(_ window: Window) {
         windows.append(window)
         publish(window)
@@ -39,19 +48,30 @@
     }
 
     func committed(_ commit: Commit) {
-        let before = changes
+        let (oldChanges, oldPending) = (changes, pending)
         if commit.changesOutbox || commit.isReload {
             outbox.set(store.entries.filter { $0.operation == .send })
             pendingChanges.set(store.entries.filter { $0.operation != .send })
             changes = Dictionary(grouping: pendingChanges.value.filter { $0.error == nil }, by: \.chat)
         }
-        if commit.isReload || !commit.conversations.isEmpty || changes != before { listValidity = 0..<0 }
+        pending = [:]
+        for entry in outbox.value {
+            if let id = store.conversation(of: entry.chat) { pending[id, default: []].append(entry) }
+        }
+        var ids = commit.conversations.union(pending.keys(differingFrom: oldPending))
+        if commit.changesOutbox { for case .conversation(let id) in changes.keys(differingFrom: oldChanges) { ids.insert(id) } }
+        if commit.isReload { ids.formUnion(list.all.value.map(\.id) + store.conversations.keys) }
+        list.update(ids, place: place)
         for window in windows { window.committed(commit) }
         publish()
     }
 
     func publish() {
-        if !listValidity.contains(store.now) { publishList() }
+        let now = store.now
+        if !listValidity.contains(now) {
+            listValidity = rowValidity.values.filter { $0.contains(now) }.reduce(Int.min..<Int.max) { $0.clamped(to: $1) }
+            list.update(Set(rowValidity.filter { !$0.value.contains(now) }.keys), place: place)
+        }
         for window in windows { publish(window) }
     }
 
@@ -83,30 +103,37 @@
         return window.conversation != nil && store.conversation(of: entry.chat) == window.conversation
     }
 
-    private func publishList() {
-        let now = store.now
-        var (start, end) = (Int.min, Int.max)
-        var list: [(order: (Int, Int, String), summary: Conversation)] = []
-        for conv in store.conversations.values {
-            let waiting = changes[.conversation(conv.id)] ?? []
-            guard var summary = conv.summary, !summary.hidden, !waiting.contains(where: { $0.operation == .leave }) else { continue }
-            if conv.pendingReadSeq > 0 { summary.markRead(to: conv.pendingReadSeq) }
-            if summary.json.has("last") {
-                let last = Message(unchecked: summary.json["last"])
-                let expiry = conv.expiry(of: last)
-                if expiry > now { end = min(end, expiry) } else { start = max(start, expiry) }
-                if expiry <= now || !waiting.isEmpty {
-                    var newest = ((try? store.messages(in: conv, limit: pageSize)) ?? [last]).filter { conv.expiry(of: $0) > now }
-                    for change in waiting { change.apply(to: &newest) }
-                    summary.json["last"] = newest.last?.json ?? .null
-                    end = min(end, newest.last.map(conv.expiry) ?? end)
-                }
+    /// A conversation's row and its place in the list, if it is listed.
+    private func place(of id: String) -> ListOrder.Place? {
+        rowValidity[id] = nil
+        let waiting = changes[.conversation(id)] ?? []
+        guard let conv = store.conversations[id], var summary = conv.summary, !summary.hidden else { return nil }
+        guard !waiting.contains(where: { $0.operation == .leave }) else { return nil }
+        if conv.pendingReadSeq > 0 { summary.markRead(to: conv.pendingReadSeq) }
+        if summary.json.has("last") {
+            let (last, now) = (Message(unchecked: summary.json["last"]), store.now)
+            let expiry = conv.expiry(of: last)
+            let start = expiry > now ? Int.min : expiry
+            var end = expiry > now ? expiry : .unbounded
+            if expiry <= now || !waiting.isEmpty {
+                var newest = ((try? store.messages(in: conv, limit: pageSize)) ?? [last]).filter { conv.expiry(of: $0) > now }
+                for change in waiting { change.apply(to: &newest) }
+                summary.json["last"] = newest.last?.json ?? .null
+                end = min(end, newest.last.map(conv.expiry) ?? end)
             }
-            list.append(((summary.pinned ? 0 : 1, -conv.sortKey, conv.id), summary))
+            if start > .min || end < .unbounded {
+                rowValidity[id] = start..<end
+                listValidity = listValidity.clamped(to: start..<end)
+            }
         }
-        listValidity = start..<end
-        conversations.set(list.sorted { $0.order < $1.order }.map(\.summary))
+        let senders = conv.profiles.filter { conv.senders[$0.key] != nil && $0.value != .empty }
+        let row = ListRow(conversation: summary, draft: conv.draft, pending: pending[id] ?? [], senders: senders)
+        return ListOrder.Place(order: (summary.pinned ? 0 : 1, -conv.sortKey, id), row: row)
     }
+}
+
+extension Dictionary where Value: Equatable {
+    fileprivate func keys(differingFrom other: Self) -> Set<Key> { Set(keys).union(other.keys).filter { self[$0] != other[$0] } }
 }
 
 extension Outgoing {

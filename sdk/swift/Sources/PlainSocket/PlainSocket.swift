@@ -1,7 +1,7 @@
 import Foundation
 import RoostIM
 
-/// A WebSocket for tests on Linux, with blocking calls and without TLS.
+/// A WebSocket for trials and tests on Linux, with blocking calls and without TLS.
 public final class PlainSocket: WebSocket, @unchecked Sendable {
     private struct Failure: Error {
         let reason: String
@@ -12,6 +12,7 @@ public final class PlainSocket: WebSocket, @unchecked Sendable {
     private let writer = Worker()
     /// Used by the handshake, and then only by `reader`.
     private var buffer: ArraySlice<UInt8> = []
+    private var refusal: WebSocketRefusal?
 
     public init(_ url: URL) {
         let opened = DispatchSemaphore(value: 0)
@@ -57,10 +58,14 @@ public final class PlainSocket: WebSocket, @unchecked Sendable {
         while head.suffix(4) != [13, 10, 13, 10] { head += try read(1) }
         guard !head.starts(with: "HTTP/1.1 101".utf8) else { return }
         buffer = []
+        let response = String(decoding: head, as: UTF8.self).components(separatedBy: "\r\n")
+        let retryAfter = response.first { $0.lowercased().hasPrefix("retry-after:") }.map { String($0.dropFirst("retry-after:".count)) }
+        refusal = WebSocketRefusal(status: Int(response[0].dropFirst("HTTP/1.1 ".count).prefix(3)) ?? 0, retryAfter: retryAfter)
         throw Failure(reason: "upgrade refused")
     }
 
     private func readMessage() throws -> String {
+        if let refusal { throw refusal }
         var message: [UInt8] = []
         while true {
             let head = try read(2)
