@@ -149,5 +149,6 @@ async function deleteRefetchable(store) {
   const kept = { conversations: [...withOnlyCopies, ...withUnsent], messages: pages.flat() }
   await store.commit({ reset: true, position: position && { ...position, emptied: true }, ...kept }, term)
   await store.clearDrafts?.()
+  for (const name of (await store.media?.list()) ?? []) await store.media?.remove(name)
   await store.close()
 }

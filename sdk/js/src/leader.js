@@ -128,7 +128,8 @@ export class Leader {
     const { storage } = this.#means
     const attempt = async () => {
       if (await this.flush()) return
-      if (this.#failures++) return
+      // Offline, what is evicted cannot be fetched again.
+      if (this.#failures++ && !this.#device.isOnline) return
       await this.#media?.clear()
       if (await this.flush()) return
       // Evicting cannot make room for files that are larger than all messages.

@@ -34,6 +34,8 @@ export class MediaCache {
   /** The end of the promise chain that serializes operations. @type {Promise<unknown>} */
   #last = Promise.resolve()
   #isStopped = false
+  /** Whether the stored index is outdated. */
+  #isChanged = false
   #device
   #folder
   #limit
@@ -61,7 +63,7 @@ export class MediaCache {
       if (!entry || !place) return
       const data = await folder.open(entry.name).catch(() => undefined)
       if (data) this.#use(entry, place)
-      await (data ? this.#save(folder) : this.#remove(folder, [entry]))
+      else await this.#remove(folder, [entry])
       return data
     })
   }
@@ -92,7 +94,6 @@ export class MediaCache {
         this.#entries.set(key, { id, thumbnail, name, size: content.size, places: [], local })
       }
       this.#use(/** @type {Cached} */ (this.#entries.get(key)), place)
-      await this.#save(folder)
     })
   }
 
@@ -102,15 +103,14 @@ export class MediaCache {
     if (!(reset || withFiles.length || recalled.length || gone.length || settled.length)) return
     const waiting = this.#waiting
     this.#run(async (folder) => {
-      let isChanged = false
       for (const { conversation, seq, files = [] } of withFiles)
         for (const key of files.flatMap(({ id }) => [keyOf(id), keyOf(id, true)])) {
           const places = this.#entries.get(key)?.places
           if (!places || places.some((place) => isSamePlace(place, { conversation, seq }))) continue
-          isChanged = places.push({ conversation, seq }) > 0
+          places.push({ conversation, seq })
+          this.#isChanged = true
         }
       const ids = new Set([...gone, ...recalled.map(({ conversation }) => conversation)])
-      if (isChanged) await this.#save(folder).catch(() => {})
       await this.#sweep(folder, waiting, ({ conversation }) => reset || ids.has(conversation))
     })
   }
@@ -122,9 +122,16 @@ export class MediaCache {
 
   /** A failure costs only a download. @template T @param {(folder: import('./types.js').Folder) => Promise<T>} operation */
   #run(operation) {
-    const result = this.#last
-      .then(() => (this.#folder && !this.#isStopped ? operation(this.#folder) : undefined))
-      .catch(() => undefined)
+    const folder = this.#folder
+    if (!folder || this.#isStopped) return Promise.resolve(undefined)
+    const run = async () => {
+      const value = await operation(folder)
+      // Once for a whole burst, such as a screen of pictures.
+      if (this.#isChanged && this.#last === result) await this.#save(folder)
+      return value
+    }
+    /** @type {Promise<T | undefined>} */
+    const result = this.#last.then(run).catch(() => undefined)
     this.#last = result
     return result
   }
@@ -173,6 +180,7 @@ export class MediaCache {
   /** @param {Cached} entry @param {Place} [place] */
   #use(entry, place) {
     const key = keyOf(entry.id, entry.thumbnail)
+    this.#isChanged = true
     this.#entries.delete(key)
     this.#entries.set(key, entry)
     if (place && !entry.places.some((known) => isSamePlace(known, place))) entry.places.push(place)
@@ -182,8 +190,8 @@ export class MediaCache {
   async #remove(folder, entries) {
     if (!entries.length) return
     for (const { id, thumbnail } of entries) this.#entries.delete(keyOf(id, thumbnail))
+    this.#isChanged = true
     await this.#removeOrphans(folder)
-    await this.#save(folder)
   }
 
   /** A folder may keep a file in parts, whose names add a dot and a number. @param {import('./types.js').Folder} folder */
@@ -197,6 +205,7 @@ export class MediaCache {
   /** @param {import('./types.js').Folder} folder */
   async #save(folder) {
     const { platform } = this.#device
+    this.#isChanged = false
     const text = JSON.stringify([...this.#entries.values()])
     if (this.#entries.size)
       await folder.write(INDEX, await platform.content(platform.encode(text))).catch(() => {})

@@ -10,7 +10,6 @@ import * as lookups from './lookups.js'
 import { Marks } from './marks.js'
 import { withSenders } from './names.js'
 import { web } from './platform.js'
-import { PATIENCE } from './pulse.js'
 import { hasNewOwner } from './snapshot.js'
 import { State } from './state.js'
 import { sharedName } from './tabs.js'
@@ -30,14 +29,14 @@ const MAX_LOOKUPS = 8
 
 /**
  * @param {ReceiveOptions} options
- * @returns {Promise<Message[]>} the new messages from others that it has stored within the time limit
+ * @returns {Promise<Message[]>} the new messages from others that it got within the time limit
  */
 export async function receive({ timeout_ms = 4_000, ...options }) {
   const platform = { ...web, ...options.platform }
   if (!options.user) throw new TypeError('pass the signed-in user as `user`')
   const name = sharedName(options.name ?? '', options.user)
   const logouts = new Logouts(platform, options.nodes, options.fetch)
-  const job = new Job(options, platform)
+  const job = new Job(options, platform, timeout_ms / Math.min(options.nodes.length, 3))
   const { store, holder } =
     (!(await logouts.isErasing(name)) && (await platform.borrow?.(name, job.stop))) || {}
   if (holder?.receive) return holder.receive(timeout_ms)
@@ -63,11 +62,13 @@ class Job {
   #connection
   #options
   #platform
+  #patience
   #state = new State()
   #marks = new Marks()
 
-  /** @param {ReceiveOptions} options @param {Platform} platform */
-  constructor(options, platform) {
+  /** @param {ReceiveOptions} options @param {Platform} platform @param {number} patience for each node */
+  constructor(options, platform, patience) {
+    this.#patience = patience
     this.#options = options
     this.#platform = platform
   }
@@ -100,7 +101,7 @@ class Job {
     const { kind = platform.kind ?? 'app', WebSocket = platform.WebSocket ?? globalThis.WebSocket } =
       this.#options
     const token = await tokens.get()
-    const connection = await Connection.open(node, WebSocket, platform, PATIENCE, () => {})
+    const connection = await Connection.open(node, WebSocket, platform, this.#patience, () => {})
     this.#connection = Object.assign(connection, { onMark: marks.read })
     // A `connect` now would replace the client that has taken the store.
     if (this.#isStopped) return
@@ -132,9 +133,9 @@ class Job {
       taken.position.replay ??= after
       const changes = withSenders(withSizes(marks.stamp(taken, state), state.conversations))
       if (this.#isStopped) return
+      this.messages.push(...newMessages(changes, state.user))
       await store.commit(changes)
       state.merge(changes)
-      this.messages.push(...newMessages(changes, state.user))
     }
   }
 }

@@ -53,7 +53,7 @@ export class Tabs {
   #release = () => {}
   #claiming = false
   #isHidden = false
-  /** When each tab that follows last said that it is shown. @type {Map<string, number>} */
+  /** The tabs that follow and are shown, each with the ticks since it said so. @type {Map<string, number>} */
   #shown = new Map()
   /** When this tab last heard of another. */
   #accompanied = -Infinity
@@ -80,7 +80,6 @@ export class Tabs {
 
   /** Whether this tab and all that follow it are hidden. */
   get areHidden() {
-    for (const [id, at] of this.#shown) if (Date.now() > at + PATIENCE * TICK) this.#shown.delete(id)
     return this.#isHidden && !this.#shown.size
   }
 
@@ -123,7 +122,7 @@ export class Tabs {
   close() {
     clearInterval(this.#ticking)
     if (this.claim) globalThis.removeEventListener?.('pagehide', this.#leave)
-    if (this.leads) this.#post({ bye: true })
+    this.#postBye()
     this.#channel?.close()
     this.#channel = undefined
     this.#queued?.abort()
@@ -134,8 +133,12 @@ export class Tabs {
 
   /** Another tab leads, or this one is about to go. */
   #leave = () => {
-    if (this.leads) this.#post({ bye: true })
+    this.#postBye()
     this.follow()
+  }
+
+  #postBye() {
+    this.#post(this.leads ? { bye: true } : { tick: true, from: this.#id, isHidden: true, isProbe: true })
   }
 
   /** Leads once the lock is free, or takes it from who sleeps on it. */
@@ -175,6 +178,10 @@ export class Tabs {
   }
 
   #tick() {
+    for (const [id, ticks] of this.#shown) {
+      if (ticks < PATIENCE) this.#shown.set(id, ticks + 1)
+      else this.#shown.delete(id)
+    }
     if (this.leads) return void (Date.now() < this.#accompanied + SILENCE && this.role.accompanied())
     this.#postTick()
     if (this.#silent++ < PATIENCE) return
@@ -218,7 +225,7 @@ export class Tabs {
     if (tick) {
       this.#post({ alive: true, told: this.#told })
       const wasShown = this.#shown.delete(from)
-      if (!isHidden) this.#shown.set(from, Date.now())
+      if (!isHidden) this.#shown.set(from, 0)
       if (wasShown === Boolean(isHidden)) this.role.accompanied()
       this.role.tick()
     }

@@ -6,11 +6,17 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import ts from '@typescript/typescript6'
+import { MARKED } from '../src/marks.js'
 
 /** @typedef {Record<string, any>} Schema */
 
-/** Request fields that the SDK has no use for. */
-const UNUSED = ['*.applied', 'edit.body_base64', 'conversations.label']
+/** Request fields that the SDK has no use for, or that its connection adds to each such request. */
+const UNUSED = [
+  '*.applied',
+  'edit.body_base64',
+  'conversations.label',
+  ...MARKED.map((operation) => `${operation}.mark`),
+]
 
 const source = (/** @type {string} */ name) => fileURLToPath(new URL(`../src/${name}`, import.meta.url))
 const program = ts.createProgram([source('index.js')], {

@@ -75,11 +75,17 @@ test('with a full quota the chat continues, also after a reload, and is durable 
   const allow = (quotaSize) => tools.send('Storage.overrideQuotaForOrigin', { origin: ORIGIN, quotaSize })
   await allow(300_000)
   await open()
-  for (let n = 0; n < 20; n++) await receives(`${n} ${randomBytes(15_000).toString('hex')}`)
-  await page.evaluate('chat.client.sync()')
+  let sent = 0
+  const fills = async () => {
+    await receives(`${++sent} ${randomBytes(15_000).toString('hex')}`)
+    return page.evaluate('chat.client.sync().then(() => !chat.client.status.value.durable)')
+  }
+  while (sent < 20) await fills()
   await allow(1)
-  await receives(`${randomBytes(25_000).toString('hex')} Are you there?`)
-  await has(page, 'durable', false)
+  // The browser remembers the space that it has granted.
+  await until('the refusal', fills)
+  await receives('Are you there?')
+  await sees('Are you there?')
   await open()
   await sees('Are you there?')
   await writes('Yes.')
@@ -92,7 +98,7 @@ test('with a full quota the chat continues, also after a reload, and is durable 
   await open()
   const length =
     'chat.client.history(chat.target).older(200).then(() => chat.client.history(chat.target).value.length)'
-  await until('a history without a gap', async () => (await page.evaluate(length)) === 22)
+  await until('a history without a gap', async () => (await page.evaluate(length)) === sent + 2)
 })
 
 test('while another tab blocks the upgrade the chat runs in memory, and then moves to the database', async (test) => {
@@ -185,6 +191,8 @@ test("the sender's own picture shows offline", async (test) => {
     new File([Uint8Array.from(atob('${photo}'), (char) => char.charCodeAt(0))], 'ridge.jpg', { type: 'image/jpeg' }),
   ] }).then(() => chat.client.sync())`)
   await context.route(`http://${NODE}/**`, (route) => route.abort())
+  // This waits until the cache has noted the message.
+  await page.evaluate('chat.client.files.cached(chat.client.conversations.value[0].last.files[0])')
   await context.addInitScript('window.WebSocket = class { constructor() { throw new Error("no network") } }')
   await page.reload()
   await page.locator('.picture canvas:not([width="0"])').waitFor()

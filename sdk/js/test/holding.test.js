@@ -300,7 +300,8 @@ test('a return asks for no list, and only for the profiles on the screen', async
     requests.filter((request) => request.conversations ?? request.conversation),
     [],
   )
-  assert.ok(new Set(requests.flatMap(({ profiles }) => profiles?.users ?? [])).size <= 50)
+  const { profiles } = await until('the watch', () => requests.find(({ profiles }) => profiles))
+  assert.equal(profiles.users.length, 50)
 })
 
 test('the log has operations and codes, but no content', async (test) => {

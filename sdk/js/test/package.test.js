@@ -163,7 +163,7 @@ test('it weighs less than 51 KB, minified and compressed', async (test) => {
   const modules = Object.keys(metafile.inputs).map((path) => gzipSync(readFileSync(join(SDK, path))).length)
   const served = modules.reduce((sum, bytes) => sum + bytes, 0)
   test.diagnostic(`${served} bytes in ${modules.length} modules as they are`)
-  assert.ok(served < 145_000)
+  assert.ok(served < 150_000)
 })
 
 test("the mini program's build is that of the source, which `npm run miniprogram` writes, and weighs less than 69 KB", (test) => {

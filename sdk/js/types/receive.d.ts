@@ -6,6 +6,6 @@ export type ReceiveOptions = import('./mobile.js').MobileOptions & {
 };
 /**
  * @param {ReceiveOptions} options
- * @returns {Promise<Message[]>} the new messages from others that it has stored within the time limit
+ * @returns {Promise<Message[]>} the new messages from others that it got within the time limit
  */
 export declare function receive({ timeout_ms, ...options }: ReceiveOptions): Promise<Message[]>;

@@ -6,6 +6,7 @@ import { createHash, randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { setImmediate } from 'node:timers/promises'
 import { chunkFolder } from '../../../sdk/js/src/key-value-files.js'
 import { inMemory, mobile } from '../../../sdk/js/src/mobile.js'
 import { finishLogouts, Roost } from '../../../sdk/js/src/node.js'
@@ -204,7 +205,8 @@ const calls = {
     roost.setDraft({ conversation }, draft.body ? draft : undefined),
   file_url: async ({ roost }, { file: id, ...place }) => ({ url: await roost.files.url({ id, ...place }) }),
   watch: ({ roost }, { users }) => roost.watch(users),
-  log: ({ roost }) => ({ text: roost.debugLog() }),
+  // Like every call to a simulated phone's storage, it follows those that were made before.
+  log: ({ roost }) => setImmediate().then(() => ({ text: roost.debugLog() })),
   receive: (_, fields) => receiveNow(fields),
   finish_logouts: (_, fields) => finish(fields),
   sync: ({ roost }, fields) => roost.sync(fields),
