@@ -10,12 +10,14 @@ import { choices, variants } from './schema.js'
 
 /** @type {Record<string, unknown>} */
 const BY_NAME = {
+  admins: 'chat-admins',
   body: 'Hello',
   body_base64: 'SGVsbG8=',
   client_addr: 'node-1:7070',
   content_type: 'text/plain',
   conversation: 'g-0-1',
   device: 'phone',
+  issuer: 'https://login.example.org',
   kind: 'group',
   members: 'bob',
   name: 'Lunch',
@@ -36,7 +38,7 @@ const BY_FORMAT = {
 }
 
 /** Optional fields whose valid values depend on other fields or on stored data, or that would restrict the next request. */
-const CONDITIONAL = new Set(['labels', 'managed', 'follows', 'slow_ms'])
+const CONDITIONAL = new Set(['labels', 'managed', 'follows', 'slow_ms', 'scopes', 'session_s'])
 
 const EXAMPLE_TIME_MS = 1_760_000_000_000
 const DAY_MS = 86_400_000

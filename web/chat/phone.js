@@ -1,13 +1,13 @@
 // The dialog with a link and QR code that sign a demo user in on a phone.
 
 import { openDialog } from '/sdk/elements/dialog.js'
-import { el } from '../shared/dom.js'
+import { el, qrCode } from '../shared/dom.js'
 import { say } from './words.js'
 
 /** @param {{ name: string, token: string }} person */
 export async function openPhone({ name, token }) {
   const content = el('div', { class: 'stack phone' })
-  const dialog = openDialog(say('phoneTitle', { name }), content, { close: say('close') })
+  openDialog(say('phoneTitle', { name }), content, { close: say('close') })
   const response = await fetch('/v1/links/phone', {
     method: 'POST',
     headers: { Authorization: `Bearer ${token}` },
@@ -23,13 +23,11 @@ export async function openPhone({ name, token }) {
     content.append(el('p', { class: 'note bad' }, say('phoneFailed', { why })))
   } else {
     const { url, qr } = await response.json()
-    const picture = URL.createObjectURL(new Blob([qr], { type: 'image/svg+xml' }))
-    dialog.addEventListener('close', () => URL.revokeObjectURL(picture))
     const link = el('input', { class: 'field code', readOnly: true, value: url })
     link.onfocus = () => link.select()
     content.append(
       el('p', {}, say('phoneHow', { name })),
-      el('img', { src: picture, alt: '', width: 264, height: 264 }),
+      qrCode(qr, 264),
       el('label', { class: 'labelled' }, say('phoneLink'), link),
     )
   }

@@ -2,6 +2,7 @@
 //
 //   #/                        the cluster
 //   #/users, #/users/ID       the list of users, and one user
+//   #/invite, #/invite/USER   invitations, and the sign-in settings
 //   #/conversations/ID        a conversation; with `?seq=N`, one of its messages
 //   #/search                  the search indexes, and searching
 //   #/reports                 what users have reported
@@ -14,12 +15,23 @@
 import { isolate } from '/sdk/elements/direction.js'
 import { el, icon } from '../shared/dom.js'
 import { languageButton, onLanguage } from '../shared/language.js'
-import { SignInError, signIn, signOut } from '../shared/session.js'
+import { RequestError } from '../shared/nodes.js'
+import {
+  failureNote,
+  finishSignIn,
+  hasSignedOut,
+  isHandedOver,
+  readOptions,
+  startSignIn,
+  takeOver,
+} from '../shared/provider.js'
+import { keep, SignInError, signIn, signOut } from '../shared/session.js'
 import { Api, path } from './api.js'
 import { clusterView, healthSummary } from './cluster-view.js'
 import { conversationView } from './conversation-view.js'
 import { filterView } from './filter-view.js'
 import { findings } from './findings.js'
+import { invitationsView } from './invitations-view.js'
 import { copyable, setText } from './parts.js'
 import { policiesView } from './policies-view.js'
 import { pushView } from './push-view.js'
@@ -38,6 +50,7 @@ import { say } from './words.js'
 /** @type {Record<string, (context: Context, id: string, query: URLSearchParams) => View>} */
 const VIEWS = {
   users: (context, id) => (id ? userView(context, id) : usersView(context)),
+  invite: invitationsView,
   conversations: conversationView,
   search: searchView,
   reports: reportsView,
@@ -48,7 +61,17 @@ const VIEWS = {
   tokens: tokensView,
 }
 /** The views that need no ID. */
-const VIEWS_WITHOUT_ID = ['users', 'search', 'reports', 'filter', 'webhooks', 'push', 'policies', 'tokens']
+const VIEWS_WITHOUT_ID = [
+  'users',
+  'invite',
+  'search',
+  'reports',
+  'filter',
+  'webhooks',
+  'push',
+  'policies',
+  'tokens',
+]
 
 /** Stored in `history.state`, to explain after a reload why there is no session. */
 const ENDED = 'ended'
@@ -99,6 +122,7 @@ function pageHeader({ api, watch }) {
   const links = [
     { href: '#/', name: say('cluster'), pattern: /^(#\/?)?$/ },
     { href: '#/users', name: say('users'), pattern: /^#\/users/ },
+    { href: '#/invite', name: say('invite'), pattern: /^#\/invite/ },
     { href: '#/search', name: say('search'), pattern: /^#\/search/ },
     { href: '#/reports', name: say('reports'), pattern: /^#\/reports/ },
     { href: '#/filter', name: say('filter'), pattern: /^#\/filter/ },
@@ -128,7 +152,10 @@ function pageHeader({ api, watch }) {
   const dot = el('span', { class: 'dot' })
   const sentence = el('span', { class: 'hidden-text' })
   const signOutButton = el('button', { class: 'button quiet small', type: 'button' }, say('leave'))
-  signOutButton.onclick = () => endSession('')
+  signOutButton.onclick = () => {
+    hasSignedOut('console', true)
+    endSession('')
+  }
   const language = languageButton()
   const node = el(
     'header',
@@ -174,21 +201,40 @@ async function viewForId(api, id) {
   return members ? 'conversations' : 'users'
 }
 
-/** Shows how to sign in. @param {'sign_in_how' | 'sign_in_old' | 'sign_in_ended' | 'sign_in_away'} why */
-function showSignIn(why) {
-  onLanguage(() =>
+/**
+ * Shows how to sign in.
+ * @param {'sign_in_how' | 'sign_in_old' | 'sign_in_ended' | 'sign_in_away'} why
+ * @param {unknown} [failure] of a sign-in at the provider
+ */
+async function showSignIn(why, failure) {
+  /** @type {import('../shared/provider.js').Options | undefined} */
+  let options
+  const outcome = el('div')
+  /** @param {unknown} error */
+  const fail = (error) => outcome.replaceChildren(error ? failureNote(error) : '')
+  const draw = () => {
+    const known = options?.provider_pages.includes('console') ? options : undefined
+    // After a refusal, the provider would otherwise return the same account.
+    const onclick = () => known && startSignIn('console', known, Boolean(failure)).catch(fail)
+    fail(failure)
     document.body.replaceChildren(
       el(
         'main',
         { class: 'door' },
         el('img', { src: '/web/shared/mark.svg', alt: '', width: 57, height: 48 }),
         el('h1', {}, say('sign_in')),
-        el('p', {}, say(why)),
+        outcome,
+        known && el('button', { class: 'button primary', type: 'button', onclick }, say('sign_in_provider')),
+        el('p', {}, say(known && why === 'sign_in_how' ? 'sign_in_or' : why)),
         copyable('roost open --console'),
         languageButton(),
       ),
-    ),
-  )
+    )
+  }
+  onLanguage(draw)
+  // A link works without a quorum, so the page does not wait for this.
+  options = await readOptions().catch(() => undefined)
+  if (options?.provider_pages.includes('console')) draw()
 }
 
 /** Signs out and reloads, so that nothing of the session stays in memory. @param {string} why */
@@ -200,12 +246,16 @@ function endSession(why) {
 
 async function start() {
   try {
+    const returned = await finishSignIn('console')
+    if (returned) keep({ page: 'console', ...returned })
     const session = await signIn('console')
+    if (!session && isHandedOver) return await takeOver('console', await readOptions())
     if (!session) return showSignIn(history.state === ENDED ? 'sign_in_ended' : 'sign_in_how')
     history.replaceState(null, '')
     const api = new Api(session, () => endSession(ENDED))
     run({ api, watch: new ClusterMonitor(api, session.nodes) })
   } catch (error) {
+    if (error instanceof RequestError) return showSignIn('sign_in_how', error)
     showSignIn(error instanceof SignInError && error.code === 'unauthorized' ? 'sign_in_old' : 'sign_in_away')
   }
 }

@@ -59,6 +59,7 @@ export function userView({ api }, user) {
         'div',
         { class: 'actions' },
         el('a', { class: 'button', href: `#/tokens/${encodeURIComponent(user)}` }, say('user_token')),
+        el('a', { class: 'button', href: `#/invite/${encodeURIComponent(user)}` }, say('invite')),
         filesButton(api, { user }),
         ...access.buttons,
       ),

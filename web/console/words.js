@@ -12,6 +12,7 @@ const EN = {
   push: 'Push',
   policies: 'Policies',
   tokens: 'Tokens',
+  invite: 'Invite',
   reference: 'API',
   find: 'Find',
   find_hint: 'User or conversation ID',
@@ -31,6 +32,8 @@ const EN = {
   // Signing in
   sign_in: 'Sign in to the console',
   sign_in_how: 'Sign in with a single-use link. Create one on a node’s host:',
+  sign_in_provider: 'Sign in with your organization’s account',
+  sign_in_or: 'Or use a single-use link. Create one on a node’s host:',
   sign_in_old: 'This link has expired or was already used. Create a new one on a node’s host:',
   sign_in_ended: 'The session has ended. Create a new link on a node’s host:',
   sign_in_away: 'The node is not responding. Once it is running, create a new link on its host:',
@@ -240,6 +243,7 @@ const ZH = {
   push: '推送',
   policies: '策略',
   tokens: '令牌',
+  invite: '邀请',
   reference: 'API',
   find: '查找',
   find_hint: '用户或会话 ID',
@@ -258,6 +262,8 @@ const ZH = {
 
   sign_in: '登录控制台',
   sign_in_how: '本页面通过一次性链接打开。在节点的机器上生成：',
+  sign_in_provider: '使用组织账号登录',
+  sign_in_or: '也可以使用一次性链接。在节点的机器上生成：',
   sign_in_old: '此链接已用过或已过期。请在节点的机器上重新生成：',
   sign_in_ended: '会话已结束。请在节点的机器上重新生成链接：',
   sign_in_away: '节点没有应答。等它运行后，在它的机器上重新生成链接：',

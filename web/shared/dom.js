@@ -1,6 +1,6 @@
-// DOM helpers for the web pages: those of the SDK's chat elements, plus a highlight effect and the logo's bird.
+// DOM helpers for the web pages: those of the SDK's chat elements, plus a highlight effect, the logo's bird and QR codes.
 
-import { drawing } from '/sdk/elements/dom.js'
+import { drawing, el } from '/sdk/elements/dom.js'
 
 export { drawing, el, icon } from '/sdk/elements/dom.js'
 
@@ -32,4 +32,17 @@ export function bird(height = 22) {
   svg.setAttribute('fill', 'currentColor')
   svg.setAttribute('stroke', 'none')
   return svg
+}
+
+/** A node's QR code. Its link must be shown as text too. @param {string} svg @param {number} size in pixels */
+export function qrCode(svg, size) {
+  const src = URL.createObjectURL(new Blob([svg], { type: 'image/svg+xml' }))
+  return el('img', {
+    class: 'qr',
+    src,
+    alt: '',
+    width: size,
+    height: size,
+    onload: () => URL.revokeObjectURL(src),
+  })
 }

@@ -41,12 +41,15 @@ addEventListener('hashchange', () => {
 export async function signIn(page) {
   if (secret) {
     const session = await exchange(secret)
-    sessionStorage.setItem(key(session.page), JSON.stringify(session))
+    keep(session)
     if (session.page !== page) location.replace(session.page === 'console' ? '/console' : '/')
   }
   const saved = JSON.parse(sessionStorage.getItem(key(page)) ?? 'null')
   return saved?.expires_at_ms > Date.now() ? saved : undefined
 }
+
+/** @param {ChatSession | ConsoleSession} session */
+export const keep = (session) => sessionStorage.setItem(key(session.page), JSON.stringify(session))
 
 /** @param {'chat' | 'console'} page */
 export const signOut = (page) => sessionStorage.removeItem(key(page))

@@ -31,7 +31,7 @@ before(async () => {
 })
 
 test('a page asks for all of its modules at once', async () => {
-  for (const path of ['/', '/console', '/api']) {
+  for (const path of ['/', '/chat', '/console', '/api']) {
     const paints = []
     for (let visits = 0; visits < VISITS; visits++) {
       const page = await visit(browser, `http://${nodes.addresses[0]}${path}`)

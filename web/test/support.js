@@ -8,9 +8,11 @@
 // ROOST_BINARY names the server's program, by default this repository's release build.
 // `chromium` is found on PATH.
 
+import assert from 'node:assert/strict'
 import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { after } from 'node:test'
+import axe from 'axe-core'
 import { chromium } from 'playwright-core'
 import { ALL, DEADLINE_MS, DevCluster, nightly, until } from '../../sdk/js/test/cluster.js'
 
@@ -20,7 +22,7 @@ export { ALL, nightly, until }
 
 /** Starts nodes and a browser for the tests of a file, and ends them after the last one. @param {number} [count] of nodes */
 export async function setUp(count = 3) {
-  const browser = await launch()
+  const browser = await chromium.launch(launchOptions())
   after(() => browser.close())
   const nodes = await new Nodes().start(count)
   after(() => nodes.stop())
@@ -58,8 +60,11 @@ class Nodes extends DevCluster {
   }
 }
 
+/** A name of this machine that browsers do not take for a secure context. */
+export const PLAIN = 'chat.test'
+
 /** Debian's Chromium, or whichever comes first on PATH. */
-function launch() {
+export function launchOptions() {
   const candidates = (process.env.PATH ?? '').split(delimiter).map((folder) => join(folder, 'chromium'))
   const executablePath = candidates.find((path) => {
     try {
@@ -70,7 +75,10 @@ function launch() {
     }
   })
   if (!executablePath) throw new Error("there is no `chromium` on PATH: install Debian's package chromium")
-  return chromium.launch({ executablePath, args: ['--disable-background-networking'] })
+  return {
+    executablePath,
+    args: ['--disable-background-networking', `--host-resolver-rules=MAP ${PLAIN} 127.0.0.1`],
+  }
 }
 
 /** Browser errors about a node that is down or not ready, which are not the page's fault. */
@@ -134,6 +142,31 @@ export const horizontalOverflow = (page) =>
     const edges = within(document.body).map((node) => node.getBoundingClientRect().right)
     return Math.max(0, scrollWidth - clientWidth, ...edges.map((edge) => Math.ceil(edge) - innerWidth))
   })
+
+/**
+ * Checks the page with axe-core and for overflow, at a phone's and a desktop's size, one light and one dark.
+ * ROOST_TEST_ALL checks all four, and ROOST_SCREENSHOTS names a folder that gets a picture of each.
+ * @param {Page} page @param {string} name
+ */
+export async function audit(page, name) {
+  if (!(await page.evaluate('"axe" in window'))) await page.evaluate(axe.source)
+  for (const width of [360, 1440])
+    for (const colorScheme of /** @type {const} */ (['dark', 'light'])) {
+      if (!ALL && (width === 360) !== (colorScheme === 'dark')) continue
+      const view = `${name}-${width}-${colorScheme}`
+      await page.setViewportSize({ width, height: width === 360 ? 740 : 900 })
+      await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' })
+      /** @type {import('axe-core').Result[]} */
+      const found = await page.evaluate('axe.run({ preload: false }).then(({ violations }) => violations)')
+      const folder = process.env.ROOST_SCREENSHOTS
+      if (folder) await page.screenshot({ path: join(folder, `${view}.png`) })
+      const texts = found.flatMap(({ id, nodes }) =>
+        nodes.map((it) => `${id}: ${it.html} ${it.failureSummary}`),
+      )
+      assert.deepEqual(texts, [], view)
+      assert.equal(await horizontalOverflow(page), 0, view)
+    }
+}
 
 /** Chooses from a message's menu: a narrow pane has no room for the action bar. @param {import('playwright-core').Locator} message @param {string} action a part's name, or a reaction */
 export async function choose(message, action) {

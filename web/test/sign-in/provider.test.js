@@ -1,0 +1,205 @@
+// Sign-in through oidc-provider, at a cluster of three nodes.
+
+import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
+import { after, test } from 'node:test'
+import { sample } from '../samples.js'
+import { audit, until, visit } from '../support.js'
+import { CLIENT, logIn, OidcProvider } from './oidc-provider.js'
+import {
+  accept,
+  connection,
+  copiesIn,
+  heading,
+  openChat,
+  press,
+  sees,
+  setUpTeam,
+  signedInAs,
+  signOut,
+  startChat,
+  storedIn,
+  write,
+} from './support.js'
+
+const { browser, cluster, origin, roost, invite, logOf } = await setUpTeam(3)
+const provider = new OidcProvider()
+await provider.start(origin)
+after(() => provider.stop())
+provider.accounts = {
+  ann: { name: 'Ann Lee', groups: ['staff', 'it'] },
+  bob: { name: 'Bob Ray', groups: ['staff'] },
+  eve: { name: 'Eve', groups: ['guests'] },
+  ned: { name: 'Ned' },
+}
+await roost(
+  ...['sign-in', 'set', '--url', origin, '--issuer', provider.issuer, '--join', 'everyone'],
+  ...['--client-id', CLIENT.id, '--client-secret', CLIENT.secret, '--users', 'staff', '--admins', 'it'],
+)
+await roost('policy', 'directory=anyone')
+
+/** @param {string} account @param {string} [at] the origin at which the person begins */
+async function signIn(account, at = origin) {
+  const page = await visit(browser, `${at}/chat`)
+  await press(page, 'Sign in')
+  await logIn(page, account)
+  await signedInAs(page, provider.accounts[account].name)
+  return page
+}
+
+/** @param {number} id */
+async function restart(id) {
+  await cluster.kill(id)
+  cluster.run(id)
+  await cluster.ready()
+}
+
+test('three people find each other, and chat with files while the leader is killed', async () => {
+  // Ann begins at another node than the configured one.
+  const ann = await signIn('ann', `http://${cluster.addresses[1]}`)
+  assert.equal(ann.url(), `${origin}/chat`)
+  const bob = await signIn('bob')
+  const cat = await accept(await visit(browser, await invite('cat', 'Cat Wu')), 'Cat Wu')
+  const people = [ann, bob, cat]
+  await press(ann, 'New group')
+  await ann.getByLabel('Group name').fill('Night watch')
+  for (const name of ['Bob Ray', 'Cat Wu']) await ann.getByRole('checkbox', { name }).click()
+  await audit(ann, 'team-group')
+  await press(ann, 'Create')
+  await ann.locator('textarea').waitFor()
+  await startChat(ann, 'ray', 'Bob Ray')
+  await write(ann, 'Do you have a minute?')
+  await bob.getByRole('option', { name: 'Do you have a minute?' }).waitFor()
+  await until('the title counts it', async () => (await bob.title()) === '(1) Roost')
+
+  for (const page of people) await openChat(page, 'Night watch')
+  await write(ann, 'Who has the log?')
+
+  // The pages came from this node, and are connected to it.
+  await roost('node', 'lead', '1')
+  await until('the first node leads', async () => (await cluster.leader()) === 1)
+  const files = people.map((_, at) => sample(`log-${at}.txt`, 'text/plain', `entry ${at}\n`.repeat(20_000)))
+  /** @param {number} at */
+  const send = async (at) => {
+    const [chooser] = await Promise.all([
+      people[at].waitForEvent('filechooser'),
+      people[at].locator('[part~=attach]').click(),
+    ])
+    await chooser.setFiles(files[at])
+    await write(people[at], `Here is part ${at}`)
+  }
+  await send(0)
+  await cluster.kill(1)
+  await Promise.all([send(1), send(2)])
+  for (const [at, page] of people.entries()) {
+    for (const { name } of files) await sees(page, name)
+    assert.equal(await page.getByRole('feed').getByText('Here is part').count(), 3)
+    const { name, buffer } = files[(at + 1) % 3]
+    const saved = page.waitForEvent('download')
+    await page.getByRole('feed').getByRole('link', { name }).click()
+    assert.ok(buffer.equals(await readFile(await (await saved).path())))
+  }
+  await audit(bob, 'team-chat')
+
+  // The page's own calls go to another node too.
+  await startChat(cat, 'an', 'Ann Lee')
+  await write(cat, 'Found you')
+  await ann.getByRole('option', { name: 'Found you' }).waitFor()
+  await ann.getByRole('option', { name: 'everyone' }).waitFor()
+  await restart(1)
+})
+
+test('a sign-in ends at another node if its own is killed before the provider returns', async () => {
+  const page = await visit(browser, `${origin}/chat`)
+  await page.getByRole('button', { name: 'Sign in' }).waitFor()
+  await audit(page, 'team-provider')
+  await until('the page is stored', async () => (await copiesIn(page)).length)
+  await press(page, 'Sign in')
+  await heading(page, 'Provider')
+  await cluster.kill(1)
+  await logIn(page, 'bob')
+  await signedInAs(page, 'Bob Ray')
+  await restart(1)
+})
+
+test("the provider's keys are rotated, and who is signed in connects without it, also after a restart", async () => {
+  await provider.stop()
+  await provider.start(origin)
+  const page = await signIn('ann')
+  await provider.stop()
+  for (const id of cluster.ids) await cluster.kill(id)
+  await connection(page, 'connecting')
+  for (const id of cluster.ids) cluster.run(id)
+  await cluster.ready()
+  await page.reload()
+  await signedInAs(page, 'Ann Lee')
+  await provider.start(origin)
+})
+
+test('a refused sign-in says what to do, and grants nothing', async () => {
+  const page = await visit(browser, `${origin}/chat`)
+  /** @param {string} text */
+  const isRefused = async (text) => {
+    await page.getByRole('alert').getByText(text).waitFor()
+    assert.deepEqual([page.url(), (await storedIn(page)).session], [`${origin}/chat`, undefined])
+  }
+  await press(page, 'Sign in')
+  await press(page, 'Deny')
+  await isRefused('access_denied: <b>not</b> today')
+  await audit(page, 'team-refused')
+
+  await press(page, 'Sign in')
+  await logIn(page, 'eve')
+  await isRefused('Your account does not have access. Ask your administrator')
+  assert.match(logOf(1), /a sign-in was refused.*eve/)
+  await press(page, 'Use another account')
+  await logIn(page, 'ned')
+  await isRefused('did not send your `groups`')
+
+  // The provider returns a valid code, but the tab has started another sign-in.
+  await press(page, 'Use another account')
+  await heading(page, 'Provider')
+  const form = page.url()
+  await page.goto(`${origin}/chat`)
+  await page.evaluate(`{
+    const pending = JSON.parse(sessionStorage['roost-sign-in'])
+    sessionStorage['roost-sign-in'] = JSON.stringify({ ...pending, state: 'another' })
+  }`)
+  await page.goto(form)
+  await logIn(page, 'bob')
+  await isRefused('This sign-in was not started in this tab')
+})
+
+test('after a sign-out the provider asks again, but not after a token has ended', async () => {
+  const page = await signIn('bob')
+  await cluster.call('POST', '/v1/users/bob/sign-out')
+  await heading(page, 'Your sign-in has ended')
+  await audit(page, 'team-ended-provider')
+  await press(page, 'Sign in')
+  await signedInAs(page, 'Bob Ray')
+
+  await signOut(page)
+  await press(page, 'Sign in')
+  await logIn(page, 'ann')
+  await signedInAs(page, 'Ann Lee')
+})
+
+test("the console admits the administrators' group, for one tab", async () => {
+  const page = await visit(browser, `${origin}/console#/invite`)
+  const signIn = () => press(page, 'Sign in with your organization’s account')
+  await signIn()
+  await logIn(page, 'bob')
+  await page.getByRole('alert').getByText('does not have access').waitFor()
+  await audit(page, 'console-provider')
+  await page.goto(`${origin}/console#/invite`)
+  await signIn()
+  await logIn(page, 'ann')
+  await page.getByText(`${origin}/chat, ${origin}/console`).waitFor()
+  await audit(page, 'console-settings')
+  assert.equal(page.url(), `${origin}/console#/invite`)
+  assert.doesNotMatch(await page.evaluate('JSON.stringify(localStorage)'), /eyJ/)
+
+  await press(page, 'Sign out')
+  await signIn()
+  await heading(page, 'Provider')
+})
