@@ -122,7 +122,8 @@ async def case_media_of_search_hit(rig: Rig) -> None:
     """The file of a message that is only in a timeline is cached, and leaves with its recall."""
     await rig.open(nodes=rig.cluster.addresses)
     [group] = await rig.groups(1)
-    path = Path(create_file(rig, 1_000))
+    path = rig.store.with_name("photo.jpg")
+    path.write_bytes(b"pixels")
     sent = await rig.call("send", conversation=group, paths=[str(path)])
     await rig.fill([group], 100)
     rig.store = rig.store.with_suffix(".new-device")
@@ -132,7 +133,7 @@ async def case_media_of_search_hit(rig: Rig) -> None:
         await rig.call("media", **sent)
     await expect_timeline(rig, "hit", range(1, 26), conversation=group, around=1)
     cached = await rig.call("media", **sent)
-    assert cached["sha256"] == hashlib.sha256(path.read_bytes()).hexdigest()
+    assert cached["sha256"] == hashlib.sha256(b"pixels").hexdigest()
     await rig.act(rig.user, "recall", **sent)
     await rig.until(lambda: not Path(cached["path"]).exists())
 

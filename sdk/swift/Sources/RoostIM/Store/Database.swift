@@ -118,7 +118,7 @@ final class Database {
         let isStored = try succeeds {
             try table.transaction {
                 for (space, ranges) in held.deleted { for range in ranges { try table.delete(space, range) } }
-                try held.records.forEach(table.put)
+                try held.records.scan(table.put)
             }
         }
         if isStored { self.held = nil }
@@ -130,10 +130,10 @@ final class Database {
         guard let held, let table else { return }
         let isCopied = try succeeds {
             try Self.build(file.suffixed(".compact"), beside: file) { copy in
-                try table.forEach { space, key, bytes in
+                try table.scan { space, key, bytes in
                     if held.deleted[space]?.contains(where: { $0.contains(key) }) != true { try copy.put(space, key, bytes) }
                 }
-                try held.records.forEach(copy.put)
+                try held.records.scan(copy.put)
             }
         }
         guard isCopied else { return try Disk.remove(file.suffixed(".compact")) }

@@ -59,7 +59,7 @@ final class Table {
     }
 
     /// Passes the space, key and bytes of every record.
-    func forEach(_ body: (Int, Int, [UInt8]) throws -> Void) throws { try select("FROM records", []) { try body($0, $1, Array($2)) } }
+    func scan(_ body: (Int, Int, [UInt8]) throws -> Void) throws { try select("FROM records", []) { try body($0, $1, Array($2)) } }
 
     func size(_ space: Int, _ keys: ClosedRange<Int>) throws -> Int {
         var size = 0
