@@ -144,7 +144,9 @@ async function view({ roost, native }, { older = 0, timelines = true }) {
     ...(entry.error === 'already_exists' && { ...entry.fields, conflict: true }),
   }))
   const { state, error, durable } = roost.status.value
-  const isSuspended = state === 'connecting' && !error && native.isInBackground && !native.sockets.size
+  // A phone cannot close a socket that never opens.
+  const isConnected = [...native.sockets].some(({ readyState }) => readyState === 1)
+  const isSuspended = state === 'connecting' && !error && native.isInBackground && !isConnected
   const status = isSuspended ? 'suspended' : state
   return {
     status,

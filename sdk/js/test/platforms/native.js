@@ -127,13 +127,15 @@ export class Native {
    * A WebSocket. As on phones, closing it does nothing before it is open.
    * @param {string} url @param {string} protocol
    * @param {{ open: () => void, message: (data: string) => void, close: () => void, fail: (why: string) => void }} on
+   * @param {number} [timeout] for its handshake, in milliseconds
    */
-  connect(url, protocol, on) {
+  connect(url, protocol, on, timeout) {
     /** @type {NodeWebSocket | undefined} */
     let open
     const begin = () => {
       const socket = new this.Socket(url, protocol)
       this.sockets.add(socket)
+      if (timeout) setTimeout(() => open || socket.close(), timeout).unref()
       socket.onopen = () => {
         open = socket
         if (this.isAlive) on.open()

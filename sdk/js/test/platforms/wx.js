@@ -168,13 +168,18 @@ export function wxOn(native) {
       const socket =
         native.sockets.size >= 5
           ? undefined
-          : native.connect(options.url, options.protocols?.join() ?? '', {
-              open: () => on.open?.({ header: {} }),
-              message: (data) => on.message?.({ data }),
-              close: () => on.close?.({ code: 1006, reason: '' }),
-              // Without a close event.
-              fail: (errMsg) => on.error?.({ errMsg }),
-            })
+          : native.connect(
+              options.url,
+              options.protocols?.join() ?? '',
+              {
+                open: () => on.open?.({ header: {} }),
+                message: (data) => on.message?.({ data }),
+                close: () => on.close?.({ code: 1006, reason: '' }),
+                // Without a close event.
+                fail: (errMsg) => on.error?.({ errMsg }),
+              },
+              options.timeout,
+            )
       if (!socket) options.fail?.({ errMsg: 'connectSocket:fail exceed max task count' })
       /** @param {{ fail?: (error: { errMsg: string }) => void }} options */
       const open = (options) => {
